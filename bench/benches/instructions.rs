@@ -2,8 +2,9 @@
 //! count does not depend on the load of the machine, so `.ci/run` can check it.
 //!
 //! A request passes through session, frontend, gate, Raft, ledger and events, and its reply is
-//! encoded. The program runs itself under valgrind twice, with two numbers of requests. The
-//! difference does not contain the start of the node. Deliberately not here: sockets and disks.
+//! encoded. The program runs itself under valgrind twice, with two numbers of requests. It
+//! subtracts the two counts, so that the instructions for the start of the node cancel out.
+//! Deliberately not here: sockets and disks.
 
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
@@ -23,8 +24,9 @@ use sluice_protocol::{ClusterId, FrameKind, NodeId, ProductId};
 use sluice_testkit::raw_client::{TERMS, frame, hello, reserve_frame, reserve_item};
 use zerocopy::IntoBytes;
 
-/// The requests in a frame, and the instructions of a reservation on x86-64, with Rust 1.95 and the
-/// test profile. If a change needs more, update these numbers, and give the reason in its commit.
+/// Pairs of a number of requests in a frame and the expected instructions for each reservation.
+/// They were measured on x86-64, with Rust 1.95 and the test profile. If a change needs more,
+/// update these numbers, and give the reason in its commit.
 const BASELINES: [(u64, u64); 2] = [(1, 29_057), (1024, 4_598)];
 
 /// How much the instructions may grow, in percent.
@@ -109,7 +111,7 @@ fn sell(frame_len: u64, reservations: u64) {
     let terms = SaleTerms { per_user_limit: 1, ..TERMS };
     let product = PutProductItem::new(ProductId(1), Some(1 << 30), terms);
     node.receive(&frame(FrameKind::PutProduct, 1, 1, product.as_bytes()));
-    // Both runs encode the same frames, so that this work is not in their difference.
+    // Both runs encode the same frames, so that the instructions for the encoding cancel out.
     let items: Vec<_> =
         (1..=2 * RESERVATIONS).map(|number| reserve_item(number.into(), 1, number, 1)).collect();
     let frames: Vec<_> =

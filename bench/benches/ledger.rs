@@ -1,6 +1,6 @@
 //! Measures how long the ledger needs to apply log entries while its tables contain a million live
-//! reservations. The environment variable `SLUICE_BENCH_LIVE` sets another number. With 10000000
-//! reservations, the result includes the cost of cache and TLB misses.
+//! (held) reservations. The environment variable `SLUICE_BENCH_LIVE` sets another number. With
+//! 10000000 reservations, the result includes the cost of cache and TLB misses.
 //!
 //! Ids and users are scattered over their whole range, as in production. Deliberately not here:
 //! encoding of entries, because a follower never does it.

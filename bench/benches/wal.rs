@@ -12,8 +12,8 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use sluice_core::replica::disk::{EntryKind, HardState, LogEntry, LogStep};
 use sluice_storage::wal::{Backend, LogOptions};
 
-/// Sizes of the measured entries in bytes. The first has about one reservation. The second has half
-/// of the maximum size.
+/// Sizes of the measured entries in bytes. The first is about the size of an entry with one
+/// reservation. The second is half of the maximum size of an entry.
 const ENTRY_BYTES: [usize; 2] = [128, 32 * 1024];
 
 /// Number of entries that stay in the log when older ones are deleted.

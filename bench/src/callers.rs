@@ -1,10 +1,10 @@
-//! Runs the workloads of [`crate::workload`] through the client crate. There are N callers, and
-//! each waits for the answer to its call before it sends the next one.
+//! Runs the workloads of [`crate::workload`] through the client crate. A *caller* is a task that
+//! waits for the answer to its call before it sends the next one.
 //!
 //! This measures the throughput and latency of an application that uses the client crate. All
-//! callers run on one thread, like the connections of the load generator without the client crate
-//! ([`crate::driver`]). There is only a closed loop, because tokio's timers are too coarse for an
-//! open loop. Deliberately not here: packing calls into frames, which the client crate does.
+//! callers run on one thread, as the connections of the other load generator ([`crate::driver`])
+//! do. The callers cannot send at a fixed rate (an *open loop*), because tokio's timers are too
+//! coarse for that. Deliberately not here: packing calls into frames, which the client crate does.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -105,6 +105,7 @@ pub fn run_callers(
             caller.await.expect("callers do not panic");
         }
         let context = Rc::into_inner(context).expect("all callers have ended");
+        // Each caller has waited for its last answer, so no request is unsent or unanswered.
         Ok(context.state.into_inner().meter.finish(0, 0))
     })
 }

@@ -1,5 +1,6 @@
 //! One connection of the load generator: its socket, its buffers, and the bursts that have not been
-//! answered completely.
+//! answered completely. A *burst* is a group of requests that are sent together. A request is *due*
+//! at the time when the generator should send it, and its latency counts from that time.
 //!
 //! Deliberately not here: when to send, and the meaning of the answers.
 

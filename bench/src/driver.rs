@@ -1,4 +1,5 @@
-//! The load generator. It uses many connections on one thread, in a closed or an open loop.
+//! The load generator. It uses many connections on one thread, in a closed or an open loop. It
+//! sends requests in *bursts*: a burst is one frame of Sluice, or one pipeline of Redis commands.
 //!
 //! *Closed loop*: each connection keeps a fixed number of bursts in flight. The result is the
 //! highest rate that the server can sustain. *Open loop*: each request has a time at which it is

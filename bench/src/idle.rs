@@ -18,7 +18,8 @@ use crate::protocol::sluice::SluiceAdapter;
 use crate::server::sluice::SluiceServer;
 use crate::workload::{Workload, WorkloadKind};
 
-/// Pause after the clients have connected. The server has finished the work of its start by then.
+/// Pause after the clients have connected. It lets the server finish its startup work before the
+/// measurement begins.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
 
 /// Measure a node without load

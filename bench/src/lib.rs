@@ -4,13 +4,13 @@
 //! - [`workload`]: defines which requests are sent
 //! - [`protocol`]: writes requests and parses replies, for Sluice and for Redis
 //! - [`connection`], [`driver`]: the load generator, with many connections on one thread. Its
-//!   latencies include requests that a slow server has delayed
+//!   latencies include the time for which a slow server has delayed the sending of a request
 //! - [`callers`]: sends the same workloads through the client crate
 //! - [`server`]: starts and stops servers for a measurement; [`process`]: reads how much processor
 //!   time and memory they use
 //! - [`measure`]: the results of a measurement; [`machine`]: the machine on which it ran;
 //!   [`chart`]: draws the results
-//! - [`load`], [`restart`], [`idle`], [`failover`], [`catch_up`], [`stream`], [`relay`],
+//! - [`load`], [`restart`], [`idle`], [`soak`], [`failover`], [`catch_up`], [`stream`], [`relay`],
 //!   [`postgres`], [`compare`]: the commands of the binary; [`args`]: the arguments that they share
 //!
 //! Benchmarks of single stages (codec, gate, ledger, log) are in `benches/`. Deliberately not here:

@@ -81,7 +81,7 @@ struct LoadReport<'a> {
 /// Default number of connections of the load generator.
 const CONNECTIONS: usize = 50;
 
-/// The guarantee of a single node, whose own disk is the majority.
+/// What a single node guarantees. It has no peers, so it waits only for its own disk.
 const DURABILITY: &str = "every outcome is on disk (fdatasync) before the server answers";
 
 impl LoadArgs {

@@ -29,7 +29,7 @@ pub struct LoadMeter {
     ends_ns: f64,
     /// Which requests count. `true`, for a closed loop: those that are answered during the
     /// measurement. `false`, for an open loop: those that are due during the measurement.
-    by_answer_time: bool,
+    is_closed_loop: bool,
     latency: Histogram<u64>,
     /// The reading at the start of the measurement.
     first: Option<MeterReading>,
@@ -58,12 +58,12 @@ impl LoadMeter {
     ///
     /// # Panics
     /// Never: the bounds of the histogram are valid.
-    pub fn new(warm_up: Duration, measure: Duration, by_answer_time: bool) -> Self {
+    pub fn new(warm_up: Duration, measure: Duration, is_closed_loop: bool) -> Self {
         let latency = Histogram::new_with_bounds(1, LATENCY_NS_MAX, LATENCY_DIGITS);
         Self {
             starts_ns: warm_up.as_nanos() as f64,
             ends_ns: (warm_up + measure).as_nanos() as f64,
-            by_answer_time,
+            is_closed_loop,
             latency: latency.expect("1 ns is below one minute"),
             first: None,
             last: None,
@@ -125,7 +125,7 @@ impl LoadMeter {
 
     /// Records the latencies of requests that were answered at `now_ns`.
     pub fn record(&mut self, answered: AnsweredRequests, now_ns: f64) {
-        if self.by_answer_time {
+        if self.is_closed_loop {
             if now_ns >= self.starts_ns && now_ns < self.ends_ns {
                 self.latency.saturating_record_n(
                     (now_ns - answered.due_ns) as u64,

@@ -68,7 +68,8 @@ impl RestartArgs {
         let mut live = 0;
         let (mut after_kill, mut after_stop) = (Vec::new(), Vec::new());
         for _ in 0..self.rounds {
-            // Each round needs new data, because a clean stop leaves no log entries to apply.
+            // Each round needs new data. The previous round has ended with a clean stop, which
+            // leaves no log entries for the restart after the kill to apply.
             let temp_folder = create_data_folder(&bench.folder)?;
             let data_folder = temp_folder.path().join("data");
             let mut server = SluiceServer::start_on(&data_folder, settings)?;
@@ -132,7 +133,8 @@ impl RestartArgs {
     }
 }
 
-/// Makes exactly `count` reservations. Replaces those that the server does not accept.
+/// Makes exactly `count` reservations. If the server does not accept a request, sends a new one
+/// instead.
 fn reserve(
     server: &SluiceServer,
     adapter: &mut SluiceAdapter,

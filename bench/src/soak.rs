@@ -1,4 +1,5 @@
-//! `sluice-bench soak`: runs many sales in a row on one node, and shows whether the node ages.
+//! `sluice-bench soak`: runs many sales in a row on one node, and shows whether its memory, disk
+//! use, latency and restart time grow from sale to sale.
 //!
 //! Each product opens, sells one unit to each of its buyers, closes, and is retired. After each
 //! stage of the run, the node is killed and started again. Every answer is checked.
@@ -143,13 +144,15 @@ impl SoakArgs {
             per_user_limit: 1,
             ..SaleTerms::default()
         };
-        // One unit stays free, so that only the limit can refuse the first buyer at the end.
+        // At the end, the first buyer tries to buy again. One unit stays free, so that the per-user
+        // limit is the only possible reason to refuse this request.
         let stock = self.units + 1;
         let created = client.put_product(product, stock, terms).await?;
         ensure(created.is_done(), created)?;
         while client.product(product).await?.is_some_and(|now| now.at.time_ms < terms.opens_ms) {
             tokio::time::sleep(OPENS_AFTER / 5).await;
         }
+        // The first user of a caller. Each caller has its own range of users.
         let user = |caller| product * self.units + caller * self.units / CALLERS;
         let callers: JoinSet<_> = (0..CALLERS)
             .map(|caller| buy(client.clone(), product, user(caller)..user(caller + 1)))

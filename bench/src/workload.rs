@@ -45,8 +45,9 @@ pub struct Workload {
     kind: WorkloadKind,
     /// A random number. Ids, users and products depend on it.
     run: u64,
-    /// Workload `zipf` only: product ranks, sorted. Popular ranks occur more often. A request uses
-    /// the rank at a position that depends on its number.
+    /// Workload `zipf` only: a lookup table of product ranks, where rank 0 is the most popular
+    /// product. A popular rank occurs more often in the table. Each request picks a pseudo-random
+    /// position.
     zipf: Vec<u16>,
 }
 
@@ -100,7 +101,8 @@ impl Workload {
             WorkloadKind::Zipf => u64::from(self.zipf[scattered as usize % ZIPF_RANKS]),
             WorkloadKind::Hot | WorkloadKind::SoldOut | WorkloadKind::Mixed => 0,
         };
-        // The highest bit of the lower half is 0, so the id is not a UUID and has no time.
+        // The highest bit of the lower half is 0. In a UUID this bit is 1, so the server does not
+        // take the id for a UUID that contains its creation time.
         let id = ReservationId(u128::from(scattered) << 64 | u128::from(self.run >> 1 | 1));
         PlannedReservation { id, product: self.product_of(rank), user: UserId(scattered) }
     }

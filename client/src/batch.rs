@@ -3,8 +3,8 @@
 //! The client packs the items into frames before it queues them, so the cost per item is small. A
 //! batch gives the same guarantees as single calls. The client sends unfinished items again until
 //! the deadline. Then it resolves the items whose outcome is unknown. In both steps, many items
-//! share a frame. The items are independent: a refused item does not stop the others, and frames
-//! may overtake each other.
+//! share a frame. The items are independent: a refused item does not stop the others, and the
+//! server may execute the frames in another order than they were sent.
 
 use std::time::Duration;
 
@@ -45,6 +45,7 @@ impl Client {
     ///
     /// Each result is the same as that of [`Client::reserve_with`].
     pub async fn reserve_many(&self, orders: &[Reserve]) -> Vec<Result<ReserveOutcome, Error>> {
+        // An id that may have been sent before starts with attempt 1, and a new id with attempt 0.
         let attempts = orders
             .iter()
             .map(|order| Attempts::new(Idempotency::ById, u8::from(!order.has_new_id())));
@@ -123,9 +124,9 @@ impl Client {
                 Err(_) => *result = Err(Error::Unresolved { id: *id }),
             }
         }
-        // If an id was possibly sent before this call, another request may have used it. So the
-        // client sends such an order again, and the server compares its parameters with the stored
-        // ones. See `resolve_in_doubt`. `compared` contains the positions of these orders in
+        // If an id is not new, its outcome may belong to an earlier request with other parameters.
+        // So the client sends such an order again, and the server compares its parameters with the
+        // stored ones. See `resolve_in_doubt`. `compared` contains the positions of these orders in
         // `in_doubt`.
         let compared: Vec<usize> = (0..in_doubt.len())
             .filter(|nth| results[*nth].is_ok() && !orders[in_doubt[*nth]].has_new_id())

@@ -96,8 +96,8 @@ impl Builder {
     }
 
     /// Sets the number of connections to the leader, 1 to 64. Calls are distributed over them. With
-    /// fewer connections, more calls share a frame. More connections help if one of them uses a
-    /// whole core of this machine.
+    /// fewer connections, more calls share a frame. More connections help only if the task of one
+    /// connection keeps a whole core of this machine busy.
     pub fn connections(mut self, connections: usize) -> Self {
         self.connections = connections;
         self
@@ -125,9 +125,9 @@ impl Builder {
         self
     }
 
-    /// Sets how late a reply may be before the client closes the connection and opens another one.
-    /// If there are several addresses, the client leaves a silent server much earlier: as soon as
-    /// it finds that another server is the leader.
+    /// Sets how long the client waits for an overdue reply before it closes the connection and
+    /// opens another one. If there are several addresses, the client stops waiting for a silent
+    /// server much earlier: as soon as it finds that another server is the leader.
     pub fn reply_grace(mut self, grace: Duration) -> Self {
         self.reply_grace = grace;
         self

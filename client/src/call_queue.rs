@@ -1,5 +1,6 @@
-//! The calls of one connection that are not written yet. They wait in a common queue first, and
-//! then in one queue for each kind.
+//! The calls of one connection that are not written yet. They wait in a common queue first. Then
+//! they are sorted into one queue for each frame kind, because only calls of the same kind can
+//! share a frame.
 //!
 //! The calls survive reconnects and wait until their own deadlines. Deliberately not here: writing
 //! them.

@@ -35,10 +35,11 @@ pub(crate) const TIME_MAX: Duration = Duration::from_millis(BUDGET_MS_MAX as u64
 ///
 /// # Dropping a call
 /// If you drop the future of a call before the request is sent, it is never sent. If it was already
-/// sent, the server still executes it. This is harmless for queries, puts and seals. A reservation,
-/// however, may then hold units under an id that you do not know, until the hold expires. If your
-/// application drops calls, choose the id yourself with [`crate::Reserve::with_new_id`] and store
-/// it. Then you can resolve or cancel the reservation.
+/// sent, the server still executes it. This is harmless for queries and for calls that you can
+/// repeat, such as `put_product` and `seal`. A reservation, however, may then hold units under an
+/// id that you do not know, until the hold expires. If your application drops calls, choose the id
+/// yourself with [`crate::Reserve::with_new_id`] and store it. Then you can resolve or cancel the
+/// reservation.
 #[derive(Clone, Debug)]
 pub struct Client {
     shared: Arc<ClientShared>,
@@ -90,8 +91,8 @@ impl Client {
         Self { shared: Arc::clone(&self.shared), deadline: deadline.clamp(TIME_MIN, TIME_MAX) }
     }
 
-    /// Returns the deadline of a call. A call whose reply is lost may additionally take the resolve
-    /// budget.
+    /// Returns the deadline of a call. If a reply is lost, the call may take longer to find out its
+    /// outcome: up to the time set with `Builder::resolve_budget`.
     pub fn deadline(&self) -> Duration {
         self.deadline
     }

@@ -130,7 +130,8 @@ impl ConnectionHandle {
         self.enqueue(kind, request, deadline).await?.wait_until(deadline).await
     }
 
-    /// Returns whether new calls would have to wait for a connection.
+    /// Returns whether the task has been searching for a leader for longer than
+    /// `SEARCH_SLOW_AFTER`. New calls then prefer other connections.
     pub(crate) fn is_failing(&self) -> bool {
         self.state.is_failing.load(Ordering::Relaxed)
     }
@@ -200,9 +201,9 @@ impl ConnectionTask {
                 KnownServer { address: connection.address.clone(), node: connection.server.node };
             self.state.set_failing(false);
             self.state.set_server(Some(server.address.clone()));
-            let (reason, has_served) = self.serve(connection, &server).await;
+            let (reason, has_useful_answer) = self.serve(connection, &server).await;
             self.state.set_server(None);
-            next = self.record_disconnect(&server, reason, has_served)?;
+            next = self.record_disconnect(&server, reason, has_useful_answer)?;
         }
         Ok(())
     }
@@ -212,8 +213,9 @@ impl ConnectionTask {
         if self.call_queue.has_waiting_calls() {
             return true;
         }
-        // Clear the failing flag while the task is idle. New calls avoid a failing connection, but
-        // only a new call makes the task connect again.
+        // Clear the failing flag while the task is idle. New calls avoid a failing connection, and
+        // only a new call makes the task connect again. So with the flag set, this connection might
+        // never be used again.
         self.state.set_failing(false);
         self.call_queue.wait_for_call().await
     }
@@ -285,7 +287,7 @@ impl ConnectionTask {
         &self,
         server: &KnownServer,
         reason: DisconnectReason,
-        has_served: bool,
+        has_useful_answer: bool,
     ) -> Result<Option<EstablishedConnection>, NoClients> {
         let (failure, leader, next) = match reason {
             DisconnectReason::NoClients => return Err(NoClients),
@@ -299,7 +301,7 @@ impl ConnectionTask {
         };
         if let Route::Leader = self.route {
             self.context.router.record_failure(&server.address, failure);
-            if !has_served {
+            if !has_useful_answer {
                 self.context.router.count_useless_connection();
             }
             if let Some(leader) = leader {

@@ -46,13 +46,13 @@ pub(crate) struct ConnectionLoop {
     /// How many bytes of `outbound` are written.
     written: usize,
     watchdog: LeaderWatchdog,
-    /// Whether to leave the server when it stops being the leader.
+    /// Whether to close the connection when the server stops being the leader.
     needs_leader: bool,
     /// Set when the server has stopped being the leader. Then no calls are sent any longer, and the
     /// loop waits until this time for the outstanding replies.
     drain_until: Option<Instant>,
     /// Whether the server has answered anything except "not the leader".
-    has_served: bool,
+    has_useful_answer: bool,
 }
 
 impl ConnectionLoop {
@@ -70,7 +70,7 @@ impl ConnectionLoop {
             watchdog,
             needs_leader,
             drain_until: None,
-            has_served: false,
+            has_useful_answer: false,
         }
     }
 
@@ -84,7 +84,7 @@ impl ConnectionLoop {
         on_first_answer: impl Fn(),
     ) -> (DisconnectReason, bool) {
         let reason = self.serve(transport, call_queue, on_first_answer).await;
-        (reason, self.has_served)
+        (reason, self.has_useful_answer)
     }
 
     async fn serve(
@@ -193,8 +193,8 @@ impl ConnectionLoop {
         self.watchdog.cancel_search();
         if self.needs_leader && self.session.reported_leader().is_some() {
             self.drain_until = self.drain_until.or_else(|| Some(Instant::now() + DRAIN_TIMEOUT));
-        } else if !self.has_served && self.session.has_received() {
-            self.has_served = true;
+        } else if !self.has_useful_answer && self.session.has_received() {
+            self.has_useful_answer = true;
             on_first_answer();
         }
         Ok(())

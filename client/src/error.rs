@@ -142,7 +142,7 @@ pub enum Error {
         id: ReservationId,
     },
     /// The id contains its creation time, and the servers no longer remember ids that are this old.
-    /// Only the order system knows whether the id has bought something.
+    /// Only your order system knows whether units were sold under this id.
     #[error(
         "{id} is too old: the servers remember ids from {} on; ask your order table, or check \
         the clock of this machine if the id is new", Utc(*.remembers_from_ms)
@@ -155,7 +155,7 @@ pub enum Error {
     },
     /// The servers know no outcome of this id. The id contains no creation time, so they cannot
     /// tell whether they have forgotten an outcome. If the id was first used at or after
-    /// `remembers_from_ms`, it has taken nothing. If the call was a cancel or a resolve, the id is
+    /// `remembers_from_ms`, it has taken no units. If the call was a cancel or a resolve, the id is
     /// now blocked for as long as the servers remember outcomes.
     #[error(
         "{id} has taken nothing since {}, and the servers remember nothing earlier; if the id is \
@@ -167,8 +167,8 @@ pub enum Error {
         /// The servers remember ids from this ledger time on, in milliseconds since 1970.
         remembers_from_ms: u64,
     },
-    /// No reply to a query, a put or a seal arrived before the deadline. You can safely repeat the
-    /// call.
+    /// No reply arrived before the deadline, and the call is a query or has the same effect when it
+    /// is repeated, such as `put_product` or `seal`. You can safely repeat the call.
     #[error("no reply arrived before the deadline; you can safely repeat the call")]
     Unanswered,
     /// The runtime on which the client was created has ended. Nothing was done.

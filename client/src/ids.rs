@@ -21,15 +21,17 @@ use sluice_protocol::ReservationId;
 /// The number of counter bits.
 const COUNTER_BITS: u32 = 16;
 
-/// The counter starts in the lower half of its range. So a generator can create at least 32,768 ids
-/// in one millisecond before the counter overflows into the time bits.
+/// In each millisecond, the counter starts at a random value in the lower half of its range. So a
+/// generator can create at least 32,768 ids in one millisecond before the counter overflows into
+/// the time bits.
 const START_MASK: u64 = (1 << (COUNTER_BITS - 1)) - 1;
 
 /// The number of scrambled bits.
 const SCRAMBLED_BITS: u32 = 58;
 
 /// If the clock goes back by more than this many milliseconds, the time in new ids goes back too.
-/// The servers would otherwise refuse these ids as coming from the future.
+/// Otherwise new ids would keep the earlier, wrong time, and the servers could refuse them because
+/// this time is in the future.
 const CLOCK_STEP_MS_MAX: u64 = 10_000;
 
 /// Generates unique ids. It is lock-free, and threads can share it.

@@ -34,8 +34,8 @@ const HEDGE_DELAY: Duration = Duration::from_millis(40);
 /// other servers which node is the leader.
 const KNOWN_LEADER_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// The first timeout for connecting and the handshake. Each round in which no server answers adds
-/// the same time again, up to [`HANDSHAKE_TIMEOUT_FACTOR_MAX`] times the first timeout.
+/// The first timeout for connecting and the handshake. It grows after each round in which no server
+/// answers: 1 s, 2 s, and at most 3 s ([`HANDSHAKE_TIMEOUT_FACTOR_MAX`]).
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 const HANDSHAKE_TIMEOUT_FACTOR_MAX: u32 = 3;
 
@@ -43,7 +43,8 @@ const HANDSHAKE_TIMEOUT_FACTOR_MAX: u32 = 3;
 #[derive(Debug)]
 pub(crate) struct NoUsableServer;
 
-/// Searches until it finds a leader other than `avoid`.
+/// Searches until it finds a leader. `avoid` is a leader that has stopped responding: the search
+/// does not return this server.
 pub(crate) async fn find_leader(
     context: &ConnectionContext,
     avoid: Option<&KnownServer>,
@@ -88,7 +89,7 @@ enum ProbeResult {
     Failed,
 }
 
-/// Records the result of asking a server in the router.
+/// Interprets the result of the handshake with a server, and records it in the router.
 fn record_probe(
     router: &Router,
     address: &ServerAddress,
@@ -140,7 +141,7 @@ struct LeaderSearch<'a> {
     /// Whether any server has answered in this round.
     any_answered: bool,
     /// The number of rounds in which no server answered.
-    silent_rounds: u32,
+    unanswered_rounds: u32,
     /// The time at which the next server is asked, even if others have not answered.
     next_probe_at: Instant,
 }
@@ -155,7 +156,7 @@ impl<'a> LeaderSearch<'a> {
             probed: Vec::new(),
             suggested_leader: None,
             any_answered: false,
-            silent_rounds: 0,
+            unanswered_rounds: 0,
             next_probe_at: Instant::now(),
         }
     }
@@ -169,7 +170,7 @@ impl<'a> LeaderSearch<'a> {
                         ProbeResult::Leader(connection) => return Ok(*connection),
                         ProbeResult::Follower(addresses) => self.follow_suggestion(addresses),
                         ProbeResult::Failed if self.context.router.is_permanently_unusable() => {
-                            // This count makes the next search start with a pause.
+                            // Because of this count, the next search starts with a pause.
                             self.context.router.count_useless_connection();
                             return Err(NoUsableServer);
                         }
@@ -187,7 +188,7 @@ impl<'a> LeaderSearch<'a> {
         self.next_probe_at = now + HEDGE_DELAY;
         let Some(address) = self.remaining.pop_front() else { return self.begin_round(now) };
         let timeout =
-            HANDSHAKE_TIMEOUT * (1 + self.silent_rounds).min(HANDSHAKE_TIMEOUT_FACTOR_MAX);
+            HANDSHAKE_TIMEOUT * (1 + self.unanswered_rounds).min(HANDSHAKE_TIMEOUT_FACTOR_MAX);
         self.probed.push(address.clone());
         self.in_flight.push((address.clone(), Box::pin(handshake(self.context, address, timeout))));
     }
@@ -204,8 +205,8 @@ impl<'a> LeaderSearch<'a> {
         // If servers answered, there was already a pause after each answer.
         self.next_probe_at = now;
         if !self.any_answered {
-            self.next_probe_at += connect_pause(self.silent_rounds, &self.context.jitter);
-            self.silent_rounds += 1;
+            self.next_probe_at += connect_pause(self.unanswered_rounds, &self.context.jitter);
+            self.unanswered_rounds += 1;
         }
         (self.any_answered, self.suggested_leader) = (false, None);
     }
@@ -225,10 +226,11 @@ impl<'a> LeaderSearch<'a> {
         }
     }
 
-    /// Handles a failed server. If the search was waiting for it, the next server is asked at once.
-    /// If the failed server had been named as the leader, there is a short pause first. After a
-    /// crash of the leader, the other servers still name it for some time. Without this pause, the
-    /// client would ask them continuously.
+    /// Handles a failed server. If it is the server that was asked last, the next one is asked at
+    /// once. If the failed server had been named as the leader, there is a short pause first. The
+    /// reason is that after a crash, the other servers still name the dead leader for some time.
+    /// Without the pause, the client would alternate between them and the dead leader in a busy
+    /// loop.
     fn skip_failed(&mut self, address: &ServerAddress) {
         if self.probed.last() == Some(address) {
             let was_suggested = self.suggested_leader.as_ref() == Some(address);

@@ -26,36 +26,37 @@ const PING_AFTER: Duration = Duration::from_millis(50);
 /// How long a server may be silent before the other servers are asked for the leader.
 const SEARCH_AFTER: Duration = Duration::from_millis(100);
 
-/// The watchdog of one connection. The connection loop calls [`Self::check`] when the time of
-/// [`Self::next_check_at`] has come, [`Self::cancel_search`] after each received message, and waits
-/// for [`Self::new_leader`].
+/// The watchdog of one connection. The connection loop calls [`Self::check`] at the time that
+/// [`Self::next_check_at`] returns, and [`Self::cancel_search`] after each received message. While
+/// it waits for its socket, it also waits for [`Self::new_leader`].
 pub(crate) struct LeaderWatchdog {
     context: Arc<ConnectionContext>,
     server: KnownServer,
-    /// Whether there is another server to ask.
+    /// `false` if the watchdog does nothing: there is no other server to ask, or the connection
+    /// does not need the leader.
     is_enabled: bool,
-    /// The start of the silence for which the last ping was sent. If the server becomes silent
-    /// again later, a new ping is sent.
-    pinged_since: Option<Instant>,
+    /// The value of `ClientSession::silent_since` when the last ping was due. It identifies a
+    /// period of silence, so that the watchdog sends only one ping in each period.
+    pinged_silence_start: Option<Instant>,
     search: Option<Pin<Box<dyn Future<Output = EstablishedConnection> + Send>>>,
 }
 
 impl LeaderWatchdog {
     pub(crate) fn new(context: Arc<ConnectionContext>, server: KnownServer) -> Self {
         let is_enabled = context.router.has_other_than(&server.address);
-        Self { context, server, is_enabled, pinged_since: None, search: None }
+        Self { context, server, is_enabled, pinged_silence_start: None, search: None }
     }
 
     /// Creates a watchdog that does nothing.
     pub(crate) fn disabled(context: Arc<ConnectionContext>, server: KnownServer) -> Self {
-        Self { context, server, is_enabled: false, pinged_since: None, search: None }
+        Self { context, server, is_enabled: false, pinged_silence_start: None, search: None }
     }
 
     /// Returns the time of the next check.
     pub(crate) fn next_check_at(&self, session: &ClientSession) -> Option<Instant> {
         let silent_since =
             session.silent_since().filter(|_| self.is_enabled && self.search.is_none())?;
-        let has_pinged = self.pinged_since == Some(silent_since);
+        let has_pinged = self.pinged_silence_start == Some(silent_since);
         Some(silent_since + if has_pinged { SEARCH_AFTER } else { PING_AFTER })
     }
 
@@ -66,12 +67,12 @@ impl LeaderWatchdog {
             return;
         }
         let silent_since = session.silent_since();
-        if self.pinged_since == silent_since {
+        if self.pinged_silence_start == silent_since {
             self.search =
                 Some(Box::pin(find_other_leader(Arc::clone(&self.context), self.server.clone())));
             return;
         }
-        self.pinged_since = silent_since;
+        self.pinged_silence_start = silent_since;
         if out.is_empty() {
             session.write_ping(now, out);
         }

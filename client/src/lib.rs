@@ -60,11 +60,12 @@
 //! 1. Values and errors
 //!    - `server_failure`, `url`, `error`: addresses, and the reasons why a server or a call fails
 //!    - `ids`, `utc`, [`outcome`], [`view`], [`statement`]: what the application sends and receives
-//!    - `call`, `request`: the same in the format of the protocol
+//!    - `call`, `request`: requests and replies in the format of the protocol
 //! 2. Transport
 //!    - `pauses`, `router`: pauses between attempts, and the known servers
 //!    - `connector`, `connection_context`: TCP, and what all connections of a client share
-//!    - `reply_channel`, `send_queues`, `call_queue`: the way of a call, and of its reply
+//!    - `reply_channel`, `send_queues`, `call_queue`: the queues that take a call to its
+//!      connection, and the channel that returns its reply
 //!    - `session`: converts calls to bytes, and bytes to replies
 //!    - `handshake`, `leader_search`, `leader_watchdog`: the connection to one address, the search
 //!      for the leader, and the detection of a leader that stops answering

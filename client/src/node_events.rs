@@ -23,7 +23,7 @@ use crate::router::Router;
 use crate::server_failure::ServerAttempt;
 use crate::url::ServerAddress;
 
-/// The longest time until the node must accept the connection, or answer a request.
+/// How long the node may take to accept the connection, or to answer a request.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The answer of a node to a request for its events from one sequence on.
@@ -33,13 +33,14 @@ pub enum NodeEvents {
     Events(Vec<EventRecord>),
     /// Retention on the node has deleted all events before this sequence.
     RetainedFrom(u64),
-    /// The node has none of the events before this sequence, and will not create them later.
+    /// The node lacks the events from the requested sequence up to, but not including, this one. It
+    /// will not create them from its log later.
     NoneBefore(u64),
     /// The node may get the events later: it is busy, or it has not applied enough of the log yet.
     Unknown,
 }
 
-/// A connection to one node. It never uses another one.
+/// A connection to one node. Unlike a `Client`, it never switches to another node.
 #[derive(Debug)]
 pub struct NodeEventReader(ConnectionHandle);
 
@@ -75,7 +76,8 @@ impl NodeEventReader {
     /// [`Error::Unanswered`] if the node does not answer in time. [`ConsumeError::Damaged`] if an
     /// event is damaged, or does not have the expected sequence.
     pub async fn read_from(&self, sequence: u64) -> Result<NodeEvents, ConsumeError> {
-        // A fetch without a consumer group has group 0 and epoch 0.
+        // A fetch without a consumer group has group 0 and epoch 0. With `LOCAL_ONLY`, the node
+        // does not wait until it has fetched missing events from other nodes.
         let item = FetchItem::new(MemberItem::new(0, FetchItem::LOCAL_ONLY), 0)
             .starting_after(sequence - 1, 0);
         let deadline = Instant::now() + RESPONSE_TIMEOUT;
@@ -94,8 +96,10 @@ fn decode_answer(
     match header.answer.status() {
         Some(Status::Done) if events.is_empty() => {
             let [scanned_upto, last, next_stored] = header.answer.numbers();
-            let has_none = scanned_upto < sequence && sequence <= last && sequence < next_stored;
-            Ok(if has_none { NodeEvents::NoneBefore(next_stored) } else { NodeEvents::Unknown })
+            // The node has applied the event (`sequence <= last`), but its files continue only at a
+            // later sequence.
+            let lacks_event = scanned_upto < sequence && sequence <= last && sequence < next_stored;
+            Ok(if lacks_event { NodeEvents::NoneBefore(next_stored) } else { NodeEvents::Unknown })
         }
         Some(Status::Done) => {
             for (event, expected) in events.iter().zip(sequence..) {

@@ -10,8 +10,8 @@ use crate::ids::{random_u64, scramble};
 /// The first pause after a failed round of connection attempts, in milliseconds.
 const CONNECT_PAUSE_MS: u64 = 20;
 
-/// The longest pause between such rounds in milliseconds. It ensures that the client finds a
-/// restarted server within 0.1 s.
+/// The longest pause between two rounds of connection attempts, in milliseconds. With its random
+/// part, the pause is at most 96 ms, so the client finds a restarted server within 0.1 s.
 const CONNECT_PAUSE_MS_MAX: u64 = 64;
 
 /// The shortest and the longest pause before the next server is asked, while servers answer but
@@ -31,9 +31,9 @@ pub(crate) fn poll_pause(jitter: &Jitter) -> Duration {
     )
 }
 
-/// Computes a pause. It doubles with each round up to `max_ms`, and is at least `pause_ms_min`.
-/// A random part of up to one half is added, so that clients that failed at the same time do not
-/// retry at the same time.
+/// Computes a pause. It is `first_ms` in round 0, and doubles with each round up to `max_ms`. It is
+/// at least `pause_ms_min`, even if that is greater than `max_ms`. A random time of up to half the
+/// pause is added, so that clients that failed at the same time do not retry at the same time.
 pub(crate) fn backoff(
     round: u32,
     first_ms: u64,

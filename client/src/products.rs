@@ -42,8 +42,8 @@ impl Client {
 }
 
 impl Products {
-    /// Returns the next product, or `None` after the last. Each page reflects the ledger at its own
-    /// log position.
+    /// Returns the next product, or `None` after the last. The pages are read at different times,
+    /// so together they do not show the ledger at a single log index.
     ///
     /// # Errors
     /// No answer arrived in time. The next call continues at the same position.

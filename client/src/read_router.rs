@@ -17,8 +17,8 @@ use crate::connection::{ConnectionHandle, Route};
 use crate::connection_context::ConnectionContext;
 use crate::url::ServerAddress;
 
-/// Selects the servers that answer reads. Each answer reflects a state at or after the time of the
-/// call, whichever server gives it.
+/// Selects the servers that answer reads. With both choices, an answer includes all changes that
+/// were committed before the call started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReadFrom {
     /// The leader answers. This is the default.
@@ -61,13 +61,14 @@ struct ServerBackoff {
 }
 
 impl ServerBackoff {
-    fn is_active(&self, now: Instant) -> bool {
+    fn is_avoided_at(&self, now: Instant) -> bool {
         self.retry_at.is_some_and(|retry_at| retry_at > now)
     }
 
-    /// Records a failure. The failures of concurrent calls count only once.
+    /// Records a failure. A failure while the server is already avoided is ignored. So concurrent
+    /// calls that fail together count as one failure.
     fn record_failure(&mut self, now: Instant) {
-        if !self.is_active(now) {
+        if !self.is_avoided_at(now) {
             self.retry_at =
                 Some(now + BACKOFF_MIN * (1 << self.failures.min(BACKOFF_DOUBLINGS_MAX)));
             self.failures += 1;
@@ -104,7 +105,7 @@ impl ReadRouter {
         for offset in 0..count {
             let server = &self.servers[start.wrapping_add(offset) % count];
             let now = Instant::now();
-            if server.backoff().is_active(now) {
+            if server.backoff().is_avoided_at(now) {
                 continue;
             }
             // The remaining time is divided equally among the remaining servers and the leader.
@@ -148,13 +149,13 @@ mod tests {
     fn a_failing_server_is_avoided_for_longer_each_time_up_to_a_maximum() {
         let mut backoff = ServerBackoff::default();
         let mut now = Instant::now();
-        assert!(!backoff.is_active(now));
+        assert!(!backoff.is_avoided_at(now));
         for expected_ms in [250, 500, 1_000, 2_000, 4_000, 4_000] {
             backoff.record_failure(now);
             backoff.record_failure(now);
-            assert!(backoff.is_active(now + Duration::from_millis(expected_ms - 1)));
+            assert!(backoff.is_avoided_at(now + Duration::from_millis(expected_ms - 1)));
             now += Duration::from_millis(expected_ms);
-            assert!(!backoff.is_active(now), "{expected_ms} ms");
+            assert!(!backoff.is_avoided_at(now), "{expected_ms} ms");
         }
     }
 }

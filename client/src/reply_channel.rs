@@ -47,8 +47,8 @@ impl ReplySlot {
     }
 }
 
-/// The connection's end. If it is dropped without a reply, the caller learns whether the request
-/// may have been sent.
+/// The connection's end. If it is dropped without a reply, the call fails: with `InDoubt` if it was
+/// claimed, and otherwise with `NotSent`.
 pub(crate) struct ReplySender(Arc<ReplySlot>);
 
 impl ReplySender {
@@ -76,7 +76,8 @@ impl ReplySender {
         self.complete(|_| result);
     }
 
-    /// Stores the result and wakes the caller. `make_result` receives whether the call was claimed.
+    /// Stores the result and wakes the caller. The argument of `make_result` is `true` if the call
+    /// was claimed.
     fn complete(&self, make_result: impl FnOnce(bool) -> CallResult) {
         let mut stage = self.0.lock();
         let (waker, is_claimed) = match &mut *stage {
@@ -105,7 +106,8 @@ impl Drop for ReplySender {
 pub(crate) struct ReplyReceiver(Arc<ReplySlot>);
 
 impl ReplyReceiver {
-    /// Waits for the reply. At the deadline, returns whether the request may have been executed.
+    /// Waits for the reply. At the deadline, it fails with `NotSent` if the request was never
+    /// written, and otherwise with `InDoubt`.
     pub(crate) async fn wait_until(mut self, deadline: Instant) -> CallResult {
         match timeout_at(deadline, &mut self).await {
             Ok(result) => result,
@@ -113,7 +115,8 @@ impl ReplyReceiver {
         }
     }
 
-    /// Stops waiting, and returns what is known at this moment.
+    /// Stops waiting. Returns the reply if it has already arrived. Otherwise fails with `NotSent`
+    /// if the request was never written, or with `InDoubt`.
     pub(crate) fn cancel(self) -> CallResult {
         match self.close() {
             CallStage::Queued(_) => Err(CallFailure::NotSent),

@@ -35,16 +35,16 @@ impl Reserve {
         }
     }
 
-    /// Sets an id that may have been sent before, also by another process. Use it for an id that
-    /// your database stores with the order. The outcome does not change if the id is sent again.
+    /// Sets an id that this process or another one may have sent before. Use it for an id that your
+    /// database stores with the order. The outcome does not change if the id is sent again.
     pub fn with_id(mut self, id: ReservationId) -> Self {
         (self.id, self.id_is_new) = (id, false);
         self
     }
 
     /// Sets an id that was never sent before. The server needs less work to refuse such a request
-    /// than one with [`Reserve::with_id`]. If the id *was* sent before, the two requests could get
-    /// different refusals.
+    /// than one with [`Reserve::with_id`]. If the id *was* sent before, the earlier request and
+    /// this one could get different refusals.
     pub fn with_new_id(mut self, id: ReservationId) -> Self {
         (self.id, self.id_is_new) = (id, true);
         self

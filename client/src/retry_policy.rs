@@ -1,4 +1,5 @@
-//! Decides whether a call is retried, and what its caller may conclude if it is not.
+//! Decides whether a call is retried. If it is not, says whether its request may have been
+//! executed.
 //!
 //! [`Attempts`] records the attempts of one item: how often its id was sent, and whether the
 //! outcome of an attempt is unknown. It only decides. The caller sends the requests, and asks after
@@ -6,8 +7,9 @@
 //!
 //! - After `Busy`, `Full` and `NotLeader` nothing was done. The call is retried after a pause.
 //! - An attempt that was not sent does not count, so the next one has the same number.
-//! - If the outcome of an attempt is unknown, only a final answer or a resolve request ends the
-//!   call.
+//! - After an attempt with an unknown outcome, the call can no longer end with "nothing was done".
+//!   It ends with a final answer, or as `InDoubt`. For a request with an id, the caller then
+//!   resolves the id.
 //! - After `Queueing` nothing was done either, but the caller gets this answer and decides how long
 //!   to wait.
 //!
@@ -31,7 +33,7 @@ const CALL_PAUSE_MS_MAX: u64 = 500;
 /// it as soon as it has found a leader.
 const LEADER_PAUSE_MS_MAX: u64 = 40;
 
-/// Why a request can be sent again.
+/// The reason why it is safe to send a request twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Idempotency {
     /// The request has an id. If its outcome is unknown, the client resolves the id.
@@ -47,7 +49,7 @@ pub(crate) struct Attempts {
     idempotency: Idempotency,
     /// The number of the next attempt.
     number: u8,
-    /// Whether the outcome of an attempt is unknown.
+    /// Whether any attempt so far may have been executed without a final answer.
     in_doubt: bool,
     /// The number of pauses after the answers `Busy`, `Full` and `OutcomeUnknown`.
     busy_pauses: u32,
@@ -106,6 +108,7 @@ impl Attempts {
             Err(CallFailure::InDoubt) => {
                 self.count_attempt();
                 self.in_doubt = true;
+                // The reason `NotSent` is never reported here, because `in_doubt` is set.
                 self.pause_for_leader(NotDoneReason::NotSent, time_left, jitter)
             }
             Err(CallFailure::NoUsableServer) => self.stop(NotDoneReason::NoUsableServer),
@@ -162,6 +165,8 @@ impl Attempts {
         self.number = self.number.saturating_add(1);
     }
 
+    /// Pauses after the answer `Busy`, `Full` or `OutcomeUnknown`. The pause grows up to
+    /// `CALL_PAUSE_MS_MAX`.
     fn pause_for_server(
         &mut self,
         reason: NotDoneReason,
@@ -180,6 +185,8 @@ impl Attempts {
         self.pause_or_stop(reason, pause, time_left)
     }
 
+    /// Pauses because there is no connection to a leader. The pause grows only up to
+    /// `LEADER_PAUSE_MS_MAX`.
     fn pause_for_leader(
         &mut self,
         reason: NotDoneReason,
@@ -191,6 +198,7 @@ impl Attempts {
         self.pause_or_stop(reason, pause, time_left)
     }
 
+    /// Returns the pause if it ends before the deadline of the call. Otherwise ends the call.
     fn pause_or_stop(
         &self,
         reason: NotDoneReason,

@@ -12,7 +12,8 @@ use tokio::sync::{Mutex as AsyncMutex, MutexGuard as AsyncMutexGuard, watch};
 use crate::server_failure::{ServerAttempt, ServerFailure};
 use crate::url::{ADDRESSES_MAX, ServerAddress};
 
-/// The router remembers at most this many servers in addition to [`ADDRESSES_MAX`].
+/// The router also remembers servers that are not in the URL, but were named as the leader. It
+/// remembers at most [`ADDRESSES_MAX`] plus this many servers.
 const OTHER_SERVERS_MAX: usize = ADDRESSES_MAX;
 
 /// The address of a server, and the node id that the server sent in its handshake.
@@ -32,7 +33,7 @@ pub(crate) struct Router {
     search_lock: AsyncMutex<()>,
 }
 
-/// The part of a [`Router`] that is behind its lock.
+/// The part of a [`Router`] that its lock protects.
 #[derive(Debug)]
 struct RouterState {
     /// The addresses of the URL. Never empty.
@@ -46,8 +47,9 @@ struct RouterState {
     suggested_leader: Option<ServerAddress>,
     /// The last known address of each node.
     servers: Vec<KnownServer>,
-    /// The number of connections that were opened but could not be used, and of searches that found
-    /// no usable server. An answer from a leader resets it to 0.
+    /// The number of connections that ended before a leader had answered a call on them, and of
+    /// searches that found no usable server. The pause before the next search grows with this
+    /// number. An answer from a leader resets it to 0.
     useless_connections: u32,
     /// The last failure of each address since a leader was found.
     failures: Vec<(ServerAddress, ServerFailure)>,
@@ -190,7 +192,7 @@ impl Router {
         self.lock().useless_connections
     }
 
-    /// Records that a leader answered.
+    /// Resets the count of useless connections. Call this when a leader has answered a call.
     pub(crate) fn reset_useless_connections(&self) {
         self.lock().useless_connections = 0;
     }

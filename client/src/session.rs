@@ -13,7 +13,7 @@
 //!    any order. After an error the connection must be closed.
 //! 4. [`ClientSession::check_overdue`] is called at the time that [`ClientSession::next_due`]
 //!    returns.
-//! 5. Dropping the session completes all calls without a reply. Their outcome is unknown.
+//! 5. Dropping the session ends all calls that still wait for a reply. Their outcome is unknown.
 //!
 //! No received bytes can cause a panic. Deliberately not here: sockets, clocks and retries.
 
@@ -41,8 +41,8 @@ mod sent_frame;
 #[cfg(test)]
 mod tests;
 
-/// The session starts no further frame if there are this many bytes to send. Calls that arrive
-/// while the socket is busy then share the next frames.
+/// The session starts no further frame while at least this many bytes wait to be sent. Calls that
+/// arrive while the socket is busy then share the next frames.
 const OUTBOUND_MAX: usize = 256 * 1024;
 
 /// The server's time budget is the remaining time of a call minus a margin, so that its `Busy`
@@ -94,8 +94,8 @@ pub(crate) fn hello(name: &str) -> Vec<u8> {
     frame
 }
 
-/// The state of a connection after the handshake. The documentation of this module says in which
-/// order to call the methods.
+/// The state of a connection after the handshake. It tracks the frames in flight. The connection
+/// loop owns it, and calls `write_calls`, `receive` and `check_overdue` until the connection ends.
 pub(crate) struct ClientSession {
     limits: ServerLimits,
     /// How long the client still waits for a reply after the server's time budget has passed.
@@ -107,18 +107,20 @@ pub(crate) struct ClientSession {
     /// The number of frames written so far. It makes each correlation unique. A correlation is the
     /// number in a frame header by which a reply is matched to its request.
     frames_written: u64,
-    /// A lower bound for the time at which the next reply becomes overdue. A bound is enough, and
-    /// costs only one comparison for each frame.
+    /// A lower bound for the time at which the next reply becomes overdue. It is not updated when a
+    /// reply arrives, so it can be too early. `check_overdue` then computes the exact time.
     next_due: Option<Instant>,
+    /// Whether the server has sent at least one complete reply.
     has_received: bool,
     /// Set if the server answered that it is not the leader, with the id of the leader if it knew
     /// it.
     reported_leader: Option<Option<NodeId>>,
     /// The time since which the server has sent nothing. It is set when a frame arrives, and when a
-    /// frame is written while `prompt_frames` is 0.
+    /// frame is written while `non_polling_frames` is 0.
     silent_since: Instant,
-    /// The number of frames in flight that are not long polls.
-    prompt_frames: usize,
+    /// The number of frames in flight that are not long polls. A long poll is a fetch that may wait
+    /// at the server for new events.
+    non_polling_frames: usize,
 }
 
 /// The number of bits in a correlation for the index of the entry in `frames`.
@@ -191,7 +193,7 @@ impl ClientSession {
             has_received: false,
             reported_leader: None,
             silent_since: Instant::now(),
-            prompt_frames: 0,
+            non_polling_frames: 0,
         }
     }
 
@@ -200,8 +202,8 @@ impl ClientSession {
         self.has_received
     }
 
-    /// Returns whether the server answered that it is not the leader. The inner value is the id of
-    /// the leader, if the server knew it.
+    /// Returns `Some` if the server has answered `NotLeader`. The inner value is the id of the
+    /// leader, if the server knew it.
     pub(crate) fn reported_leader(&self) -> Option<Option<NodeId>> {
         self.reported_leader
     }
@@ -210,7 +212,7 @@ impl ClientSession {
     /// flight. If only long polls are in flight, the silence starts when the first of them has
     /// waited for its full time.
     pub(crate) fn silent_since(&self) -> Option<Instant> {
-        if self.prompt_frames > 0 {
+        if self.non_polling_frames > 0 {
             return Some(self.silent_since);
         }
         let long_poll_ended_at =
@@ -275,7 +277,7 @@ impl ClientSession {
             self.limits.items_max_of(kind).map_or((0, 1), |max| (max, max));
         let start = out.len();
         out.resize(start + HEADER_LEN, 0);
-        let had_no_prompt_frames = self.prompt_frames == 0;
+        let had_only_long_polls = self.non_polling_frames == 0;
         let entry = self.take_entry(kind, now);
         let frame = &mut self.frames[usize::from(entry)];
         let mut count = 0;
@@ -308,12 +310,13 @@ impl ClientSession {
                 is_batch: request.is_batch(),
             });
         }
+        // There is no deadline if no call was written. Then the empty frame is removed.
         let Some(deadline) = deadline else {
             out.truncate(start);
             self.free_entries.push(entry);
             return;
         };
-        if had_no_prompt_frames {
+        if had_only_long_polls {
             self.silent_since = now;
         }
         let budget_ms = budget_ms(deadline - now);
@@ -335,7 +338,7 @@ impl ClientSession {
         let frame = &mut self.frames[usize::from(entry)];
         frame.correlation = (self.frames_written << ENTRY_BITS) | u64::from(entry);
         (frame.count, frame.due) = (count, due);
-        self.prompt_frames += usize::from(frame.long_poll_wait.is_zero());
+        self.non_polling_frames += usize::from(frame.long_poll_wait.is_zero());
         self.next_due = Some(self.next_due.map_or(due, |earliest| earliest.min(due)));
         frame.correlation
     }
@@ -410,7 +413,7 @@ impl ClientSession {
             return Err(ServerFailure::Protocol(text));
         }
         frame.correlation = 0;
-        self.prompt_frames -= usize::from(frame.long_poll_wait.is_zero());
+        self.non_polling_frames -= usize::from(frame.long_poll_wait.is_zero());
         self.free_entries.push(entry);
         let not_leader = deliver_reply(frame, body, now)?;
         if let Some(answer) = not_leader {
@@ -439,7 +442,7 @@ fn known_node(node: NodeId) -> Option<NodeId> {
 }
 
 /// Returns the header of the first frame in `inbound`, or `None` if the frame is not complete.
-/// Checks the frame.
+/// Fails if the header or the body is invalid, or if the frame is a request.
 fn parse_frame(inbound: &BytesMut) -> Result<Option<FrameHeader>, DecodeError> {
     let Some(header) = FrameHeader::parse(inbound)? else { return Ok(None) };
     if header.kind.is_request() {

@@ -39,7 +39,7 @@ pub enum TailBatch {
 }
 
 impl Client {
-    /// Starts to read all events from a position, without a consumer group.
+    /// Returns a reader for all events from `start` on. It needs no consumer group.
     ///
     /// # Errors
     /// No answer arrived in time.

@@ -1,7 +1,7 @@
-//! The results of reads: products and reservations as of a log position.
+//! The results of reads: products and reservations as they were at one log index.
 //!
-//! A read is valid at its position `at`. Later changes are not included. Deliberately not here:
-//! sending the reads.
+//! The field `at` of a result contains this index. Later changes are not included. Deliberately not
+//! here: sending the reads.
 
 use sluice_protocol::request::SaleTerms;
 use sluice_protocol::response::{

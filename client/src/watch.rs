@@ -75,7 +75,8 @@ impl ReservationWatch {
             self.hold_left = PAUSE_MAX;
             let reservation = self.client.reservation(self.id).await?;
             let Some(reservation) = reservation else { continue };
-            // In the grace period after an outage, a hold lasts beyond its deadline.
+            // The deadline can be in the past, because a hold lasts beyond it in the grace period
+            // after an outage. The watch then polls with its normal pauses.
             if reservation.deadline_ms > reservation.at.time_ms {
                 self.hold_left = Duration::from_millis(
                     reservation.deadline_ms.saturating_sub(reservation.at.time_ms),

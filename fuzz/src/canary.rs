@@ -1,10 +1,10 @@
 //! A target that must fail: a frame parser with one planted bug. The bug exists only in this file.
 //!
 //! If a fuzzer does not find the bug, the fuzzer does not work. For example, it gets no coverage
-//! data, its inputs do not reach the target, or it does not report failures. So the smoke run fails
-//! if this target passes. Only a frame of the right kind and length triggers the bug, and it must
-//! contain a certain 32-bit number at the right position. Random inputs will not do this, but a
-//! fuzzer that traces comparisons finds such a frame soon.
+//! data, its inputs do not reach the target, or it does not report failures. So `fuzz/run smoke`
+//! fails if this target passes. Only a frame of the right kind and length triggers the bug, and it
+//! must contain a certain 32-bit number at the right position. Random inputs will not do this, but
+//! a fuzzer that traces comparisons finds such a frame soon.
 
 use sluice_protocol::FrameKind;
 use sluice_protocol::header::FrameHeader;

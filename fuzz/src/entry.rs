@@ -4,8 +4,8 @@
 //! The input is a sequence of entries: one byte for the mode, two for the length, and then the
 //! bytes. If bit 0 of the mode is set, the bytes get a valid prefix and checksum. So the fuzzer
 //! reaches the parser of the rkyv archive, which contains the commands. If bit 1 is set, the entry
-//! is applied in the term that it contains. So its commands are executed, and not ignored as those
-//! of an old leader.
+//! is applied in the term that it contains. Otherwise the terms usually differ, and the ledger
+//! ignores the commands, because an old leader has proposed them.
 //!
 //! Deliberately not here: sequences of valid commands (`ledger`).
 
@@ -66,7 +66,8 @@ fn with_prefix(archive: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Returns the prepared ledger. It has different products, and ids in every state.
+/// Returns the ledger with which each input starts. It has products with different terms, and ids
+/// in every state.
 pub fn prepared_ledger() -> ObservedLedger {
     let mut observed = ObservedLedger::new(LedgerSettings { records_max: 40, retention_ms: 1000 });
     for (index, (proposer_time_ms, batches)) in (1..).zip(entries()) {

@@ -72,7 +72,7 @@ fn check_frame(header: &FrameHeader, reference_header: &reference::ReferenceHead
     let row = &reference_header.row;
     let result = reencode(header.kind, body);
     let expected = match header.kind {
-        // The session, and not the decoder, returns the faults from 32 on.
+        // Fault codes of 32 and higher come from the session, so the decoder never returns them.
         FrameKind::Hello => reference::parse_hello(body).err().filter(|fault| *fault < 32),
         kind if kind.is_request() && row.item_len != 0 => reference::check_items(row, body).err(),
         _ => result.as_ref().err().map(fault_code),

@@ -47,7 +47,8 @@ struct ScriptRun {
     log: Vec<(u64, Vec<u8>)>,
     /// The time in the last entry.
     proposer_time_ms: u64,
-    /// An image that is not written yet, and the digest of its state.
+    /// A frozen image whose sections are not encoded yet, and the digest of the ledger at the
+    /// freeze.
     image: Option<(Image, u64)>,
 }
 
@@ -86,7 +87,8 @@ impl ScriptRun {
         self.log.push((term, data));
     }
 
-    /// Writes the pending image, loads it, and applies the later entries.
+    /// Encodes the frozen image, loads a ledger from it, and applies the later entries to this
+    /// ledger.
     fn write_image(&mut self) {
         let Some((image, digest)) = self.image.take() else { return };
         let index = image.index();

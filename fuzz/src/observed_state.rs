@@ -78,7 +78,8 @@ impl ObservedState {
         ledger.known_ids().for_each(|id| {
             let (state, view) = ledger.reservation(id).expect("a known id can be read");
             observed.known_ids.insert(id.0);
-            // A hold that is due but was not swept yet is reported as expired without a sequence.
+            // If the deadline of a hold has passed but the sweep has not reached it, the ledger
+            // reports it as expired with sequence 0. Its units still count as held.
             let is_unswept = state == ReservationState::Expired && view.sequence == 0;
             let state = if is_unswept { ReservationState::Held } else { state };
             if !matches!(
@@ -176,8 +177,8 @@ impl ObservedState {
         }
     }
 
-    /// Removes the buyer totals of retired products. Call it after each entry that is neither empty
-    /// nor voided.
+    /// Removes the buyer totals of retired products. Call it after each entry, unless the entry is
+    /// empty or was ignored because of its term (`voided`).
     pub fn release_buyer_totals(&mut self, ledger: &Ledger) {
         for (key, units) in std::mem::take(&mut self.buyer_totals) {
             if ledger.product(ProductId(key.0)).is_some_and(|view| view.retired) {
@@ -219,9 +220,10 @@ impl ObservedState {
                 assert!(!units.unlimited);
                 units.stock += sign * quantity;
                 units.free += sign * quantity;
-                // After a restock, the ledger reports the new tokens separately (`credits`). There
-                // are two cases without such a report. The gate learns of a write-off from the
-                // answer. It gets the first stock (id 0) together with the new product.
+                // After a restock, the ledger reports the new tokens in `credits`, which
+                // `observe_entry` counts. Two changes are not in `credits`, so they are counted
+                // here: a write-off, and the first stock of a new product, whose event has id 0.
+                // The gate learns of the first from the answer, and of the second from the product.
                 if sign < 0 || event.id.0 == 0 {
                     units.tokens += sign * quantity;
                 }

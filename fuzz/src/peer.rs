@@ -10,8 +10,8 @@ use sluice_core::replica::peer::Envelope;
 
 use crate::allocations;
 
-/// Number of bytes that parsing may allocate for each byte of the message. A list item becomes a
-/// pair of numbers, and a log entry becomes a struct of raft-rs.
+/// Number of bytes that parsing may allocate for each byte of the message. Decoded values are
+/// larger than their encoding: for example, each log entry becomes a struct of raft-rs.
 const ALLOCATED_PER_BYTE: u64 = 16;
 
 /// Number of bytes that parsing may allocate in addition, even for a short message.

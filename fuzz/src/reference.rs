@@ -3,8 +3,9 @@
 //! Sluice.
 //!
 //! It is slow and as simple as the specification. So if the results differ, the error is probably
-//! in Sluice. All numbers are repeated here on purpose. Deliberately not here: partial reads, the
-//! limit of frames in flight, and replies.
+//! in Sluice. The constants of the protocol are written out again on purpose, so that a wrong
+//! constant in Sluice is found. Deliberately not here: partial reads, the limit of frames in
+//! flight, and replies.
 
 /// Length of a frame header, in bytes.
 pub const HEADER_LEN: usize = 32;
@@ -60,7 +61,7 @@ const fn row(
 const REQUEST_BODY_MAX: usize = 65_536;
 const REPLY_BODY_MAX: usize = 1024 * 128;
 
-/// All kinds, requests first.
+/// All kinds, requests first. docs/PROTOCOL.md has the name of each number.
 pub const KINDS: [KindRow; 61] = [
     row(HELLO, 0, (0, 0), 4168, &[]),
     row(PING, 0, (0, 0), 0, &[]),
@@ -203,9 +204,9 @@ pub fn check_body(header: &ReferenceHeader, frame: &[u8]) -> Result<(), u16> {
 /// of this kind have no flags.
 pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
     match kind {
-        0x20 => Some((40, 63)),
-        0x30 => Some((44, 1)),
-        0x3a => Some((32, 1)),
+        0x20 => Some((40, 63)), // PutProduct
+        0x30 => Some((44, 1)),  // PutGroup
+        0x3a => Some((32, 1)),  // Nak
         _ => None,
     }
 }
@@ -219,7 +220,7 @@ pub fn check_items(row: &KindRow, body: &[u8]) -> Result<(), u16> {
         // In the settings of a group, a cancel reason is valid only with the flag that cancels the
         // reservations of dead letters.
         let has_unused_reason = row.kind == 0x30 && flags == 0 && is_set(&(48, 52));
-        // Ten bits say which settings an existing group keeps. The other bits must be zero.
+        // The field `keep` of a PutGroup (0x30) has ten defined bits. The others must be zero.
         let keeps_unknown_settings = row.kind == 0x30 && number(&item[68..72]) >= 1 << 10;
         if flags & !valid_flags != 0
             || has_unused_reason

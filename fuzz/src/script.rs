@@ -47,7 +47,8 @@ pub enum ScriptStep {
     OtherTerm(Vec<ScriptCommand>),
     /// The empty entry of a new leader.
     NoOp,
-    /// Takes an image. It is written when the next one is taken, or at the end.
+    /// Freezes the ledger. The image is encoded only at the next `Freeze` or at the end, so the
+    /// ledger changes in between.
     Freeze,
     /// Writes an image and loads it at once.
     Reload,
@@ -58,9 +59,9 @@ pub enum ScriptStep {
 pub enum ScriptTime {
     /// The same time.
     Same,
-    /// A little later.
+    /// Later by this many milliseconds.
     Later(u8),
-    /// Much later.
+    /// Later by this number times 64 ms.
     MuchLater(u16),
     /// Earlier, because the clock was set back.
     Earlier(u8),
@@ -92,19 +93,19 @@ impl ScriptTime {
 /// Commands of one kind.
 #[derive(Debug, Arbitrary)]
 pub enum ScriptCommand {
-    /// Reserves units.
+    /// Reserves units. The bytes select the id, the product, the user and the quantity.
     Reserve(Vec<(u8, u8, u8, u8)>),
     /// Confirms reservations.
     Confirm(Vec<u8>),
-    /// Cancels reservations.
+    /// Cancels reservations. The bytes select the id and the reason.
     Cancel(Vec<(u8, u8)>),
     /// Returns the outcome of each id. An id without an outcome becomes a tombstone.
     Resolve(Vec<u8>),
     /// Creates products, or changes their sale terms.
     Put(Vec<ScriptTerms>),
-    /// Adds stock.
+    /// Adds stock. The bytes select the id, the product and the quantity.
     Restock(Vec<(u8, u8, u8)>),
-    /// Removes stock.
+    /// Removes stock. The bytes are used as in `Restock`.
     WriteOff(Vec<(u8, u8, u8)>),
     /// Prevents further stock from being added.
     Seal(Vec<u8>),

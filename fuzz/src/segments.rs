@@ -1,7 +1,7 @@
 //! Parses any bytes as the log in segment files. If a frame is accepted, it must encode to the same
 //! bytes. This target also writes whole logs according to docs/STORAGE.md, and damages them. Such a
-//! log must be rejected, or recovered as it was after one of its steps. This step must not be older
-//! than the sync mark.
+//! log must be rejected, or recovered as it was after one of its log steps. This step must not be
+//! older than the step in the sync mark.
 //!
 //! The first byte selects the input: an unchanged frame, a frame with corrected checksums, or a
 //! log. Deliberately not here: files.
@@ -19,6 +19,7 @@ use sluice_storage::wal::{ENTRY_DATA_MAX, RecoveredLog};
 
 use crate::allocations;
 
+/// The number that is mixed into the checksum of each frame header. Its value does not matter.
 const SALT: u64 = 0x5eed;
 
 /// The position of a single frame: the first one in the first segment.

@@ -129,10 +129,10 @@ fn encode_piece(piece: &StreamPiece) -> Vec<u8> {
             for item in body.chunks_mut(row.item_len).filter(|_| *has_valid_reserved) {
                 row.reserved.iter().for_each(|(from, to)| item[*from..*to].fill(0));
                 if let Some((at, valid_flags)) = reference::item_flags(row.kind) {
-                    // The flags must vary with the input, so they come from the content length.
+                    // Any valid flags will do. The content length is used as a source of bits.
                     let flags = content.len() as u8 & valid_flags as u8;
                     item[at..at + 4].copy_from_slice(&[flags, 0, 0, 0]);
-                    // Without this flag, the cancel reason of a group must be zero.
+                    // A PutGroup (0x30) without flags must have the cancel reason 0.
                     if row.kind == 0x30 && flags == 0 {
                         item[48..52].fill(0);
                     }
@@ -162,7 +162,8 @@ fn encode_piece(piece: &StreamPiece) -> Vec<u8> {
     }
 }
 
-/// The kind, the correlation id and the number of items of a frame.
+/// The kind, the correlation id and the number of items of a frame. The kinds 0x81, 0x82 and 0xff
+/// are Welcome, Pong and Fault.
 type FrameSummary = (u8, u64, u16);
 
 /// A session, its output so far, and the expected output.

@@ -130,7 +130,7 @@ enum WalDamage {
     WrongKey { record: u8, index: u64 },
 }
 
-/// A simple implementation of the store.
+/// A simple implementation of the log store that uses sled. A map takes the place of sled.
 #[derive(Default)]
 struct ReferenceWal {
     /// The stored records by key.

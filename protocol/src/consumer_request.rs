@@ -54,9 +54,10 @@ impl RequestItem for MemberItem {
     }
 }
 
-/// Fetches events: 48 bytes. The server scans the stream and skips the events that the group does
-/// not receive. With group 0, the fetch belongs to no group and returns all events. The member is
-/// then 0 or [`FetchItem::LOCAL_ONLY`].
+/// Fetches events: 48 bytes. The server scans the stream after the sequence `scanned_upto`, and
+/// skips the events that the group does not receive. The reply says how far it has scanned, and the
+/// next fetch continues there. With group 0, the fetch belongs to no group and returns all events.
+/// The member id is then 0 or [`FetchItem::LOCAL_ONLY`].
 ///
 /// ```text
 ///  0 16 member
@@ -82,9 +83,9 @@ pub struct FetchItem {
 }
 
 impl FetchItem {
-    /// The member id for a fetch without a group that reads only the events which the node has
-    /// stored. Nodes use it when they fetch missing events from each other. For all other fetches,
-    /// the node waits until it has received missing events from other nodes.
+    /// A special member id for a fetch with group 0. The node then answers only from the events
+    /// that it has stored itself. Nodes use this when they fetch missing events from each other.
+    /// Any other fetch waits until the node has received its missing events from other nodes.
     pub const LOCAL_ONLY: u64 = 1;
 
     /// Creates a fetch that starts at the cursors of the group, for as many events as a reply can
@@ -152,8 +153,8 @@ impl RequestItem for FetchItem {
 }
 
 /// Acknowledges events: 48 bytes. The item acknowledges all events up to a sequence in some
-/// partitions of the member. Without partitions, it acknowledges the redriven dead letter with this
-/// sequence.
+/// partitions of the member. If `partitions` is 0, it acknowledges only the redriven dead letter
+/// whose sequence is `upto`.
 ///
 /// ```text
 ///  0 16 member

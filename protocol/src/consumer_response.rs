@@ -296,7 +296,8 @@ impl DeadLetterReply {
         self.cause.get()
     }
 
-    /// The number of the dead letter's redrive. 0 while it is parked.
+    /// The number that the redrive of this dead letter has got. A fetch compares it with
+    /// `last_redrive`. 0 if the dead letter is not being redriven.
     pub fn redrive(&self) -> u64 {
         self.redrive.get()
     }

@@ -44,8 +44,9 @@ pub enum DecodeError {
     /// A reserved byte or bit is not zero.
     #[error("reserved byte at offset {offset} is not zero")]
     ReservedNotZero {
-        /// The offset of the byte in the header. If the header is valid, the offset in the item, or
-        /// in the body if it does not consist of items.
+        /// The offset of the byte. It counts from the start of the header if the byte is in the
+        /// header. Otherwise it counts from the start of the item, or of the body if the body has
+        /// no items.
         offset: u32,
     },
     /// The checksum in the header does not match the header and the body.
@@ -181,8 +182,8 @@ impl FaultCode {
         Self::ALL.into_iter().find(|code| *code as u16 == number)
     }
 
-    /// Returns whether the client may connect again in the same way, to this server or to another
-    /// one. For other codes, its configuration or its code must change first.
+    /// Returns whether a new connection can succeed, to this server or to another one. If not, the
+    /// configuration or the program of the client must change first.
     pub fn is_retryable(self) -> bool {
         matches!(
             self,

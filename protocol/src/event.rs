@@ -85,8 +85,8 @@ const fn inverse(odd: u64) -> u64 {
     inverse
 }
 
-/// Returns one of the product ids in this partition. A client needs it to query a partition,
-/// because such requests contain a product and no partition.
+/// Returns one of the product ids in this partition. QueryQueuePosition takes a product and no
+/// partition, so a client needs this function to ask about a partition.
 pub fn product_in_partition(partition: u32) -> ProductId {
     // The lowest bit is set because a hash of 0 belongs to the product id 0, which is not valid.
     let hash = u64::from(partition) << (u64::BITS - PARTITIONS.ilog2()) | 1;
@@ -110,7 +110,8 @@ pub struct EventView {
     pub user: UserId,
     /// The number of units. 0 for `TermsChanged`, `Sealed` and `Retired`.
     pub quantity: u64,
-    /// The id of the reservation, restock or write-off. 0 for events of puts and seals.
+    /// The id of the reservation, restock or write-off. 0 for other events, including the
+    /// `Restocked` event with the first stock of a product.
     pub id: ReservationId,
     /// For `Reserved`, the deadline of the hold in ledger time, in milliseconds since 1970. For
     /// `Cancelled`, the reason. Otherwise 0.

@@ -1,4 +1,5 @@
-//! The sums that remain of sold reservations after the ledger has forgotten them.
+//! The sums over folded reservations. When the ledger deletes the record of an old confirmed
+//! reservation, it adds the reservation to these sums.
 //!
 //! The ledger and an order system compute these sums in the same way. So a reconciliation can still
 //! compare old orders with the ledger. The hash detects accidental differences, and does not

@@ -36,9 +36,9 @@ pub enum FrameKind {
     Reserve = 0x10,
     /// Confirms a held reservation.
     Confirm = 0x11,
-    /// Cancels a reservation. If no reservation has this id, makes the id unusable.
+    /// Cancels a reservation. If no reservation has this id, the id becomes a tombstone.
     Cancel = 0x12,
-    /// Returns the outcome of an id. If it has none, makes the id unusable.
+    /// Returns the outcome of an id. If it has none, the id becomes a tombstone.
     Resolve = 0x13,
     /// Reads a reservation.
     QueryReservation = 0x14,

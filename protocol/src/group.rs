@@ -109,7 +109,8 @@ pub struct GroupSettings {
     /// If the `Reserved` event of a held reservation becomes a dead letter, the reservation is
     /// cancelled with this reason. With `None`, it stays held.
     pub dead_letter_cancel_reason: Option<u32>,
-    /// The maximum number of unacknowledged events that are stored for the group. 0 = no limit.
+    /// The maximum number of unacknowledged events that the server keeps for the group. If the
+    /// group lags by more, retention may delete its oldest events. 0 = no limit.
     pub backlog_max: u64,
     /// If the group lags by this number of events or more, reserve requests for its products are
     /// answered with `Queueing`. 0 disables the check.
@@ -298,8 +299,8 @@ impl PutGroupItem {
         Self::new(name, 0, &settings).keeping(change.kept() | GROUP_MUST_EXIST)
     }
 
-    /// Returns this item with more settings that an existing group keeps. `keep` consists of bits
-    /// of [`PutGroupItem::kept`].
+    /// Returns this item, changed so that an existing group also keeps the settings in the bit mask
+    /// `keep`. [`PutGroupItem::kept`] describes the bits.
     #[must_use]
     pub fn keeping(mut self, keep: u32) -> Self {
         self.keep = U32::new(self.keep.get() | keep & (GROUP_KEEP_SETTINGS | GROUP_MUST_EXIST));
@@ -323,8 +324,8 @@ impl PutGroupItem {
         self.start_after.get()
     }
 
-    /// The settings in this item. An existing group ignores those that it keeps, see
-    /// [`PutGroupItem::kept`].
+    /// The settings in this item. For an existing group, the settings that [`PutGroupItem::kept`]
+    /// selects have no effect.
     pub fn settings(&self) -> GroupSettings {
         GroupSettings {
             kinds: self.kinds.get(),

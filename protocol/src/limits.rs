@@ -8,7 +8,8 @@ pub const ITEMS_MAX: usize = 1024;
 /// The largest request body in bytes. It is checked before memory is allocated.
 pub const REQUEST_BODY_MAX: usize = 64 * 1024;
 
-/// The largest reply body in bytes: the largest number of products, which have 128 bytes each.
+/// The largest reply body in bytes. The longest reply is a full page of products, with 128 bytes
+/// for each product.
 pub const REPLY_BODY_MAX: usize = ITEMS_MAX * 128;
 
 /// The largest number of unanswered request frames on one connection. When it is reached, the
@@ -36,7 +37,7 @@ pub const STOCK_MAX: u64 = 1 << 40;
 /// The longest hold in milliseconds: seven days.
 pub const HOLD_MS_MAX: u32 = 7 * 24 * 3600 * 1000;
 
-/// The highest limit for the records of a ledger.
+/// The highest value to which an operator can set the maximum number of records in the ledger.
 pub const RECORDS_MAX: u32 = 2_000_000_000;
 
 /// The longest retention time of outcomes, in milliseconds: ten years.
@@ -59,7 +60,8 @@ pub const GROUP_PRODUCTS_MAX: usize = 8;
 /// The largest number of consumer groups in a cluster.
 pub const GROUPS_MAX: usize = 64;
 
-/// The largest number of members in a group. There are as many partitions.
+/// The largest number of members in a group. A group has 64 partitions, so more members would get
+/// none.
 pub const GROUP_MEMBERS_MAX: usize = 64;
 
 /// The largest number of dead letters in the reply to a list request.

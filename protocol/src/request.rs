@@ -311,8 +311,9 @@ pub const PUT_KEEP_HOLD: u32 = 32;
 pub const PUT_KEEP_TERMS: u32 = PUT_KEEP_OPENS | PUT_KEEP_CLOSES | PUT_KEEP_LIMIT | PUT_KEEP_HOLD;
 
 impl PutProductItem {
-    /// Creates the item. `stock` is the stock of a new product. An existing product must have been
-    /// created with the same stock. With `None`, the product must exist, and only its terms change.
+    /// Creates the item. `stock` is the stock of a new product. If the product exists and was
+    /// created with another stock, the answer is `StockDiffers`. With `None`, the product must
+    /// exist, and only its terms change.
     pub fn new(product: ProductId, stock: Option<u64>, terms: SaleTerms) -> Self {
         let unlimited = if terms.unlimited { PUT_UNLIMITED } else { 0 };
         let must_exist = if stock.is_none() { PUT_MUST_EXIST } else { 0 };
@@ -364,8 +365,8 @@ impl PutProductItem {
         (self.flags.get() & PUT_MUST_EXIST == 0).then_some(self.stock.get())
     }
 
-    /// The terms in this item. An existing product ignores those that it keeps, see
-    /// [`PutProductItem::kept`].
+    /// The terms in this item. For an existing product, the terms that [`PutProductItem::kept`]
+    /// selects have no effect.
     pub fn terms(&self) -> SaleTerms {
         SaleTerms {
             opens_ms: self.opens_ms.get(),

@@ -33,8 +33,8 @@ pub struct LedgerPosition {
 ///  1  1 state      the state of the reservation; 0 if the status has none
 ///  2  2 reserved   zero
 ///  4  4 aux        depends on the status
-///  8  8 index      log index at which the answer was true; 0 if it asserts nothing
-/// 16  8 time_ms    ledger time at which the answer was true; 0 if it asserts nothing
+///  8  8 index      log index at which the answer was true; 0 if it has none, as in Busy
+/// 16  8 time_ms    ledger time at which the answer was true; 0 if it has none
 /// 24  8 a          depends on the status
 /// 32  8 b          depends on the status
 /// 40  8 c          depends on the status
@@ -106,7 +106,7 @@ impl Answer {
             .with_numbers(sequence, 0, 0)
     }
 
-    /// The hold expired before the confirm, and its units could not be taken again.
+    /// The hold expired before the confirm, and a late confirm was not possible.
     pub fn expired(at: LedgerPosition, sequence: u64) -> Self {
         Self::new(Status::Expired, at)
             .with_state(ReservationState::Expired)
@@ -134,8 +134,9 @@ impl Answer {
         Self::new(Status::Tombstone, at).with_state(ReservationState::Tombstone)
     }
 
-    /// Adds the id horizon to this answer. The ledger remembers all ids newer than this time.
-    pub fn remembering_from(mut self, time_ms: u64) -> Self {
+    /// Adds the id horizon to this answer: the ledger remembers all ids that are newer than
+    /// `time_ms`. Clients read it with [`Answer::remembers_from_ms`].
+    pub fn with_id_horizon(mut self, time_ms: u64) -> Self {
         self.c = U64::new(time_ms);
         self
     }
@@ -296,7 +297,7 @@ impl Answer {
         [self.a.get(), self.b.get(), self.c.get()]
     }
 
-    /// Nothing was done, and the answer asserts nothing about the stock.
+    /// Nothing was done, and the answer says nothing about the stock.
     pub fn busy(retry_after_ms: u32) -> Self {
         Self::new(Status::Busy, LedgerPosition::default()).with_aux(retry_after_ms)
     }
@@ -392,8 +393,9 @@ impl Answer {
         self.a.get()
     }
 
-    /// If this is not 0, the id may have had an outcome that the ledger has forgotten. The ledger
-    /// remembers ids from this time on, in milliseconds since 1970.
+    /// The id horizon, in milliseconds since 1970: the ledger remembers all ids from this time on.
+    /// If the id is older, it may have had an outcome that the ledger has forgotten. 0 if the
+    /// answer has no such doubt.
     pub fn remembers_from_ms(&self) -> u64 {
         let is_unknown = matches!(self.status(), Some(Status::TooOld | Status::UnknownReservation));
         if is_unknown || self.state().took_nothing() { self.c.get() } else { 0 }

@@ -41,16 +41,17 @@ byte_enum! {
         /// The reservation is cancelled, and its units are free again. a = sequence of its
         /// cancellation.
         Cancelled = 3,
-        /// The hold expired before the confirm, and its units could not be taken again. a =
-        /// sequence of its expiry.
+        /// The hold expired before the confirm, and a late confirm was not possible. a = sequence
+        /// of its expiry.
         Expired = 4,
         /// The id already had an outcome before this request, and `state` contains it. a = sequence
         /// of the event with this outcome, b = deadline if held. If the state is `Refused`, aux =
         /// the status of the refusal, and c = as for `Tombstone`.
         Already = 5,
-        /// The id has no outcome and can never get one. This is the answer to a resolve or cancel
-        /// of an unknown id, and to every later request with this id. c = 0, or the time from which
-        /// the ledger remembers such ids (ms): the id may have had an outcome before this time.
+        /// The id is a tombstone, so it can never take units. This is the answer to a resolve or
+        /// cancel of an unknown id, and to every later request with this id. c = 0, or the id
+        /// horizon (ms). If the id was first used before the horizon, it may have had an outcome
+        /// that the ledger has forgotten.
         Tombstone = 6,
         /// An administrative change was made, or a read succeeded. a = sequence of the event, 0 if
         /// nothing changed.
@@ -99,8 +100,8 @@ byte_enum! {
         Gap = 31,
         /// The group has no dead letter with this sequence.
         UnknownDeadLetter = 32,
-        /// The id is older than what the ledger remembers, so only the order system knows its
-        /// outcome. This request took no units. c = the time from which ids are remembered (ms).
+        /// The id was created before the id horizon, so only the order system knows its outcome.
+        /// This request took no units. c = the id horizon (ms).
         TooOld = 33,
         /// The product is retired, and can never change again.
         Retired = 34,
@@ -124,8 +125,8 @@ byte_enum! {
 }
 
 impl Status {
-    /// Whether the client may send the same item again with the same id. This is true only if the
-    /// item has certainly changed nothing.
+    /// Whether the item has certainly changed nothing, and can succeed if the client sends it again
+    /// with the same id.
     pub fn is_retryable(self) -> bool {
         matches!(self, Self::Busy | Self::NotLeader | Self::Full | Self::Queueing)
     }
@@ -155,7 +156,7 @@ byte_enum! {
 }
 
 impl ReservationState {
-    /// Whether the id has an outcome without ever having had units.
+    /// Whether the id is a tombstone or was refused. In both cases it has never taken units.
     pub fn took_nothing(self) -> bool {
         matches!(self, Self::Tombstone | Self::Refused)
     }
@@ -202,8 +203,8 @@ byte_enum! {
         WaitMs = 17,
         /// The time in a UUID of version 7. It is too far ahead of ledger time.
         IdTimeMs = 18,
-        /// The limit for each user. It cannot be added after the ledger has forgotten who bought
-        /// units of the product.
+        /// The limit for each user. A product cannot get a limit after some of its reservations
+        /// were folded without one, because the ledger no longer knows who bought these units.
         PerUserLimit = 19,
         /// The maximum number of records. It can only be raised.
         RecordsMax = 20,

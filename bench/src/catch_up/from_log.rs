@@ -2,8 +2,8 @@
 //! writes a large amount of log. Then it restarts and receives the missing entries.
 //!
 //! To write this log, the benchmark repeats requests for existing reservations, as clients do after
-//! a lost answer. The log decides each repeated request, but the ledger does not grow. Deliberately
-//! not here: snapshots. Their threshold is so high that no node takes one.
+//! a lost answer. Each repeated request is written to the log, but it adds no record to the ledger.
+//! Deliberately not here: snapshots. Their threshold is so high that no node takes one.
 
 use std::time::Instant;
 
@@ -26,8 +26,8 @@ pub struct LogCatchUp {
     pub log_bytes: u64,
     /// Seconds from the start of the process until the node follows the leader.
     pub restart_seconds: f64,
-    /// Seconds from then until the node has all log entries that the leader had committed at the
-    /// previous status request.
+    /// Seconds from then until the node has caught up: it lags behind the leader by at most one
+    /// interval of the status polling.
     pub catch_up_seconds: f64,
     /// The leader when the node restarted, and the leader after the catch-up.
     pub leaders: [u64; 2],

@@ -34,8 +34,8 @@ pub struct SnapshotCatchUp {
     pub snapshot_bytes: u64,
     /// Seconds from the arrival of the first byte at the new node to the arrival of the last one.
     pub transfer_seconds: f64,
-    /// Seconds from the start of the new node until it has all log entries that the leader had
-    /// committed at the previous status request.
+    /// Seconds from the start of the new node until it has caught up: it lags behind the leader by
+    /// at most one interval of the status polling.
     pub start_to_complete_seconds: f64,
     /// What buyers see before the node is added.
     pub before: BuyerStats,
@@ -106,8 +106,8 @@ impl FileArrival {
     }
 }
 
-/// Size of the largest file that was received from a peer. A received file has the prefix
-/// `received-` until the log starts at its snapshot.
+/// Size of the largest file that was received from a peer. The name of such a file starts with
+/// `received-` until the node has installed the snapshot.
 fn received_file_bytes(folder: &Path) -> u64 {
     let Ok(files) = fs::read_dir(folder) else { return 0 };
     let is_received =

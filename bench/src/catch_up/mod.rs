@@ -41,8 +41,8 @@ const LOAD: LoadPlan = LoadPlan {
 };
 
 /// The load runs in rounds of a quarter of a second. The benchmark gives up after this many rounds
-/// in a row without progress. Most rounds do not change the size of the log files, because these
-/// files are preallocated.
+/// in a row without progress. The number is high because one measure of progress is the size of the
+/// log files. These files are preallocated, so their size does not change in most rounds.
 const EMPTY_ROUNDS_MAX: u32 = 240;
 
 /// Number of nodes of the cluster.

@@ -1,11 +1,11 @@
 //! Puts a steady load on a node while another measurement runs, and measures what the buyers
 //! experience. The load has its own thread.
 //!
-//! The load consists of consecutive windows of one second, because the driver must know the
-//! duration of a load in advance. The longest time without an accepted reservation covers all
-//! windows, and also the gaps between them. After a window without any outcome, the load moves to
-//! the new leader, as the clients of a shop do. Deliberately not here: the measurement that runs at
-//! the same time.
+//! The load consists of consecutive windows of one second, because the load generator
+//! ([`crate::driver`]) must know the duration of a load in advance. The longest time without an
+//! accepted reservation covers all windows, and also the gaps between them. After a window without
+//! any outcome, the load moves to the new leader, as the clients of a shop do. Deliberately not
+//! here: the measurement that runs at the same time.
 
 use std::net::TcpStream;
 use std::sync::Arc;

@@ -15,7 +15,7 @@ use crate::server::redis::{RedisDurability, RedisServer};
 use crate::workload::{Workload, WorkloadKind};
 
 /// Number of different buyers. This is the maximum of `redis-benchmark`, which stores the number in
-/// a C `int`. With a larger number, all requests would come from the same buyer.
+/// a C `int`. A larger number would overflow, and all requests would come from the same buyer.
 const BUYERS: &str = "2147483647";
 
 /// If there is enough stock, at least this percentage of the requests must be accepted. Otherwise

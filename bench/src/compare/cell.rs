@@ -1,4 +1,4 @@
-//! Measures one system under one load.
+//! Measures one *cell* of the comparison table: one system under one load.
 //!
 //! Each measurement starts a new server without data, so that tables and files of earlier runs have
 //! no influence. Deliberately not here: the list of cells to measure.
@@ -80,7 +80,8 @@ pub struct CellResult {
     pub cpu_seconds_per_million: Option<f64>,
     /// Growth of the server's memory for each reservation, in the median round.
     pub bytes_per_reservation: Option<f64>,
-    /// Answers that were no outcomes, in all rounds. The expected value is 0.
+    /// Answers that neither accepted nor refused their request, such as `Busy`, in all rounds. The
+    /// expected value is 0.
     pub no_outcome: u64,
     #[serde(skip)]
     rounds: Vec<Measurement>,
@@ -97,11 +98,11 @@ impl LoadLevel {
     }
 
     /// The plan for the load generator.
-    pub(super) fn plan(self, effort: &RoundPlan) -> LoadPlan {
+    pub(super) fn plan(self, round_plan: &RoundPlan) -> LoadPlan {
         /// Maximum number of bursts in flight on a connection at an equal load. It is so high that
         /// only the measured system limits the rate.
         const PIPELINE: usize = 32;
-        let RoundPlan { warm_up, measure, .. } = *effort;
+        let RoundPlan { warm_up, measure, .. } = *round_plan;
         match self {
             Self::Peak { connections, frame, pipeline } => LoadPlan {
                 pacing: RequestPacing::Closed,
@@ -144,8 +145,8 @@ impl CellResult {
         format!("{:?} {:?} {:?}", self.cell.system, self.cell.kind, self.cell.load)
     }
 
-    /// Measures one more round. `program` is the server of Redis or Valkey. Its peak load is also
-    /// measured with `redis-benchmark`.
+    /// Measures one more round. `program` is the server of Redis or Valkey. At a peak load, this
+    /// server is measured a second time, with `redis-benchmark`.
     ///
     /// # Errors
     /// If a server cannot be started, or the connection to it is lost.
@@ -153,9 +154,9 @@ impl CellResult {
         &mut self,
         program: &str,
         folder: &Path,
-        effort: &RoundPlan,
+        round_plan: &RoundPlan,
     ) -> Result<(), BenchError> {
-        let plan = self.cell.load.plan(effort);
+        let plan = self.cell.load.plan(round_plan);
         let mut redis_benchmark_rate = 0.0;
         let measured = match self.cell.system {
             System::Sluice => self.measure_sluice(folder, &plan)?,

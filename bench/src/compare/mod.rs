@@ -4,11 +4,12 @@
 //! [`cell`] measures one system under one load, [`benchmark`] runs `redis-benchmark`, and [`table`]
 //! prints the result.
 //!
-//! The comparison favours Redis. Redis gets the higher rate of two load generators, writes no
-//! dumps, does not rewrite its append-only file, and need not call `TIME`. Sluice writes and syncs
-//! a log, remembers every id, and can confirm, cancel and expire its reservations. Deliberately not
-//! here: absolute rates that hold on other machines. The load generator uses the same processors as
-//! the servers, so only the ratios are meaningful.
+//! The comparison favours Redis. Redis is measured with two load generators, and the higher rate
+//! counts. It writes no dumps and does not rewrite its append-only file. Its script gets the time
+//! as an argument, and need not call `TIME`. Sluice writes and syncs a log, remembers every id, and
+//! can confirm, cancel and expire its reservations. Deliberately not here: absolute rates that hold
+//! on other machines. The load generator uses the same processors as the servers, so only the
+//! ratios are meaningful.
 
 pub mod benchmark;
 pub mod cell;
@@ -204,7 +205,7 @@ fn peak_cells() -> Vec<ComparisonCell> {
     cells
 }
 
-/// Returns the equal loads, for the systems that are durable.
+/// Returns the cells in which Sluice and the durable Redis get the same fixed rate.
 fn equal_load_cells() -> Vec<ComparisonCell> {
     let systems = [System::Sluice, System::Redis(RedisDurability::Always)];
     let loads = EQUAL_LOADS.map(|per_second| LoadLevel::Equal { per_second });

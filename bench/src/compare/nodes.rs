@@ -77,7 +77,8 @@ struct NodesResult {
     leader: Option<ProcessorUse>,
     /// Mean processor time of the followers in the median round.
     follower: Option<ProcessorUse>,
-    /// Answers that were not outcomes, in all rounds. The expected value is 0.
+    /// Answers that neither accepted nor refused their request, such as `Busy`, in all rounds. The
+    /// expected value is 0.
     no_outcome: u64,
     #[serde(skip)]
     rounds: Vec<NodesRound>,

@@ -28,7 +28,8 @@ const PRODUCT: ProductId = ProductId(1);
 /// Interval at which due calls are made. This is also the precision of the measured failover time.
 const CALL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Maximum number of concurrent calls. Calls that are due beyond it are skipped and counted.
+/// Maximum number of concurrent calls. While this many are in flight, further calls are skipped and
+/// counted.
 const CALLS_MAX: usize = 200_000;
 
 /// The share of the rate at which calls are made while the rate is reduced.

@@ -63,7 +63,7 @@ pub struct FailoverArgs {
 struct FailoverRound {
     /// Id of the killed leader.
     killed: u64,
-    /// Id of the next leader.
+    /// Id of the leader that was elected after the kill.
     follows: u64,
     /// Milliseconds from the kill until a buyer is granted a new reservation.
     buyer_ms: f64,

@@ -106,7 +106,8 @@ impl SluiceCluster {
         Ok(self.runtime.block_on(self.cluster.wait_for_leader())?)
     }
 
-    /// Returns a value that finds the leader from another thread. It knows the present nodes.
+    /// Returns a value that finds the leader from another thread. The value does not know nodes
+    /// that are added later.
     pub fn leader_finder(&self) -> LeaderFinder {
         LeaderFinder {
             peers: self.cluster.peer_addresses(),
@@ -155,8 +156,9 @@ impl SluiceCluster {
         Ok(self.runtime.block_on(self.cluster.restart(id))?)
     }
 
-    /// Waits until a node has all log entries that the leader had committed at the previous status
-    /// request. Returns how long that took.
+    /// Polls the status of the nodes until this node has caught up. It has caught up when it has
+    /// reached the commit index that the leader reported in the previous poll. Returns how long
+    /// that took.
     ///
     /// # Errors
     /// If the node does not catch up in time.

@@ -20,8 +20,8 @@ use crate::measure::median;
 use crate::protocol::sluice::SluiceAdapter;
 use crate::server::sluice::SluiceServer;
 
-/// Duration of a measurement as a share of `--seconds`. The load is a closed loop, so a longer
-/// measurement would fill the memory.
+/// Duration of a measurement as a share of `--seconds`. The load reserves as fast as it can, so a
+/// longer measurement would fill the server's memory with reservations.
 const DURATION_SHARE: f64 = 0.2;
 
 /// Time before each measurement starts.

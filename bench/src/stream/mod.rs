@@ -31,8 +31,8 @@ use crate::machine::Machine;
 use crate::measure::{LatencyPercentiles, median};
 use crate::server::redis::{REDIS_SERVER, version};
 
-/// Maximum of `--events`. The load makes a few more events than requested, and these must also fit
-/// into the server's memory.
+/// Maximum of `--events`. The server keeps only a limited number of recent events in memory. All
+/// events of a round must fit there, and the load makes a few more than requested.
 const MEMORY_EVENTS_MAX: u64 = 500_000;
 
 /// The name of the consumer group.

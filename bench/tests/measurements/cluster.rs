@@ -15,12 +15,9 @@ fn each_killed_leader_is_replaced_and_no_answer_is_wrong() {
             "{round}"
         );
     }
-    let verdict = &report["audit"];
-    assert_eq!(verdict["contradicted"], 0, "{verdict}");
-    assert!(
-        verdict["answers"].as_u64() > Some(0) && verdict["answers"] == verdict["ids"],
-        "{verdict}"
-    );
+    let audit = &report["audit"];
+    assert_eq!(audit["contradicted"], 0, "{audit}");
+    assert!(audit["answers"].as_u64() > Some(0) && audit["answers"] == audit["ids"], "{audit}");
     assert!(report["buyer"]["p50_ms"].as_f64() <= report["buyer"]["max_ms"].as_f64(), "{report}");
     assert!(report["buyer"]["p50_ms"].as_f64() > Some(0.0), "{report}");
 }
@@ -43,12 +40,13 @@ fn one_node_and_three_nodes_get_the_same_load() {
 fn nodes_catch_up_by_log_and_by_snapshot() {
     let report =
         report(&["catch-up", "--log-bytes", "20000000", "--live", "500000", "--rate", "1000"]);
-    for way in ["from_log", "from_snapshot"] {
-        for time in ["before", "during"] {
-            let seen = &report[way][time];
+    for method in ["from_log", "from_snapshot"] {
+        for phase in ["before", "during"] {
+            let buyer_stats = &report[method][phase];
             assert!(
-                seen["rate"].as_f64() > Some(0.0) && seen["longest_gap_ms"].as_f64() > Some(0.0),
-                "{seen}"
+                buyer_stats["rate"].as_f64() > Some(0.0)
+                    && buyer_stats["longest_gap_ms"].as_f64() > Some(0.0),
+                "{buyer_stats}"
             );
         }
     }

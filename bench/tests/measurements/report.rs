@@ -5,7 +5,8 @@ use std::sync::{PoisonError, RwLock};
 
 use serde_json::Value;
 
-/// Measurements share it for reading, and one that must run alone locks it for writing.
+/// Lets one measurement have the machine to itself: this measurement takes the write lock, and all
+/// others take the read lock.
 static MACHINE: RwLock<()> = RwLock::new(());
 
 /// Runs a measurement, possibly next to others.

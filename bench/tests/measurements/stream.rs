@@ -22,7 +22,7 @@ const SMALL: [&str; 12] = [
 ];
 
 /// Whether this is a finite number greater than zero.
-fn is_figure(value: &Value) -> bool {
+fn is_positive_number(value: &Value) -> bool {
     value.as_f64().is_some_and(|figure| figure.is_finite() && figure > 0.0)
 }
 
@@ -33,26 +33,36 @@ fn every_event_is_delivered_and_each_figure_has_its_baseline() {
     let report = report_alone(&SMALL);
     let memory = report["memory"].as_array().unwrap();
     assert_eq!(memory.len(), 1);
-    for taken in memory.iter().chain([&report["disk"]]) {
-        assert!(taken["events"].as_u64() >= Some(5000) && is_figure(&taken["rate"]), "{taken}");
+    for result in memory.iter().chain([&report["disk"]]) {
+        assert!(
+            result["events"].as_u64() >= Some(5000) && is_positive_number(&result["rate"]),
+            "{result}"
+        );
     }
     for figure in ["memory_rate", "reserved_rate", "memory_ratio", "disk_ratio"] {
-        assert!(is_figure(&report[figure]), "{figure} in {report}");
+        assert!(is_positive_number(&report[figure]), "{figure} in {report}");
     }
     let has_redis = !report["redis_version"].is_null();
     assert_eq!(report["redis"].as_array().unwrap().len(), usize::from(has_redis), "{report}");
-    assert_eq!(is_figure(&report["redis_rate"]), has_redis, "{report}");
+    assert_eq!(is_positive_number(&report["redis_rate"]), has_redis, "{report}");
 
     let delay = &report["delay"];
     let p50 = |times: &str| delay[times]["p50_us"].as_f64().unwrap();
-    assert!(delay["measured"].as_u64() >= Some(900) && is_figure(&delay["p99_ratio"]), "{delay}");
+    assert!(
+        delay["measured"].as_u64() >= Some(900) && is_positive_number(&delay["p99_ratio"]),
+        "{delay}"
+    );
     // The latency includes another process and a disk. Below one microsecond, the clock was read
     // wrongly.
     assert!(p50("sent_to_answered") > 1.0 && p50("sent_to_delivered") > 1.0, "{delay}");
 
-    let behind = &report["lagging_group"];
-    assert!(behind["events"].as_u64() >= Some(5000) && is_figure(&behind["ratio"]), "{behind}");
+    let lagging_group = &report["lagging_group"];
+    assert!(
+        lagging_group["events"].as_u64() >= Some(5000)
+            && is_positive_number(&lagging_group["ratio"]),
+        "{lagging_group}"
+    );
     for rounds in ["with", "without"] {
-        assert_eq!(behind[rounds].as_array().unwrap().len(), 1, "{behind}");
+        assert_eq!(lagging_group[rounds].as_array().unwrap().len(), 1, "{lagging_group}");
     }
 }

@@ -33,7 +33,8 @@ where
         Box::pin(async move {
             let (client, connection) = config.connect(tls).await?;
             let driver: ConnectionDriver = Box::pin(async {
-                // The statements on this client return the same error.
+                // The error is ignored here, because the statements on this client fail too and
+                // report it.
                 let _ = connection.await;
             });
             Ok((client, driver))
@@ -76,9 +77,10 @@ fn session_settings_sql(idle_timeout: Duration) -> String {
     // A member that hangs inside a transaction keeps its row locks. PostgreSQL ends such a session,
     // so that the next owner of the partitions can continue.
     let idle_ms = idle_timeout.as_millis();
-    // A commit must be on disk before its events are acknowledged, so `off` is replaced by `on`.
-    // All other values guarantee this and remain. Where the server supports it, PostgreSQL also
-    // checks that the client is still connected while a statement waits for a lock.
+    // A commit must be on disk before its events are acknowledged. So if `synchronous_commit` is
+    // `off`, it is set to `on`. All its other values already wait for the disk, and do not change.
+    // Where the server supports it, PostgreSQL also checks that the client is still connected while
+    // a statement waits for a lock.
     format!(
         "SET idle_in_transaction_session_timeout = {idle_ms}; \
          SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'; \

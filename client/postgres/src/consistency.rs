@@ -6,8 +6,8 @@
 //! operator has moved the group forward.
 //!
 //! The check compares the group's cursors in the cluster with those in the database, and reads the
-//! events in between. It fails if the group receives one of these events and the event is not a
-//! dead letter.
+//! events in between. It fails if one of these events should be in the database: the group's filter
+//! of kinds and products lets the event pass, and the event is not a dead letter.
 //!
 //! The cursors in the cluster are read before those in the database. The sink acknowledges only
 //! committed events. So if an event is acknowledged and not in the database, another consumer has
@@ -30,7 +30,7 @@ use sluice_protocol::event::PARTITIONS;
 use tokio::time::timeout;
 use tokio_postgres::Client;
 
-use crate::error::{PostgresSinkError, Unstored};
+use crate::error::{PostgresSinkError, UnstoredEvents};
 use crate::tables::{PartitionProgress, SinkTables};
 use crate::transaction::partition_index;
 use crate::values::{Uuid, bigint};
@@ -125,10 +125,10 @@ impl ConsistencyCheck<'_> {
         let Some(group) = self.group(progress.as_ref()).await? else {
             return Ok(ConsistencyReport::default());
         };
-        let stored = progress.as_ref().map_or(0, PartitionProgress::last);
+        let stored = progress.as_ref().map_or(0, PartitionProgress::max_done_through);
         if stored > group.last {
             let (group, last) = (self.group.to_owned(), group.last);
-            return Err(PostgresSinkError::Ahead { group, stored, last }.into());
+            return Err(PostgresSinkError::DatabaseAhead { group, stored, last }.into());
         }
         let Some(cluster_cursors) = self.sluice.partition_cursors(&group).await? else {
             return Ok(ConsistencyReport::default());
@@ -156,8 +156,8 @@ impl ConsistencyCheck<'_> {
 
     /// Returns an error if the stored events belong to another cluster, in which the same sequences
     /// mean other events.
-    async fn check_cluster(&self, is_recorded: bool) -> Result<(), ConsistencyError> {
-        if !is_recorded {
+    async fn check_cluster(&self, knows_group: bool) -> Result<(), ConsistencyError> {
+        if !knows_group {
             return Ok(());
         }
         let stored_cluster = self.with_timeout(self.tables.cluster(self.db, self.group)).await?;
@@ -184,7 +184,7 @@ impl ConsistencyCheck<'_> {
         };
         let mut new_group = new_group.clone();
         if let Some(progress) = progress {
-            new_group = new_group.start(Start::After(progress.complete()));
+            new_group = new_group.start(Start::After(progress.min_done_through()));
         }
         match new_group.create_group().await {
             Ok(group) => Ok(Some(group)),
@@ -195,19 +195,21 @@ impl ConsistencyCheck<'_> {
     }
 
     /// Records the group in this database, starting at its present cursors. This is correct only if
-    /// no consumer has acknowledged an event yet. A sink joins the group only after this record
-    /// exists.
+    /// no consumer has acknowledged an event yet. Other sinks of this database cannot have
+    /// acknowledged one, because a sink joins the group only after this record exists.
     async fn record_start(
         &self,
         group: &Group,
         cluster_cursors: &Cursors,
     ) -> Result<ConsistencyReport, ConsistencyError> {
+        // The group is unused if no member has ever joined it (epoch 0), or if no cursor has moved.
         let is_unused = group.epoch == 0 || cluster_cursors.iter().all(|cursor| *cursor == 0);
         if !is_unused && !self.accepts_skipped {
             let (group, cursor) = (self.group.to_owned(), group.cursor);
             return Err(PostgresSinkError::GroupInUse { group, cursor }.into());
         }
-        // An operator may redrive these dead letters, and then they are delivered to this database.
+        // An operator may redrive the existing dead letters later. They are before the cursors, so
+        // the sink applies them only if they are recorded as skipped.
         for dead_letter in self.dead_letters(group).await?.values() {
             self.record_dead_letter(dead_letter).await?;
         }
@@ -230,7 +232,7 @@ impl ConsistencyCheck<'_> {
         let began_after = progress.began_after();
         if cursor < began_after {
             let group = self.group.to_owned();
-            return Err(PostgresSinkError::BeforeBeginning { group, cursor, began_after }.into());
+            return Err(PostgresSinkError::MovedBeforeStart { group, cursor, began_after }.into());
         }
         // Reads the cursors of the database again, now that the cursors of the cluster are known.
         // The sink commits an event before it acknowledges the event. So this read includes each
@@ -241,16 +243,19 @@ impl ConsistencyCheck<'_> {
         if unchecked.is_empty() {
             return Ok(ConsistencyReport::default());
         }
-        let SearchResult { unstored, is_all, gaps } = self.find_unstored(group, &unchecked).await?;
+        let SearchResult { unstored, lists_all, gaps } =
+            self.find_unstored(group, &unchecked).await?;
         let mut report = ConsistencyReport { gaps, ..ConsistencyReport::default() };
         if let Some(first) = unstored.first().copied() {
             let from = report.gaps.first().map_or(first, |(from, _)| first.min(*from));
             let to = unchecked.last();
             if !self.accepts_skipped {
-                let unstored = Unstored { sequences: unstored, is_all, from, to };
-                return Err(
-                    PostgresSinkError::Unstored { group: self.group.to_owned(), unstored }.into()
-                );
+                let unstored = UnstoredEvents { sequences: unstored, lists_all, from, to };
+                return Err(PostgresSinkError::EventsNotStored {
+                    group: self.group.to_owned(),
+                    unstored,
+                }
+                .into());
             }
             report =
                 ConsistencyReport { skipped: Some((from, to)), ..ConsistencyReport::default() };
@@ -270,7 +275,7 @@ impl ConsistencyCheck<'_> {
         unchecked: &PartitionRanges,
     ) -> Result<SearchResult, ConsistencyError> {
         let dead_letters = self.dead_letters(group).await?;
-        let mut result = SearchResult { is_all: true, ..SearchResult::default() };
+        let mut result = SearchResult { lists_all: true, ..SearchResult::default() };
         let mut tail = self.sluice.tail(Start::After(unchecked.first() - 1)).await?;
         while tail.last_sequence() < unchecked.last() {
             let events = match tail.next(READ_TIMEOUT).await? {
@@ -293,7 +298,7 @@ impl ConsistencyCheck<'_> {
                 } else if result.unstored.len() < LISTED_MAX {
                     result.unstored.push(event.sequence);
                 } else {
-                    result.is_all = false;
+                    result.lists_all = false;
                     return Ok(result);
                 }
             }
@@ -341,7 +346,7 @@ struct SearchResult {
     /// The sequences of the first events that are missing in the database.
     unstored: Vec<u64>,
     /// Whether `unstored` contains all missing events.
-    is_all: bool,
+    lists_all: bool,
     /// The first and the last sequence of each range that retention has deleted.
     gaps: Vec<(u64, u64)>,
 }

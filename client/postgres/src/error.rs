@@ -62,11 +62,11 @@ pub enum PostgresSinkError {
         --accept-gap",
         unstored.from - 1
     )]
-    Unstored {
+    EventsNotStored {
         /// The name of the group.
         group: String,
         /// The events that are missing in the database.
-        unstored: Unstored,
+        unstored: UnstoredEvents,
     },
     /// The database has no data of this group yet, but a member of the group has already
     /// acknowledged events.
@@ -90,7 +90,7 @@ pub enum PostgresSinkError {
         the table of orders and the tables of the sink, as docs/CONSUMERS.md describes. Otherwise run \
         `sluice group seek {group} --to {began_after} --yes`"
     )]
-    BeforeBeginning {
+    MovedBeforeStart {
         /// The name of the group.
         group: String,
         /// All events up to this sequence are acknowledged.
@@ -121,7 +121,7 @@ pub enum PostgresSinkError {
         other events. Make a copy of the table of orders, then rebuild it: stop all members, empty the \
         table of orders and the tables of the sink, and run `sluice group seek {group} --to 0 --yes`"
     )]
-    Ahead {
+    DatabaseAhead {
         /// The name of the group.
         group: String,
         /// The sequence of the last stored event.
@@ -142,11 +142,11 @@ pub enum PostgresSinkError {
 
 /// Events that a group has acknowledged, but that a database has not stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unstored {
+pub struct UnstoredEvents {
     /// The sequences of the first missing events.
     pub sequences: Vec<u64>,
     /// Whether `sequences` contains all missing events.
-    pub is_all: bool,
+    pub lists_all: bool,
     /// The first sequence that may be missing. It is smaller than `sequences[0]` if retention has
     /// already deleted earlier events.
     pub from: u64,
@@ -154,12 +154,12 @@ pub struct Unstored {
     pub to: u64,
 }
 
-impl fmt::Display for Unstored {
+impl fmt::Display for UnstoredEvents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (position, sequence) in self.sequences.iter().enumerate() {
             write!(f, "{}{sequence}", if position == 0 { "" } else { ", " })?;
         }
-        if !self.is_all {
+        if !self.lists_all {
             write!(f, " and more, up to {} at most", self.to)?;
         }
         Ok(())

@@ -57,7 +57,7 @@ pub enum EventHandlerError {
     /// PostgreSQL returned an error. The SQLSTATE decides what happens:
     ///
     /// - The classes 21, 22, 23, 44 and P0: the event does not fit the table. Its delivery fails.
-    ///   The same applies to 25P02: the handler has ignored such an error.
+    ///   The same applies to 25P02, which means that the handler has ignored a failed statement.
     /// - The classes 08, 40, 53, 55, 57 and 58, the codes 25006, 25P03 and 25P04, and a lost
     ///   connection: the error is transient. The sink retries.
     /// - All others: the sink stops.

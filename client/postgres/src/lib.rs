@@ -81,7 +81,7 @@ mod tables;
 mod transaction;
 mod values;
 
-pub use error::{PostgresSinkError, Unstored};
+pub use error::{PostgresSinkError, UnstoredEvents};
 pub use handler::{EventHandler, EventHandlerError};
 pub use notice::{SinkCounts, SinkNotice};
 pub use postgres_error::{error_text, sqlstate_from_cause};

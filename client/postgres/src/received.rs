@@ -1,8 +1,8 @@
 //! Collects the messages that the consumer has returned and the sink has not started to process.
 //!
-//! The sink collects messages while PostgreSQL works on the current transaction. So the next
-//! transaction is full and starts at once. Deliberately not here: how the messages are processed
-//! ([`crate::runner`]).
+//! The sink collects messages while PostgreSQL works on the current transaction. So the events for
+//! the next transaction are ready when the current one ends. Deliberately not here: how the
+//! messages are processed ([`crate::runner`]).
 
 use sluice_client::{ConsumeError, ConsumerMessage, Delivery, EventView};
 
@@ -35,7 +35,7 @@ pub(crate) struct ReceivedMessages {
     pub(crate) redriven: Vec<Delivery>,
     /// The epoch of the group. It is at least as new as the epoch of each delivery here.
     pub(crate) epoch: u64,
-    /// Set if the consumer has ended, with the error that ended it.
+    /// Set if the consumer has ended. It contains the error, if an error was the reason.
     pub(crate) end: Option<Result<(), ConsumeError>>,
 }
 
@@ -79,8 +79,9 @@ impl ReceivedMessages {
         }
     }
 
-    /// Returns the deliveries of these partitions to the consumer, because an earlier event of the
-    /// partition has failed. The consumer delivers them again in order. `partitions` is a bit mask.
+    /// Drops the deliveries of these partitions, and so gives them back to the consumer, because an
+    /// earlier event of the partition has failed. The consumer delivers them again in order.
+    /// `partitions` is a bit mask.
     pub(crate) fn return_partitions(&mut self, partitions: u64) {
         if partitions != 0 {
             self.deliveries

@@ -243,8 +243,9 @@ impl<E: EventHandler> SinkRunner<E> {
         Ok(deliveries.blocked_partitions)
     }
 
-    /// Skips a refused event. The skipped event is recorded before its delivery fails. Otherwise a
-    /// dead letter could be mistaken for an applied event.
+    /// Skips a refused event. The sink records the event as skipped before it reports the failure,
+    /// which can make the event a dead letter. Without this record, the event would count as
+    /// applied as soon as the partition's cursor is beyond it, and a redrive would have no effect.
     async fn skip_refused(
         &mut self,
         deliveries: &mut OpenDeliveries,
@@ -389,8 +390,8 @@ impl<E: EventHandler> SinkRunner<E> {
     /// members.
     ///
     /// If the epoch has not changed, the check covers only the events up to the cursors of the
-    /// previous check. Since then, the other members have stored their positions up to these
-    /// cursors in PostgreSQL.
+    /// previous check. The other members have had time to store these positions in PostgreSQL, so
+    /// the check normally does not have to read any events.
     async fn check_periodically(
         &mut self,
         epoch: u64,
@@ -406,14 +407,15 @@ impl<E: EventHandler> SinkRunner<E> {
         Ok(())
     }
 
-    /// Stores the positions of partitions that had no events for this sink. Later checks then do
-    /// not have to read the stream up to these positions.
+    /// Moves the cursors in the database forward to the consumer's positions. A position also
+    /// advances while its partition has no events, and no transaction stores that. Later checks
+    /// then do not have to read the stream up to these positions.
     async fn store_positions(&mut self, positions: Option<Positions>, time_limit: Duration) {
         let (Some(positions), Some((connection, _))) = (positions, &self.connection) else {
             return;
         };
-        // The cursors stay until the new epoch is checked and all gaps are recorded. Otherwise they
-        // could move beyond missing events, which no later check would find.
+        // The cursors must not move until the new epoch is checked and all gaps are recorded.
+        // Otherwise they could move beyond missing events, which no later check would find.
         if (positions.epoch, positions.gaps) != (self.checked_epoch, self.recorded_gaps) {
             return;
         }

@@ -128,7 +128,7 @@ impl<E: EventHandler> PostgresSink<E> {
     ///
     /// Without this setting, such events end the sink. The error is
     /// [`PostgresSinkError::GroupInUse`] if the database has no data of the group yet, and
-    /// [`PostgresSinkError::Unstored`] otherwise.
+    /// [`PostgresSinkError::EventsNotStored`] otherwise.
     pub fn accept_skipped(mut self) -> Self {
         self.accepts_skipped = true;
         self

@@ -47,8 +47,8 @@ impl SinkFailure {
         }
     }
 
-    /// Classifies an error of a connection attempt. If it has no source, the server did not answer,
-    /// or did not answer with the PostgreSQL protocol. Such an error is transient.
+    /// Classifies an error of a connection attempt. If `Error::source` is `None`, the server did
+    /// not answer, or did not answer with the PostgreSQL protocol. Such an error is transient.
     pub(crate) fn from_connect_error(error: tokio_postgres::Error) -> Self {
         if error.source().is_none() { Self::Transient(error_text(&error)) } else { error.into() }
     }

@@ -98,12 +98,12 @@ impl PartitionProgress {
     }
 
     /// Returns the sequence up to which all partitions are processed.
-    pub(crate) fn complete(&self) -> u64 {
+    pub(crate) fn min_done_through(&self) -> u64 {
         self.done_through.iter().copied().min().unwrap_or(0)
     }
 
     /// Returns the largest processed sequence of any partition.
-    pub(crate) fn last(&self) -> u64 {
+    pub(crate) fn max_done_through(&self) -> u64 {
         self.done_through.iter().copied().max().unwrap_or(0)
     }
 }
@@ -168,8 +168,8 @@ impl SinkTables {
         Ok(())
     }
 
-    /// Returns the progress of a group. The result is `Some(None)` if the database has no rows of
-    /// this group, and `None` if some of its 64 rows were deleted.
+    /// Returns the progress of a group as `Some(Some(_))`. The result is `Some(None)` if the
+    /// database has no rows of this group, and `None` if some of its 64 rows were deleted.
     pub(crate) async fn partition_progress(
         &self,
         db: &impl GenericClient,

@@ -203,8 +203,8 @@ impl SinkTransaction<'_> {
         self.transaction
             .execute(&self.statements.insert_skipped, &[&self.group, &sequence, &id, &cause])
             .await?;
-        // `advance_cursors` deletes the records of the events in `skipped`. The record that was
-        // inserted above must stay.
+        // `advance_cursors` would delete the record of this event if the event is in `skipped`. The
+        // record was just inserted and must stay, so the function gets an empty set.
         let locked = LockedCursors { skipped: HashSet::new(), ..locked };
         self.advance_cursors(&locked, events).await?;
         Ok(AppliedCounts::default())

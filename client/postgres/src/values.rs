@@ -49,6 +49,7 @@ impl ToSql for Numeric {
         }
         out.put_u16(count as u16);
         out.put_i16(count as i16 - 1);
+        // The sign (positive) and the number of decimals (none).
         out.put_u32(0);
         for digit in digits[..count].iter().rev() {
             out.put_u16(*digit);
@@ -186,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn every_number_of_64_bits_survives_a_numeric() {
+    fn numbers_of_64_bits_are_encoded_as_numeric_and_decoded_unchanged() {
         let powers = (0..64).flat_map(|bit| [(1_u64 << bit) - 1, 1 << bit, (1 << bit) + 1]);
         let tens = (0..20).map(|n| 10_u64.pow(n));
         for number in powers.chain(tens).chain([u64::MAX, u64::MAX - 1, 100_000_000, 99_999_999]) {
@@ -215,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reservation_has_the_digits_that_sluice_prints() {
+    fn a_reservation_id_is_encoded_with_the_most_significant_byte_first() {
         let mut bytes = BytesMut::new();
         Uuid(0x0123_4567_89ab_cdef_0011_2233_4455_6677)
             .to_sql(&Type::UUID, &mut bytes)
@@ -225,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn times_survive_and_times_beyond_the_maximum_become_infinity() {
+    fn times_are_decoded_unchanged_and_times_beyond_the_maximum_become_infinity() {
         for ms in [0, 1, 946_684_800_000, 1_790_000_000_123, 9_224_318_015_999_999] {
             assert_eq!(round_trip(&TimeMs(ms), &Type::TIMESTAMPTZ), TimeMs(ms));
         }

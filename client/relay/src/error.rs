@@ -37,7 +37,7 @@ pub enum RelayError {
         only up to {stored}: another consumer uses this group. Use a separate group for it; `sluice \
         group show {group}` lists the members. After it has left, the relay publishes the missing events"
     )]
-    Unstored {
+    AcknowledgedButNotStored {
         /// The name of the group.
         group: String,
         /// All events up to this sequence are acknowledged.
@@ -86,7 +86,7 @@ impl RelayError {
             Self::Consume(error) => error.is_transient(),
             Self::OtherRelayActive
             | Self::OtherMemberJoined
-            | Self::Unstored { .. }
+            | Self::AcknowledgedButNotStored { .. }
             | Self::MissingEvent { .. } => true,
             Self::FilteredGroup { .. } | Self::DestinationAhead { .. } => false,
         }

@@ -8,7 +8,7 @@
 //! | `product` | number | all |
 //! | `user` | number | those that concern a user |
 //! | `id` | 32 hexadecimal digits | reservations, restocks, write-offs; not a new product's stock |
-//! | `quantity` | units | all except changes of terms and seals |
+//! | `quantity` | units | all except changes of terms, seals and retirements |
 //! | `deadline_ms` | end of the hold | reserved |
 //! | `reason` | number | cancelled |
 //!

@@ -40,8 +40,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const SESSION_MS: u32 = 3_000;
 
 /// How long a delivery may stay unacknowledged. The relay acknowledges an event when the
-/// destination has stored it, which can take as long as an outage of the destination. So this is a
-/// year, and in practice no delivery times out.
+/// destination has stored it, which can take as long as an outage of the destination. So the limit
+/// is one year, and in practice no delivery times out.
 const REDELIVER_AFTER: Duration = Duration::from_secs(365 * 86_400);
 
 /// The lease of a working relay: its membership in the group, and its starting position.
@@ -64,10 +64,10 @@ pub(crate) async fn acquire_lease(
     destination.resume().await?;
     if let Some(group) = wait_for_free_group(client, name, destination, on_notice).await? {
         let stored = destination.resume().await?;
-        align_group(client, name, &group, stored, on_notice).await?;
+        seek_to_last_stored(client, name, &group, stored, on_notice).await?;
     }
-    // The group has no limit of attempts, so that no event becomes a dead letter. A dead letter
-    // would be a gap that the relay must not pass.
+    // The group has no limit of attempts, so that no event becomes a dead letter. The group does
+    // not deliver a dead letter, and the relay must not publish later events without it.
     let settings = GroupSettings {
         attempts_max: 0,
         session_timeout_ms: SESSION_MS,
@@ -77,7 +77,7 @@ pub(crate) async fn acquire_lease(
         client.consume(name).start(Start::Beginning).settings(settings).window(2 * WINDOW_DEFAULT);
     let consumer = consumer.redeliver_after(REDELIVER_AFTER).open().await?;
     let epoch = consumer.epoch();
-    match confirm_stored(client, name, destination).await {
+    match read_start_position(client, name, destination).await {
         Ok((after, is_empty)) => {
             on_notice(RelayNotice::Started { after, is_empty });
             Ok(RelayLease { consumer, epoch, stored_upto: after })
@@ -98,13 +98,13 @@ async fn wait_for_free_group(
     destination: &mut impl Destination,
     on_notice: &mut impl FnMut(RelayNotice<'_>),
 ) -> Result<Option<Group>, RelayError> {
-    let mut is_reported = false;
+    let mut has_reported_standby = false;
     loop {
         let group = client.group(name).await?;
         let Some(group) = group.filter(|group| group.members > 0) else { return Ok(group) };
-        if !is_reported {
+        if !has_reported_standby {
             on_notice(RelayNotice::Standby);
-            is_reported = true;
+            has_reported_standby = true;
         }
         check_unfiltered(name, &group.settings)?;
         // A relay acknowledges only stored events. This code reads the group's cursor first and
@@ -112,14 +112,14 @@ async fn wait_for_free_group(
         // cursor.
         if let Some(stored) = destination.resume().await?.filter(|stored| *stored < group.cursor) {
             let (group, acknowledged) = (name.to_owned(), group.cursor);
-            return Err(RelayError::Unstored { group, acknowledged, stored });
+            return Err(RelayError::AcknowledgedButNotStored { group, acknowledged, stored });
         }
         sleep(POLL_INTERVAL + jitter(POLL_INTERVAL)).await;
     }
 }
 
 /// Moves the group to the last event that the destination has stored.
-async fn align_group(
+async fn seek_to_last_stored(
     client: &Client,
     name: &str,
     group: &Group,
@@ -149,7 +149,7 @@ async fn align_group(
 
 /// Checks that this relay is the only member of the group. Returns the sequence after which it
 /// publishes, and whether the destination is empty.
-async fn confirm_stored(
+async fn read_start_position(
     client: &Client,
     name: &str,
     destination: &mut impl Destination,

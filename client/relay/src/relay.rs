@@ -1,6 +1,6 @@
 //! The relay: copies the events of one consumer group to one destination until it is stopped.
 //!
-//! After any transient error the relay gives up its lease and starts from the beginning, as after a
+//! After any transient error the relay gives up its lease and repeats its startup steps, as after a
 //! crash. So there is one recovery path for all errors. Deliberately not here: obtaining the lease
 //! ([`crate::lease`]) and publishing ([`crate::session`]).
 

@@ -148,8 +148,8 @@ impl<'a, D: Destination> RelaySession<'a, D> {
                     self.retain_delivery(delivery);
                     self.publish_in_order(event).await?;
                 }
-                // Another consumer has failed to process this event. The relay publishes it like
-                // any other.
+                // The event has become a dead letter of the group. The copy must be complete, so
+                // the relay publishes it like any other event.
                 ConsumerMessage::Parked { event, .. } => self.publish_in_order(event).await?,
                 ConsumerMessage::Gap { from, to } => self.sequence_tracker.add_gap(from, to),
                 other => unreachable!("unknown message of the consumer: {other:?}"),

@@ -147,8 +147,8 @@ impl Client {
         .await
     }
 
-    /// Moves the cursor of a group forward or back. The group continues with the first event after
-    /// `after`, and so do its present members.
+    /// Moves the cursor of a group forward or back. The group continues with the first event whose
+    /// sequence is greater than `after`. This also applies to members that are running.
     ///
     /// If a member has received events and not acknowledged them at this moment, these events are
     /// possibly not delivered again after the move. If this matters, move the group while it has no
@@ -184,7 +184,8 @@ impl Client {
     pub async fn members(&self, name: &str) -> Result<Option<Vec<Member>>, Error> {
         let request = RequestBody::Group(GroupNameItem::new(parse_group_name(name)?));
         match self.send_read(FrameKind::ListMembers, &request).await? {
-            // If the list could not be read, it has a single row with the reason.
+            // If the group does not exist, the reply has one row with this status. `from_reply`
+            // returns `None` for that row, so the whole result is `None`.
             CallReply::Members(rows) => Ok(rows.iter().map(Member::from_reply).collect()),
             _ => Err(Error::Unanswered),
         }
@@ -200,7 +201,8 @@ impl Client {
         &self,
         group: &Group,
     ) -> Result<Option<[u64; PARTITIONS as usize]>, Error> {
-        // For sequence 0, the server returns only the cursor of the partition.
+        // The protocol has no request for cursors, so this asks for a queue position in each
+        // partition. For sequence 0, the server returns only the cursor of the partition.
         let item = |partition| {
             DeadLetterItem::queue_position(group.id, 0, product_in_partition(partition))
         };

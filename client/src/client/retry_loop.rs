@@ -2,7 +2,7 @@
 //! answer arrived but the request may have been executed, resolve it.
 //!
 //! The rules for retries are in [`crate::retry_policy`]. A call ends at its deadline. A call that
-//! must be resolved may take longer, by the resolve budget.
+//! must be resolved gets additional time for this: the *resolve budget*.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -35,6 +35,7 @@ impl Client {
         &self,
         request: &impl IdempotentRequest,
     ) -> Result<Answer, Error> {
+        // An id that may have been sent before starts with attempt 1, and a new id with attempt 0.
         let mut attempts = Attempts::new(Idempotency::ById, u8::from(!request.has_new_id()));
         let deadline = Instant::now() + self.deadline;
         let make_request = |attempt| request.body(attempt);
@@ -71,9 +72,9 @@ impl Client {
         if request.has_new_id() {
             return Ok(answer);
         }
-        // The id has an outcome, but another request may have used the same id. So the client sends
-        // the original request again. It cannot take units a second time, and the ledger compares
-        // its parameters with the stored ones.
+        // The id has an outcome. But the id is not new, so the outcome may belong to an earlier
+        // request with other parameters. So the client sends the original request again. It cannot
+        // take units a second time, and the ledger compares its parameters with the stored ones.
         let mut attempts = Attempts::new(Idempotency::Inherent, attempt.max(1));
         let make_request = |attempt| request.body(attempt);
         match self.retry_until_final(request.kind(), make_request, &mut attempts, deadline).await {
@@ -138,7 +139,8 @@ impl Client {
         }
     }
 
-    /// Sends the request and pauses, until there is a final reply or the deadline has passed.
+    /// Sends the request again and again, with a pause between the attempts, until there is a final
+    /// reply or the deadline has passed.
     async fn retry_until_final(
         &self,
         kind: FrameKind,

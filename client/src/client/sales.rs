@@ -70,8 +70,10 @@ impl Client {
     ///
     /// # Errors
     /// An error means that the call has no outcome. After [`Error::Unresolved`] the reservation may
-    /// exist, because the reply was lost: call [`Client::resolve`] with its id. After any other
-    /// error no units were reserved. After [`Error::Aborted`] the id cannot be used again.
+    /// exist, because the reply was lost: call [`Client::resolve`] with its id. After
+    /// [`Error::TooOld`] and [`Error::MaybeForgotten`], the servers cannot say whether an earlier
+    /// call with this id has reserved units. After any other error no units were reserved. After
+    /// [`Error::Aborted`] the id cannot be used again.
     pub async fn reserve_with(&self, request: Reserve) -> Result<ReserveOutcome, Error> {
         let id = request.reservation_id();
         let answer = self.send_or_resolve(&request).await?;
@@ -135,8 +137,8 @@ impl Client {
     /// Returns a reservation, or `None` if the id has never had an outcome.
     ///
     /// # Errors
-    /// [`Error::TooOld`] or [`Error::MaybeForgotten`] if the servers cannot know this. After other
-    /// errors you can repeat the call, because it changes nothing.
+    /// [`Error::TooOld`] or [`Error::MaybeForgotten`] if the servers may have forgotten the id.
+    /// After other errors you can repeat the call, because it changes nothing.
     pub async fn reservation(&self, id: ReservationId) -> Result<Option<Reservation>, Error> {
         match self
             .send_read(FrameKind::QueryReservation, &RequestBody::Id(ReservationIdItem::new(id)))
@@ -213,8 +215,9 @@ impl Client {
         self.send_put_product(PutProductItem::new(product.into(), Some(stock), terms)).await
     }
 
-    /// Creates a product, or changes a part of its terms. The other terms stay unchanged. This is a
-    /// single command in the log, so two callers can change different terms at the same time.
+    /// Creates a product, or changes a part of its terms. The other terms stay unchanged. The
+    /// server makes the change in a single command of the log. So two callers can change different
+    /// terms at the same time, and neither overwrites the other's change.
     ///
     /// # Errors
     /// As [`Client::put_product`].

@@ -88,9 +88,9 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Sets the maximum number of deliveries without an acknowledgement, 1 to 1,048,576. If it is
-    /// reached, no further events are returned. The consumer also fetches events in advance,
-    /// normally up to about 2,000.
+    /// Sets the maximum number of deliveries without an acknowledgement, 1 to 1,048,576. At this
+    /// limit, the consumer returns no further events until the application acknowledges some. The
+    /// consumer also fetches events in advance, normally up to about 2,000.
     pub fn window(mut self, events: usize) -> Self {
         self.window = events;
         self

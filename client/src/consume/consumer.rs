@@ -1,7 +1,8 @@
 //! The consumer as the application sees it.
 //!
-//! It takes events from the tracker in batches, so that locks and allocations are needed for each
-//! batch and not for each event. Deliberately not here: requests to the server ([`super::driver`]).
+//! It takes events in batches from the tracker, which holds the state of all fetched events, so
+//! that locks and allocations are needed for each batch and not for each event. Deliberately not
+//! here: requests to the server ([`super::driver`]).
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -106,15 +107,17 @@ impl Consumer {
         self.shared.tracker().assignment.epoch
     }
 
-    /// Returns the position of this member in each of its partitions. Returns `None` while the
-    /// positions are uncertain, because partitions are moving, or because a notice such as a
-    /// [`ConsumerMessage::Gap`] has not been returned yet.
+    /// Returns the sequence up to which this member has processed each of its partitions. Returns
+    /// `None` while the positions are uncertain, because partitions are moving, or because a notice
+    /// such as a [`ConsumerMessage::Gap`] has not been returned yet.
     pub fn positions(&self) -> Option<Positions> {
         self.shared.tracker().positions()
     }
 
-    /// Waits until the server has stored all acknowledgements. An event after an unprocessed one of
-    /// the same partition is excluded, because a partition is acknowledged up to a sequence.
+    /// Waits until the server has stored all acknowledgements. The server stores only one cursor
+    /// for each partition. So if you have acknowledged event 7 but not event 5 of the same
+    /// partition, the acknowledgement of event 7 cannot be stored yet, and this method does not
+    /// wait for it.
     ///
     /// # Errors
     /// [`Error::Unanswered`] if the client's deadline has passed. The consumer continues to send

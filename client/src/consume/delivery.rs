@@ -106,7 +106,8 @@ impl Delivery {
         &self.delivery_event().view
     }
 
-    /// Returns the number of failed deliveries to this group. 255 means 255 or more.
+    /// Returns how often the delivery of this event to this group has failed before. 255 means 255
+    /// or more.
     pub fn attempts(&self) -> u8 {
         self.delivery_event().attempts
     }

@@ -74,7 +74,8 @@ pub(crate) enum DeliveryFailure {
 pub(crate) struct AckCounter {
     /// The number of events that were acknowledged since the tracker last collected them.
     count: AtomicUsize,
-    /// The number of acknowledgements that is worth sending before the timer expires.
+    /// When this many acknowledgements are waiting, the driver sends them without waiting for its
+    /// timer.
     flush_threshold: usize,
     /// Wakes the driver, which communicates with the server.
     pub(crate) driver_wakeup: Notify,

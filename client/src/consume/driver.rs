@@ -32,11 +32,13 @@ use crate::retry_policy::{Attempts, Idempotency, NotDoneReason, RetryDecision};
 /// application processes another.
 pub(super) const FETCH_AHEAD: usize = EVENTS_MAX;
 
-/// The longest time that a fetch waits at the server for new events. With a longer wait, the
-/// consumer would need more time to notice that the leader hangs.
+/// The longest time that a fetch waits at the server for new events. The consumer cannot
+/// distinguish this wait from a leader that hangs, so a longer wait would delay the search for a
+/// new leader.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// The shortest reply timeout. If a request is repeated too early, the server executes it twice.
+/// The shortest reply timeout, even if the client's deadline is shorter. With a shorter timeout,
+/// the driver would repeat requests that are only slow, and the server would do the work twice.
 const REPLY_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// The delay before acknowledgements that the server did not accept are sent again. It is also the
@@ -329,15 +331,15 @@ impl ConsumerDriver {
                 return Some(ConsumeError::UnknownGroup { name: self.group_name.to_string() });
             }
         }
-        // Even if no event was delivered, the position may have advanced. The next acknowledgement
-        // reports it.
+        // Even if no event was delivered, the server may have read past events that are not for
+        // this member. The next acknowledgement moves the cursors beyond them.
         self.ack_at = self.ack_at.or_else(|| Some(Instant::now() + self.ack_interval));
         None
     }
 
     fn handle_ack_reply(&mut self, result: Result<CallReply, CallFailure>) -> Option<ConsumeError> {
         let items = std::mem::take(&mut self.sent_acks);
-        // Acknowledgements that may have been lost are collected and sent again.
+        // Start the timer again, so that any acknowledgements that were lost are sent again.
         self.ack_at = Some(Instant::now() + self.ack_interval);
         let Some(CallReply::Answers(answers)) = self.final_reply(result, |driver| &mut driver.ack)
         else {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::delivery_states::AckCounter;
 use super::tracker::DeliveryTracker;
 
-/// The tracker of a consumer behind its lock, and the counter that wakes the driver.
+/// The tracker of a consumer with its lock, and the counter that wakes the driver.
 #[derive(Debug)]
 pub(super) struct ConsumerShared {
     tracker: Mutex<DeliveryTracker>,

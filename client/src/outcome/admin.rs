@@ -1,6 +1,6 @@
 //! Final answers to requests about products and limits.
 //!
-//! The rules in [`crate::outcome`] also apply to these answers.
+//! [`crate::outcome`] explains the fields `at` and `repeated`.
 
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, ReservationId, ReservationState, Status};
@@ -220,7 +220,8 @@ pub enum RetireOutcome {
         held: u64,
         /// The sequence of the product's last event.
         last_sequence: u64,
-        /// The id of a consumer group that has not acknowledged this event.
+        /// The id of a consumer group that has not acknowledged the product's last event, if there
+        /// is such a group.
         group: Option<u32>,
         /// The log index and ledger time at which this was true.
         at: LedgerPosition,

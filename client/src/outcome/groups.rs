@@ -1,6 +1,6 @@
 //! Final answers to requests about consumer groups and their dead letters.
 //!
-//! The rules in [`crate::outcome`] also apply to these answers.
+//! [`crate::outcome`] explains the field `at`.
 
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, Status};

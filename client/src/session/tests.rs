@@ -160,6 +160,7 @@ fn the_budget_is_the_shortest_remaining_time_minus_a_margin() {
     let request = RequestBody::Reserve(reserve_item(2));
     let _short = fixture.call_within(Duration::from_millis(400), FrameKind::Reserve, request);
     let frames = fixture.write_frames();
+    // 400 ms minus the margin of one eighth.
     assert_eq!((frames.len(), frames[0].0.budget_ms), (1, 350));
 }
 
@@ -184,7 +185,7 @@ fn the_number_of_frames_in_flight_is_limited() {
 }
 
 #[test]
-fn cancelled_and_late_calls_are_never_written() {
+fn calls_that_are_cancelled_or_past_their_deadline_are_never_written() {
     let mut fixture = SessionFixture::new();
     drop(fixture.reserve(1));
     let late = fixture.reserve(2);
@@ -235,7 +236,8 @@ fn replies_can_be_split_at_each_byte() {
             fixture.reserve(2),
             fixture.call(FrameKind::Ping, RequestBody::Empty),
         );
-        // Skips the ping, so that the frame with the reservations is written first.
+        // Skips the turn of the ping queue, so that the frame with the reservations is written
+        // first.
         fixture.send_queues.next_kind();
         write_and_reply(&mut fixture).len()
     };
@@ -286,7 +288,7 @@ fn a_batch_shares_a_frame_and_gets_all_its_answers() {
 }
 
 #[test]
-fn a_batch_waits_for_a_frame_with_enough_space_and_fails_if_no_frame_has_it() {
+fn a_batch_is_never_split_and_fails_if_it_is_too_large_for_a_frame() {
     let mut fixture = SessionFixture::new();
     let too_long = fixture.call(
         FrameKind::Confirm,
@@ -401,6 +403,7 @@ fn a_reply_is_overdue_after_the_budget_and_the_grace_time() {
     assert_eq!(fixture.session.next_due(), None, "an idle session needs no timer");
     let _receiver = fixture.reserve(1);
     let correlation = fixture.write_frames()[0].0.correlation;
+    // The budget is the call's 800 ms minus the margin of one eighth.
     let due = fixture.now + Duration::from_millis(700) + REPLY_GRACE;
     assert_eq!(fixture.session.next_due(), Some(due));
     assert!(!fixture.session.check_overdue(due - Duration::from_millis(1)));
@@ -413,6 +416,7 @@ fn a_reply_is_overdue_after_the_budget_and_the_grace_time() {
 #[test]
 fn after_a_session_has_ended_only_the_outcome_of_sent_calls_is_unknown() {
     let mut fixture = SessionFixture::new();
+    // `LIMITS` allows 3 frames of 4 items, so the 13th call stays in the queue.
     let receivers: Vec<ReplyReceiver> = (1..=13).map(|id| fixture.reserve(id)).collect();
     fixture.write_frames();
     fixture.session = ClientSession::new(LIMITS, REPLY_GRACE);

@@ -1,11 +1,11 @@
-//! The changes that a series of events makes to an earlier state: the latest state of each changed
-//! reservation, and the added and removed stock.
+//! The changes that a series of events makes to an earlier state of the ledger (the *base*): the
+//! latest state of each changed reservation, and the added and removed stock.
 //!
-//! The memory depends on the number of changed reservations, not on the size of the state: about
-//! 110 bytes per reservation, and up to three times that while the hash table grows. So a state of
-//! any size can be brought up to date while it is read ([`super::StatementMerger`]). Each event is
-//! checked against the earlier events of its reservation. For the first event of a reservation, the
-//! delta records what the earlier state must contain.
+//! The memory use depends on the number of changed reservations, not on the size of the state:
+//! about 110 bytes per reservation, and up to three times that while the hash table grows. So a
+//! state of any size can be brought up to date while it is read ([`super::StatementMerger`]). Each
+//! event is checked against the earlier events of its reservation. For the first event of a
+//! reservation, the delta records what the earlier state must contain.
 //!
 //! Deliberately not here: the earlier state, and the units per product. The merger counts the units
 //! when it knows the final state of each reservation.
@@ -36,8 +36,8 @@ pub struct ReservationChange {
 /// The state that a reservation must have before an event, so that the event is valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RequiredState {
-    /// The reservation holds no units. It may be absent, or left over from an earlier use of the
-    /// id.
+    /// The id is free for a new reservation. It has no entry, or the entry is from an earlier use
+    /// of the id: cancelled, expired, or sold with an id that can be used again.
     Unused,
     Held,
     /// The reservation is held, or it has expired. A late confirmation can take the units of an
@@ -56,7 +56,7 @@ pub struct StatementDelta {
     stock: HashMap<ProductId, i128>,
     /// Sold reservations whose id was used again later. An id can be used again only after the
     /// ledger has folded its sale, so these sales count as folded.
-    pub(super) replaced_sales: Vec<StatementEntry>,
+    pub(super) sales_with_reused_id: Vec<StatementEntry>,
 }
 
 impl StatementDelta {
@@ -160,7 +160,8 @@ impl StatementDelta {
                 if required.allows(&change.get().latest, entry.params()) =>
             {
                 let previous = std::mem::replace(&mut change.get_mut().latest, entry);
-                self.replaced_sales.extend(previous.is_replaceable_sale().then_some(previous));
+                self.sales_with_reused_id
+                    .extend(previous.is_sale_with_reusable_id().then_some(previous));
             }
             MapEntry::Occupied(_) => return Err(contradiction),
         }
@@ -192,11 +193,11 @@ impl ReservationChange {
 impl RequiredState {
     /// Returns whether an event is valid after `previous`, the last state of the reservation.
     /// `self` is the state that the event requires, and `params` are the parameters of the event.
-    /// For `Unused`, they may differ from those of `previous`, because a forgotten id can be used
-    /// again.
+    /// For `Unused`, these parameters may differ from those of `previous`, because a forgotten id
+    /// can be used again.
     fn allows(self, previous: &StatementEntry, params: ReservationParams) -> bool {
         match self {
-            Self::Unused => !previous.is_live() || previous.is_replaceable_sale(),
+            Self::Unused => !previous.is_live() || previous.is_sale_with_reusable_id(),
             Self::Held => previous.state == ReservationState::Held && previous.params() == params,
             Self::HeldOrExpired => {
                 matches!(previous.state, ReservationState::Held | ReservationState::Expired)

@@ -34,7 +34,7 @@ const HEADER: u8 = 1;
 const ENTRY: u8 = 2;
 const PRODUCT: u8 = 3;
 const TRAILER: u8 = 4;
-/// Follows a product that has folded reservations.
+/// The sums of the folded reservations of a product. This record follows that of the product.
 const FOLDED: u8 = 5;
 
 /// Identifies a statement: the cluster, the node, and the last event that it includes.
@@ -256,7 +256,8 @@ pub fn read_statement(
     let header = parse_header(&header_bytes)?;
     let (mut entries, mut totals) = (0_u64, StatementTotals::default());
     // The hash of a product is the sum of the hashes of its reservations. So if the hashes of all
-    // reservations are added here, and those of all products are subtracted, the result must be 0.
+    // reservations, listed or folded, are added here, and those of all products are subtracted, the
+    // result must be 0.
     let mut hash_difference = 0_u128;
     loop {
         let bytes = read_record(&mut source)?;

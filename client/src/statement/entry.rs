@@ -53,9 +53,10 @@ impl StatementEntry {
         matches!(self.state, ReservationState::Held | ReservationState::Confirmed)
     }
 
-    /// Whether this is a sale whose id a later reservation can use again. This is possible if the
-    /// id contains no creation time: after the ledger has folded the sale, it treats the id as new.
-    pub(super) fn is_replaceable_sale(&self) -> bool {
+    /// Whether this reservation is sold, and a later reservation can use the same id. This is
+    /// possible if the id contains no creation time (it is not a UUID of version 7). After the
+    /// ledger has folded the sale, it has no record of such an id, and treats it as new.
+    pub(super) fn is_sale_with_reusable_id(&self) -> bool {
         self.state == ReservationState::Confirmed && self.id.created_ms().is_none()
     }
 

@@ -37,8 +37,9 @@ pub enum StatementIntegrityError {
         /// The reservation.
         id: ReservationId,
     },
-    /// The counters of a product differ from the sum of its reservations, the reservations have
-    /// more units than the stock, or there are reservations of a missing product.
+    /// The units of a product do not add up. Either its counters differ from the sum of its
+    /// reservations, or its reservations have more units than its stock, or it has reservations but
+    /// does not exist.
     #[error(
         "the units of product {product} differ from the sum of its reservations: request the \
          statement from another node, and report this"

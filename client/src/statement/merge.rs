@@ -1,5 +1,5 @@
-//! Merges an earlier state with the changes since then, one reservation at a time, and computes the
-//! totals.
+//! Merges an earlier state (the *base*) with the changes since then, one reservation at a time, and
+//! computes the totals.
 //!
 //! The caller reads the earlier state once, in any order, and passes it in parts. The merger keeps
 //! only the changes and one record per product in memory. It counts the units from the
@@ -32,7 +32,8 @@ pub struct ProductTotals {
     pub sold: u64,
     /// The sum of [`StatementEntry::hash_share`] of the held and confirmed reservations.
     pub hash: u128,
-    /// The confirmed reservations that the statement does not list. `sold` and `hash` include them.
+    /// The sums of the folded reservations. These are confirmed reservations whose records the
+    /// ledger has deleted, so the statement does not list them. `sold` and `hash` include them.
     pub folded: FoldedSales,
 }
 
@@ -54,7 +55,7 @@ pub struct StatementTotals {
 }
 
 impl StatementTotals {
-    /// One hash of all that a statement asserts: the products with their units, and the held and
+    /// The hash of the whole statement. It covers the products with their units, and the held and
     /// confirmed reservations.
     pub fn hash(&self) -> u128 {
         self.products.iter().fold(0, |hash, product| hash.wrapping_add(product.hash_share()))
@@ -133,7 +134,9 @@ impl StatementMerger {
             Some(change) if change.accepts_base_entry(&entry) && !change.found_in_base => {
                 change.found_in_base = true;
                 let latest = change.latest;
-                self.delta.replaced_sales.extend(entry.is_replaceable_sale().then_some(entry));
+                self.delta
+                    .sales_with_reused_id
+                    .extend(entry.is_sale_with_reusable_id().then_some(entry));
                 latest
             }
             Some(_) => return Err(StatementIntegrityError::InconsistentBase { id: entry.id }),
@@ -153,7 +156,8 @@ impl StatementMerger {
         mut self,
         mut on_new_entry: impl FnMut(StatementEntry),
     ) -> Result<StatementTotals, StatementIntegrityError> {
-        for sale in std::mem::take(&mut self.delta.replaced_sales) {
+        // The ledger must have folded these sales, because their ids were used again.
+        for sale in std::mem::take(&mut self.delta.sales_with_reused_id) {
             self.count_entry(&sale);
             let folded = &mut self.products.entry(sale.product).or_default().folded;
             folded.add(sale.quantity, sale.hash_share(), sale.sequence);

@@ -276,6 +276,7 @@ fn encode(header: &StatementHeader, model: &StockModel) -> Vec<u8> {
         encoded.extend(writer.take_bytes());
     }
     encoded.extend(writer.finish(&model.totals()));
+    // The 2 additional records are the header and the trailer.
     assert_eq!(encoded.len(), (2 + model.reservations.len() + model.stock.len()) * RECORD_LEN);
     encoded
 }
@@ -283,6 +284,7 @@ fn encode(header: &StatementHeader, model: &StockModel) -> Vec<u8> {
 /// A product with ten units. Reservation 1 holds two of them.
 fn model_with_hold() -> StockModel {
     let mut model = StockModel::default();
+    // Creates the product, restocks 10 units, and reserves 2.
     for (action, quantity) in [(0, 1), (0, 10), (2, 2)] {
         model.apply_action(action, 1, quantity, 1);
     }
@@ -291,9 +293,10 @@ fn model_with_hold() -> StockModel {
 }
 
 #[test]
-fn a_base_state_without_the_hold_that_an_event_ends_is_inconsistent() {
+fn an_expiry_event_needs_a_matching_hold_in_the_base_state() {
     let mut model = model_with_hold();
     let base = model.clone();
+    // Action 7: the hold expires.
     model.apply_action(7, 1, 1, 1);
     let expired = &model.events[3..];
     assert!(merge_events(&base, expired).is_ok());
@@ -323,8 +326,9 @@ fn a_base_state_without_the_hold_that_an_event_ends_is_inconsistent() {
 }
 
 #[test]
-fn a_second_end_of_the_same_hold_is_contradictory() {
+fn a_second_cancel_event_for_the_same_hold_is_contradictory() {
     let mut model = model_with_hold();
+    // Action 6: the hold is cancelled.
     model.apply_action(6, 1, 1, 1);
     let mut repeated = *model.events.last().unwrap();
     repeated.sequence += 1;
@@ -341,6 +345,8 @@ fn a_second_end_of_the_same_hold_is_contradictory() {
 
 #[test]
 fn counters_that_differ_from_the_reservations_are_unbalanced() {
+    // The reservation holds 2 units. The cases: the counter is too high, the counter is too low,
+    // and the stock is too small.
     for (held, stock) in [(3, 10), (1, 10), (2, 1)] {
         let mut merger = StatementMerger::new(StatementDelta::since(3));
         merger.add_base_product(ProductId(1), stock, held, 0);

@@ -1,4 +1,5 @@
-//! Three simulated nodes in memory. A test can stop, disconnect and promote them.
+//! Three simulated nodes in memory. A test can stop them, disconnect them, and make one of them the
+//! leader.
 //!
 //! The test decides which node is the leader. All nodes share one ledger, like replicas of the same
 //! log. Deliberately not here: elections and terms.
@@ -58,11 +59,11 @@ pub(super) enum NodeBehavior {
     DelaysReplies,
     /// The node answers every request with `Busy` and this retry time in milliseconds.
     Busy(u32),
-    /// The node answers all requests with `NotLeader`, without the name of a leader, even if its
+    /// The node answers all requests with `NotLeader` and does not name a leader, even if its
     /// welcome named one.
     KnowsNoLeader,
-    /// The node answers reads. It answers all other requests with `NotLeader`, without the name of
-    /// a leader.
+    /// The node answers reads. It answers all other requests with `NotLeader`, and does not name a
+    /// leader.
     OnlyReads,
 }
 
@@ -259,14 +260,17 @@ impl FakeNode {
         self.server.stopped.send_replace(false);
     }
 
+    /// All requests that the node has received, except pings.
     pub(super) fn seen(&self) -> Vec<ReceivedRequest> {
         self.server.seen()
     }
 
+    /// The kinds of all received requests, except pings.
     pub(super) fn kinds(&self) -> Vec<FrameKind> {
         self.server.kinds()
     }
 
+    /// The attempt numbers of all received reserve items. These are not connection attempts.
     pub(super) fn attempts(&self) -> Vec<u8> {
         self.server.attempts()
     }

@@ -17,8 +17,8 @@ use crate::{
     GroupSettings, RevokedDelivery, Start,
 };
 
-/// Longer than any step of a test takes: a timeout for events that must arrive, and an
-/// acknowledgement interval that never ends.
+/// A time that is longer than any step of a test. It is the timeout for events that must arrive. As
+/// an acknowledgement interval, it ensures that the interval does not end during the test.
 const LONG: Duration = Duration::from_secs(60);
 
 async fn connect(cluster: &Arc<FakeCluster>) -> Client {

@@ -1,5 +1,5 @@
-//! Tests calls during each kind of failure. They must end in time, and their results must agree
-//! with the ledger.
+//! Tests calls during each kind of failure. The calls must end in time, and their results must
+//! agree with the ledger.
 
 use std::time::Duration;
 

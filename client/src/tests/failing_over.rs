@@ -195,7 +195,7 @@ async fn calls_stay_with_a_silent_leader_that_has_no_successor() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_leader_is_recognised_at_its_other_addresses() {
+async fn another_address_of_a_silent_leader_is_not_mistaken_for_a_new_leader() {
     let cluster = FakeCluster::new();
     let client = cluster.connect(Client::builder()).await;
     // The second and the third address also lead to the first node.
@@ -213,7 +213,7 @@ async fn a_silent_leader_is_recognised_at_its_other_addresses() {
 
 #[tokio::test(start_paused = true)]
 async fn a_rolling_restart_fails_no_call() {
-    for final_behavior in [
+    for behavior_before_stop in [
         NodeBehavior::Normal,
         NodeBehavior::KnowsNoLeader,
         NodeBehavior::Busy(5),
@@ -234,7 +234,7 @@ async fn a_rolling_restart_fails_no_call() {
         });
         for (id, successor) in [(1, 2), (2, 3), (3, 1)] {
             sleep(Duration::from_millis(200)).await;
-            cluster.node(id).set_behavior(final_behavior);
+            cluster.node(id).set_behavior(behavior_before_stop);
             sleep(Duration::from_millis(30)).await;
             cluster.set_leader(0);
             cluster.node(id).welcome_settings().fault = Some(FaultCode::ShuttingDown as u16);
@@ -248,13 +248,13 @@ async fn a_rolling_restart_fails_no_call() {
             cluster.node(id).set_reachability(NodeReachability::Open);
         }
         let errors = calls.await.unwrap();
-        assert!(errors.is_empty(), "{final_behavior:?}: {errors:?}");
-        assert_eq!(cluster.ledger().held(), 400, "{final_behavior:?}");
+        assert!(errors.is_empty(), "{behavior_before_stop:?}: {errors:?}");
+        assert_eq!(cluster.ledger().held(), 400, "{behavior_before_stop:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_retry_time_of_one_server_does_not_apply_to_its_successor() {
+async fn a_new_leader_ends_the_pause_that_the_old_leader_requested() {
     let cluster = FakeCluster::new();
     let client = cluster.connect(Client::builder()).await;
     cluster.node(1).set_behavior(NodeBehavior::Busy(600));

@@ -40,7 +40,7 @@ async fn nodes_that_know_no_leader_are_skipped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unreachable_named_leader_causes_no_long_pause() {
+async fn the_search_continues_soon_if_a_welcome_names_an_unreachable_leader() {
     for reachability in [NodeReachability::Refuses, NodeReachability::Unresponsive] {
         let cluster = FakeCluster::new();
         cluster.announce_leader(1, 2);
@@ -160,6 +160,7 @@ async fn pauses_grow_to_at_most_100_ms_while_no_server_answers() {
     let from = Instant::now();
     sleep(Duration::from_secs(1)).await;
     let attempts = cluster.connection_attempts_between(from, Instant::now());
+    // Each round asks 3 nodes. With pauses of 64 to 96 ms, there are 10 to 16 rounds a second.
     assert!((3 * 10..=3 * 16).contains(&attempts), "{attempts} connection attempts in one second");
     for id in 1..=3 {
         cluster.node(id).set_reachability(NodeReachability::Open);
@@ -187,7 +188,8 @@ async fn the_rate_of_attempts_is_limited_while_the_leader_is_not_ready() {
             let from = Instant::now();
             // Reads run at the same time. With `OnlyReads`, the node answers them, and an answer
             // resets the client's count of useless connections. This count determines the pause
-            // between connection attempts. The attempts must stay limited anyway.
+            // between connection attempts. Although the reads reset it, the rate of attempts must
+            // stay limited.
             let readers: Vec<_> = (0..20)
                 .map(|_| {
                     let client = client.with_deadline(Duration::from_millis(10));

@@ -109,6 +109,8 @@ async fn a_hanging_server_delays_a_read_by_at_most_250_ms() {
     for _ in 0..30 {
         let started_at = Instant::now();
         assert!(client.product(7).await.unwrap().is_some());
+        // The default deadline of 1 s is divided among three servers and the final try at the
+        // leader.
         assert!(started_at.elapsed() <= Duration::from_millis(250), "{:?}", started_at.elapsed());
     }
     cluster.node(2).resume();

@@ -1,5 +1,5 @@
-//! A randomised test: nodes are killed, suspended, cut off, promoted and demoted while many callers
-//! send requests. At the end the test compares the results of the callers with the ledger.
+//! A randomised test: while many callers send requests, nodes are killed, suspended and cut off,
+//! and the leader changes. At the end the test compares the results of the callers with the ledger.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -15,14 +15,18 @@ use crate::deadlines::LONG;
 use crate::fake::groups::FakeGroup;
 use crate::fake::{self, FakeServer, ReceivedRequest, ServerAction, group_replies, reservation};
 
-type Shared = Arc<Mutex<FakeGroup>>;
+type SharedGroup = Arc<Mutex<FakeGroup>>;
 
-fn keeping(group: &Shared) -> impl FnMut(&ReceivedRequest) -> ServerAction + Send + 'static {
+/// Returns a handler that answers each request from this group.
+fn group_handler(
+    group: &SharedGroup,
+) -> impl FnMut(&ReceivedRequest) -> ServerAction + Send + 'static {
     let group = Arc::clone(group);
     move |request| group_replies::answer(&mut group.lock().unwrap(), request)
 }
 
-fn happened(group: &Shared, products: impl Iterator<Item = u64>) {
+/// Appends one event for each of these products.
+fn append_events(group: &SharedGroup, products: impl Iterator<Item = u64>) {
     let mut group = group.lock().unwrap();
     for product in products {
         group.append_event(product);
@@ -30,7 +34,7 @@ fn happened(group: &Shared, products: impl Iterator<Item = u64>) {
 }
 
 /// Whether the member has sent a fetch with this epoch.
-fn knows(server: &FakeServer, member: u64, epoch: u64) -> bool {
+fn has_fetched_with_epoch(server: &FakeServer, member: u64, epoch: u64) -> bool {
     let seen = server.seen();
     let mut fetches = seen.iter().filter(|request| request.kind() == FrameKind::Fetch);
     fetches.any(|request| {
@@ -46,9 +50,9 @@ async fn connect(server: &FakeServer) -> Client {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_event_is_delivered_to_exactly_one_of_several_members() {
     const COUNT: u64 = 30_000;
-    let group = Shared::default();
-    happened(&group, (0..COUNT).map(|nth| nth % 1_001));
-    let server = FakeServer::start(keeping(&group)).await;
+    let group = SharedGroup::default();
+    append_events(&group, (0..COUNT).map(|nth| nth % 1_001));
+    let server = FakeServer::start(group_handler(&group)).await;
     let client = connect(&server).await;
     let mut workers = Vec::new();
     for _ in 0..3 {
@@ -62,30 +66,31 @@ async fn each_event_is_delivered_to_exactly_one_of_several_members() {
         (group.members.clone(), group.epoch)
     };
     assert_eq!(members.len(), 3);
-    while !members.iter().all(|member| knows(&server, *member, epoch)) {
+    while !members.iter().all(|member| has_fetched_with_epoch(&server, *member, epoch)) {
         tokio::task::yield_now().await;
     }
-    let (tell, mut done) = tokio::sync::mpsc::unbounded_channel();
+    let (acked_sender, mut acked_receiver) = tokio::sync::mpsc::unbounded_channel();
     for mut worker in workers {
-        let tell = tell.clone();
+        let acked_sender = acked_sender.clone();
         tokio::spawn(async move {
             while let Some(batch) = worker.next_batch(100).await {
-                for consumed in batch.unwrap() {
-                    let delivery: Delivery = consumed.delivery().unwrap();
+                for message in batch.unwrap() {
+                    let delivery: Delivery = message.delivery().unwrap();
                     let sequence = delivery.event().sequence;
                     if delivery.ack().is_ok() {
-                        tell.send(sequence).unwrap();
+                        acked_sender.send(sequence).unwrap();
                     }
                 }
             }
         });
     }
-    let mut came = Vec::new();
-    while came.len() < COUNT as usize {
-        came.push(tokio::time::timeout(LONG, done.recv()).await.unwrap().unwrap());
+    let mut acked_sequences = Vec::new();
+    while acked_sequences.len() < COUNT as usize {
+        acked_sequences
+            .push(tokio::time::timeout(LONG, acked_receiver.recv()).await.unwrap().unwrap());
     }
-    came.sort_unstable();
-    assert!(came.into_iter().eq(1..=COUNT));
+    acked_sequences.sort_unstable();
+    assert!(acked_sequences.into_iter().eq(1..=COUNT));
     while group.lock().unwrap().cursor() < COUNT {
         tokio::task::yield_now().await;
     }
@@ -94,9 +99,9 @@ async fn each_event_is_delivered_to_exactly_one_of_several_members() {
 #[tokio::test]
 async fn broken_connections_lose_no_event() {
     const COUNT: u64 = 6_000;
-    let group = Shared::default();
-    happened(&group, (0..COUNT).map(|nth| nth % 97));
-    let mut answer = keeping(&group);
+    let group = SharedGroup::default();
+    append_events(&group, (0..COUNT).map(|nth| nth % 97));
+    let mut answer = group_handler(&group);
     let mut count = 0;
     let server = FakeServer::start(move |request| {
         count += 1;
@@ -105,15 +110,15 @@ async fn broken_connections_lose_no_event() {
             ServerAction::Write(reply) if count % 5 == 0 => {
                 ServerAction::Reset(reply[..reply.len() / 2].to_vec())
             }
-            act => act,
+            action => action,
         }
     })
     .await;
     let client = connect(&server).await;
     let mut consumer = client.consume("orders").window(300).open().await.unwrap();
     for sequence in 1..=COUNT {
-        let consumed = consumer.next().await.unwrap().unwrap();
-        let ConsumerMessage::Event(delivery) = consumed else { panic!("{consumed:?}") };
+        let message = consumer.next().await.unwrap().unwrap();
+        let ConsumerMessage::Event(delivery) = message else { panic!("{message:?}") };
         assert_eq!(
             (delivery.event().sequence, delivery.event().kind),
             (sequence, EventKind::Reserved)
@@ -127,10 +132,10 @@ async fn broken_connections_lose_no_event() {
 
 #[tokio::test]
 async fn a_reservation_is_watched_until_it_ends_and_has_a_queue_position() {
-    let group = Shared::default();
-    happened(&group, std::iter::repeat_n(7, 58));
+    let group = SharedGroup::default();
+    append_events(&group, std::iter::repeat_n(7, 58));
     let order = Reserve::new(7, 1, 1);
-    let mut answer = keeping(&group);
+    let mut answer = group_handler(&group);
     let mut reads = 0;
     let server = FakeServer::start(move |request| {
         if request.kind() != FrameKind::QueryReservation {
@@ -161,9 +166,10 @@ async fn a_reservation_is_watched_until_it_ends_and_has_a_queue_position() {
     assert_eq!(held.state, ReservationState::Held);
     assert_eq!(client.queue_position("orders", &held).await.unwrap(), None);
     let _consumer = client.consume("orders").open().await.unwrap();
-    let place = client.queue_position("orders", &held).await.unwrap().unwrap();
+    // The reservation is event 58, so 57 events are before it. The fake always estimates 120 s.
+    let position = client.queue_position("orders", &held).await.unwrap().unwrap();
     assert_eq!(
-        (place.events_ahead, place.eta, place.cursor),
+        (position.events_ahead, position.eta, position.cursor),
         (57, Some(Duration::from_secs(120)), 0)
     );
     assert_eq!(watch.next().await.unwrap().unwrap().state, ReservationState::Confirmed);

@@ -12,14 +12,16 @@ use sluice_protocol::{Answer, FrameKind, ReservationState};
 use crate::deadlines::long_deadlines;
 use crate::fake::{self, FakeLedger, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings};
 
-fn repeated(outcome: Result<ReserveOutcome, Error>) -> bool {
+/// Asserts that the call reserved units. Returns whether an earlier attempt had already done so.
+fn reserved_by_earlier_attempt(outcome: Result<ReserveOutcome, Error>) -> bool {
     match outcome {
         Ok(ReserveOutcome::Reserved { repeated, .. }) => repeated,
         other => panic!("expected a reservation, got {other:?}"),
     }
 }
 
-/// Starts a node that is the leader, or a follower of node 1.
+/// Starts a node. If `leader` is empty, the node is the leader. Otherwise it follows node 1, and
+/// `leader` is the address of node 1.
 async fn node(
     id: u64,
     leader: &str,
@@ -40,13 +42,14 @@ fn url(nodes: &[&FakeServer]) -> String {
     format!("sluice://{}", addresses.join(","))
 }
 
-fn lead(node: &FakeServer, id: u64) {
+/// From now on, the welcome of `node` names the node `id` as the leader.
+fn announce_leader(node: &FakeServer, id: u64) {
     let mut settings = node.settings.lock().unwrap();
     (settings.leader, settings.leader_address) = (id, String::new());
 }
 
-/// Answers from a ledger that all nodes share.
-fn honest(
+/// Returns a handler that answers correctly, from a ledger that all nodes share.
+fn ledger_handler(
     ledger: &Arc<Mutex<FakeLedger>>,
 ) -> impl FnMut(&ReceivedRequest) -> ServerAction + Send + 'static {
     let ledger = Arc::clone(ledger);
@@ -56,17 +59,17 @@ fn honest(
 #[tokio::test]
 async fn a_call_is_retried_at_the_new_leader_after_half_a_reply() {
     let ledger = Arc::default();
-    let mut answer = honest(&ledger);
+    let mut answer = ledger_handler(&ledger);
     let first = node(1, "", move |request| match answer(request) {
         ServerAction::Write(reply) => ServerAction::Reset(reply[..reply.len() / 2].to_vec()),
         other => other,
     })
     .await;
-    let second = node(2, &first.address(), honest(&ledger)).await;
+    let second = node(2, &first.address(), ledger_handler(&ledger)).await;
     let client = long_deadlines().connect(&url(&[&second, &first])).await.unwrap();
-    lead(&second, 2);
+    announce_leader(&second, 2);
     first.settings.lock().unwrap().leader = 0;
-    assert!(repeated(client.reserve(7, 1, 1).await));
+    assert!(reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
     assert_eq!((first.attempts(), second.attempts()), (vec![0], vec![1]));
     assert_eq!(client.leader().unwrap().to_string(), second.address());
     assert_eq!(ledger.lock().unwrap().held(), 1);
@@ -75,14 +78,14 @@ async fn a_call_is_retried_at_the_new_leader_after_half_a_reply() {
 #[tokio::test]
 async fn the_client_leaves_a_suspended_leader_before_its_reply_is_overdue() {
     let ledger = Arc::default();
-    let first = node(1, "", honest(&ledger)).await;
-    let second = node(2, &first.address(), honest(&ledger)).await;
+    let first = node(1, "", ledger_handler(&ledger)).await;
+    let second = node(2, &first.address(), ledger_handler(&ledger)).await;
     let client = long_deadlines().connect(&url(&[&first, &second])).await.unwrap();
     first.stopped.send_replace(true);
-    lead(&second, 2);
+    announce_leader(&second, 2);
     // With these settings the session would time out only after one minute. The client must change
     // to the new leader before that.
-    assert!(!repeated(client.reserve(7, 1, 1).await));
+    assert!(!reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
     assert_eq!(second.attempts(), [1], "the outcome of the first attempt was unknown");
     assert_eq!(ledger.lock().unwrap().held(), 1);
 }
@@ -92,9 +95,9 @@ async fn an_address_that_accepts_but_does_not_answer_is_skipped() {
     let ledger = Arc::default();
     let silent = node(1, "", |_| ServerAction::Lose).await;
     silent.stopped.send_replace(true);
-    let leader = node(2, "", honest(&ledger)).await;
+    let leader = node(2, "", ledger_handler(&ledger)).await;
     let client = long_deadlines().connect(&url(&[&silent, &leader])).await.unwrap();
-    assert!(!repeated(client.reserve(7, 1, 1).await));
+    assert!(!reserved_by_earlier_attempt(client.reserve(7, 1, 1).await));
     assert!(silent.kinds().is_empty());
 }
 
@@ -110,8 +113,8 @@ async fn reads_are_distributed_and_retried_at_another_server() {
         |request: &ReceivedRequest| request.reply(&[fake::reservation(Answer::not_leader(1))]);
     let leader = node(1, "", read).await;
     let reader = node(2, &leader.address(), read).await;
-    let older = node(3, &leader.address(), refuse).await;
-    let servers = [&leader, &reader, &older];
+    let refusing = node(3, &leader.address(), refuse).await;
+    let servers = [&leader, &reader, &refusing];
     let client = long_deadlines().read_from(ReadFrom::Any).connect(&url(&servers)).await.unwrap();
     for _ in 0..9 {
         let found = client.reservation(sluice_client::new_reservation_id()).await.unwrap().unwrap();

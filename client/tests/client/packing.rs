@@ -20,13 +20,13 @@ fn user_as_sequence(request: &ReceivedRequest) -> ServerAction {
 }
 
 /// Starts calls for users 1 to `calls` at once, and checks that each receives its own answer.
-async fn herd(client: &Client, calls: u64) {
-    let mut herd = JoinSet::new();
+async fn run_callers(client: &Client, calls: u64) {
+    let mut callers = JoinSet::new();
     for user in 1..=calls {
         let client = client.clone();
-        herd.spawn(async move { (user, client.reserve(7, user, 1).await) });
+        callers.spawn(async move { (user, client.reserve(7, user, 1).await) });
     }
-    while let Some(call) = herd.join_next().await {
+    while let Some(call) = callers.join_next().await {
         let (user, outcome) = call.unwrap();
         match outcome {
             Ok(ReserveOutcome::Reserved { sequence, repeated: false, .. }) => {
@@ -37,7 +37,8 @@ async fn herd(client: &Client, calls: u64) {
     }
 }
 
-fn counts(server: &FakeServer) -> Vec<u16> {
+/// Returns the number of items in each frame that the server has received.
+fn frame_sizes(server: &FakeServer) -> Vec<u16> {
     server.seen().iter().map(|request| request.header.count).collect()
 }
 
@@ -45,20 +46,20 @@ fn counts(server: &FakeServer) -> Vec<u16> {
 async fn a_thousand_concurrent_calls_are_sent_in_few_frames() {
     let server = FakeServer::start(user_as_sequence).await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    herd(&client, 1_000).await;
-    let counts = counts(&server);
-    assert_eq!(counts.iter().map(|count| u64::from(*count)).sum::<u64>(), 1_000);
-    assert!(counts.len() <= 4, "{counts:?}");
+    run_callers(&client, 1_000).await;
+    let frame_sizes = frame_sizes(&server);
+    assert_eq!(frame_sizes.iter().map(|count| u64::from(*count)).sum::<u64>(), 1_000);
+    assert!(frame_sizes.len() <= 4, "{frame_sizes:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_of_parallel_threads_are_sent_in_few_frames() {
     let server = FakeServer::start(user_as_sequence).await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    herd(&client, 5_000).await;
-    let counts = counts(&server);
-    assert_eq!(counts.iter().map(|count| u64::from(*count)).sum::<u64>(), 5_000);
-    assert!(counts.len() <= 2_500, "{} frames for 5000 calls", counts.len());
+    run_callers(&client, 5_000).await;
+    let frame_sizes = frame_sizes(&server);
+    assert_eq!(frame_sizes.iter().map(|count| u64::from(*count)).sum::<u64>(), 5_000);
+    assert!(frame_sizes.len() <= 2_500, "{} frames for 5000 calls", frame_sizes.len());
 }
 
 #[tokio::test]
@@ -80,25 +81,25 @@ async fn frames_keep_to_the_limits_of_the_server() {
         })
         .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    herd(&client, 200).await;
-    assert_eq!(counts(&server), [10; 20]);
+    run_callers(&client, 200).await;
+    assert_eq!(frame_sizes(&server), [10; 20]);
 }
 
 #[tokio::test]
 async fn replies_in_reverse_order_reach_their_callers() {
     let settings = WelcomeSettings { items_max: 1, ..WelcomeSettings::default() };
-    let mut kept = Vec::new();
+    let mut withheld = Vec::new();
     let server = FakeServer::start_with(settings, "127.0.0.1:0", move |request| {
-        kept.push(user_as_sequence(request));
-        if kept.len() < 50 {
+        withheld.push(user_as_sequence(request));
+        if withheld.len() < 50 {
             return ServerAction::Lose;
         }
-        kept.reverse();
-        ServerAction::Sequence(std::mem::take(&mut kept))
+        withheld.reverse();
+        ServerAction::Sequence(std::mem::take(&mut withheld))
     })
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    herd(&client, 100).await;
+    run_callers(&client, 100).await;
 }
 
 #[tokio::test]
@@ -107,8 +108,8 @@ async fn callers_wait_while_the_queue_is_full() {
         WelcomeSettings { items_max: 64, frames_in_flight_max: 1, ..WelcomeSettings::default() };
     let server = FakeServer::start_with(settings, "127.0.0.1:0", user_as_sequence).await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    herd(&client, 20_000).await;
-    assert!(counts(&server).iter().all(|count| *count <= 64));
+    run_callers(&client, 20_000).await;
+    assert!(frame_sizes(&server).iter().all(|count| *count <= 64));
 }
 
 #[tokio::test]
@@ -119,9 +120,9 @@ async fn calls_are_distributed_over_all_connections() {
         let outcome = client.reserve(7, user, 1).await.unwrap();
         assert!(outcome.is_reserved());
     }
-    let mut frames_of = [0; 4];
-    server.seen().iter().for_each(|request| frames_of[request.connection] += 1);
-    assert_eq!(frames_of, [2; 4]);
+    let mut frames_per_connection = [0; 4];
+    server.seen().iter().for_each(|request| frames_per_connection[request.connection] += 1);
+    assert_eq!(frames_per_connection, [2; 4]);
 }
 
 #[tokio::test]
@@ -152,16 +153,16 @@ async fn a_call_dropped_in_the_queue_is_never_sent() {
 
 #[tokio::test]
 async fn a_call_dropped_in_flight_does_not_affect_other_calls_of_its_frame() {
-    let kept: Arc<Mutex<Vec<ReceivedRequest>>> = Arc::default();
+    let withheld: Arc<Mutex<Vec<ReceivedRequest>>> = Arc::default();
     let server = FakeServer::start({
-        let kept = Arc::clone(&kept);
+        let withheld = Arc::clone(&withheld);
         move |request| {
-            let mut kept = kept.lock().unwrap();
-            kept.push(request.clone());
-            if kept.len() == 1 {
+            let mut withheld = withheld.lock().unwrap();
+            withheld.push(request.clone());
+            if withheld.len() == 1 {
                 ServerAction::Lose
             } else {
-                ServerAction::Sequence(kept.iter().map(user_as_sequence).collect())
+                ServerAction::Sequence(withheld.iter().map(user_as_sequence).collect())
             }
         }
     })
@@ -172,7 +173,7 @@ async fn a_call_dropped_in_flight_does_not_affect_other_calls_of_its_frame() {
         tokio::spawn(async move { client.reserve(7, user, 1).await })
     };
     let (dropped, neighbour) = (spawn(1), spawn(2));
-    while kept.lock().unwrap().is_empty() {
+    while withheld.lock().unwrap().is_empty() {
         tokio::task::yield_now().await;
     }
     dropped.abort();
@@ -188,7 +189,7 @@ async fn a_batch_is_sent_in_full_frames() {
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     let orders: Vec<Reserve> = (1..=2_500_u64).map(|user| Reserve::new(7, user, 1)).collect();
     let outcomes = client.reserve_many(&orders).await;
-    assert_eq!(counts(&server), [1024, 1024, 452]);
+    assert_eq!(frame_sizes(&server), [1024, 1024, 452]);
     for (outcome, order) in outcomes.iter().zip(&orders) {
         match outcome {
             Ok(ReserveOutcome::Reserved { id, sequence, .. }) => {
@@ -215,22 +216,22 @@ async fn only_undecided_items_of_a_batch_are_sent_again() {
         request.reply(&answers)
     })
     .await;
-    let manner_of = |order: &Reserve| order.user().0 % 3;
+    let user_class = |order: &Reserve| order.user().0 % 3;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     let orders: Vec<Reserve> = (0..300_u64).map(|user| Reserve::new(7, user, 1)).collect();
     let outcomes = client.reserve_many(&orders).await;
-    assert_eq!(counts(&server), [300, 100]);
+    assert_eq!(frame_sizes(&server), [300, 100]);
     assert_eq!(server.attempts()[300..], [1; 100]);
     for (outcome, order) in outcomes.iter().zip(&orders) {
         let outcome = outcome.as_ref().unwrap();
-        assert_eq!(outcome.is_reserved(), manner_of(order) != 1, "{order:?}: {outcome:?}");
+        assert_eq!(outcome.is_reserved(), user_class(order) != 1, "{order:?}: {outcome:?}");
     }
 }
 
 #[tokio::test]
 async fn a_batch_keeps_to_the_limits_of_the_server() {
     let seven_items = WelcomeSettings { items_max: 7, ..WelcomeSettings::default() };
-    // A reserve item has 40 bytes.
+    // A reserve item has 40 bytes, so 319 bytes are one byte too few for eight items.
     let seven_reserves = WelcomeSettings { body_max: 319, ..WelcomeSettings::default() };
     for settings in [seven_items, seven_reserves] {
         let server = FakeServer::start_with(settings, "127.0.0.1:0", user_as_sequence).await;
@@ -238,7 +239,7 @@ async fn a_batch_keeps_to_the_limits_of_the_server() {
         let orders: Vec<Reserve> = (1..=20_u64).map(|user| Reserve::new(7, user, 1)).collect();
         let outcomes = client.reserve_many(&orders).await;
         assert!(outcomes.iter().all(|outcome| outcome.as_ref().unwrap().is_reserved()));
-        assert_eq!(counts(&server), [7, 7, 6]);
+        assert_eq!(frame_sizes(&server), [7, 7, 6]);
     }
 }
 
@@ -249,7 +250,7 @@ async fn confirmations_are_sent_in_one_frame() {
     let ids: Vec<_> = (0..20).map(|_| new_reservation_id()).collect();
     let outcomes = client.confirm_many(&ids).await;
     assert!(outcomes.iter().all(|outcome| outcome.as_ref().unwrap().is_confirmed()));
-    assert_eq!(counts(&server), [20]);
+    assert_eq!(frame_sizes(&server), [20]);
     assert_eq!(server.seen()[0].ids()[19].id(), ids[19]);
 }
 

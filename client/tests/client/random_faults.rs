@@ -29,13 +29,14 @@ impl ChaosRng {
     }
 }
 
-/// Half of the requests encounter a fault.
+/// Chooses what the server does with a request. 10 of 16 requests get a fault. In cases 3, 4, 5 and
+/// 9, the server executes the request, but the client does not get its outcome.
 fn random_action(
-    luck: &mut ChaosRng,
+    rng: &mut ChaosRng,
     ledger: &mut FakeLedger,
     request: &ReceivedRequest,
 ) -> ServerAction {
-    match luck.below(16) {
+    match rng.below(16) {
         0 => ServerAction::Lose,
         1 => ServerAction::Close,
         2 => request.all(Answer::outcome_unknown()),
@@ -66,12 +67,12 @@ fn random_action(
     }
 }
 
-async fn run(seed: u64, batches: bool) {
+async fn run(seed: u64, uses_batches: bool) {
     let ledger = Arc::new(Mutex::new(FakeLedger::default()));
-    let mut luck = ChaosRng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
+    let mut rng = ChaosRng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
     let server = FakeServer::start({
         let ledger = Arc::clone(&ledger);
-        move |request| random_action(&mut luck, &mut ledger.lock().unwrap(), request)
+        move |request| random_action(&mut rng, &mut ledger.lock().unwrap(), request)
     })
     .await;
     let client = Client::builder()
@@ -87,29 +88,29 @@ async fn run(seed: u64, batches: bool) {
         let client = client.clone();
         callers.spawn(async move {
             let orders: Vec<Reserve> = (0..CALLS).map(|_| Reserve::new(7, user, 1)).collect();
-            let mut heard = Vec::new();
-            if batches {
-                heard = client.reserve_many(&orders).await;
+            let mut results = Vec::new();
+            if uses_batches {
+                results = client.reserve_many(&orders).await;
             } else {
                 for order in &orders {
-                    heard.push(client.reserve_with(*order).await);
+                    results.push(client.reserve_with(*order).await);
                 }
             }
-            orders.into_iter().zip(heard).collect::<Vec<_>>()
+            orders.into_iter().zip(results).collect::<Vec<_>>()
         });
     }
-    let heard: Vec<_> = callers.join_all().await.into_iter().flatten().collect();
-    check_results(seed, &ledger.lock().unwrap(), heard);
+    let results: Vec<_> = callers.join_all().await.into_iter().flatten().collect();
+    check_results(seed, &ledger.lock().unwrap(), results);
 }
 
 /// Checks the results of all callers against the ledger of the server.
 fn check_results(
     seed: u64,
     ledger: &FakeLedger,
-    heard: Vec<(Reserve, Result<ReserveOutcome, Error>)>,
+    results: Vec<(Reserve, Result<ReserveOutcome, Error>)>,
 ) {
-    let mut accounted_for = 0;
-    for (order, result) in heard {
+    let mut expected_holds = 0;
+    for (order, result) in results {
         let state = ledger.state(order.reservation_id());
         match result {
             Ok(ReserveOutcome::Reserved { id, at, .. }) => {
@@ -118,7 +119,7 @@ fn check_results(
                     (order.reservation_id(), AT, ReservationState::Held),
                     "seed {seed}"
                 );
-                accounted_for += 1;
+                expected_holds += 1;
             }
             Ok(other) => panic!("seed {seed}: unexpected refusal {other:?}"),
             Err(Error::Aborted { id }) => {
@@ -130,7 +131,7 @@ fn check_results(
             }
             Err(Error::Unresolved { id }) => {
                 assert_eq!(id, order.reservation_id());
-                accounted_for += usize::from(state == ReservationState::Held);
+                expected_holds += usize::from(state == ReservationState::Held);
             }
             Err(error) => assert_eq!(
                 state,
@@ -141,7 +142,7 @@ fn check_results(
     }
     assert_eq!(
         ledger.held(),
-        accounted_for,
+        expected_holds,
         "seed {seed}: units are held that no client knows about"
     );
 }

@@ -27,15 +27,17 @@ fn short_deadlines() -> Builder {
     Client::builder().deadline(SHORT).resolve_budget(LONG).reply_grace(SHORT)
 }
 
-fn reserved(outcome: Result<ReserveOutcome, Error>) -> bool {
+/// Asserts that the call reserved units. Returns whether an earlier attempt had already done so.
+fn is_repeated(outcome: Result<ReserveOutcome, Error>) -> bool {
     match outcome {
         Ok(ReserveOutcome::Reserved { repeated, .. }) => repeated,
         other => panic!("expected Reserved, got {other:?}"),
     }
 }
 
-/// Sends one of these answers to each frame, in order. The last answer is repeated.
-fn play(answers: Vec<Answer>) -> impl FnMut(&ReceivedRequest) -> ServerAction + Send + 'static {
+/// Returns a handler that sends one of these answers to each frame, in order. The last answer is
+/// repeated.
+fn script(answers: Vec<Answer>) -> impl FnMut(&ReceivedRequest) -> ServerAction + Send + 'static {
     let mut next = 0;
     move |request| {
         let answer = answers[next.min(answers.len() - 1)];
@@ -47,7 +49,7 @@ fn play(answers: Vec<Answer>) -> impl FnMut(&ReceivedRequest) -> ServerAction + 
 #[tokio::test]
 async fn busy_full_and_not_leader_are_retried_with_the_same_id_and_the_next_attempt() {
     let done = Answer::reserved(AT, 1, 5_000);
-    let server = FakeServer::start(play(vec![
+    let server = FakeServer::start(script(vec![
         Answer::busy(1),
         Answer::full(AT, 1),
         Answer::not_leader(0),
@@ -56,20 +58,20 @@ async fn busy_full_and_not_leader_are_retried_with_the_same_id_and_the_next_atte
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     let id = new_reservation_id();
-    assert!(!reserved(client.reserve_with(Reserve::new(7, 1, 2).with_new_id(id)).await));
+    assert!(!is_repeated(client.reserve_with(Reserve::new(7, 1, 2).with_new_id(id)).await));
     assert_eq!(server.attempts(), [0, 1, 2, 3]);
     assert!(server.seen().iter().all(|request| request.reserves()[0].id() == id));
 }
 
 #[tokio::test]
-async fn a_request_that_is_refused_until_the_deadline_is_not_resolved() {
+async fn a_request_that_was_certainly_not_executed_is_not_resolved() {
     let rows = [
         (Answer::busy(60_000), Error::Busy { retry_after_ms: 60_000 }),
         (Answer::full(AT, 60_000), Error::Full { retry_after_ms: 60_000 }),
         (Answer::not_leader(0), Error::NotLeader),
     ];
     for (answer, error) in rows {
-        let server = FakeServer::start(play(vec![answer])).await;
+        let server = FakeServer::start(script(vec![answer])).await;
         let client = short_deadlines().reply_grace(LONG).connect(&server.url()).await.unwrap();
         assert_eq!(client.reserve(7, 1, 1).await, Err(error.clone()));
         assert!(error.is_retryable());
@@ -83,12 +85,12 @@ async fn a_request_that_is_refused_until_the_deadline_is_not_resolved() {
 #[tokio::test]
 async fn queueing_is_returned_at_once_and_the_id_can_be_sent_again() {
     let server =
-        FakeServer::start(play(vec![Answer::queueing(), Answer::reserved(AT, 1, 5_000)])).await;
+        FakeServer::start(script(vec![Answer::queueing(), Answer::reserved(AT, 1, 5_000)])).await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     let id = new_reservation_id();
     let order = Reserve::new(7, 1, 2).with_new_id(id);
     assert_eq!(client.reserve_with(order).await, Ok(ReserveOutcome::Queueing { id }));
-    assert!(!reserved(client.reserve_with(order.with_id(id)).await));
+    assert!(!is_repeated(client.reserve_with(order.with_id(id)).await));
     assert_eq!(server.attempts(), [0, 1]);
 }
 
@@ -101,7 +103,7 @@ async fn a_request_is_retried_after_its_connection_was_closed() {
     })
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    assert!(reserved(client.reserve(7, 1, 1).await), "the first attempt had reserved the units");
+    assert!(is_repeated(client.reserve(7, 1, 1).await), "the first attempt had reserved the units");
     assert_eq!(server.attempts(), [0, 1]);
 }
 
@@ -114,7 +116,7 @@ async fn a_malformed_reply_closes_the_connection_and_the_request_is_retried() {
     })
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    assert!(!reserved(client.reserve(7, 1, 1).await));
+    assert!(!is_repeated(client.reserve(7, 1, 1).await));
     assert_eq!(server.attempts(), [0, 1, 2]);
 }
 
@@ -126,7 +128,7 @@ async fn a_request_is_retried_after_a_temporary_fault() {
     })
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    assert!(!reserved(client.reserve(7, 1, 1).await));
+    assert!(!is_repeated(client.reserve(7, 1, 1).await));
 }
 
 #[tokio::test]
@@ -142,7 +144,7 @@ async fn a_lost_reply_is_resolved_to_the_reservation() {
     })
     .await;
     let client = short_deadlines().reply_grace(LONG).connect(&server.url()).await.unwrap();
-    assert!(reserved(client.reserve(7, 1, 1).await));
+    assert!(is_repeated(client.reserve(7, 1, 1).await));
     assert_eq!(server.kinds(), [FrameKind::Reserve, FrameKind::Resolve]);
 }
 
@@ -174,12 +176,12 @@ async fn an_unknown_outcome_is_resolved_at_once() {
     })
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    assert!(reserved(client.reserve(7, 1, 1).await));
+    assert!(is_repeated(client.reserve(7, 1, 1).await));
     assert_eq!(server.kinds(), [FrameKind::Reserve, FrameKind::Resolve]);
 }
 
 #[tokio::test]
-async fn a_status_of_a_later_version_is_resolved_too() {
+async fn an_unknown_status_is_resolved_like_an_unknown_outcome() {
     let mut ledger = FakeLedger::default();
     let server = FakeServer::start(move |request| {
         let answers = ledger.answer(request);
@@ -187,12 +189,12 @@ async fn a_status_of_a_later_version_is_resolved_too() {
             return request.reply(&answers);
         }
         let mut answer = [0_u8; 48];
-        answer[0] = 200;
+        answer[0] = 200; // A status that this version does not know.
         request.reply(&[answer])
     })
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    assert!(reserved(client.reserve(7, 1, 1).await));
+    assert!(is_repeated(client.reserve(7, 1, 1).await));
 }
 
 #[tokio::test]
@@ -207,7 +209,7 @@ async fn a_stalled_connection_is_replaced_before_the_id_is_resolved() {
     })
     .await;
     let client = short_deadlines().connect(&server.url()).await.unwrap();
-    assert!(reserved(client.reserve(7, 1, 1).await));
+    assert!(is_repeated(client.reserve(7, 1, 1).await));
     let mut resolves =
         server.seen().into_iter().filter(|request| request.kind() == FrameKind::Resolve);
     assert_eq!(resolves.next_back().unwrap().connection, 1);
@@ -216,13 +218,17 @@ async fn a_stalled_connection_is_replaced_before_the_id_is_resolved() {
 
 #[tokio::test]
 async fn an_unresolved_call_returns_its_id_which_can_be_resolved_later() {
-    let deaf = Arc::new(Mutex::new(true));
+    let loses_replies = Arc::new(Mutex::new(true));
     let server = FakeServer::start({
-        let deaf = Arc::clone(&deaf);
+        let loses_replies = Arc::clone(&loses_replies);
         let mut ledger = FakeLedger::default();
         move |request| {
             let answers = ledger.answer(request);
-            if *deaf.lock().unwrap() { ServerAction::Lose } else { request.reply(&answers) }
+            if *loses_replies.lock().unwrap() {
+                ServerAction::Lose
+            } else {
+                request.reply(&answers)
+            }
         }
     })
     .await;
@@ -230,21 +236,22 @@ async fn an_unresolved_call_returns_its_id_which_can_be_resolved_later() {
     let error = client.reserve(7, 1, 1).await.unwrap_err();
     let id = error.unresolved_id().expect("the error contains the id");
     assert!(!error.is_retryable(), "a new id could reserve units twice");
-    *deaf.lock().unwrap() = false;
+    *loses_replies.lock().unwrap() = false;
     assert!(matches!(client.with_deadline(LONG).resolve(id).await, Ok(Resolution::Held { .. })));
 }
 
 #[tokio::test]
 async fn an_id_of_the_caller_counts_as_used_unless_the_caller_says_it_is_new() {
     let server =
-        FakeServer::start(play(vec![Answer::already(AT, ReservationState::Held, 3, 5_000)])).await;
+        FakeServer::start(script(vec![Answer::already(AT, ReservationState::Held, 3, 5_000)]))
+            .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     let id = new_reservation_id();
     let held = client.reserve_with(Reserve::new(7, 1, 1).with_id(id)).await.unwrap();
     let expected =
         ReserveOutcome::Reserved { id, sequence: 3, deadline_ms: 5_000, repeated: true, at: AT };
     assert_eq!(held, expected);
-    assert!(reserved(client.reserve_with(Reserve::new(7, 1, 1).with_new_id(id)).await));
+    assert!(is_repeated(client.reserve_with(Reserve::new(7, 1, 1).with_new_id(id)).await));
     assert_eq!(server.attempts(), [1, 0]);
 }
 
@@ -265,7 +272,7 @@ async fn the_reservation_of_another_user_is_an_id_conflict() {
     })
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
-    assert!(!reserved(client.reserve_with(Reserve::new(7, 1, 1).with_id(id)).await));
+    assert!(!is_repeated(client.reserve_with(Reserve::new(7, 1, 1).with_id(id)).await));
     let outcome = client.reserve_with(Reserve::new(7, 2, 1).with_id(id)).await;
     assert_eq!(outcome, Ok(ReserveOutcome::IdConflict { at: AT }));
     assert_eq!(
@@ -324,7 +331,7 @@ async fn the_error_of_an_unanswered_call_says_whether_it_may_be_repeated() {
 
 #[tokio::test]
 async fn unsent_calls_are_still_first_attempts_after_an_outage() {
-    let server = FakeServer::start(play(vec![Answer::busy(0)])).await;
+    let server = FakeServer::start(script(vec![Answer::busy(0)])).await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     let address = server.address();
     drop(server);
@@ -339,10 +346,10 @@ async fn unsent_calls_are_still_first_attempts_after_an_outage() {
         })
         .collect();
     tokio::task::yield_now().await;
-    let reserved_now = play(vec![Answer::reserved(AT, 1, 5_000)]);
+    let reserved_now = script(vec![Answer::reserved(AT, 1, 5_000)]);
     let server = FakeServer::start_with(WelcomeSettings::default(), &address, reserved_now).await;
     for call in calls {
-        assert!(!reserved(call.await.unwrap()));
+        assert!(!is_repeated(call.await.unwrap()));
     }
     assert_eq!(server.attempts(), [0; 10]);
 }
@@ -372,27 +379,27 @@ async fn the_next_call_reconnects_after_an_idle_timeout() {
     .await;
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     assert!(client.seal(7).await.unwrap().is_sealed());
-    assert!(!reserved(client.reserve(7, 1, 1).await));
+    assert!(!is_repeated(client.reserve(7, 1, 1).await));
     assert_eq!(server.seen().last().unwrap().connection, 1);
 }
 
 #[tokio::test]
 async fn another_server_is_tried_if_one_is_not_the_leader() {
-    let follower = FakeServer::start(play(vec![Answer::not_leader(2)])).await;
-    let leader = FakeServer::start(play(vec![Answer::reserved(AT, 1, 5_000)])).await;
+    let follower = FakeServer::start(script(vec![Answer::not_leader(2)])).await;
+    let leader = FakeServer::start(script(vec![Answer::reserved(AT, 1, 5_000)])).await;
     let url = format!("{},{}", follower.url(), leader.address());
     let client = long_deadlines().connect(&url).await.unwrap();
-    assert!(!reserved(client.reserve(7, 1, 1).await));
+    assert!(!is_repeated(client.reserve(7, 1, 1).await));
     assert_eq!((follower.attempts(), leader.attempts()), (vec![0], vec![1]));
 }
 
 #[tokio::test]
 async fn the_client_connects_to_the_leader_that_a_welcome_names() {
-    let leader = FakeServer::start(play(vec![Answer::reserved(AT, 1, 5_000)])).await;
+    let leader = FakeServer::start(script(vec![Answer::reserved(AT, 1, 5_000)])).await;
     let settings = WelcomeSettings::naming(leader.address());
     let follower = FakeServer::start_with(settings, "127.0.0.1:0", |_| ServerAction::Lose).await;
     let client = long_deadlines().connect(&follower.url()).await.unwrap();
-    assert!(!reserved(client.reserve(7, 1, 1).await));
+    assert!(!is_repeated(client.reserve(7, 1, 1).await));
     assert_eq!((follower.kinds().len(), leader.attempts()), (0, vec![0]));
 }
 
@@ -401,7 +408,7 @@ async fn the_client_returns_to_a_follower_if_the_leader_it_named_is_gone() {
     let gone = FakeServer::start(|_| ServerAction::Lose).await;
     let settings = WelcomeSettings::naming(gone.address());
     drop(gone);
-    let reserve = play(vec![Answer::reserved(AT, 1, 5_000)]);
+    let reserve = script(vec![Answer::reserved(AT, 1, 5_000)]);
     let server = FakeServer::start_with(settings, "127.0.0.1:0", reserve).await;
     let client = tokio::spawn({
         let url = server.url();
@@ -411,7 +418,7 @@ async fn the_client_returns_to_a_follower_if_the_leader_it_named_is_gone() {
         tokio::task::yield_now().await;
     }
     *server.settings.lock().unwrap() = WelcomeSettings::default();
-    assert!(!reserved(client.await.unwrap().unwrap().reserve(7, 1, 1).await));
+    assert!(!is_repeated(client.await.unwrap().unwrap().reserve(7, 1, 1).await));
     assert_eq!(server.attempts(), [0], "the server got no request before it was the leader");
 }
 
@@ -429,8 +436,8 @@ async fn an_unsupported_protocol_version_is_reported_at_once() {
 }
 
 #[tokio::test]
-async fn settings_out_of_range_are_refused_by_name() {
-    let named = |error: Error| match error {
+async fn the_error_names_the_setting_that_is_out_of_range() {
+    let setting_of = |error: Error| match error {
         Error::InvalidSetting { setting, .. } => setting,
         other => panic!("{other}"),
     };
@@ -443,7 +450,7 @@ async fn settings_out_of_range_are_refused_by_name() {
         (Client::builder().reply_grace(Duration::ZERO), "reply_grace"),
     ];
     for (builder, setting) in rows {
-        assert_eq!(named(builder.connect(url).await.unwrap_err()), setting);
+        assert_eq!(setting_of(builder.connect(url).await.unwrap_err()), setting);
     }
     assert!(matches!(Client::connect("http://localhost").await, Err(Error::Url(_))));
 }
@@ -464,7 +471,7 @@ async fn credentials_are_refused_and_not_ignored() {
 
 #[tokio::test]
 async fn a_final_refusal_is_an_outcome_and_is_not_retried() {
-    let server = FakeServer::start(play(vec![
+    let server = FakeServer::start(script(vec![
         Answer::insufficient(AT, 1, 2, 3),
         Answer::already_refused(AT, Status::SoldOut),
     ]))

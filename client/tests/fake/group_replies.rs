@@ -17,8 +17,8 @@ use zerocopy::IntoBytes;
 use super::groups::FakeGroup;
 use super::{AT, ReceivedRequest, ServerAction, frame};
 
-/// How long a fetch waits for new events. Short, because later requests of the connection wait for
-/// it.
+/// How long a fetch waits for new events. It is short, because the fake server handles the requests
+/// of a connection one after the other.
 pub const WAIT: Duration = Duration::from_millis(5);
 
 /// Whether a request concerns the event stream or a group.
@@ -55,8 +55,8 @@ pub fn refuse(request: &ReceivedRequest, answer: Answer) -> ServerAction {
         FrameKind::ListGroups => request.reply(&[GroupReply::from((answer, None))]),
         FrameKind::ListMembers => request.reply(&[MemberReply::new(answer, 0, 0, 0, 0)]),
         FrameKind::ListDeadLetters => {
-            let nothing = <EventRecord as zerocopy::FromZeros>::new_zeroed();
-            request.reply(&[DeadLetterReply::new(answer, nothing, 0, 0, 0)])
+            let no_event = <EventRecord as zerocopy::FromZeros>::new_zeroed();
+            request.reply(&[DeadLetterReply::new(answer, no_event, 0, 0, 0)])
         }
         _ => request.all(answer),
     }
@@ -129,10 +129,12 @@ pub fn answer(group: &mut FakeGroup, request: &ReceivedRequest) -> ServerAction 
                 parse_items(&request.body).unwrap().iter().map(|item| group.nak(item)).collect();
             request.reply(&answers)
         }
-        FrameKind::ListDeadLetters => request.reply(&group.list_dead(&dead_letter())),
+        FrameKind::ListDeadLetters => request.reply(&group.list_dead_letters(&dead_letter())),
         FrameKind::Redrive => request.reply(&[group.redrive(dead_letter().sequence())]),
-        FrameKind::DropDeadLetter => request.reply(&[group.drop_dead(dead_letter().sequence())]),
-        FrameKind::QueryQueuePosition => request.reply(&[group.place(&dead_letter())]),
+        FrameKind::DropDeadLetter => {
+            request.reply(&[group.drop_dead_letter(dead_letter().sequence())])
+        }
+        FrameKind::QueryQueuePosition => request.reply(&[group.queue_position(&dead_letter())]),
         other => panic!("{other:?} does not concern groups"),
     }
 }

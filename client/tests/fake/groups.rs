@@ -19,11 +19,15 @@ use sluice_protocol::{ProductId, ReservationId, Status, UserId};
 /// The number of the group.
 pub const GROUP: u32 = 7;
 
+/// One of the 64 partitions of the group.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FakePartition {
     pub cursor: u64,
+    /// The member that owns the partition. 0 if the group has no members.
     pub owner: u64,
+    /// The epoch in which the owner got the partition.
     pub since: u64,
+    /// The sequence of the event whose delivery has failed, and the number of its failures.
     failing: Option<(u64, u64)>,
 }
 
@@ -32,6 +36,7 @@ pub struct FakeDeadLetter {
     pub event: EventRecord,
     pub attempts: u32,
     pub cause: u32,
+    /// The number of its redrive. 0 while the dead letter is parked.
     pub redrive: u64,
 }
 
@@ -45,6 +50,7 @@ pub struct FakeGroup {
     pub partitions: [FakePartition; 64],
     pub members: Vec<u64>,
     pub dead_letters: BTreeMap<u64, FakeDeadLetter>,
+    /// The number of the last redrive.
     pub redrives: u64,
     /// The event with sequence `s` is at index `s - 1`.
     pub events: Vec<EventRecord>,
@@ -90,7 +96,7 @@ impl FakeGroup {
         self.events.len() as u64
     }
 
-    fn plain(&self, status: Status) -> Answer {
+    fn status_answer(&self, status: Status) -> Answer {
         Answer::status_only(self.at(), status)
     }
 
@@ -111,22 +117,24 @@ impl FakeGroup {
         sequence
     }
 
+    /// The partitions of a member, as a bit mask.
     pub fn partitions_of(&self, member: u64) -> u64 {
         let own = (0..64).filter(|partition| self.partitions[*partition].owner == member);
         if member == 0 { 0 } else { own.fold(0, |mask, partition| mask | 1 << partition) }
     }
 
+    /// The lowest cursor of all partitions.
     pub fn cursor(&self) -> u64 {
         self.partitions.iter().map(|partition| partition.cursor).min().unwrap()
     }
 
     /// Distributes all partitions among the members.
-    fn share_out(&mut self) {
+    fn rebalance(&mut self) {
         self.epoch += 1;
         for (nth, partition) in self.partitions.iter_mut().enumerate() {
             let owner = match self.members.len() {
                 0 => 0,
-                // As few partitions as possible change their owner.
+                // Each member gets one range of consecutive partitions.
                 count => self.members[nth * count / 64],
             };
             if partition.owner != owner {
@@ -138,7 +146,7 @@ impl FakeGroup {
     pub fn join(&mut self, member: u64) -> Answer {
         if !self.members.contains(&member) {
             self.members.push(member);
-            self.share_out();
+            self.rebalance();
         }
         Answer::group_info(self.at(), GROUP, self.epoch, self.partitions_of(member))
     }
@@ -146,9 +154,9 @@ impl FakeGroup {
     pub fn leave(&mut self, member: u64) -> Answer {
         if self.members.contains(&member) {
             self.members.retain(|known| *known != member);
-            self.share_out();
+            self.rebalance();
         }
-        self.plain(Status::Done)
+        self.status_answer(Status::Done)
     }
 
     pub fn seek(&mut self, after: u64) -> Answer {
@@ -157,12 +165,13 @@ impl FakeGroup {
             *partition =
                 FakePartition { cursor: after, since: self.epoch, failing: None, ..*partition };
         }
-        self.plain(Status::Done)
+        self.status_answer(Status::Done)
     }
 
-    fn is_known(&self, member: MemberItem) -> Result<(), Answer> {
+    /// Returns the refusal if the group or the member does not exist.
+    fn check_member(&self, member: MemberItem) -> Result<(), Answer> {
         if self.name.is_none() || member.group_id() != GROUP {
-            return Err(self.plain(Status::UnknownGroup));
+            return Err(self.status_answer(Status::UnknownGroup));
         }
         if !self.members.contains(&member.member_id()) {
             return Err(Answer::not_member(self.at(), self.epoch, 0));
@@ -174,7 +183,7 @@ impl FakeGroup {
         let own = self.partitions_of(item.member.member_id());
         let head = |answer, redriven| DeliveryHeader::new(answer, self.epoch, own, redriven);
         let after = item.scanned_upto();
-        if let Err(answer) = self.is_known(item.member) {
+        if let Err(answer) = self.check_member(item.member) {
             return (head(answer, item.last_redrive()), Vec::new());
         }
         let delivery = |upto| Answer::delivery(self.at(), upto, self.last(), self.first_retained);
@@ -220,14 +229,14 @@ impl FakeGroup {
         (head(delivery(upto), redriven), events)
     }
 
-    /// Whether the member owned this partition at this epoch.
-    fn may(&self, member: MemberItem, epoch: u64, partition: usize) -> bool {
+    /// Whether the member owns this partition now, and has owned it since `epoch` or earlier.
+    fn owns_partition(&self, member: MemberItem, epoch: u64, partition: usize) -> bool {
         self.partitions[partition].owner == member.member_id()
             && self.partitions[partition].since <= epoch
     }
 
     pub fn ack(&mut self, item: &AckItem) -> Answer {
-        if let Err(answer) = self.is_known(item.member) {
+        if let Err(answer) = self.check_member(item.member) {
             return answer;
         }
         if item.upto() > self.last() {
@@ -243,23 +252,23 @@ impl FakeGroup {
             let is_redriven =
                 self.dead_letters.get(&item.upto()).is_some_and(|letter| letter.redrive != 0);
             if !is_redriven {
-                return self.plain(Status::UnknownDeadLetter);
+                return self.status_answer(Status::UnknownDeadLetter);
             }
             self.dead_letters.remove(&item.upto());
-            return self.plain(Status::Done);
+            return self.status_answer(Status::Done);
         }
-        let asked = (0..64).filter(|partition| item.partitions() & (1 << partition) != 0);
+        let named = (0..64).filter(|partition| item.partitions() & (1 << partition) != 0);
         let (own, foreign): (Vec<usize>, Vec<usize>) =
-            asked.partition(|partition| self.may(item.member, item.epoch(), *partition));
-        let counted = own.iter().fold(0, |mask, partition| mask | 1 << partition);
-        self.acks.push(AckItem::new(item.member, item.epoch(), counted, item.upto()));
+            named.partition(|partition| self.owns_partition(item.member, item.epoch(), *partition));
+        let own_mask = own.iter().fold(0, |mask, partition| mask | 1 << partition);
+        self.acks.push(AckItem::new(item.member, item.epoch(), own_mask, item.upto()));
         for partition in own {
             let partition = &mut self.partitions[partition];
             partition.cursor = partition.cursor.max(item.upto());
             partition.failing = partition.failing.filter(|(sequence, _)| *sequence > item.upto());
         }
         match foreign.is_empty() {
-            true => self.plain(Status::Done),
+            true => self.status_answer(Status::Done),
             false => Answer::not_member(
                 self.at(),
                 self.epoch,
@@ -269,12 +278,12 @@ impl FakeGroup {
     }
 
     pub fn nak(&mut self, item: &NakItem) -> Answer {
-        if let Err(answer) = self.is_known(item.member) {
+        if let Err(answer) = self.check_member(item.member) {
             return answer;
         }
         let event = item.event.view().unwrap();
         let (sequence, nth) = (event.sequence, partition_of(event.product) as usize);
-        if !self.may(item.member, item.epoch(), nth) {
+        if !self.owns_partition(item.member, item.epoch(), nth) {
             return Answer::not_member(
                 self.at(),
                 self.epoch,
@@ -316,28 +325,28 @@ impl FakeGroup {
         self.redrives += 1;
         match self.dead_letters.get_mut(&sequence) {
             Some(letter) => letter.redrive = self.redrives,
-            None => return self.plain(Status::UnknownDeadLetter),
+            None => return self.status_answer(Status::UnknownDeadLetter),
         }
-        self.plain(Status::Done)
+        self.status_answer(Status::Done)
     }
 
-    pub fn drop_dead(&mut self, sequence: u64) -> Answer {
+    pub fn drop_dead_letter(&mut self, sequence: u64) -> Answer {
         match self.dead_letters.remove(&sequence) {
-            Some(_) => self.plain(Status::Done),
-            None => self.plain(Status::UnknownDeadLetter),
+            Some(_) => self.status_answer(Status::Done),
+            None => self.status_answer(Status::UnknownDeadLetter),
         }
     }
 
     /// Checks that the group exists and has this name.
     pub fn find(&self, name: GroupName) -> Result<(), Answer> {
-        if self.name == Some(name) { Ok(()) } else { Err(self.plain(Status::UnknownGroup)) }
+        if self.name == Some(name) { Ok(()) } else { Err(self.status_answer(Status::UnknownGroup)) }
     }
 
     pub fn remove(&mut self) -> Answer {
         self.name = None;
         self.members.clear();
-        self.share_out();
-        self.plain(Status::Done)
+        self.rebalance();
+        self.status_answer(Status::Done)
     }
 
     /// Creates or changes the group.
@@ -366,10 +375,10 @@ impl FakeGroup {
         };
         match self.name {
             Some(known) if known == name || name == GroupName::NONE => {
-                vec![(self.plain(Status::Done), Some(view)).into()]
+                vec![(self.status_answer(Status::Done), Some(view)).into()]
             }
             _ if name == GroupName::NONE => Vec::new(),
-            _ => vec![(self.plain(Status::UnknownGroup), None).into()],
+            _ => vec![(self.status_answer(Status::UnknownGroup), None).into()],
         }
     }
 
@@ -378,7 +387,7 @@ impl FakeGroup {
             let own = self.partitions.iter().filter(|partition| partition.owner == *member);
             let cursor = own.map(|partition| partition.cursor).min().unwrap_or(0);
             MemberReply::new(
-                self.plain(Status::Done),
+                self.status_answer(Status::Done),
                 *member,
                 self.partitions_of(*member),
                 self.epoch,
@@ -388,12 +397,12 @@ impl FakeGroup {
         self.members.iter().map(row).collect()
     }
 
-    pub fn list_dead(&self, item: &DeadLetterItem) -> Vec<DeadLetterReply> {
+    pub fn list_dead_letters(&self, item: &DeadLetterItem) -> Vec<DeadLetterReply> {
         let letters = self.dead_letters.range(item.sequence()..).take(item.limit() as usize);
         let row = |(_, letter): (&u64, &FakeDeadLetter)| {
             let event = letter.event.with_delivery_state(letter.attempts, letter.redrive != 0);
             DeadLetterReply::new(
-                self.plain(Status::Done),
+                self.status_answer(Status::Done),
                 event,
                 self.now_ms,
                 letter.cause,
@@ -403,6 +412,8 @@ impl FakeGroup {
         letters.map(row).collect()
     }
 
+    /// Answers a QueryStream. That answer has three numbers, like a queue position, so it uses the
+    /// same constructor.
     pub fn bounds(&self, item: &QueryStreamItem) -> Answer {
         let at_or_after = |event: &&EventRecord| event.time_ms() >= item.time_ms();
         let found =
@@ -411,7 +422,8 @@ impl FakeGroup {
         Answer::queue_position(self.at(), self.first_retained, self.last(), found)
     }
 
-    pub fn place(&self, item: &DeadLetterItem) -> Answer {
+    /// Answers a QueryQueuePosition. The estimated time is always 120 s.
+    pub fn queue_position(&self, item: &DeadLetterItem) -> Answer {
         let cursor = self.partitions[partition_of(item.product()) as usize].cursor;
         Answer::queue_position(
             self.at(),

@@ -4,7 +4,7 @@
 //! The test provides a handler, which receives every request frame and returns an action. Handlers
 //! that need correct answers can use [`FakeLedger`], a ledger of one product. `groups` is a model
 //! of a consumer group, and `group_replies` answers requests about it. Deliberately not here:
-//! stock, time and terms.
+//! stock, time and the terms of sales.
 #![allow(
     clippy::unwrap_used,
     dead_code,
@@ -53,14 +53,17 @@ impl ReceivedRequest {
         self.header.kind
     }
 
+    /// The items of a reserve request.
     pub fn reserves(&self) -> &[ReserveItem] {
         parse_items(&self.body).unwrap()
     }
 
+    /// The items of a request that names reservations by id, such as a confirm.
     pub fn ids(&self) -> &[ReservationIdItem] {
         parse_items(&self.body).unwrap()
     }
 
+    /// The items of a restock or a write-off.
     pub fn stocks(&self) -> &[StockChangeItem] {
         parse_items(&self.body).unwrap()
     }
@@ -87,6 +90,7 @@ impl ReceivedRequest {
     }
 }
 
+/// Encodes a frame with this body.
 pub fn frame(kind: FrameKind, version: u8, count: usize, correlation: u64, body: &[u8]) -> Vec<u8> {
     let mut frame = vec![0; HEADER_LEN];
     frame.extend_from_slice(body);
@@ -97,6 +101,7 @@ pub fn frame(kind: FrameKind, version: u8, count: usize, correlation: u64, body:
 /// What the server does with a request.
 #[derive(Clone, Debug)]
 pub enum ServerAction {
+    /// Writes these bytes.
     Write(Vec<u8>),
     /// Sends nothing: the reply is lost.
     Lose,
@@ -215,14 +220,14 @@ impl FakeServerState {
             let (header, body) = read_frame(&mut stream).await?;
             stopped.wait_for(|stopped| !stopped).await.ok()?;
             let request = ReceivedRequest { connection, header, body };
-            let mut acts = if header.kind == FrameKind::Ping {
+            let mut actions = if header.kind == FrameKind::Ping {
                 vec![request.pong()]
             } else {
                 self.seen.lock().unwrap().push(request.clone());
                 vec![self.handler.lock().unwrap()(&request)]
             };
-            while !acts.is_empty() {
-                match acts.remove(0) {
+            while !actions.is_empty() {
+                match actions.remove(0) {
                     ServerAction::Write(bytes) => stream.write_all(&bytes).await.ok()?,
                     ServerAction::Lose => {}
                     ServerAction::Pause(time) => tokio::time::sleep(time).await,
@@ -232,7 +237,7 @@ impl FakeServerState {
                         return None;
                     }
                     ServerAction::Reset(bytes) => return stream.write_all(&bytes).await.ok(),
-                    ServerAction::Sequence(more) => acts.splice(0..0, more).for_each(drop),
+                    ServerAction::Sequence(more) => actions.splice(0..0, more).for_each(drop),
                 }
             }
         }
@@ -364,25 +369,31 @@ impl FakeLedger {
             FrameKind::Reserve => {
                 request.reserves().to_vec().iter().map(|item| self.reserve(item)).collect()
             }
-            kind => request.ids().to_vec().iter().map(|item| self.named(kind, item.id())).collect(),
+            kind => request
+                .ids()
+                .to_vec()
+                .iter()
+                .map(|item| self.answer_by_id(kind, item.id()))
+                .collect(),
         }
     }
 
     fn reserve(&mut self, item: &ReserveItem) -> Answer {
-        let Some((state, kept)) = self.entries.get(&item.id()) else {
+        let Some((state, first_item)) = self.entries.get(&item.id()) else {
             self.entries.insert(item.id(), (ReservationState::Held, *item));
             return Answer::reserved(AT, self.entries.len() as u64, 5_000);
         };
-        let same = (kept.product(), kept.user(), kept.quantity())
+        let has_same_params = (first_item.product(), first_item.user(), first_item.quantity())
             == (item.product(), item.user(), item.quantity());
         match state {
             ReservationState::Tombstone => Answer::tombstone(AT),
-            _ if !same => Answer::status_only(AT, sluice_protocol::Status::IdConflict),
+            _ if !has_same_params => Answer::status_only(AT, sluice_protocol::Status::IdConflict),
             state => Answer::already(AT, *state, 1, 5_000),
         }
     }
 
-    fn named(&mut self, kind: FrameKind, id: ReservationId) -> Answer {
+    /// Answers a resolve, a confirm or a cancel. An unknown id becomes a tombstone.
+    fn answer_by_id(&mut self, kind: FrameKind, id: ReservationId) -> Answer {
         let unknown = ReserveItem::new(id, 0.into(), 0.into(), 0);
         let entry = self.entries.entry(id);
         let known = matches!(entry, std::collections::hash_map::Entry::Occupied(_));

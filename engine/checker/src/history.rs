@@ -193,8 +193,8 @@ impl RecordedRequest {
         })
     }
 
-    /// Whether the request may be refused without a log entry. This holds for first attempts to
-    /// reserve, and for queries.
+    /// Whether the server may answer the request without a log entry. This is true for first
+    /// attempts to reserve, and for queries.
     pub fn may_bypass_log(&self) -> bool {
         match self {
             Self::Reserve(item) => item.attempt == 0,

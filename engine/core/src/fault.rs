@@ -1,6 +1,6 @@
-//! Fault injection for tests: stages of an apply at which a test can end the process, and known
-//! bugs (mutants) that a test can switch on. The mutants show which check finds which bug
-//! (docs/TESTING.md, "Bug bank").
+//! Fault injection for tests: stages in the processing of committed entries at which a test can end
+//! the process, and known bugs (mutants) that a test can switch on. The mutants show which check
+//! finds which bug (docs/TESTING.md, "Bug bank").
 //!
 //! Without the feature `failpoints`, every function here is empty. Release builds do not have this
 //! feature. Deliberately not here: the choice of what fails. The caller or a test makes it, and
@@ -71,7 +71,8 @@ mutants! {
     /// Cancelling an unknown id leaves no tombstone, so a later reservation with this id still
     /// succeeds.
     NoTombstone = "no_tombstone";
-    /// An entry that was proposed in another term is applied.
+    /// The commands of an entry are executed, although its term is not the one in which it was
+    /// proposed.
     EntryTermIgnored = "entry_term_ignored";
     /// Unfinished files of sled are not removed before sled opens the directory.
     SledLeftoversOpened = "sled_leftovers_opened";
@@ -121,7 +122,7 @@ mutants! {
     AcknowledgeBeforeSync = "acknowledge_before_sync";
     /// The vote is not stored, so a node that restarts can vote twice in a term.
     VoteNotStored = "vote_not_stored";
-    /// The gate opens before the first entry of the new leader is applied.
+    /// The gate opens before the first, empty entry of the new leader is applied.
     GateBeforeNoOp = "gate_before_no_op";
     /// Proposals are matched by index alone, so after a change of leader they get the answers of
     /// another entry.
@@ -160,7 +161,8 @@ mutants! {
     /// The leader answers a node's ReadIndex request with a ReadIndex that had started before the
     /// request arrived.
     ReadIndexJoinsStarted = "read_index_joins_started";
-    /// A deposed leader keeps requests that need a ledger check, and treats them as reads.
+    /// A deposed leader keeps the reserve requests that wait for a check against its ledger, and
+    /// treats them as reads.
     LedgerCheckTakenForRead = "ledger_check_taken_for_read";
     /// A delayed acknowledgement moves the cursor back.
     CursorGoesBack = "cursor_goes_back";
@@ -176,7 +178,8 @@ mutants! {
     QueueingAnswerRemembered = "queueing_answer_remembered";
     /// Buyers get `Queueing` although the product is sold out.
     QueueingBeforeStock = "queueing_before_stock";
-    /// A put that names one of the sale terms resets the others.
+    /// A request that changes only some terms of a product, or some settings of a group, resets the
+    /// others.
     TermsReset = "terms_reset";
     /// A consumer stores that it has processed an event, and crashes before it processes the event.
     /// This mutant changes no code of the server.

@@ -1,7 +1,8 @@
 //! The formats of the data that nodes send to each other: log entries, snapshots and messages.
 //!
 //! A build reads all formats from the oldest to its newest. It writes only what the receivers read,
-//! so that nodes can be upgraded one at a time. Decision 032 says how to add a format.
+//! so that nodes can be upgraded one at a time. Decision 032 in `docs/decisions` says how to add a
+//! format.
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -20,8 +21,9 @@ impl Formats {
     /// The formats that every build reads.
     pub const OLDEST: Self = Self { entries: 1, snapshots: 1, messages: 1 };
 
-    /// The newest formats that this build reads. The feature `next-formats` builds a later version
-    /// for tests. Its formats differ only in their numbers.
+    /// The newest formats that this build reads. With the feature `next-formats`, the build
+    /// pretends to be a later version, for tests of upgrades. Its formats have higher numbers and
+    /// the same layout.
     pub const NEWEST: Self = if cfg!(feature = "next-formats") {
         Self { entries: 2, snapshots: 2, messages: 2 }
     } else {

@@ -3,11 +3,12 @@
 //! Clients choose reservation ids, users, products and group members. A client that can compute
 //! hashes could choose many keys for the same position of a table. Each lookup at this position
 //! would then have to compare all of these keys. SipHash-1-3 with a secret key prevents this (J.-P.
-//! Aumasson, D. J. Bernstein: SipHash, 2012). Decision 024 has the reasons and the cost.
+//! Aumasson, D. J. Bernstein: SipHash, 2012). Decision 024 in `docs/decisions` has the reasons and
+//! the cost.
 //!
 //! Nothing that leaves the process may depend on the key: no answer, no event, no byte of an image.
 //!
-//! Deliberately not here: random numbers. The caller draws the key.
+//! Deliberately not here: random numbers. The caller generates the key.
 
 use std::cell::Cell;
 use std::fmt;
@@ -18,7 +19,7 @@ use siphasher::sip::SipHasher13;
 /// The secret key with which a process hashes the keys that clients choose.
 ///
 /// It cannot be read: it has no accessor and no serialised form, and `Debug` does not print it.
-/// Draw it at random for each process, and use the number for nothing else.
+/// Generate it from a random number in each process, and use the number for nothing else.
 #[derive(Clone, Copy)]
 pub struct HashKey(SipHasher13);
 

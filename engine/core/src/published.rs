@@ -4,8 +4,9 @@
 //! Only the replica thread writes this state, except for the requests for a ReadIndex, which net
 //! threads write. After each apply, the replica writes in this order: the returned tokens of the
 //! gate, the changed product states, then [`PublishedState::applied`]. So a reader that has loaded
-//! `applied` = i sees the state of each product at index i or later. A product state with index j
-//! is valid at index max(i, j).
+//! `applied` = i sees the state of each product at index i or later. A product state contains the
+//! index j of its last change. If j < i, the product has not changed from j to i. So the state is
+//! valid at index max(i, j).
 //!
 //! Deliberately not here: the decisions that net threads make from this state.
 
@@ -67,7 +68,7 @@ pub struct PublishedState {
     pub stream: EventStream,
     buyer_filter: GrowingFilter,
     id_filter: GrowingFilter,
-    /// The ledger may have forgotten ids with an earlier time.
+    /// The ledger may have forgotten ids that were created before this time.
     id_horizon_ms: AtomicU64,
     join: Join,
     hash_key: HashKey,
@@ -104,7 +105,8 @@ impl PublishedState {
         }
     }
 
-    /// Selects how the two filters are filled from a loaded ledger.
+    /// Sets the function that runs the two jobs which fill the filters from a loaded ledger. By
+    /// default they run one after the other.
     pub fn with_join(self, join: Join) -> Self {
         Self { join, ..self }
     }
@@ -119,7 +121,8 @@ impl PublishedState {
         self.hash_key
     }
 
-    /// The gate, or `None` if this node does not lead or its gate is shut.
+    /// The gate, or `None` while it is shut. It is shut on a node that does not lead, on a new
+    /// leader that is not ready yet, and on a node that is stopping.
     pub fn gate(&self) -> Option<Arc<Gate>> {
         self.gate.load_full()
     }
@@ -139,7 +142,7 @@ impl PublishedState {
         self.leader.store(leader, Ordering::Relaxed);
     }
 
-    /// The answer to requests while the gate is shut. Their commands were not executed. If another
+    /// The answer to requests while the gate is shut. It says that nothing was done. If another
     /// node leads, the answer contains its id. If this node leads, the answer is `Busy`, because
     /// the gate will open soon or the node is stopping.
     pub fn gate_shut_answer(&self) -> Answer {
@@ -178,7 +181,8 @@ impl PublishedState {
 
     /// Publishes the current value of the ledger clock.
     pub(crate) fn set_ledger_clock(&self, now: Moment, clock_ms: u64) {
-        // The offset rarely changes. A write would remove it from the caches of the net threads.
+        // The offset rarely changes. Store it only if it has changed, because each write removes it
+        // from the processor caches of the net threads.
         if self.ledger_clock_ms(now) != clock_ms {
             self.clock_offset_ms.store(clock_ms.wrapping_sub(now.mono_ms), Ordering::Relaxed);
         }
@@ -201,7 +205,9 @@ impl PublishedState {
     /// Whether the id may have an outcome. `false` means that the id has none, as of the last
     /// published index or a later one.
     pub fn may_contain_id(&self, id: ReservationId) -> bool {
-        // The horizon moves before an id leaves the filter, so it must be read after the filter.
+        // A forgotten id is not in the filter, but it is older than the id horizon. The replica
+        // moves the horizon first and then removes the id from the filter. So this method reads in
+        // the opposite order, and at least one of the two checks finds the id.
         self.id_filter.maybe_contains(self.id_hash(id))
             || id.created_ms().is_some_and(|ms| ms < self.id_horizon_ms.load(Ordering::Acquire))
     }
@@ -312,8 +318,8 @@ impl ReadIndexes {
         number
     }
 
-    /// The number of the last confirmed ReadIndex. State that is loaded after this call is current
-    /// for requests that waited for this number or a lower one.
+    /// The number of the last confirmed ReadIndex. If a request waited for this number or a lower
+    /// one, the caller may answer it from state that it loads after this call.
     pub fn last_confirmed(&self) -> u64 {
         self.last_confirmed.load(Ordering::Acquire)
     }
@@ -330,8 +336,8 @@ impl ReadIndexes {
     }
 
     /// Called by the replica thread when this node becomes the leader. A ReadIndex of an earlier
-    /// term is never confirmed. If requests are waiting for one, this call requests a new one,
-    /// which also answers them.
+    /// term is never confirmed. If requests are waiting for one, this call requests a new one. It
+    /// has a higher number, so its confirmation also ends their wait.
     pub fn restart(&self) {
         let started = self.last_started.load(Ordering::Relaxed);
         if self.last_confirmed.load(Ordering::Relaxed) < started {

@@ -26,7 +26,8 @@ pub struct RequestOrigin {
     pub thread: u16,
     /// The key under which the net thread stores the frame. Keys are reused.
     pub frame: u32,
-    /// Distinguishes frames that used the same key.
+    /// Distinguishes frames that used the same key, so that a late answer does not reach a newer
+    /// frame.
     pub serial: u32,
 }
 
@@ -224,8 +225,8 @@ impl ReplicaRequest {
         self.reply_items = ReplyItems::Answers(vec![answer; self.len()]);
     }
 
-    /// Returns all tokens to the gate that they came from. If a gate of a later term has replaced
-    /// it, this has no effect on the new gate.
+    /// Returns all tokens to the gate that they came from. If that gate belongs to an earlier term,
+    /// the current gate does not change.
     pub fn return_tokens(&mut self, stripe: usize) {
         let Some(gate) = self.gate.take() else { return };
         if let ReplicaOperation::Commands(CommandBatch::Reserve(items))

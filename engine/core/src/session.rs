@@ -172,10 +172,10 @@ pub struct ServerSession {
     server_info: ServerInfo,
     handshake_done: bool,
     inbound: BytesMut,
-    /// Whether `inbound` is the buffer that all sessions share. It is returned when all of its
-    /// events are handled.
+    /// Whether `inbound` is the buffer that all sessions share. [`ServerSession::return_buffer`]
+    /// gives it back to the caller.
     uses_shared_buffer: bool,
-    /// The frame from which the last event borrows.
+    /// The bytes of the frame that was decoded last. The last [`SessionEvent`] borrows from them.
     current_frame: BytesMut,
     outbound: OutboundBuffer,
     in_flight: usize,
@@ -247,7 +247,8 @@ impl ServerSession {
             .then(|| RequestCost::for_request(header.kind, items))
     }
 
-    /// Returns the next event of the connection.
+    /// Decodes the next received frame. The result is a session event, which has nothing to do with
+    /// the events of the stream.
     ///
     /// # Errors
     ///

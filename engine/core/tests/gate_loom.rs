@@ -10,9 +10,10 @@
 //! a limit.
 //!
 //! Each scenario with two threads runs twice, with a different thread starting first. The reason is
-//! a limitation of loom 0.7: it remembers only the last access to an atomic. If a thread loads a
-//! word before it stores to it, the load hides the race between the store and an earlier load of
-//! the other thread. If the other thread starts first, loom finds the same outcomes.
+//! a limitation of loom 0.7: it remembers only the last access to an atomic. Suppose that thread A
+//! loads a word, and then thread B loads it and stores to it. Loom has forgotten the load of A when
+//! B stores, so it does not try the order in which A loads after the store. The run in which B
+//! starts first covers this order.
 //!
 //! Deliberately not here: the product table, whose atomics are not loom's, and scenarios with many
 //! operations (`tests/nodes/gate.rs`).
@@ -26,7 +27,7 @@ use loom::thread::{self, JoinHandle};
 use sluice_core::gate::seqlock::Seqlock;
 use sluice_core::gate::{AppliedCell, AppliedPosition, CuckooFilter, GrowingFilter, Tokens};
 
-/// Most concurrency bugs need two preemptions. The third adds some safety.
+/// Most concurrency bugs need at most two preemptions. The third adds some safety.
 const PREEMPTIONS: usize = 3;
 
 /// Explores a scenario with two threads, with each of them starting first.
@@ -43,6 +44,8 @@ fn explore_bounded(scenario: impl Fn() + Sync + Send + 'static) {
     builder.check(scenario);
 }
 
+/// Runs `one` and `other` at the same time, and returns their results. `swapped` selects which of
+/// them runs on the current thread, and so starts first.
 fn race<T: Send + Sync + 'static, A: 'static, B: 'static>(
     swapped: bool,
     shared: &Arc<T>,
@@ -69,7 +72,8 @@ fn spawn_with<T: Send + Sync + 'static, R: 'static>(
 }
 
 /// Checks the invariants of a gate that no thread is using: no unit was created or lost, tokens and
-/// debt do not exist at the same time, and every stripe can reach all units.
+/// debt do not exist at the same time, and every stripe can reach all units. `balance` is the
+/// expected number of tokens minus the debt.
 fn assert_sound(tokens: &Tokens, balance: i64) {
     let (free, debt) = (tokens.available(), tokens.debt());
     assert_eq!(free as i64 - debt as i64, balance, "free {free}, debt {debt}");
@@ -257,6 +261,7 @@ fn a_key_inserted_before_is_found() {
     });
 }
 
+/// A *twin* is another key with the same fingerprint and the same two buckets.
 #[test]
 fn a_key_is_found_while_its_twin_is_inserted_and_removed() {
     for (our_bucket, twin_bucket) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
@@ -306,6 +311,7 @@ fn a_key_is_found_while_it_is_moved() {
     });
 }
 
+/// A bucket becomes *saturated* when the filter finds no free slot for a new key.
 #[test]
 fn a_key_is_found_while_its_bucket_becomes_saturated() {
     for position in 0..8 {

@@ -1,7 +1,7 @@
 //! Reads the clocks of the machine.
 //!
-//! The monotonic clock is the boot clock. It never jumps, and it continues while the machine
-//! sleeps.
+//! The monotonic clock is Linux's `CLOCK_BOOTTIME`, called the boot clock here. It never jumps, and
+//! it continues while the machine sleeps.
 //!
 //! Deliberately not here: ledger time. The replica in `sluice-core` derives it from these clocks.
 

@@ -1,8 +1,8 @@
 //! Computes how many client connections this process can accept. This depends on how many files and
 //! sockets the operating system allows it to open.
 //!
-//! Some descriptors are reserved for the log, snapshots, peers and the ops port. So these can
-//! always open a descriptor, even if the maximum number of clients is connected.
+//! Some descriptors are reserved for the log, snapshots, peers and the ops port. So the node can
+//! always open these files and connections, even if the maximum number of clients is connected.
 //!
 //! Deliberately not here: counting the connections.
 
@@ -21,8 +21,8 @@ const RESERVED_DESCRIPTORS: usize = 64;
 /// The maximum number of descriptors for the driver of one net thread.
 const DESCRIPTORS_PER_NET_THREAD: usize = 8;
 
-/// The node does not start if it could serve fewer connections than this, unless the configuration
-/// allows fewer too.
+/// The node does not start if it has descriptors for fewer connections than this, unless they are
+/// enough for `limits.connections_max`.
 const CONNECTIONS_MIN: usize = 16;
 
 /// The error for a process that may not open enough files to serve clients.

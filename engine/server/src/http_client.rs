@@ -1,6 +1,7 @@
 //! A minimal HTTP client for the ops port, used by the command line and by tests.
 //!
-//! It uses HTTP/1.0, so the response ends with the connection and is never chunked.
+//! It uses HTTP/1.0, so the response is never chunked, and it ends when the server closes the
+//! connection.
 //!
 //! Deliberately not here: all other features of HTTP.
 

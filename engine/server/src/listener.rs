@@ -11,8 +11,9 @@ use std::time::{Duration, Instant};
 const BACKLOG: i32 = 4096;
 
 /// Size of the kernel's receive buffer and send buffer for each connection, in bytes. The kernel
-/// doubles the value for its own overhead. The largest frame or reply fits. With its default
-/// settings the kernel would buffer megabytes for a client that writes and does not read.
+/// doubles the value for its own overhead. A buffer is large enough for the largest frame or reply.
+/// With its default settings the kernel would buffer megabytes for a client that writes and does
+/// not read.
 const SOCKET_BUFFER_BYTES: usize = 128 * 1024;
 
 /// How long a node waits for a port that is in use, and the interval between its attempts. If a

@@ -46,7 +46,8 @@ pub(crate) struct NetHandle {
     pub(crate) needs_recheck: AtomicBool,
 }
 
-/// Runs the replica for a net thread, on this thread or on another one.
+/// Lets a net thread run the replica. The scheduler either runs it on the calling thread, or wakes
+/// the replica thread.
 pub(crate) trait ReplicaScheduler: Send + Sync {
     /// Makes sure that the replica gets the requests in its queue. If the result is `true`, the
     /// caller must send its replies and then call [`Self::write_log`].
@@ -113,6 +114,7 @@ pub(crate) struct NodeShared {
     /// Queue from any thread to the replica thread, with requests for the current state. It has one
     /// slot, and a new request replaces a waiting one.
     pub(crate) freeze_requests: ArrayQueue<SyncSender<Image>>,
+    /// Wakes the replica thread.
     pub(crate) replica: Arc<ThreadWaker>,
     /// Queue from the replica thread and the snapshot thread to the thread that writes events.
     pub(crate) event_writer: EventWriterHandle,
@@ -120,6 +122,7 @@ pub(crate) struct NodeShared {
     pub(crate) event_read_queue: EventReadQueue,
     /// Messages from peers and operators. `None` if the node has no peer port.
     pub(crate) peer_inbox: Option<Arc<PeerInbox>>,
+    /// Wakes the log thread.
     pub(crate) log_writer: ThreadWaker,
     /// The node is stopping.
     pub(crate) stopping: AtomicBool,

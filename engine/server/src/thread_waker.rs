@@ -55,7 +55,7 @@ impl NetWaker {
         }
     }
 
-    /// Calls `wait`. Its argument says whether it may sleep.
+    /// Calls `wait` with `true` if the thread may sleep, or with `false` if it was already woken.
     pub(crate) fn sleep_with(&self, wait: impl FnOnce(bool)) {
         wait(self.change(RUNNING, SLEEPING));
         self.change(SLEEPING, RUNNING);

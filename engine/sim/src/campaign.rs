@@ -1,4 +1,5 @@
-//! Executes many simulation runs in parallel and adds up their results.
+//! Executes a *campaign*: many simulation runs in parallel, each with its own seed. Adds up their
+//! results.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,7 +9,7 @@ use std::thread;
 
 use crate::coverage::Coverage;
 use crate::panics;
-use crate::plan::{Omissions, RunMode, RunPlan};
+use crate::plan::{RunMode, RunPlan, RunScope};
 use crate::world::{RunFailure, RunOutcome, World};
 use sluice_checker::checkers::CheckCounts;
 
@@ -62,17 +63,17 @@ pub struct CampaignReport {
     pub failed: Vec<FailedRun>,
 }
 
-/// Executes one run. `omissions` says which parts of it are left out, and `with_trace` whether the
+/// Executes one run. `scope` says which parts of it are executed, and `with_trace` whether the
 /// outcome contains a trace.
 pub fn run(
     seed: u64,
     mode: RunMode,
     span_us: Option<u64>,
-    omissions: &Omissions,
+    scope: &RunScope,
     with_trace: bool,
 ) -> RunOutcome {
     panics::capture_panics();
-    let plan = RunPlan::new(seed, mode, span_us, omissions.clone());
+    let plan = RunPlan::new(seed, mode, span_us, scope.clone());
     let outcome = catch_unwind(AssertUnwindSafe(|| World::new(plan.clone(), with_trace).run()));
     outcome.unwrap_or_else(|_| RunOutcome {
         failure: Some(RunFailure {
@@ -121,9 +122,9 @@ impl Campaign {
     }
 
     fn run_one(&self, seed: u64) -> RunOutcome {
-        let mut outcome = run(seed, self.mode, self.span_us, &Omissions::default(), false);
+        let mut outcome = run(seed, self.mode, self.span_us, &RunScope::default(), false);
         if outcome.failure.is_none() && seed.is_multiple_of(REPEAT_EVERY_SEEDS) {
-            let repeated = run(seed, self.mode, self.span_us, &Omissions::default(), false);
+            let repeated = run(seed, self.mode, self.span_us, &RunScope::default(), false);
             if repeated.hash != outcome.hash {
                 let message = format!(
                     "the same seed gave {:016x} after {} events, then {:016x} after {}",

@@ -26,11 +26,11 @@ paths! {
     /// A crash or an I/O error ended a process while it opened or created its data directory.
     StartInterrupted = "fault: start interrupted", true;
     /// Several processes crashed at once.
-    CrashAll = "fault: several crash at once", true;
+    SeveralCrashed = "fault: several crash at once", true;
     /// A process was stopped cleanly.
     Stop = "fault: clean stop", true;
     /// All processes were restarted, one after the other.
-    Rolling = "fault: rolling restart", true;
+    RollingRestart = "fault: rolling restart", true;
     /// A process was suspended.
     Pause = "fault: pause", true;
     /// A process ran several ticks at once.
@@ -42,16 +42,16 @@ paths! {
     /// A partition began and ended repeatedly.
     Flapping = "fault: flapping partition", true;
     /// The leader was separated from the others.
-    LeaderAlone = "fault: leader separated", true;
-    /// A leader was suspended for long enough to elect another one. Messages that were sent to it
-    /// before arrived only after the pause.
-    Stale = "fault: stale leader", true;
+    LeaderSeparated = "fault: leader separated", true;
+    /// A leader was suspended for long enough to elect another one. Messages that were sent to the
+    /// old leader before its pause arrived only after the pause.
+    StaleLeader = "fault: stale leader", true;
     /// Messages between hosts were lost, duplicated and delayed.
-    BadNet = "fault: bad peer network", true;
+    BadPeerNetwork = "fault: bad peer network", true;
     /// The links of a host were slow.
     SlowLink = "fault: slow link", true;
     /// Requests and replies of clients were lost and delayed.
-    BadClients = "fault: bad client network", true;
+    BadClientNetwork = "fault: bad client network", true;
     /// A disk was slow.
     SlowDisk = "fault: slow disk", true;
     /// A write or a sync failed.
@@ -63,19 +63,19 @@ paths! {
     /// A system clock was changed.
     ClockJump = "fault: clock jump", true;
     /// Ledger time jumped to the time on which the voters agreed.
-    AgreedJump = "outage: the voters agree on the time", true;
+    TimeJumpToVoters = "outage: the voters agree on the time", true;
     /// Ledger time jumped to the clock of the leader.
-    LoneJump = "outage: the leader uses its own clock", true;
+    TimeJumpToLeaderClock = "outage: the leader uses its own clock", true;
     /// A clock ran too fast or too slow.
     ClockDrift = "fault: clock drift", true;
     /// Bits flipped on a disk.
     BitRot = "fault: corrupted disk", true;
     /// The content of a disk was deleted.
-    Wipe = "fault: wiped disk", true;
+    DiskWiped = "fault: wiped disk", true;
     /// A disk was restored to an earlier state.
-    Rollback = "fault: rolled back disk", true;
+    DiskRolledBack = "fault: rolled back disk", true;
     /// A second process ran on a copy of a disk.
-    Clone = "fault: cloned disk", true;
+    DiskCloned = "fault: cloned disk", true;
     /// The syncs of a disk had no effect.
     IgnoredSync = "fault: ignored syncs", true;
     /// The nemesis requested a snapshot.
@@ -84,26 +84,27 @@ paths! {
     /// A message was lost at random.
     MessageLost = "message lost", true;
     /// A message arrived twice.
-    MessageTwice = "message duplicated", true;
+    MessageDuplicated = "message duplicated", true;
     /// A message was delayed for so long that later messages could overtake it.
     MessageReordered = "message reordered", true;
     /// A crash lost a part of the unsynced data.
     UnsyncedWritesLost = "unsynced writes lost", true;
     /// Several waiting log steps were written as one.
-    Merged = "log steps merged", true;
+    LogStepsMerged = "log steps merged", true;
 
     /// Events were delivered to a member.
-    Delivered = "events delivered", true;
+    EventsDelivered = "events delivered", true;
     /// An event was delivered again after a failed delivery.
-    Retried = "failed delivery repeated", true;
+    DeliveryRetried = "failed delivery repeated", true;
     /// A dead letter was delivered again.
-    Redelivered = "dead letter delivered again", true;
+    DeadLetterRedriven = "dead letter delivered again", true;
     /// A member got the answer that events are no longer retained.
     GapReported = "gap reported to a member", true;
     /// A member learned that partitions had moved.
     EpochChanged = "new epoch reported to a member", true;
-    /// A member could not write its effects, because a member with a later epoch had written.
-    Fenced = "member rejected because of a later epoch", true;
+    /// A member could not write to the table of its group, because a member with a later epoch had
+    /// already written to it.
+    ConsumerFenced = "member rejected because of a later epoch", true;
     /// A member was suspended for longer than its session timeout.
     ConsumerPaused = "member silent beyond its session timeout", true;
     /// A member crashed.
@@ -115,27 +116,27 @@ paths! {
     /// A node stored events that it had fetched from another node.
     EventsFetched = "events fetched from another node", true;
     /// Older events were read from files.
-    ColdRead = "events read from files", true;
+    EventsReadFromFiles = "events read from files", true;
     /// A frontend needed events that were missing in the node's files.
-    ColdMissing = "events missing in files during a read", true;
+    EventsMissingInRead = "events missing in files during a read", true;
 
     /// A leader was elected.
-    Elected = "leader elected", true;
+    LeaderElected = "leader elected", true;
     /// A node lost its leadership while requests were in flight.
-    DeposedInFlight = "leader change with requests in flight", true;
+    LeadershipLostUnderLoad = "leader change with requests in flight", true;
     /// A node applied its own proposal after it had lost its leadership.
     LateCommit = "late commit after a leader change", true;
     /// Entries of a log were replaced.
-    Truncated = "conflicting suffix truncated", true;
+    LogTruncated = "conflicting suffix truncated", true;
     /// A node lost its leadership while requests were deferred, for example because they waited for
     /// a ReadIndex.
     ReadIndexAcrossTerms = "ReadIndex across a term change", true;
     /// A snapshot was saved.
     SnapshotSaved = "snapshot saved", true;
     /// A snapshot was installed.
-    Installed = "snapshot installed", true;
+    SnapshotInstalled = "snapshot installed", true;
     /// A snapshot was installed while requests were in flight.
-    InstalledUnderLoad = "snapshot install under load", true;
+    SnapshotInstalledUnderLoad = "snapshot install under load", true;
     /// A part of a snapshot was read for a peer.
     ChunkSent = "snapshot part sent", true;
     /// A replica wanted to send a part of a snapshot that no longer existed.
@@ -147,7 +148,7 @@ paths! {
     /// The leader changed while a follower waited for a ReadIndex.
     ReadIndexRedirected = "ReadIndex request sent to a new leader", true;
     /// A replica compared its digest with that of another one.
-    Compared = "digests compared", true;
+    DigestsCompared = "digests compared", true;
     /// An id was resolved while its reservation was in flight.
     ResolvedInFlight = "resolve of an in-flight id", true;
     /// A reply arrived after the client had stopped waiting for it.
@@ -156,21 +157,21 @@ paths! {
     HintFollowed = "hint to the leader followed", true;
 
     /// A learner was added.
-    Added = "learner added", true;
+    LearnerAdded = "learner added", true;
     /// A learner became a voter.
-    Promoted = "learner promoted", true;
+    LearnerPromoted = "learner promoted", true;
     /// A learner became a voter while requests were in flight.
     PromotedUnderLoad = "learner promoted under load", true;
     /// A node was removed.
-    Removed = "node removed", true;
+    NodeRemoved = "node removed", true;
     /// A voter was replaced.
-    Replaced = "voter replaced", true;
+    VoterReplaced = "voter replaced", true;
     /// A change of the membership was refused.
     ChangeRefused = "membership change refused", true;
     /// The leadership was transferred.
-    Transferred = "leadership transferred", true;
+    LeadershipTransferred = "leadership transferred", true;
     /// A node received a vote request shortly after its start.
-    Quarantine = "vote requested from a node that just started", true;
+    VoteRequestInQuarantine = "vote requested from a node that just started", true;
 
     /// A disk was rejected.
     DiskRefused = "disk rejected", true;
@@ -178,7 +179,8 @@ paths! {
     OlderSnapshot = "older snapshot used", true;
     /// A process was refused because it belongs to another cluster.
     RefusedOtherCluster = "refused: other cluster", false;
-    /// A process was refused because its disk is not the known disk of this node.
+    /// A process was refused because its data directory has another incarnation than the one that
+    /// the other nodes know.
     RefusedIncarnation = "refused: other incarnation", true;
     /// A process was refused because the others know a later process of this node.
     RefusedSuperseded = "refused: superseded", true;
@@ -187,9 +189,9 @@ paths! {
     /// A process stopped because it had applied an entry that its cluster no longer has.
     Contradicted = "stopped: contradicted", false;
     /// A process stopped because its node was removed and the others no longer needed its vote.
-    EndedRemoved = "stopped: removed", true;
+    StoppedAfterRemoval = "stopped: removed", true;
     /// A process stopped because its disk had failed.
-    EndedDisk = "stopped: disk failed", true;
+    StoppedAfterDiskFailure = "stopped: disk failed", true;
 }
 
 /// The counts of all paths and statuses, for one run or for a campaign.

@@ -54,9 +54,10 @@ impl fmt::Display for RunMode {
     }
 }
 
-/// The parts of a run that are omitted. They are used to find the shortest run that still fails.
+/// Which parts of a run are executed. The default is the complete run. The shrinker reduces the
+/// scope to find the shortest run that still fails.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Omissions {
+pub struct RunScope {
     /// Only these fault steps are executed. `None` means all.
     pub steps: Option<Vec<usize>>,
     /// Only this many client jobs are started. `None` means all.
@@ -76,7 +77,7 @@ pub struct RunPlan {
     pub mode: RunMode,
     /// The initial number of voters.
     pub voters: u64,
-    /// The number of net threads per node.
+    /// The number of net threads per node. Each of them has one stripe of the gate.
     pub stripes: usize,
     /// A snapshot is created after this many bytes of log.
     pub snapshot_every_bytes: u64,
@@ -103,8 +104,8 @@ pub struct RunPlan {
     pub changes_membership: bool,
     /// What the leader does after an outage.
     pub outage_rules: OutageRules,
-    /// The omitted parts.
-    pub omissions: Omissions,
+    /// The parts of the run that are executed.
+    pub scope: RunScope,
 }
 
 const SECOND_US: u64 = 1_000_000;
@@ -116,7 +117,7 @@ const RETENTION_MS: u64 = 8 * 24 * 3600 * 1000;
 impl RunPlan {
     /// Computes the parameters from the seed and the mode. `span_us` replaces the duration that the
     /// seed determines.
-    pub fn new(seed: u64, mode: RunMode, span_us: Option<u64>, omissions: Omissions) -> Self {
+    pub fn new(seed: u64, mode: RunMode, span_us: Option<u64>, scope: RunScope) -> Self {
         let mut random = SimRng::new(seed).fork("plan", 0);
         let random_mode =
             [RunMode::Liveness, RunMode::Safety, RunMode::Small][random.weighted(&[60, 20, 20])];
@@ -124,7 +125,7 @@ impl RunPlan {
         let small = mode == RunMode::Small;
         let voters = if small { 3 } else { [1, 3, 5][random.weighted(&[1, 14, 5])] };
         let fills_up = random.chance(1, 10) && !small;
-        let forgets = random.chance(1, 3) && !small;
+        let forgets_ids = random.chance(1, 3) && !small;
         let random_span_us = if small {
             random.between(4, 12) * SECOND_US
         } else {
@@ -151,7 +152,7 @@ impl RunPlan {
             } as usize,
             settings: LedgerSettings {
                 records_max: if fills_up { 400 } else { 1_000_000 },
-                retention_ms: if forgets {
+                retention_ms: if forgets_ids {
                     random.log_uniform(10_000, 200_000)
                 } else {
                     RETENTION_MS
@@ -161,18 +162,19 @@ impl RunPlan {
             disks_are_reliable: mode != RunMode::Safety || random.chance(1, 2),
             changes_membership: !small && random.chance(2, 3),
             outage_rules: OutageRules {
-                // The search for an order of the calls cannot know when grace periods start.
+                // Small runs have no grace period. Their checker searches for a valid order of the
+                // calls, and it cannot know when a grace period starts.
                 grace_ms: if small { 0 } else { *random.pick(&[0, 5_000, 60_000]) },
                 sync_wait_ms: *random.pick(&[0, 3_000, 30_000]),
                 jump_ms_max: u64::MAX,
             },
-            omissions,
+            scope,
         }
     }
 
     /// Creates an id at this virtual time. If the ledger forgets ids during the run, the id
-    /// contains its creation time. Without it, the ledger would treat a forgotten id as new, and a
-    /// client that repeats a request would buy twice.
+    /// contains its creation time. Without this time, the ledger would treat a forgotten id as new,
+    /// and a client that repeats a request would buy twice.
     pub fn new_id(&self, random: &mut SimRng, now_us: u64) -> ReservationId {
         let unique = u128::from(random.next_u64() | 1);
         if self.settings.retention_ms < RETENTION_MS {

@@ -1,14 +1,16 @@
 //! Searches for the shortest run that fails in the same way. It omits fault steps and client jobs,
-//! first many at once and then fewer, as long as the run still fails. Each step and each job has a
-//! separate random generator, so the remaining ones do not change.
+//! first many at once and then fewer, as long as the run still fails. Each step has a separate
+//! random generator, so the remaining steps do not change. The same is true for the remaining jobs
+//! if other jobs are omitted. But many jobs start near a fault, so omitting a step can change the
+//! jobs.
 
-use crate::plan::Omissions;
+use crate::plan::RunScope;
 
 /// Searches for the shortest failing run. Create it with [`Self::new`] and call [`Self::shrink`].
 #[derive(Debug)]
 pub struct Shrinker {
-    /// The omissions of the shortest run that has failed so far.
-    omissions: Omissions,
+    /// The scope of the shortest run that has failed so far.
+    scope: RunScope,
     /// The number of client jobs in the complete run.
     jobs: usize,
     /// The number of executed runs, and its maximum.
@@ -20,8 +22,8 @@ impl Shrinker {
     /// Starts with a failing run that has this many fault steps and client jobs. The search
     /// executes at most `tries_max` runs.
     pub fn new(steps: usize, jobs: usize, tries_max: usize) -> Self {
-        let omissions = Omissions { steps: Some((0..steps).collect()), ..Omissions::default() };
-        Self { omissions, jobs, tries: 0, tries_max }
+        let scope = RunScope { steps: Some((0..steps).collect()), ..RunScope::default() };
+        Self { scope, jobs, tries: 0, tries_max }
     }
 
     /// The number of executed runs.
@@ -29,52 +31,42 @@ impl Shrinker {
         self.tries
     }
 
-    /// Executes a run with these omissions, and keeps them if it still fails. Returns whether they
-    /// were kept.
-    fn try_omissions(
-        &mut self,
-        omissions: Omissions,
-        fails: &mut impl FnMut(&Omissions) -> bool,
-    ) -> bool {
+    /// Executes a run with this scope, and keeps the scope if the run still fails. Returns whether
+    /// it was kept.
+    fn try_scope(&mut self, scope: RunScope, fails: &mut impl FnMut(&RunScope) -> bool) -> bool {
         if self.tries >= self.tries_max {
             return false;
         }
         self.tries += 1;
-        let still_fails = fails(&omissions);
+        let still_fails = fails(&scope);
         if still_fails {
-            self.omissions = omissions;
+            self.scope = scope;
         }
         still_fails
     }
 
-    /// Omits everything that is not necessary for the failure, and returns the omissions. `fails`
-    /// executes a run with the given omissions and returns whether it fails in the same way.
-    pub fn shrink(&mut self, mut fails: impl FnMut(&Omissions) -> bool) -> Omissions {
-        self.try_omissions(Omissions { no_operator: true, ..self.omissions.clone() }, &mut fails);
+    /// Omits everything that is not necessary for the failure, and returns the remaining scope.
+    /// `fails` executes a run with the given scope and returns whether it fails in the same way.
+    pub fn shrink(&mut self, mut fails: impl FnMut(&RunScope) -> bool) -> RunScope {
+        self.try_scope(RunScope { no_operator: true, ..self.scope.clone() }, &mut fails);
         loop {
-            let (before, tries_before) = (self.omissions.clone(), self.tries);
+            let (before, tries_before) = (self.scope.clone(), self.tries);
             self.shrink_steps(&mut fails);
             self.shrink_jobs(&mut fails);
-            if self.omissions == before
-                || self.tries == tries_before
-                || self.tries >= self.tries_max
-            {
-                return self.omissions.clone();
+            if self.scope == before || self.tries == tries_before || self.tries >= self.tries_max {
+                return self.scope.clone();
             }
         }
     }
 
-    fn shrink_steps(&mut self, fails: &mut impl FnMut(&Omissions) -> bool) {
+    fn shrink_steps(&mut self, fails: &mut impl FnMut(&RunScope) -> bool) {
         let mut count = self.steps().len();
         while count > 0 {
             let mut from = 0;
             while from < self.steps().len() {
                 let mut steps = self.steps();
                 steps.drain(from..(from + count).min(steps.len()));
-                if !self.try_omissions(
-                    Omissions { steps: Some(steps), ..self.omissions.clone() },
-                    fails,
-                ) {
+                if !self.try_scope(RunScope { steps: Some(steps), ..self.scope.clone() }, fails) {
                     from += count;
                 }
             }
@@ -82,20 +74,19 @@ impl Shrinker {
         }
     }
 
-    fn shrink_jobs(&mut self, fails: &mut impl FnMut(&Omissions) -> bool) {
-        let mut count = self.omissions.jobs.unwrap_or(self.jobs);
+    fn shrink_jobs(&mut self, fails: &mut impl FnMut(&RunScope) -> bool) {
+        let mut count = self.scope.jobs.unwrap_or(self.jobs);
         while count > 0 {
-            let jobs = self.omissions.jobs.unwrap_or(self.jobs).saturating_sub(count);
-            if !self.try_omissions(Omissions { jobs: Some(jobs), ..self.omissions.clone() }, fails)
-            {
+            let jobs = self.scope.jobs.unwrap_or(self.jobs).saturating_sub(count);
+            if !self.try_scope(RunScope { jobs: Some(jobs), ..self.scope.clone() }, fails) {
                 count /= 2;
             }
-            count = count.min(self.omissions.jobs.unwrap_or(self.jobs));
+            count = count.min(self.scope.jobs.unwrap_or(self.jobs));
         }
     }
 
     fn steps(&self) -> Vec<usize> {
-        self.omissions.steps.clone().unwrap_or_default()
+        self.scope.steps.clone().unwrap_or_default()
     }
 }
 
@@ -106,18 +97,18 @@ mod tests {
     #[test]
     fn only_necessary_parts_remain() {
         let mut shrinker = Shrinker::new(40, 500, 1000);
-        let fails = |omissions: &Omissions| {
-            let steps = omissions.steps.clone().unwrap_or_default();
-            steps.contains(&7) && steps.contains(&31) && omissions.jobs.unwrap_or(500) >= 123
+        let fails = |scope: &RunScope| {
+            let steps = scope.steps.clone().unwrap_or_default();
+            steps.contains(&7) && steps.contains(&31) && scope.jobs.unwrap_or(500) >= 123
         };
-        let omissions = shrinker.shrink(fails);
+        let scope = shrinker.shrink(fails);
         assert_eq!(
-            omissions,
-            Omissions {
+            scope,
+            RunScope {
                 steps: Some(vec![7, 31]),
                 jobs: Some(123),
                 no_operator: true,
-                ..Omissions::default()
+                ..RunScope::default()
             }
         );
     }

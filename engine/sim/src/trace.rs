@@ -3,7 +3,8 @@
 
 use std::fmt;
 
-// The kinds of events for `Trace::event`.
+// The kinds of events for `Trace::event`. The *subject* of an event is the number of the host, the
+// frame or the fault step to which it belongs.
 
 /// A process receives an input. The subject is its host.
 pub(crate) const PROCESS_INPUT: u64 = 1;

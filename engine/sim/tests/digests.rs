@@ -5,27 +5,27 @@
 
 use sluice_core::fault;
 use sluice_sim::campaign::run;
-use sluice_sim::plan::{Omissions, RunMode, RunPlan};
+use sluice_sim::plan::{RunMode, RunPlan, RunScope};
 
 const SPAN_US: u64 = 180_000_000;
 const SEEDS: usize = 12;
 
 /// The replicas report a difference if the mutant is enabled, and report nothing otherwise.
 #[test]
-fn replicas_report_a_difference_and_nothing_without_one() {
-    // `cut` is what the runs omit: all fault steps, and the checkers' comparison of ledgers.
-    let cut = Omissions { steps: Some(Vec::new()), no_digests: true, ..Omissions::default() };
+fn replicas_report_a_digest_mismatch_only_if_their_states_differ() {
+    // The runs have no fault steps, and the checkers do not compare ledgers.
+    let scope = RunScope { steps: Some(Vec::new()), no_digests: true, ..RunScope::default() };
     // Use only seeds whose ledger forgets no id during the run. The mutant changes the order in
     // which ids are forgotten, so with other seeds it would also change answers.
-    let remembers = |seed: &u64| {
-        let plan = RunPlan::new(*seed, RunMode::Liveness, Some(SPAN_US), cut.clone());
+    let forgets_no_ids = |seed: &u64| {
+        let plan = RunPlan::new(*seed, RunMode::Liveness, Some(SPAN_US), scope.clone());
         plan.settings.retention_ms > 10 * SPAN_US / 1000
     };
     let failures = || {
         let runs = (1..)
-            .filter(remembers)
+            .filter(forgets_no_ids)
             .take(SEEDS)
-            .map(|seed| run(seed, RunMode::Liveness, Some(SPAN_US), &cut, false));
+            .map(|seed| run(seed, RunMode::Liveness, Some(SPAN_US), &scope, false));
         let failures = runs.filter_map(|outcome| outcome.failure.map(|failure| failure.checker));
         failures.collect::<Vec<String>>()
     };

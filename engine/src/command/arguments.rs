@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_have_their_whole_range() {
+    fn the_largest_number_is_accepted_and_the_next_one_is_rejected() {
         assert_eq!(parse_product("18446744073709551615"), Ok(ProductId(u64::MAX)));
         assert!(
             parse_product("18446744073709551616").unwrap_err().ends_with("18446744073709551615")

@@ -53,33 +53,33 @@ pub struct JoinArgs {
 
 impl InitArgs {
     pub(super) fn run(&self) -> Exit {
-        let made = load_config(&self.config).and_then(|config| {
+        let result = load_config(&self.config).and_then(|config| {
             let serve = serve_command(&self.config, &config);
-            let identity =
-                node::bootstrap_cluster(&config).map_err(|error| failure(error, &serve))?;
+            let identity = node::bootstrap_cluster(&config)
+                .map_err(|error| to_command_error(error, &serve))?;
             Ok(created_output("created", &config, &identity).field("next_command", Command(serve)))
         });
-        printer::print_result(made, self.json)
+        printer::print_result(result, self.json)
     }
 }
 
 impl JoinArgs {
     pub(super) fn run(&self) -> Exit {
-        let made = load_config(&self.config).and_then(|config| {
+        let result = load_config(&self.config).and_then(|config| {
             if config.peers.listen.is_none() {
                 let why = "a node of a cluster needs a peer port: set --peer-listen (peers.listen)";
                 return Err(CommandError::new(Exit::Usage, "usage", why));
             }
             let serve = serve_command(&self.config, &config);
             let joined = node::join_cluster(&config, &self.cluster, Instant::now() + self.deadline);
-            let identity = joined.map_err(|error| failure(error, &serve))?;
+            let identity = joined.map_err(|error| to_command_error(error, &serve))?;
             let (node, cluster) = (identity.node.0.to_string(), self.cluster.join(","));
             let promote = ShellCommand::new(["node", "promote", &node, "--cluster", &cluster]);
             Ok(created_output("joined", &config, &identity)
                 .field("next_command", Command(serve))
                 .field("then", Command(promote)))
         });
-        printer::print_result(made, self.json)
+        printer::print_result(result, self.json)
     }
 }
 
@@ -106,7 +106,7 @@ fn created_output(
 }
 
 /// Converts the error. If the node exists already, the error contains the command that starts it.
-fn failure(error: BootstrapError, serve: &ShellCommand) -> CommandError {
+fn to_command_error(error: BootstrapError, serve: &ShellCommand) -> CommandError {
     match error {
         BootstrapError::Exists { .. } => CommandError::from(error).command(serve.clone()),
         error => error.into(),

@@ -1,11 +1,11 @@
 //! The output of a command: an outcome word, followed by named fields. It is printed as text or as
 //! one JSON object.
 //!
-//! The text format aligns columns, names units, and shows each time in UTC together with the time
-//! until then or since then. A value that does not apply is shown as "–". The JSON format uses the
-//! field names unchanged, and may have more fields. It contains each time as milliseconds since
-//! 1970 and as UTC text. Deliberately not here: the source of the values, and line breaks
-//! ([`super::layout`]).
+//! The text format aligns columns, names units, and shows each time in UTC together with its
+//! distance from now, such as "in 15m 0s". A value that does not apply is shown as "–". The JSON
+//! format uses the field names unchanged, and may have more fields. It contains each time as
+//! milliseconds since 1970 and as UTC text. Deliberately not here: the source of the values, and
+//! line breaks ([`super::layout`]).
 
 use std::fmt::Debug;
 
@@ -47,7 +47,8 @@ pub(super) enum FieldValue {
     Command(ShellCommand),
     /// There is no value, because the field does not apply or its value is not known.
     Missing,
-    /// A value with its own text, such as a number that is the code for a name.
+    /// A value for the JSON format, and a different text for the text format. Example: an error
+    /// code and its name.
     Named(Box<Self>, String),
     /// A value that only the JSON format contains.
     JsonOnly(Box<Self>),
@@ -152,8 +153,8 @@ impl CommandOutput {
         self
     }
 
-    /// Adds a sentence to the end of the text format. The JSON format does not contain it, so a
-    /// field must contain the same information.
+    /// Adds a sentence to the end of the text format. The JSON format does not contain it, so the
+    /// caller must also add the same information as a field.
     #[must_use]
     pub(super) fn note(mut self, note: String) -> Self {
         self.notes.push(note);

@@ -14,16 +14,20 @@ use super::command_output::count_of;
 use super::exit::Exit;
 use super::time::HumanDuration;
 
-/// The alarm level for differences between ledger time and the clocks.
+/// A larger difference between ledger time and the clocks, or between the clock of this node and
+/// those of the other voters, is reported as a problem.
 const DIFFERENCE_SECONDS_MAX: f64 = CLOCK_TOLERANCE_MS as f64 / 1e3;
 
-/// How many committed entries a member may lack. Under load, some entries are always on their way.
+/// A member that lags by more log entries is reported as a problem. A smaller lag is normal under
+/// load.
 const MEMBER_LAG_ENTRIES_MAX: u64 = 1_000;
 
 /// Something that an operator should look at.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StatusProblem {
-    /// [`Exit::Unavailable`] if the node cannot do its work, and [`Exit::Refused`] if it can.
+    /// The exit code of `sluice status` for this problem. It is [`Exit::Unavailable`] (3) if the
+    /// node cannot do its work. It is [`Exit::Refused`] (1) for a warning, although nothing was
+    /// refused.
     pub(super) exit: Exit,
     /// What is wrong, and what to do.
     pub(super) text: String,
@@ -90,8 +94,8 @@ pub(super) fn all_is_well(stats: &Stats) -> String {
     }
 }
 
-/// Returns a problem if the ledger contradicts itself or another replica. This never happens on a
-/// correct node.
+/// Returns a problem if `free + held + sold` differs from the stock, or if the ledger's digest
+/// differs from that of another node. This never happens on a correct node.
 fn wrong_state(stats: &Stats) -> Option<StatusProblem> {
     let what = match (stats.ledger.conservation_error, stats.replication.digest_mismatches) {
         (0, 0) => return None,
@@ -221,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn lost_units_come_first() {
+    fn lost_units_are_reported_before_other_problems() {
         let mut stats = stats(1);
         stats.cluster.members[1].connected = false;
         stats.ledger.conservation_error = -2;

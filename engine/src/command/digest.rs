@@ -20,7 +20,7 @@ use super::layout::wrap;
 use super::printer::{self, CommandError};
 use super::time::{Utc, parse_duration};
 
-/// Maximum size of a response, in bytes. A digest of a million products needs a fifth of it.
+/// Maximum size of a response, in bytes. A digest of a million products needs a fifth of this size.
 const ANSWER_BYTES_MAX: u64 = 1 << 30;
 
 /// Show the exact stock as of one event, and compare nodes.
@@ -123,7 +123,8 @@ impl DigestArgs {
     }
 }
 
-/// Returns a node that was given twice. It would be compared with itself, which proves nothing.
+/// Returns the id of a node that two `--ops` addresses lead to. This node would be compared with
+/// itself, which proves nothing.
 fn duplicate_node(digests: &[StatementDigest]) -> Option<u64> {
     let is_same = |left: &StatementDigest, right: &StatementDigest| {
         (left.node, &left.cluster) == (right.node, &right.cluster)

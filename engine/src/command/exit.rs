@@ -19,7 +19,7 @@ pub enum Exit {
     Unavailable = 3,
     /// The data directory cannot be used. The message says why and what to do.
     DataRefused = 4,
-    /// An internal error: a bug or a hardware fault.
+    /// An internal error: a bug, a hardware fault or a full disk.
     Internal = 70,
 }
 

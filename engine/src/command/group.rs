@@ -97,8 +97,7 @@ pub struct GroupCreateArgs {
     /// [default: all]
     #[arg(long, value_name = "PRODUCT", value_parser = parse_product_or_all)]
     product: Vec<ProductId>,
-    /// Failed deliveries after which an event becomes a dead letter. 0 retries without end
-    /// [default: 5]
+    /// Failed deliveries after which an event becomes a dead letter. 0 = no limit [default: 5]
     #[arg(long, value_name = "N", value_parser = parse_small_count)]
     max_attempts: Option<u32>,
     /// Delay before the first retry, such as 500ms. It doubles with each further retry
@@ -157,8 +156,9 @@ impl GroupCreateArgs {
             .unwrap_or(settings.retry_delay_ms_max.max(settings.retry_delay_ms));
         let settings = GroupSettings { retry_delay_ms_max, ..settings };
         let outcome = client.create_group(&self.name, self.from, &settings).await?;
-        // Another client may have created a group of this name at the same time. Such a group stays
-        // unchanged.
+        // Another client may have created a group of this name since the check above. Then
+        // `create_group` has not changed that group. If its settings differ from the requested
+        // ones, the command reports that the group exists.
         match client.group(&self.name).await? {
             Some(group) if group.settings != settings => {
                 Ok(CommandOutput::refusal("exists").prepend(name_field).at(group.at))
@@ -228,7 +228,7 @@ pub struct GroupSeekArgs {
     /// 10m for ten minutes ago
     #[arg(long, value_name = "WHERE", value_parser = parse_start)]
     to: Start,
-    /// Do it. Without this flag, only show the effect
+    /// Make the change. Without this flag, only show its effect
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -277,7 +277,7 @@ pub struct GroupRemoveArgs {
     /// Name of the group
     #[arg(value_name = "GROUP", value_parser = parse_group)]
     name: String,
-    /// Do it. Without this flag, only show the effect
+    /// Make the change. Without this flag, only show its effect
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -329,7 +329,7 @@ async fn list(client: &Client) -> Result<CommandOutput, CommandError> {
     let bounds = client.stream_bounds().await?;
     let row = |group: &Group| -> OutputFields {
         let mut fields = vec![("group", Text(group.name.to_string()))];
-        // The text format has no room for these two. `sluice group show` prints them.
+        // The text table has no room for these two columns. `sluice group show` prints them.
         let is_json_only = |name| matches!(name, "cursor" | "failed_deliveries");
         let progress = progress_fields(group, &bounds).into_iter();
         fields.extend(progress.map(|(name, value)| match is_json_only(name) {

@@ -36,11 +36,12 @@ pub(super) fn wrap_after(start: &str, text: &str, indent: usize) -> String {
     }
     let indent = " ".repeat(indent);
     let options = options(WIDTH).initial_indent(start).subsequent_indent(&indent);
-    textwrap::fill(&glue_commands(text), options).replace(NO_BREAK_SPACE, " ")
+    textwrap::fill(&protect_commands(text), options).replace(NO_BREAK_SPACE, " ")
 }
 
-/// Replaces the spaces in commands between backticks, so that no line ends there.
-fn glue_commands(text: &str) -> String {
+/// Replaces the spaces between backticks with no-break spaces, so that no line ends within a
+/// command.
+fn protect_commands(text: &str) -> String {
     if !text.matches('`').count().is_multiple_of(2) {
         return text.to_owned();
     }
@@ -104,7 +105,7 @@ pub(super) fn table(head: &[String], rows: &[Vec<TableCell>]) -> Option<String> 
     let labels: Vec<_> = labels.collect();
     let height = labels.iter().map(Vec::len).max().unwrap_or(0);
     for label_line in 0..height {
-        // The last words of all labels are directly above the cells.
+        // Labels are aligned at the bottom: a label with fewer lines starts with empty lines.
         let word = |label: &'_ Vec<std::borrow::Cow<'_, str>>| {
             (label_line + label.len())
                 .checked_sub(height)

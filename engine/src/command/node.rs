@@ -134,8 +134,8 @@ impl ClusterArgs {
             .field("reported_by", Number(cluster.node).json_only());
         let row = |member: &MemberStatus| member_fields(member, cluster.node);
         let output = output.with_table("members", cluster.members.iter().map(row).collect());
-        let lost = cluster.members.iter().filter(|member| !member.connected);
-        Ok(lost.fold(output, |output, member| {
+        let disconnected = cluster.members.iter().filter(|member| !member.connected);
+        Ok(disconnected.fold(output, |output, member| {
             output
                 .note(format!("node {} is not connected: {}", member.node, member.connection_error))
         }))
@@ -155,7 +155,8 @@ impl ClusterArgs {
         printer::print_result(output, self.json)
     }
 
-    /// Repeats the request until the node leads, because Raft may drop a transfer.
+    /// Transfers the leadership to `node`. Repeats the request until this node leads, because Raft
+    /// may abandon a transfer without an error.
     fn transfer(&self, node: u64) -> Result<CommandOutput, CommandError> {
         let deadline = self.deadline_at();
         loop {
@@ -249,7 +250,7 @@ pub(super) fn unavailable(reason: &str) -> CommandError {
     CommandError::new(Exit::Unavailable, "unavailable", message)
 }
 
-/// Returns the id of a node, or `None` if it is 0.
+/// Returns the id of a node, or `None` for 0, which means that the node is unknown.
 fn known(node: u64) -> Option<u64> {
     (node != 0).then_some(node)
 }
@@ -258,7 +259,7 @@ fn known(node: u64) -> Option<u64> {
 fn member_fields(member: &MemberStatus, reported_by: u64) -> OutputFields {
     let role = if member.is_leader { "leader" } else { &member.role };
     let address = |address: &Option<String>| FieldValue::text_or_missing(address.as_deref());
-    // The leader has no progress, because it has the whole log.
+    // No replication progress is shown for the leader, because it has the whole log.
     let progress = member.progress.as_ref().filter(|_| !member.is_leader);
     let number =
         |read: fn(&MemberProgress) -> u64| FieldValue::number_or_missing(progress.map(read));

@@ -21,10 +21,11 @@ const HTTP_UNAVAILABLE: u16 = 503;
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How many bytes of an error response are read.
-const REFUSAL_BYTES_MAX: u64 = 64 * 1024;
+const ERROR_BODY_BYTES_MAX: u64 = 64 * 1024;
 
-/// Sends a request to `host:port` and returns the body of the response as a stream. `wait` is how
-/// long the node may wait until it has the requested event. Then it starts to answer.
+/// Sends a request to `host:port` and returns the body of the response as a stream. `timeout`
+/// limits the time to connect. `wait` is how long the node may wait for the requested event before
+/// it answers, so it is added to the read timeout.
 pub(super) fn get_streaming(
     address: &str,
     path: &str,
@@ -40,7 +41,7 @@ pub(super) fn get_streaming(
     }
     let mut text = String::new();
     // If the body of an error response cannot be read, the error has no details.
-    let _ = (&mut body).take(REFUSAL_BYTES_MAX).read_to_string(&mut text);
+    let _ = (&mut body).take(ERROR_BODY_BYTES_MAX).read_to_string(&mut text);
     Err(response_error(address, status, &serde_json::from_str(&text).unwrap_or_default()))
 }
 

@@ -49,7 +49,8 @@ impl PositionArgs {
 }
 
 /// Converts a queue position into output. `events_ahead` is 0 for the next event, and also for an
-/// event that was already acknowledged. The cursor shows which of the two is the case.
+/// event that was already acknowledged. In the second case, the group's cursor has reached
+/// `sequence`, the reservation's event.
 fn position_output(position: &QueuePosition, sequence: u64) -> CommandOutput {
     let word = match position.events_ahead {
         _ if position.cursor >= sequence => "acknowledged",

@@ -29,7 +29,7 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 pub struct PostgresSinkArgs {
     #[command(flatten)]
     database: DatabaseArgs,
-    /// Start although the group has acknowledged events that this database does not have. The sink
+    /// Start even if the group has acknowledged events that this database does not have. The sink
     /// records them in the table sluice_gaps
     #[arg(long)]
     accept_gap: bool,
@@ -156,11 +156,11 @@ impl From<PostgresSinkError> for CommandError {
         let (exit, code) = match &error {
             PostgresSinkError::InvalidSetting { .. } => (Exit::Usage, "usage"),
             PostgresSinkError::Consume(_) => (Exit::Unavailable, "unavailable"),
-            PostgresSinkError::Unstored { .. } => (Exit::Usage, "unstored"),
+            PostgresSinkError::EventsNotStored { .. } => (Exit::Usage, "unstored"),
             PostgresSinkError::GroupInUse { .. } => (Exit::Usage, "group_in_use"),
-            PostgresSinkError::BeforeBeginning { .. } => (Exit::Usage, "before_beginning"),
+            PostgresSinkError::MovedBeforeStart { .. } => (Exit::Usage, "before_beginning"),
             PostgresSinkError::OtherCluster { .. } => (Exit::Usage, "other_cluster"),
-            PostgresSinkError::Ahead { .. } => (Exit::Usage, "ahead"),
+            PostgresSinkError::DatabaseAhead { .. } => (Exit::Usage, "ahead"),
             _ => (Exit::Usage, "database"),
         };
         Self::new(exit, code, error.to_string())

@@ -1,7 +1,7 @@
 //! Prints the result of a command.
 //!
-//! Results go to standard output, and errors go to standard error. With `--json`, each of them is
-//! one object on standard output, and the exit code distinguishes them.
+//! Results go to standard output, and errors go to standard error. With `--json`, both go to
+//! standard output as one JSON object.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -23,7 +23,8 @@ pub(super) struct CommandError {
 }
 
 impl CommandError {
-    /// Creates an error. `code` is for programs. `message` says what the operator should do.
+    /// Creates an error. `code` is a short name that scripts can compare, such as `"unavailable"`.
+    /// `message` says what the operator should do.
     pub(super) fn new(exit: Exit, code: &'static str, message: impl Into<String>) -> Self {
         Self { exit, code, message: message.into(), command: None, fields: json!({}) }
     }
@@ -120,7 +121,8 @@ pub(super) fn report(progress: &str) {
     write_to_stderr(progress);
 }
 
-/// Prints an error to standard error.
+/// Prints an error or a notice to standard error, and returns `exit` unchanged. For a notice,
+/// callers pass [`Exit::Done`].
 pub(super) fn print_error(message: &str, exit: Exit) -> Exit {
     write_to_stderr(&format!("sluice: {message}"));
     exit

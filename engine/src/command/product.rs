@@ -104,7 +104,7 @@ pub struct ProductPutArgs {
     /// Stock of the new product. To change the stock later, use `restock` and `write-off`
     #[arg(long, value_name = "UNITS", value_parser = parse_stock)]
     stock: Option<u64>,
-    /// Sell without a limit of the stock
+    /// Sell with unlimited stock
     #[arg(long)]
     unlimited: bool,
     /// Change only the sale terms of an existing product
@@ -171,7 +171,8 @@ impl ProductPutArgs {
 }
 
 /// Formats the result. For a new product, it lists all sale terms. For an existing one, it lists
-/// only the terms that this command has changed.
+/// only the terms that this command has changed. `before` is `None` for a new product. `sequence`
+/// is that of the change's event, or 0 if the request created no event.
 fn put_output(
     before: Option<SaleTerms>,
     after: SaleTerms,
@@ -412,7 +413,8 @@ mod tests {
             (&unchanged["outcome"], &unchanged["changes"]),
             (&json!("unchanged"), &json!({}))
         );
-        // The first reply was lost. The retry found that the change had already been applied.
+        // Sequence 0 although the terms differ: the first reply was lost, and the retry found that
+        // the change had already been applied.
         assert_eq!(put_output(Some(before), after, &change, 0).json()["outcome"], "done");
         assert_eq!(put_output(None, before, &change, 1).json()["per_user_limit"], 2);
     }

@@ -16,8 +16,9 @@ use super::exit::Exit;
 use super::node::{ClusterArgs, RETRY_INTERVAL, check_response, unavailable};
 use super::printer::{self, CommandError};
 
-/// Maximum time for one request to the leader. Then the progress of the learner is checked.
-const STEP: Duration = Duration::from_secs(2);
+/// Maximum time for one request to the leader. After each request, the command checks the progress
+/// of the learner.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Minimum interval between two progress messages.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
@@ -107,7 +108,7 @@ impl ClusterArgs {
     }
 
     /// Repeats the request until the leader has made the change. Returns the log index of the
-    /// change, or a later one if the answer was lost.
+    /// change. If the leader's answer was lost, returns the commit index instead.
     fn request_promotion(
         &self,
         learner: u64,
@@ -117,7 +118,7 @@ impl ClusterArgs {
         // Whether an earlier request may have made the change.
         let mut may_be_done = false;
         loop {
-            let request_deadline = deadline.ends_at.min(Instant::now() + STEP);
+            let request_deadline = deadline.ends_at.min(Instant::now() + REQUEST_TIMEOUT);
             let answer =
                 operator::send_to_leader(&self.cluster, request, request_deadline, RETRY_INTERVAL);
             if let Ok(OperatorResponse::MembershipChanged { index }) = answer {

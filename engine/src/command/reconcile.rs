@@ -101,7 +101,8 @@ impl ReconcileArgs {
         // If the connection fails, the next query returns the error.
         tokio::spawn(connection);
         let (mut finding_count, mut repair) = (0, TableRepair::default());
-        // `Ok(false)` if the reader has closed the pipe. Then nothing more is printed.
+        // This becomes `Ok(false)` if the program that reads standard output has closed the pipe.
+        // Then nothing more is printed.
         let mut print_result = Ok(true);
         let compared = reconcile.compare(&mut db, statement, |finding| {
             finding_count += 1;

@@ -187,7 +187,8 @@ impl From<SettingError> for CommandError {
     }
 }
 
-/// The relay retries all other errors itself. It returns only errors that an operator has to fix.
+/// The relay returns only errors that an operator has to fix. After all other errors, it retries by
+/// itself.
 impl From<RelayError> for CommandError {
     fn from(error: RelayError) -> Self {
         match error {

@@ -43,8 +43,8 @@ pub struct ReserveArgs {
 impl ReserveArgs {
     pub(super) fn run(&self) -> Exit {
         let request = Reserve::new(self.product, self.user, self.quantity);
-        // The command cannot know whether this id was sent before. The client crate therefore
-        // treats the request as a possible retry.
+        // An id from `--id` may have been sent before. So the client crate treats a request with a
+        // given id as a possible retry.
         let request = self.id.map_or(request, |id| request.with_id(id));
         self.remote.run(async |client| match client.reserve_with(request).await? {
             ReserveOutcome::Queueing { id } => Err(queueing_error(id)),
@@ -167,7 +167,7 @@ pub struct CancelArgs {
     /// Id of the reservation, as `sluice reserve` printed it
     #[arg(value_parser = parse_reservation)]
     id: ReservationId,
-    /// Number that your shop defines, such as 3. The order systems get it
+    /// Reason code that your shop defines, such as 3. Order systems receive it in the event
     #[arg(long, value_name = "REASON", default_value = "0", value_parser = parse_reason)]
     reason: u32,
     #[command(flatten)]
@@ -182,7 +182,8 @@ impl CancelArgs {
     }
 }
 
-/// Every outcome is a success if the id has no units now and can never get any.
+/// Formats the outcome of a cancel. It counts as a success if the id has no units now and can never
+/// get any, for example because the hold has already expired.
 fn cancel_output(id: ReservationId, outcome: &CancelOutcome) -> CommandOutput {
     let create_output =
         if outcome.is_released() { CommandOutput::success } else { CommandOutput::refusal };
@@ -224,7 +225,8 @@ impl ResolveArgs {
     }
 }
 
-/// Every outcome is a success, because the command only asks for the outcome.
+/// Formats the outcome of a resolve. Even a cancelled or refused reservation counts as a success,
+/// because the command only asks what the outcome is.
 fn resolve_output(id: ReservationId, resolution: &Resolution) -> CommandOutput {
     let output = match *resolution {
         Resolution::Held { sequence, deadline_ms, at } => CommandOutput::success("held")

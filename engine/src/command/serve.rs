@@ -49,8 +49,9 @@ impl ServeArgs {
                 if let NodeError::Recovery(error) = &error
                     && let Some(_ops) = report_needed_upgrade(error, &config)
                 {
-                    // The process only keeps its ops port open, to report the needed upgrade. No
-                    // signal handler is installed yet, so SIGTERM ends the process.
+                    // Only a newer version can use this data directory. The process keeps running,
+                    // but only to report this on its ops port. No signal handler is installed yet,
+                    // so SIGTERM ends the process.
                     loop {
                         std::thread::park();
                     }

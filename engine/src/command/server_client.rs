@@ -71,12 +71,13 @@ impl ServerArgs {
         &self,
         request: impl AsyncFnOnce(Client) -> Result<T, CommandError>,
     ) -> Result<T, CommandError> {
-        self.connect_and_request(request).map_err(|error| self.with_command(error))
+        self.connect_and_request(request).map_err(|error| self.with_resolve_command(error))
     }
 
-    /// Appends the command that resolves an unknown outcome. It names the same servers, because
-    /// another cluster would answer that the reservation never happened.
-    fn with_command(&self, error: CommandError) -> CommandError {
+    /// If the outcome of a request is unknown, adds the `sluice resolve` command to the error. The
+    /// command includes `--server`. Without it, the operator might ask another cluster, which would
+    /// answer that the reservation never happened.
+    fn with_resolve_command(&self, error: CommandError) -> CommandError {
         let id = error.json()["id"].as_str().filter(|_| error.is(UNRESOLVED)).map(str::to_owned);
         match id {
             Some(id) => {
@@ -148,11 +149,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unresolved_outcome_names_the_resolve_command() {
+    fn the_error_for_an_unknown_outcome_suggests_the_resolve_command() {
         let server = "sluice://10.0.0.1,10.0.0.2";
         let args =
             ServerArgs { server: server.to_owned(), deadline: Duration::from_secs(1), json: true };
-        let error = args.with_command(Error::Unresolved { id: ReservationId(0xab) }.into());
+        let error = args.with_resolve_command(Error::Unresolved { id: ReservationId(0xab) }.into());
         let json = error.json();
         assert_eq!(json["exit"], 3);
         assert_eq!(json["id"], format!("{:032x}", 0xab));

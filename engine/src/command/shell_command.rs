@@ -31,7 +31,8 @@ impl ShellCommand {
         let mut column = indent.len();
         for (index, word) in self.0.iter().enumerate() {
             let len = word.chars().count();
-            // A line that continues ends with a space and a backslash.
+            // The word needs 1 column for the space before it, and 2 columns after it for the space
+            // and the backslash with which a continued line ends.
             if index > 0 && column + 1 + len + 2 > WIDTH {
                 text += &format!(" \\\n{indent}{CONTINUATION}");
                 column = indent.len() + CONTINUATION.len();
@@ -69,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shell_reads_every_word_as_it_was() {
+    fn a_shell_reads_each_quoted_word_unchanged() {
         let words = ["--data", "/a b/it's", "", "$HOME", "[::1]:7401", "x=1,y", "*", "a\nb"];
         let long = "/long/path".repeat(6);
         let words: Vec<&str> = words.into_iter().chain([long.as_str(), "--flag", &long]).collect();

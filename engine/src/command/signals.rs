@@ -1,7 +1,6 @@
 //! The signals that end a command which otherwise runs forever.
 //!
-//! Deliberately not here: the signals of `sluice serve`, which must continue to work during its
-//! shutdown.
+//! Deliberately not here: `sluice serve`, which installs its own signal handlers.
 
 use std::io;
 

@@ -91,7 +91,7 @@ impl StatusArgs {
     }
 }
 
-/// Returns the worst exit code.
+/// Returns the highest exit code of the problems, or 0 if there are none.
 fn exit_code(problems: &[StatusProblem]) -> Exit {
     let worst = problems.iter().map(|problem| problem.exit).max_by_key(|exit| *exit as u8);
     worst.unwrap_or(Exit::Done)

@@ -36,7 +36,7 @@ pub struct TailArgs {
     #[arg(long, value_parser = parse_product)]
     product: Option<ProductId>,
     /// Print only events of these kinds: reserved, confirmed, cancelled, expired, restocked,
-    /// written-off, terms-changed, sealed
+    /// written-off, terms-changed, sealed, retired
     #[arg(long, value_name = "KIND,…", value_parser = parse_kind, value_delimiter = ',')]
     kind: Vec<EventKind>,
     /// Maximum number of events to print [default: all]

@@ -145,7 +145,7 @@ mod tests {
     const MS_PER_DAY: u64 = 86_400_000;
 
     #[test]
-    fn known_dates() {
+    fn known_dates_are_formatted_and_parsed() {
         let rows = [
             (0, "1970-01-01T00:00:00.000Z"),
             (951_782_400_000, "2000-02-29T00:00:00.000Z"),

@@ -1,6 +1,7 @@
 //! Prints the errors of the command line, and the help texts that the user asked for.
 //!
-//! Deliberately not here: what is wrong. clap and the parsers in [`super::arguments`] say this.
+//! Deliberately not here: the texts that explain an error. They come from clap and from the parsers
+//! in [`super::arguments`].
 
 use std::error::Error as _;
 

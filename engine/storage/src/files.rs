@@ -92,7 +92,9 @@ pub fn is_disk_full(error: &io::Error) -> bool {
 }
 
 /// Writes bytes and syncs them in one call. `points` are the fail points before the write, after
-/// the first `partial_len` bytes, and between the write and the sync.
+/// the first `partial_len` bytes, and between the write and the sync. A single call cannot be
+/// interrupted at the last two points. So if a test injects a failure there, this function first
+/// writes, without a sync, the bytes that would have been written by then.
 pub(crate) fn write_durably(
     file: &FileHandle,
     bytes: &[u8],
@@ -100,7 +102,7 @@ pub(crate) fn write_durably(
     points: [Point; 3],
     partial_len: usize,
 ) -> io::Result<()> {
-    // The process ends at these fail points, so the result of the write does not matter.
+    // This runs only when a failure is injected, so the result of the write does not matter.
     let write_unsynced = |len: usize| drop(file.write_all_at(&bytes[..len], offset));
     let [before_write, during_write, before_sync] = points;
     failpoint::check(before_write)?;

@@ -10,7 +10,8 @@
 //!   modules use
 //! - [`failpoint`]: places at which tests inject failures; without effect in release builds
 //!
-//! docs/STORAGE.md specifies all formats. Deliberately not here: threads, sockets and clocks.
+//! docs/STORAGE.md specifies all formats. Deliberately not here: sockets, and the threads that call
+//! the stores.
 
 pub mod data_dir;
 pub mod events;

@@ -73,7 +73,7 @@ pub struct RecoveryOptions {
     pub retention: EventRetention,
     /// The number of records for which the tables of the ledger have space at the start.
     pub records_expected: usize,
-    /// The secret key of these tables.
+    /// The secret key for the hash function of the ledger's tables.
     pub hash_key: HashKey,
 }
 
@@ -206,7 +206,8 @@ pub fn load_ledger(
     let ledger = Ledger::from_sections_with(snapshot.sections(), capacity, hash_key, join)
         .map_err(|error| StorageError::Image { index, error })?;
     if ledger.index() != index {
-        // The replay starts after the file's index, so it would skip or repeat entries.
+        // The replica applies the log from the entry after the index in the file's header. If the
+        // ledger is at another index, it would skip entries or apply them twice.
         let error =
             ImageError::Damaged("the index of the file differs from the index of its ledger");
         return Err(StorageError::Image { index, error });

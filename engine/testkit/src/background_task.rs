@@ -24,7 +24,7 @@ pub struct Shutdown(oneshot::Receiver<()>);
 impl Shutdown {
     /// Waits until the test requests the shutdown or drops the handle.
     pub async fn requested(self) {
-        // The error says that the handle was dropped.
+        // An error means that the handle was dropped, which also requests a shutdown.
         let _ = self.0.await;
     }
 }

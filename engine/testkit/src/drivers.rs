@@ -1,7 +1,8 @@
 //! Runs a test once with each driver for client sockets.
 
-/// Declares two tests for each of the given functions, which take the value of `node.io`. Many
-/// containers forbid io_uring, so these tests are ignored by default. `.ci/run` runs them.
+/// Declares two tests for each of the given functions, one with epoll and one with io_uring. Each
+/// function receives the name of the driver, which is the value for the setting `node.io`. Many
+/// containers forbid io_uring, so the io_uring tests are ignored by default. `.ci/run` runs them.
 #[macro_export]
 macro_rules! test_both_drivers {
     ($($test:ident),* $(,)?) => {

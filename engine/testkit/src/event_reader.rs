@@ -102,8 +102,8 @@ pub fn last_dropped_event(data: &Path) -> u64 {
     line.map_or(0, |dropped| dropped.parse().unwrap())
 }
 
-/// Returns the last event that the newest snapshot contains. The snapshot can be incomplete if a
-/// test lets the disk ignore syncs.
+/// Returns the last event that the newest snapshot contains. Returns an error if the snapshot is
+/// incomplete, which can happen if a test lets the disk ignore syncs.
 fn last_event_in_snapshot(data: &Path) -> Result<u64, String> {
     let names = fs::read_dir(data.join("snapshots")).unwrap().map(|item| item.unwrap().path());
     let newest =

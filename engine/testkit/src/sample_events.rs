@@ -38,7 +38,7 @@ pub fn open(dir: &Path, upto: u64) -> Result<EventStore, StreamError> {
     EventStore::open(dir, CLUSTER, upto, options())
 }
 
-/// The time of an event. Three consecutive events share one.
+/// The time of an event. Three consecutive events have the same time.
 pub fn time_ms(sequence: u64) -> u64 {
     1_000_000 + sequence / 3 * 10
 }

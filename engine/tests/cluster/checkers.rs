@@ -23,10 +23,11 @@ use crate::harness::{ClusterHarness, run, seed};
 /// Number of answers in the sale.
 const ANSWERS: usize = 5_000;
 
+/// No snapshots during the sale, because the checkers need the whole log.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1GiB"];
 
-/// The products: stock, limit for each user, and hold time. The product with a limit has enough
-/// stock. The second one has too little.
+/// The products: stock, limit for each user, and hold time. The first has a limit and enough stock.
+/// The second has too little stock. The holds of the third do not expire during the test.
 const PRODUCTS: [InitialTerms; 3] = [
     InitialTerms { stock: 100_000, per_user_limit: 4, hold_ms: 300 },
     InitialTerms { stock: 60, per_user_limit: 0, hold_ms: 200 },
@@ -36,7 +37,7 @@ const PRODUCTS: [InitialTerms; 3] = [
 /// The numbers of products in [`PRODUCTS`].
 const LIMITED: u64 = 1;
 const SCARCE: u64 = 2;
-const LASTING: u64 = 3;
+const LONG_HOLDS: u64 = 3;
 
 /// A description of the change, the checker that must find it, and the function that makes the
 /// change.
@@ -102,7 +103,7 @@ fn change_one(
     assert!(change_some(evidence, 1, change), "no answer could be changed");
 }
 
-/// Changes at most `most` answers. Returns whether any was changed.
+/// Changes at most `remaining` answers. Returns whether any was changed.
 fn change_some(
     evidence: &mut RunEvidence,
     mut remaining: usize,
@@ -133,6 +134,8 @@ fn report_one_more_free_unit(evidence: &mut RunEvidence) {
     });
 }
 
+/// Moves a refused call and its answer to the end of the history. The answer then describes a state
+/// from before the call was sent.
 fn delay_a_refusal(evidence: &mut RunEvidence) {
     let calls = calls(evidence);
     let refusal = evidence.events.iter().find_map(|event| match event {
@@ -187,7 +190,7 @@ fn extend_deadlines(evidence: &mut RunEvidence) {
     // Only long holds are changed, because the audit has read their deadlines.
     let changed = change_some(evidence, usize::MAX, |request, answer| {
         let is_held =
-            answer.status() == Some(Status::Reserved) && request.product() == Some(LASTING);
+            answer.status() == Some(Status::Reserved) && request.product() == Some(LONG_HOLDS);
         is_held
             .then(|| Answer::reserved(answer.as_of(), answer.sequence(), answer.deadline_ms() + 1))
     });
@@ -211,7 +214,7 @@ fn report_purchases_beyond_the_limit(evidence: &mut RunEvidence) {
     report_as_bought(evidence, LIMITED, Status::Reserved);
 }
 
-/// Creates an image from a log.
+/// Applies the log up to `index` to an empty ledger, and returns the image of this ledger.
 fn image(evidence: &RunEvidence, log: &[LogEntry], index: u64) -> Vec<Vec<u8>> {
     let first = evidence.images[0].sections.iter().map(Vec::as_slice);
     let settings = Ledger::from_sections(first, 0, HashKey::new(1)).unwrap().settings();
@@ -239,14 +242,14 @@ fn replace_logs(evidence: &mut RunEvidence, log: &[LogEntry]) {
     }
 }
 
-/// Returns the log index of a reservation of the long-lasting product.
+/// Returns the log index of a reservation of the product with long holds.
 fn index_of_a_hold(evidence: &RunEvidence) -> u64 {
     let calls = calls(evidence);
     let held = evidence.events.iter().find_map(|event| match event {
         ClientEvent::Answered(id, _, RecordedReply::Answer(answer))
             if answer.status() == Some(Status::Reserved) =>
         {
-            let is_selected = calls[id.0 as usize].request.product() == Some(LASTING);
+            let is_selected = calls[id.0 as usize].request.product() == Some(LONG_HOLDS);
             is_selected.then(|| answer.as_of().index)
         }
         _ => None,

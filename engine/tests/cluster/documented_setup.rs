@@ -144,7 +144,7 @@ fn field<'a>(output: &'a str, name: &str) -> &'a str {
 }
 
 #[test]
-fn the_documented_commands_extend_a_node_to_a_cluster_that_survives_its_loss() {
+fn the_documented_commands_build_a_cluster_that_survives_the_loss_of_its_first_node() {
     let (commands, file): (Vec<_>, Vec<_>) =
         indented_lines().into_iter().partition(|line| line.starts_with("host"));
     let file = format!("{}\n", file.join("\n"));

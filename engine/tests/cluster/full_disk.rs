@@ -28,19 +28,20 @@ const PRODUCTS: [InitialTerms; 2] = [
     InitialTerms { stock: 1_000_000, per_user_limit: 0, hold_ms: 600_000 },
 ];
 
-/// Three amounts of free space in KiB. The first is enough, the second is below the minimum for
-/// reservations, and the third is too little for the next log segment.
-const ROOMY_KIB: u64 = 256 << 10;
-const WITHIN_MARGIN_KIB: u64 = 96 << 10;
-const TIGHT_KIB: u64 = 1 << 10;
+/// Three amounts of free space in KiB. The first is enough. The second is below `DISK_FREE_MIN`, so
+/// the node stops new reservations. The third is too little for the next log segment.
+const ENOUGH_KIB: u64 = 256 << 10;
+const BELOW_MIN_KIB: u64 = 96 << 10;
+const ALMOST_FULL_KIB: u64 = 1 << 10;
 
-const MARGIN: &str = "128MiB";
+/// The value of `--disk-free-min` in the test of a nearly full disk.
+const DISK_FREE_MIN: &str = "128MiB";
 
 /// Maximum attempts to resize a disk that is in use.
 const RESIZES_MAX: usize = 100;
 
 /// Deadline of a request that must not be answered.
-const SHORT: Duration = Duration::from_millis(500);
+const SHORT_DEADLINE: Duration = Duration::from_millis(500);
 
 /// Exit code of a process that cannot write its log.
 const EXIT_LOG_ERROR: i32 = 70;
@@ -53,7 +54,7 @@ impl MemoryFileSystem {
     fn at(dir: PathBuf) -> Self {
         fs::create_dir(&dir).unwrap();
         let disk = Self(dir);
-        disk.mount(&format!("size={ROOMY_KIB}k")).unwrap();
+        disk.mount(&format!("size={ENOUGH_KIB}k")).unwrap();
         disk
     }
 
@@ -70,8 +71,8 @@ impl MemoryFileSystem {
     }
 
     fn mount(&self, options: &str) -> Result<(), String> {
-        // The source and the type are given, so that mount does not take over old options. That
-        // would need more privileges.
+        // Without the source and the type, `mount` would also pass the options of the existing
+        // mount when it remounts. That would need more privileges.
         let mut command = Command::new("mount");
         command.args(["-t", "tmpfs", "-o", options, "tmpfs"]).arg(&self.0);
         let output = command.output().unwrap();
@@ -153,7 +154,7 @@ fn a_leader_with_a_full_disk_stops_and_can_restart_when_space_is_free() {
         a_leader_with_a_full_disk_stops_and_can_restart_when_space_is_free,
         async {
             let mut scenario = FullDiskScenario::start("0").await;
-            scenario.disk.set_free_space(TIGHT_KIB);
+            scenario.disk.set_free_space(ALMOST_FULL_KIB);
             let node = scenario.node;
             let mut process = scenario.harness.cluster.node_mut(node).take_process().unwrap();
             while process.try_wait().unwrap().is_none() {
@@ -167,7 +168,7 @@ fn a_leader_with_a_full_disk_stops_and_can_restart_when_space_is_free() {
             scenario.harness.start_without_waiting(node);
             let process = scenario.harness.cluster.node_mut(node).take_process().unwrap();
             scenario.expect_log_error(process).await;
-            scenario.disk.set_free_space(ROOMY_KIB);
+            scenario.disk.set_free_space(ENOUGH_KIB);
             scenario.harness.restart(node).await;
             scenario.wait_for_answers("answers").await;
             scenario.finish().await;
@@ -180,9 +181,9 @@ fn a_leader_with_a_full_disk_stops_and_can_restart_when_space_is_free() {
 fn a_leader_with_a_nearly_full_disk_is_replaced_and_admits_no_reservation() {
     let name = a_leader_with_a_nearly_full_disk_is_replaced_and_admits_no_reservation;
     run_isolated(IsolatedResource::Mounts, name, async {
-        let scenario = FullDiskScenario::start(MARGIN).await;
+        let scenario = FullDiskScenario::start(DISK_FREE_MIN).await;
         let log_offset = scenario.harness.node_log(scenario.node).len();
-        scenario.disk.set_free_space(WITHIN_MARGIN_KIB);
+        scenario.disk.set_free_space(BELOW_MIN_KIB);
         scenario
             .wait_for_log(
                 "reservations are stopped; confirms, cancels and reads continue",
@@ -208,10 +209,10 @@ fn a_leader_with_a_nearly_full_disk_is_replaced_and_admits_no_reservation() {
             format!("sluice://{}", scenario.harness.cluster.node(scenario.node).launch().listen);
         let client = builder.connect(&url).await.unwrap();
         let product = scenario.load.audit_log.borrow().products()[1];
-        let outcome = client.with_deadline(SHORT).reserve(product, UserId(1), 1).await;
+        let outcome = client.with_deadline(SHORT_DEADLINE).reserve(product, UserId(1), 1).await;
         assert!(outcome.is_err(), "the reservation must not be admitted: {outcome:?}");
         assert!(client.product(product).await.unwrap().is_some());
-        scenario.disk.set_free_space(ROOMY_KIB);
+        scenario.disk.set_free_space(ENOUGH_KIB);
         scenario.wait_for_log("enough disk space is free again", log_offset).await;
         scenario.wait_for_answers("answers after space was freed").await;
         scenario.finish().await;

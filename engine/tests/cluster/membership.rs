@@ -20,7 +20,7 @@ use crate::harness::{ClusterHarness, RunningCallers, TIMEOUT, run, seed, snapsho
 const ANSWERS: usize = 300;
 
 /// Exit code for errors that the operator corrects in the configuration.
-const USAGE: i32 = 2;
+const EXIT_USAGE: i32 = 2;
 
 /// Interval between two checks of the members while a change is pending.
 const POLL: Duration = Duration::from_millis(20);
@@ -177,8 +177,8 @@ async fn check_init(first: &ManualNode) -> ServerProcess {
     first.start_and_wait().await
 }
 
-/// The cluster adds the node, but the node does not receive the answer. The same command can be
-/// repeated and continues.
+/// The cluster adds the node, but the node does not receive the answer. Repeating the same `sluice
+/// join` command completes the join.
 async fn join_after_a_lost_answer(
     cluster: &ManualCluster,
     first: &ManualNode,
@@ -231,7 +231,7 @@ async fn check_start_without_peer_port(node: &ManualNode) {
     let process = ServerProcess::start(&launch).unwrap();
     assert_eq!(
         process.wait_for_exit(TIMEOUT).await.unwrap().code(),
-        Some(USAGE),
+        Some(EXIT_USAGE),
         "{}",
         node.log_output()
     );
@@ -348,10 +348,11 @@ fn a_node_that_was_down_for_long_catches_up_with_a_snapshot() {
         let leader = harness.leader().await;
         let stopped = 1 + leader % 3;
         harness.kill(stopped);
-        // The node that is down has at most this index.
+        // The log of the killed node ends at about this index.
         let old_commit = harness.cluster.cluster_status(leader).unwrap().commit;
         let data = harness.cluster.node(leader).launch().data.clone();
-        // The log reaches back to the older of two snapshots, so wait until both are newer.
+        // The leader keeps its log back to the older of its two snapshots. When both are newer than
+        // `old_commit`, the stopped node can catch up only with a snapshot.
         harness
             .fill_log_until(|| snapshots_in(&data).into_iter().min().unwrap() > old_commit)
             .await;

@@ -17,10 +17,10 @@ use crate::harness::netns::{HUB, NetnsNetwork};
 use crate::harness::network_faults::{NetworkFaultScenario, PeerNetwork, client_of_node};
 
 /// Entries that the leader must commit while clients do not receive its answers.
-const COMMITTED: u64 = 2;
+const COMMITS_MIN: u64 = 2;
 
 /// Deadline of a call whose answer is lost.
-const SHORT: Duration = Duration::from_millis(500);
+const SHORT_DEADLINE: Duration = Duration::from_millis(500);
 
 /// Products that no other client of the test uses.
 const PRODUCTS: [ProductId; 2] = [ProductId(78), ProductId(79)];
@@ -41,7 +41,8 @@ impl PeerNetwork for NetnsNetwork {
         self.block(from, to);
     }
 
-    /// Data in transit always arrives, because TCP retransmits it unless it has given up.
+    /// Restores all links. The flag is ignored: unlike a proxy, this network cannot drop data that
+    /// waits for delivery. TCP retransmits such data, unless the connection has timed out.
     fn heal(&self, _drop_waiting_data: bool) {
         self.heal();
     }
@@ -120,12 +121,14 @@ fn requests_take_effect_if_only_their_answers_are_lost() {
         let follower = 1 + leader % 3;
         let client = client_of_node(&scenario.harness, leader).await;
         assert!(client.put_product(PRODUCTS[0], 1, TERMS).await.unwrap().is_done());
+        // The clients run on the hub. So their requests still reach the leader, but the leader's
+        // answers are lost.
         scenario.network.block(leader, HUB);
-        let outcome = client.with_deadline(SHORT).put_product(PRODUCTS[1], 1, TERMS).await;
+        let outcome = client.with_deadline(SHORT_DEADLINE).put_product(PRODUCTS[1], 1, TERMS).await;
         assert!(outcome.is_err(), "the client received an answer: {outcome:?}");
         let before =
             scenario.harness.wait_for_status(follower, "a follower", |_| true).await.commit;
-        let has_committed = |seen: &ClusterStatus| seen.commit >= before + COMMITTED;
+        let has_committed = |seen: &ClusterStatus| seen.commit >= before + COMMITS_MIN;
         scenario
             .harness
             .wait_for_status(follower, "the leader to commit more entries", has_committed)

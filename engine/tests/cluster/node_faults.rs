@@ -22,7 +22,7 @@ const PEER_LATENCY: Duration = Duration::from_millis(15);
 
 /// Maximum size of a file in KiB, to simulate a full disk. The first segment of a log fits, a
 /// second one does not.
-const DISK_KB: u64 = 6 * 1024;
+const FILE_SIZE_MAX_KIB: u64 = 6 * 1024;
 
 /// Exit code of a process that cannot write its log.
 const EXIT_LOG_ERROR: i32 = 70;
@@ -93,13 +93,16 @@ fn a_node_with_a_full_disk_stops_and_can_restart_when_space_is_free() {
         let limited = harness.dir.path().join("limited");
         // A write beyond the limit fails as on a full disk.
         let script = "#!/bin/bash\ntrap '' XFSZ\nulimit -f";
-        fs::write(&limited, format!("{script} {DISK_KB}\nexec {} \"$@\"\n", binary.display()))
-            .unwrap();
+        fs::write(
+            &limited,
+            format!("{script} {FILE_SIZE_MAX_KIB}\nexec {} \"$@\"\n", binary.display()),
+        )
+        .unwrap();
         fs::set_permissions(&limited, fs::Permissions::from_mode(0o755)).unwrap();
         harness.stop(node).await;
         harness.cluster.node_mut(node).launch_mut().binary = limited;
         harness.restart(node).await;
-        // The case is harder if the node is the leader.
+        // The node becomes the leader, so that its failure also causes an election.
         harness.transfer_leadership(node).await;
         let mut process = harness.cluster.node_mut(node).take_process().unwrap();
         harness.fill_log_until(|| process.try_wait().unwrap().is_some()).await;
@@ -131,7 +134,7 @@ fn a_node_with_a_log_error_stops_and_can_restart() {
             let node = harness.leader().await;
             harness.stop(node).await;
             let plan = format!("{point}=error@{}", 1 + harness.rng.below(200));
-            let variables = vec![(sluice_storage::failpoint::VARIABLE.to_owned(), plan)];
+            let variables = vec![(sluice_storage::failpoint::PLAN_VARIABLE.to_owned(), plan)];
             harness.cluster.node_mut(node).launch_mut().variables = variables;
             harness.start_without_waiting(node);
             let process = harness.cluster.node_mut(node).take_process().unwrap();

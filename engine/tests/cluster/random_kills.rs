@@ -5,7 +5,7 @@
 //! `single_node` does the same with a single node. Here another node takes over, and the answers of
 //! one node must be true on all nodes. Each run uses a new seed; SLUICE_TEST_SEED repeats the
 //! random choices of a run, but not its timing. SLUICE_KILL_CYCLES sets the number of kills. A new
-//! cluster is started after [`CYCLES_OF_A_CLUSTER`] kills, so a run of an hour needs no more disk
+//! cluster is started after [`KILLS_PER_CLUSTER`] kills, so a run of an hour needs no more disk
 //! space than a run of a minute.
 
 use std::cell::RefCell;
@@ -22,10 +22,10 @@ use crate::harness::{ClusterHarness, RandomCallers, SeededRng, run, seed};
 const CYCLES: u64 = 50;
 
 /// Kills of one cluster. After these a new cluster is started.
-const CYCLES_OF_A_CLUSTER: u64 = 50;
+const KILLS_PER_CLUSTER: u64 = 50;
 
 /// Kills during one sale. Each sale ends with an audit.
-const CYCLES_OF_A_SALE: u64 = 5;
+const KILLS_PER_SALE: u64 = 5;
 
 /// Maximum number of answers between two kills.
 const ANSWERS_MAX: u64 = 3_000;
@@ -33,8 +33,8 @@ const ANSWERS_MAX: u64 = 3_000;
 /// Maximum number of answers before a dead node is restarted.
 const ANSWERS_DEAD_MAX: u64 = 1_500;
 
-/// The smallest allowed value, so that kills happen during snapshots, and nodes that were dead for
-/// a while need one.
+/// The smallest allowed interval between snapshots. So kills happen during snapshots, and a node
+/// that was dead for a while needs a snapshot to catch up.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
 
 /// The node that the others joined.
@@ -54,9 +54,12 @@ struct KillCounts {
     /// Kills after which two nodes were dead, and kills after which all three were.
     two_dead: u64,
     all_dead: u64,
+    /// Kills that included the leader.
     leaders: u64,
+    /// Answers and refusals that the audits have checked.
     answers: usize,
     refusals: usize,
+    /// Comparisons of snapshots that two nodes had at the same index.
     compared: usize,
 }
 
@@ -66,7 +69,7 @@ fn answers_before_kills_are_true_on_every_node_after_them() {
     let rng = SeededRng::new(seed());
     let (mut counts, started) = (KillCounts::default(), Instant::now());
     while counts.cycles < cycles {
-        let more = CYCLES_OF_A_CLUSTER.min(cycles - counts.cycles);
+        let more = KILLS_PER_CLUSTER.min(cycles - counts.cycles);
         run(kill_one_cluster(rng.next(), more, &mut counts));
         eprintln!("{} s: {counts:?}", started.elapsed().as_secs());
     }
@@ -87,14 +90,15 @@ async fn kill_one_cluster(seed: u64, cycles: u64, counts: &mut KillCounts) {
         dead: BTreeSet::new(),
     };
     // Only the first node has the beginning of the log, and a later snapshot would delete it. The
-    // harness can read a log only while its node is stopped, so the node is killed once now.
+    // harness can read a log only while its node is stopped, so the node is killed once now, and
+    // the harness reads these entries.
     killer.harness.kill(FIRST_NODE);
     killer.harness.restart(FIRST_NODE).await;
     let mut audit_logs: Vec<Rc<RefCell<AuditLog>>> = Vec::new();
     let mut done = 0;
     while done < cycles {
         let load = killer.harness.start_sale(&PRODUCTS).await;
-        let in_this_sale = CYCLES_OF_A_SALE.min(cycles - done);
+        let in_this_sale = KILLS_PER_SALE.min(cycles - done);
         for _ in 0..in_this_sale {
             let answers =
                 load.callers.wait_for_answers(1 + killer.harness.rng.below(ANSWERS_MAX) as usize);

@@ -20,10 +20,10 @@ const ANSWERS: usize = 200;
 const FLOOD: usize = 120;
 
 /// Maximum time until the server closes a connection on which it received an invalid message.
-const CLOSED_MAX: Duration = Duration::from_secs(20);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Reasons for rejecting a process whose data directory is older than that of an earlier process.
-const TOO_OLD: [&str; 3] = [
+const TOO_OLD_REASONS: [&str; 3] = [
     "a later process of this node has been seen",
     "has lost what it had acknowledged",
     "has lost log entries",
@@ -73,10 +73,10 @@ fn a_second_process_on_a_copy_of_the_data_is_refused() {
         harness.restart(node).await;
         harness.wait_until_caught_up().await;
         // Both processes have the same boot count. Several checks can reject the copy, so the test
-        // accepts each reason in `TOO_OLD`.
+        // accepts each reason in `TOO_OLD_REASONS`.
         let (code, output) = copy.start_refused().await;
         assert_eq!(code, Some(EXIT_REFUSED), "{output}");
-        assert!(TOO_OLD.iter().any(|text| output.contains(text)), "{output}");
+        assert!(TOO_OLD_REASONS.iter().any(|text| output.contains(text)), "{output}");
         check_cluster(harness, callers).await;
     });
 }
@@ -121,7 +121,7 @@ fn a_restored_old_data_directory_is_refused_at_each_start() {
             let log_offset = harness.node_log(node).len();
             harness.start_without_waiting(node);
             let output = harness.wait_until_refused(node, log_offset).await;
-            assert!(TOO_OLD.iter().any(|text| output.contains(text)), "{output}");
+            assert!(TOO_OLD_REASONS.iter().any(|text| output.contains(text)), "{output}");
         }
         check_cluster(harness, callers).await;
     });
@@ -215,7 +215,7 @@ fn a_peer_with_another_format_gets_the_reason_and_is_disconnected() {
     run(async {
         let (harness, callers, node) = start_with_callers().await;
         let mut stream = TcpStream::connect(harness.cluster.node(node).peer_address()).unwrap();
-        stream.set_read_timeout(Some(CLOSED_MAX)).unwrap();
+        stream.set_read_timeout(Some(CLOSE_TIMEOUT)).unwrap();
         stream.write_all(b"SLP\x09\x01\0\0\0\0\0\0\0\0\0\0\0").unwrap();
         let mut output = Vec::new();
         match stream.read_to_end(&mut output) {

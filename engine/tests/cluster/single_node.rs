@@ -19,10 +19,12 @@ const CYCLES: u64 = 50;
 /// Maximum number of answers before a kill.
 const ANSWERS_MAX: u64 = 20_000;
 
-/// Answers after a kill, in cycles in which the clients continue.
+/// Number of answers to wait for after a restart. After every second kill, the clients are aborted
+/// instead.
 const ANSWERS_AFTER: usize = 500;
 
-/// The smallest allowed value, so that kills happen during snapshots and log truncation.
+/// The smallest allowed interval between snapshots, so that kills happen during snapshots and log
+/// truncation.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
 
 /// The products on sale in each cycle: stock, limit, hold time.

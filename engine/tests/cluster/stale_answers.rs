@@ -3,7 +3,8 @@
 //! assertions about the answers; the checkers decide whether they are correct.
 //!
 //! `node_faults` runs similar scenarios under load, but there the load, the audit or the caller may
-//! find an error first. In builds with mutants, `bug_bank` requires that the checkers find them.
+//! find an error first. In builds with mutants, `bug_bank` runs these scenarios, and requires that
+//! the checkers themselves find the wrong answers.
 
 use std::time::Duration;
 
@@ -30,10 +31,10 @@ const SHORT_DEADLINE: Duration = Duration::from_secs(1);
 /// Enough reads to reach each node twice.
 const READS: usize = 6;
 
-/// The user whose request is refused, and the user who requests the unit after it has become free
-/// or while the disk is blocked.
-const REFUSED_USER: UserId = UserId(2);
-const RETRYING_USER: UserId = UserId(3);
+/// Two users. The first sends a request before the fault, and the second sends one during the
+/// fault.
+const FIRST_USER: UserId = UserId(2);
+const SECOND_USER: UserId = UserId(3);
 
 /// A cluster whose nodes are connected through proxies, with a product whose only unit is reserved.
 struct ProxiedCluster {
@@ -90,7 +91,7 @@ fn a_paused_leader_that_was_replaced_gives_no_stale_refusal() {
         let scenario = ProxiedCluster::start().await;
         let leader = scenario.harness.leader().await;
         let old_client = scenario.client_of(leader).await;
-        let outcome = old_client.reserve(PRODUCT, REFUSED_USER, 1).await;
+        let outcome = old_client.reserve(PRODUCT, FIRST_USER, 1).await;
         assert!(matches!(outcome, Ok(ReserveOutcome::Insufficient { .. })), "{outcome:?}");
         let paused = scenario.harness.cluster.node(leader).process().unwrap();
         paused.pause().unwrap();
@@ -104,9 +105,8 @@ fn a_paused_leader_that_was_replaced_gives_no_stale_refusal() {
         scenario.harness.wait("another leader", other).await;
         let cancelled = scenario.harness.client().await.cancel(scenario.held, 1).await;
         cancelled.unwrap_or_else(|error| panic!("{error}\n{}", scenario.harness.log_output()));
-        let request =
-            spawn_local(async move { old_client.reserve(PRODUCT, RETRYING_USER, 1).await });
-        let filter = |call: &RecordedCall| matches!(call.request, RecordedRequest::Reserve(item) if item.user() == RETRYING_USER);
+        let request = spawn_local(async move { old_client.reserve(PRODUCT, SECOND_USER, 1).await });
+        let filter = |call: &RecordedCall| matches!(call.request, RecordedRequest::Reserve(item) if item.user() == SECOND_USER);
         let sent = || scenario.sent_calls(filter).pop();
         scenario.harness.wait_until("the request to be sent", sent).await;
         paused.resume().unwrap();
@@ -149,7 +149,7 @@ fn nothing_is_answered_before_a_disk_has_stored_it() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("hold");
         let plan = format!("log.write=block:{}", file.display());
-        let variables = [(sluice_storage::failpoint::VARIABLE, plan.as_str())];
+        let variables = [(sluice_storage::failpoint::PLAN_VARIABLE, plan.as_str())];
         let mut harness = ClusterHarness::start_checked_with(
             seed(),
             &["--snapshot-every-bytes", "1GiB"],
@@ -159,11 +159,11 @@ fn nothing_is_answered_before_a_disk_has_stored_it() {
         .await;
         let client = harness.client().await;
         assert!(client.put_product(PRODUCT, 1_000, TERMS).await.unwrap().is_done());
-        assert!(client.reserve(PRODUCT, REFUSED_USER, 1).await.is_ok());
+        assert!(client.reserve(PRODUCT, FIRST_USER, 1).await.is_ok());
         let impatient = Client::builder().deadline(SHORT_DEADLINE).resolve_budget(SHORT_DEADLINE);
         let impatient = impatient.connections(1).connect(&harness.url).await.unwrap();
         File::create(&file).unwrap();
-        let _ = impatient.reserve(PRODUCT, RETRYING_USER, 1).await;
+        let _ = impatient.reserve(PRODUCT, SECOND_USER, 1).await;
         let ids: Vec<u64> = harness.cluster.ids().collect();
         for id in &ids {
             harness.kill(*id);

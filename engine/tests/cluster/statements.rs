@@ -17,7 +17,7 @@ const ROUNDS: u64 = 4;
 /// Maximum number of answers before a comparison.
 const ANSWERS_MAX: u64 = 4_000;
 
-/// The smallest allowed value, so that statements start from snapshots.
+/// The smallest allowed interval between snapshots, so that statements start from snapshots.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
 
 /// The products on sale: stock, limit, hold time.

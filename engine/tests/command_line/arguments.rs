@@ -49,7 +49,7 @@ fn parse(rows: &[(&str, bool)]) {
 }
 
 #[test]
-fn declarations_are_consistent() {
+fn clap_accepts_the_declarations_of_all_arguments() {
     SluiceCli::command().debug_assert();
 }
 

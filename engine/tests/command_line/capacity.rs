@@ -1,4 +1,5 @@
-//! Fills the ledger of a real server, and uses the remedies that an operator has.
+//! Fills the ledger of a real server, and tests what an operator can do about it: raise its limits,
+//! and retire products.
 
 use rustix::process::Signal;
 use sluice_client::{Client, Reserve};
@@ -16,6 +17,7 @@ async fn a_full_ledger_warns_and_sells_again_after_its_limit_was_raised() {
     assert_eq!(server.outcome("product put 1 --stock 2000").0, 0);
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&server.url).await.unwrap();
     let page = |path| http_client::get(&server.ops["http://".len()..], path, TIMEOUT).unwrap().1;
+    // 800 of the 1,000 allowed records start the warning. 200 more fill the ledger.
     for (count, percent) in [(800, 80), (200, 100)] {
         assert_eq!(page("/readyz").contains("warning"), percent > 80);
         let orders: Vec<_> = (0..count).map(|user| Reserve::new(1, user, 1)).collect();
@@ -40,6 +42,7 @@ async fn a_full_ledger_warns_and_sells_again_after_its_limit_was_raised() {
 
 #[tokio::test]
 async fn a_sale_is_folded_and_retired_only_after_its_events_were_acknowledged() {
+    // This id is not a UUID of version 7, so it contains no time of creation.
     const UNTIMED: &str = "0000000000000000000000000000001f";
     let dir = tempfile::tempdir().unwrap();
     let flags = [FREE_PORTS, &["--outcome-retention", "2s"]].concat();
@@ -49,15 +52,17 @@ async fn a_sale_is_folded_and_retired_only_after_its_events_were_acknowledged() 
     let id = server.run_command("reserve 1 --user 1").1["id"].as_str().unwrap().to_owned();
     assert_eq!(server.run_command("product retire 1").1["held"], 1);
     assert_eq!(server.outcome(&format!("confirm {id}")).0, 0);
+    // The cancel below creates a tombstone after the sale. When the ledger has forgotten the
+    // tombstone, the retention time of the sale has passed too.
     let hash = server.run_command("digest").1["hash"].as_str().unwrap().to_owned();
     assert_eq!(server.outcome(&format!("cancel {UNTIMED}")).0, 0);
-    let says = |command: String, code| server.run_command(&command).1.to_string().contains(code);
-    until("the retention", async || says(format!("show {UNTIMED}"), "maybe_forgotten")).await;
-    assert!(says(format!("show {id}"), "confirmed"), "the group still needs this sale");
+    let prints = |command: String, code| server.run_command(&command).1.to_string().contains(code);
+    until("the retention", async || prints(format!("show {UNTIMED}"), "maybe_forgotten")).await;
+    assert!(prints(format!("show {id}"), "confirmed"), "the group still needs this sale");
     assert_eq!(server.run_command("product retire 1").1["group"], "orders");
     assert_eq!(server.outcome("group seek orders --to end --yes").0, 0);
     for command in ["show", "resolve", "cancel", "confirm", "reserve 1 --user 1 --id"] {
-        assert!(says(format!("{command} {id}"), "too_old"), "{command}");
+        assert!(prints(format!("{command} {id}"), "too_old"), "{command}");
     }
     assert_eq!(server.run_command("digest").1["hash"], hash);
     assert_eq!(server.outcome("product retire 1"), (0, "retired".to_owned()));

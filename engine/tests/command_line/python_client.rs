@@ -22,6 +22,7 @@ fn run(arguments: &[&str]) -> Vec<Value> {
     out.lines().map(|line| serde_json::from_str(line).expect("the client prints JSON")).collect()
 }
 
+/// Returns the lines that the client printed for the step with this name.
 fn step<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
     let steps: Vec<_> = lines.iter().filter(|line| line["step"] == name).collect();
     assert!(!steps.is_empty(), "no step {name:?}");
@@ -67,7 +68,8 @@ fn the_client_parses_the_replies_of_the_document() {
     assert_eq!(item("fault", 0)["text"], "idle");
 }
 
-/// The expected answer to each step of the client's sale: step, status, state.
+/// The expected answer to each step of the client's sale: step, status, state. The letters `a` to
+/// `e` in the steps are names of reservations.
 const SALE: &[(&str, &str, &str)] = &[
     ("put", "Done", "None"),
     ("put again", "Done", "None"),
@@ -114,6 +116,8 @@ fn the_client_sells_with_a_real_server() {
         SALE.iter().map(|(a, b, c)| ((*a).to_owned(), (*b).to_owned(), (*c).to_owned())).collect();
     assert_eq!(reported, expected);
 
+    // The fields `a`, `b` and `c` below are the numbers of an answer. Their meaning depends on the
+    // status, see `docs/PROTOCOL.md`.
     let reserved = step(&lines, "reserve a")[0];
     assert_eq!(
         step(&lines, "reserve a again")[0]["b"],

@@ -14,7 +14,7 @@ const README: &str = include_str!("../../../README.md");
 /// The README shows this text in place of the id that `reserve` printed.
 const ID_IN_README: &str = "0199…";
 
-/// The commands and their comments.
+/// Returns each command in the README, without the leading `sluice`, and the comment after it.
 fn commands() -> Vec<(&'static str, &'static str)> {
     let lines = README.lines().filter_map(|line| line.strip_prefix("sluice "));
     lines.map(|line| line.split_once('#').unwrap_or((line, ""))).collect()

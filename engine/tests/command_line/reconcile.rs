@@ -1,6 +1,6 @@
-//! Tests `sluice reconcile` with a real server, a real PostgreSQL and a sink between them. Equal
-//! tables must be reported as equal, each manipulated order must be listed, and only `--repair` may
-//! change the table.
+//! Tests `sluice reconcile` with a real server, a real PostgreSQL and a sink between them. If the
+//! table of orders matches the server, the command must say so. Otherwise it must list each
+//! manipulated order. Only `--repair` may change the table.
 
 use std::collections::BTreeSet;
 use std::process::{Command, Output};
@@ -21,8 +21,9 @@ use crate::run;
 const TERMS: SaleTerms =
     SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 600_000, unlimited: false };
 
-/// Hash of all row versions. It changes even if a row is rewritten without a change.
-const ROWS: &str = "SELECT coalesce(md5(string_agg(o::text || o.xmin::text, ',' ORDER BY reservation)), '') \
+/// A query for a hash of all rows. It includes `xmin`, the transaction that wrote a row. So the
+/// hash changes even if a row is written again with the same values.
+const ROWS_HASH: &str = "SELECT coalesce(md5(string_agg(o::text || o.xmin::text, ',' ORDER BY reservation)), '') \
                     FROM sluice_orders o";
 
 /// A PostgreSQL sink that runs on its own thread.
@@ -87,7 +88,8 @@ fn lines(output: &Output) -> (Option<i32>, Vec<String>) {
     (output.status.code(), text.lines().map(str::to_owned).collect())
 }
 
-/// Creates reservations in every state.
+/// Creates 64 reservations of 2 units: users 0 to 7 for each of the products 1 to 8. Users 0 and 4
+/// confirm, users 1 and 5 cancel, and the others keep their holds. Returns the ids in this order.
 async fn sell(client: &Client) -> Vec<ReservationId> {
     let mut ids = Vec::new();
     for product in 1..=8_u64 {
@@ -113,17 +115,17 @@ async fn database(postgres: &PostgresServer) -> tokio_postgres::Client {
 }
 
 async fn rows(db: &tokio_postgres::Client) -> String {
-    db.query_one(ROWS, &[]).await.unwrap().get(0)
+    db.query_one(ROWS_HASH, &[]).await.unwrap().get(0)
 }
 
-/// Changes one row.
+/// Runs the SQL statement `what` on the row of one reservation.
 async fn change(db: &tokio_postgres::Client, what: &str, id: ReservationId) {
     let changed = db.execute(&format!("{what} WHERE reservation = '{id}'"), &[]).await.unwrap();
     assert_eq!(changed, 1, "{what}");
 }
 
 /// Manipulates orders of product 1 in every possible way. Of its users 0 to 3, one order is sold,
-/// one is cancelled and two are held. The same holds for users 4 to 7. Returns the id of an added
+/// one is cancelled and two are held. The same is true for users 4 to 7. Returns the id of an added
 /// order that the server does not have.
 async fn tamper(db: &tokio_postgres::Client, ids: &[ReservationId]) -> ReservationId {
     change(db, "DELETE FROM sluice_orders", ids[0]).await;
@@ -204,7 +206,8 @@ fn each_manipulated_order_is_listed_and_only_a_repair_changes_the_table() {
     sink.stop();
 }
 
-/// Deletes all orders. Each of them must be listed, and the exit code must be 1.
+/// Deletes all rows. `reconcile` must list each of them as missing, and exit with 1. Then restores
+/// the rows with `--repair`.
 async fn check_all_missing(server: &TestServer, postgres: &PostgresServer, ids: &[ReservationId]) {
     let (exit, printed) = lines(&reconcile(server, postgres, &[]));
     assert_eq!(exit, Some(0), "{printed:?}");
@@ -327,6 +330,7 @@ fn folded_orders_are_compared_by_their_sums_and_their_hash() {
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         let ids = sell(&client).await;
+        // `ids[60]` is the last reservation that `sell` has confirmed.
         let is_folded = async || {
             matches!(client.reservation(ids[60]).await, Err(sluice_client::Error::TooOld { .. }))
         };

@@ -1,5 +1,5 @@
-//! Tests the binary as a user runs it: start, sell with the command line, stop and restart. Also
-//! checks all exit codes on the way.
+//! Tests the binary as a user runs it: start, sell with the command line, stop and restart. The
+//! tests also check the exit code of each command.
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::Command;
@@ -13,6 +13,7 @@ use crate::process::{FREE_PORTS, ServingProcess, spawn_server, spawn_server_with
 fn each_command_of_a_sale_has_the_expected_outcome() {
     let data = tempfile::tempdir().unwrap();
     let server = ServingProcess::start(&data.path().join("data"));
+    // Each row has a command, its exit code, and its outcome.
     let rows = [
         ("product put 7 --stock 3 --per-user-limit 2 --hold 10m", 0, "done"),
         ("product put 7 --stock 3 --per-user-limit 2 --hold 10m", 0, "unchanged"),
@@ -143,8 +144,9 @@ fn a_data_directory_in_use_exits_with_4_and_a_port_in_use_with_2() {
     assert!(stderr.contains("--insecure-plaintext"), "{stderr}");
 }
 
-/// Release builds must neither read the variables of fail points nor contain their names. If this
-/// test is built with the feature, the binary must contain all of them.
+/// A build without the feature `failpoints` must ignore the environment variables for fail points
+/// and mutants, and must not contain their names. With the feature, the binary must contain all
+/// these names. This shows that the search for them works.
 #[test]
 fn a_build_for_users_has_no_fail_points() {
     let is_for_tests = cfg!(feature = "failpoints");
@@ -174,8 +176,9 @@ fn a_build_for_users_has_no_fail_points() {
 
 #[test]
 fn a_damaged_newest_snapshot_is_replaced_by_the_older_one_and_the_log() {
-    // Both log stores are tested. sled deletes single entries, so the test notices if it deletes
-    // one too many. A segment is deleted only when none of its entries is needed.
+    // The older snapshot is useful only if the log still has all entries after it. sled deletes
+    // single entries, so with sled the test notices even one missing entry. The segment store
+    // deletes only whole files.
     for backend in Backend::ALL {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path().join("data");

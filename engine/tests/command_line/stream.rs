@@ -54,6 +54,7 @@ impl CliFixture {
     }
 }
 
+/// Returns the field `name` of each line.
 fn each<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
     lines.iter().map(|line| &line[name]).collect()
 }
@@ -233,10 +234,10 @@ fn dead_letters_can_be_listed_redriven_and_dropped() {
 fn watch_exits_with_the_outcome_of_the_reservation() {
     let cli = CliFixture::new();
     assert_eq!(cli.run("product put 7 --stock 10").code, 0);
-    let ((sold, _), (back, _)) = (cli.reserve(1), cli.reserve(2));
+    let ((sold, _), (unsold, _)) = (cli.reserve(1), cli.reserve(2));
     assert_eq!(cli.run(&format!("confirm {sold}")).code, 0);
-    assert_eq!(cli.run(&format!("cancel {back}")).code, 0);
-    for (id, code, state) in [(sold, 0, "confirmed"), (back, 1, "cancelled")] {
+    assert_eq!(cli.run(&format!("cancel {unsold}")).code, 0);
+    for (id, code, state) in [(sold, 0, "confirmed"), (unsold, 1, "cancelled")] {
         let (exit, lines) = cli.lines(&format!("watch {id}"));
         assert_eq!((exit, each(&lines, "state")), (code, vec![&json!(state)]));
     }
@@ -272,8 +273,8 @@ fn a_queueing_answer_exits_with_3_and_contains_no_position() {
     assert_eq!(cli.run("product put 7 --stock 10").code, 0);
     assert_eq!(cli.run("product put 8 --stock 0").code, 0);
     assert_eq!(cli.run("group create orders --from end --max-lag 2").code, 0);
-    // The exit code differs from that of a refusal, because nothing was done and the client may try
-    // again.
+    // `Queueing` exits with 3. A refusal exits with 1. The codes differ because after `Queueing`
+    // nothing was done and the client may try again.
     let queued = loop {
         let result = cli.run("reserve 7 --user 42");
         if result.code != 0 {

@@ -1,10 +1,10 @@
 //! The bug bank: this test enables known bugs, one at a time, and verifies that the matching check
 //! fails.
 //!
-//! A check is only trusted if a bug has made it fail. `sluice_core::fault` defines the bugs, and
-//! this file assigns a check to each. The test fails if a bug has no check, or if a check fails
-//! without its bug. Cargo builds the listed tests with the feature `failpoints`. Each test then
-//! runs alone, with SLUICE_MUTANTS set.
+//! A check that has never failed may be unable to find anything. `sluice_core::fault` defines the
+//! bugs (the mutants), and this file assigns a check to each. The test fails if a bug has no check,
+//! or if a check fails without its bug. Cargo builds the listed tests with the feature
+//! `failpoints`. Each test then runs alone, with SLUICE_MUTANTS set.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -20,22 +20,23 @@ const AT_A_TIME: usize = 4;
 
 /// The check that finds a bug.
 enum BugCheck {
-    /// A test: the target and the name.
+    /// A test: the name of its test binary (`cargo test --test NAME`), and the name of the test.
     Test(&'static str, &'static str),
-    /// A test of a real cluster that runs the checkers: the target, the name, and the checker that
-    /// must report a violation.
+    /// A test of a real cluster that runs the checkers: the test binary, the name of the test, and
+    /// the checker that must report a violation.
     Checker(&'static str, &'static str, &'static str),
-    /// The simulator. `sluice-sim bugs` fails if it does not find the bug.
+    /// The simulator. This test does not run it: `sluice-sim bugs` does, and fails if it does not
+    /// find the bug.
     Simulator,
 }
 
 use BugCheck::{Checker, Simulator, Test};
 
-/// The test that checks the history of a sale.
+/// The test that runs the checkers on the recorded requests and answers of a sale.
 const SALE: &str = "checkers::each_manipulation_of_a_history_is_found_by_its_checker";
 
-/// The test with a power loss after a start that found an existing data directory.
-const MADE_BEFORE: &str = "power_loss::an_existing_data_directory_is_as_durable_as_a_new_one";
+/// The test in which a server starts on an existing data directory, and then loses power.
+const EXISTING_DIR: &str = "power_loss::an_existing_data_directory_is_as_durable_as_a_new_one";
 
 /// Each mutant, and the check that finds it.
 const BANK: &[(&str, BugCheck)] = &[
@@ -274,8 +275,8 @@ const BANK: &[(&str, BugCheck)] = &[
         "fetch_ignores_retention",
         Test("storage", "event_files::events_that_were_dropped_during_their_fetch_are_ignored"),
     ),
-    ("directory_not_synced", Test("faults", MADE_BEFORE)),
-    ("path_not_synced", Test("faults", MADE_BEFORE)),
+    ("directory_not_synced", Test("faults", EXISTING_DIR)),
+    ("path_not_synced", Test("faults", EXISTING_DIR)),
 ];
 
 /// The path of a test binary, and the directory of its package.
@@ -304,8 +305,8 @@ fn build(targets: &BTreeSet<&str>) -> BTreeMap<String, Target> {
     built.collect()
 }
 
-/// Runs one test, with a mutant or without any. Without a mutant, one crash at each fail point is
-/// enough, because the regular test run covers the full number.
+/// Runs one test, with a mutant or without any. Without a mutant, a crash test crashes only once at
+/// each fail point. This saves time, and the regular run of that test crashes more often.
 fn run(target: &Target, test: &str, mutant: Option<&str>) -> Output {
     let mut command = Command::new(&target.binary);
     command.args(["--exact", test, "--include-ignored"]).current_dir(&target.package);

@@ -4,7 +4,8 @@
 //! The list of fail points comes from the program (`sluice_storage::failpoint`). A new fail point
 //! is tested automatically, and a fail point that is never hit fails the test. Each run uses a new
 //! seed; SLUICE_TEST_SEED repeats the random choices of a run, but not its timing.
-//! SLUICE_FAIL_ROUNDS sets the number of crashes at each fail point.
+//! SLUICE_FAIL_ROUNDS sets the number of crashes at each fail point. A fail point is *hit* each
+//! time the server passes it. `name@3` means the third hit of `name`.
 
 mod server;
 
@@ -16,7 +17,7 @@ use std::time::Duration;
 
 use sluice_checker::audit::{AuditLog, InitialTerms, OutcomeClaim, RecordingClient};
 use sluice_client::{Client, ProductId, UserId};
-use sluice_storage::failpoint::{ErrorEffect, POINTS, PointInfo, PointPhase, VARIABLE};
+use sluice_storage::failpoint::{ErrorEffect, PLAN_VARIABLE, POINTS, PointInfo, PointPhase};
 use sluice_storage::wal::Backend;
 
 use self::server::{CrashHarness, wait_until};
@@ -25,11 +26,11 @@ use crate::harness::{SeededRng, ServerHarness, TIMEOUT, backend, run, seed, snap
 /// Crashes at each fail point, if SLUICE_FAIL_ROUNDS is not set.
 const ROUNDS: u64 = 3;
 
-/// Answers before and after the crashes at a fail point.
+/// Number of answers that the clients receive before the crashes at a fail point, and after them.
 const ANSWERS: usize = 150;
 
-/// With these flags, the server takes snapshots several times a second, creates its tables and
-/// filters at full size, and soon drops the oldest events.
+/// With these flags, the server takes snapshots several times a second, allocates its tables and
+/// filters for 100,000 records at the start, and soon drops the oldest events.
 const FLAGS: [&str; 6] = [
     "--snapshot-every-bytes",
     "16KiB",
@@ -47,8 +48,8 @@ const PRODUCTS: [InitialTerms; 3] = [
     InitialTerms { stock: 1_000_000, per_user_limit: 0, hold_ms: 600_000 },
 ];
 
-/// Fail points that are hit while a data directory is created, in addition to those of the creation
-/// itself: those of the first start, the first snapshot and the first sync mark.
+/// Fail points that do not have the phase `Creating`, but are also hit while a data directory is
+/// created. The creation writes the first boot count, the first snapshot and the first sync mark.
 const ALSO_CREATING: [&str; 10] = [
     "boot.rename@1",
     "boot.renamed@1",
@@ -69,8 +70,8 @@ const AGAIN_CREATING: [&str; 4] =
 /// Fail points that are hit by every start on a complete data directory.
 const AGAIN_STARTING: [&str; 3] = ["start.locked@1", "start.sync_mark_written@1", "start.ready@1"];
 
-/// Fail points of a snapshot. A clean stop takes a snapshot, so it is the first to hit them if no
-/// snapshot was due before.
+/// Fail points of a snapshot. A clean stop takes a snapshot. If the server took none before, the
+/// first hit of these fail points occurs during the stop.
 const ALSO_STOPPING: [&str; 5] = [
     "snapshot.frozen",
     "snapshot.section",
@@ -80,8 +81,7 @@ const ALSO_STOPPING: [&str; 5] = [
 ];
 
 /// Fail points at which the server stalls for longer than its request budget, one after another.
-/// Clients learn that the outcome is unknown, and the answer reaches a frontend that has already
-/// given up the request.
+/// The frontend then answers `OutcomeUnknown`, and the real answer reaches the frontend too late.
 const STALLED: [&str; 7] = [
     "frontend.queued",
     "replica.received",
@@ -95,7 +95,7 @@ const STALLED: [&str; 7] = [
 /// Duration of a stall. The server's default request budget is one second.
 const STALL_MS: u64 = 1200;
 
-/// A stall is placed at one of the first hits, up to this number.
+/// A stall occurs at a random hit of its fail point, from 1 to this number.
 const STALL_HITS: u64 = 4;
 
 fn rounds() -> u64 {
@@ -122,8 +122,9 @@ fn max_hit(phase: PointPhase) -> u64 {
     }
 }
 
-/// Draws hit numbers: first 1, then low and high ones in turn, without repetitions as long as
-/// possible.
+/// Chooses one hit number for each round. The first is 1. The others are random, and alternate
+/// between the lowest eighth of `1..=max_hit` and the whole range. A number is repeated only if its
+/// range has no unused number.
 fn hits(rng: &SeededRng, max_hit: u64) -> Vec<u64> {
     let mut hits = vec![1];
     while (hits.len() as u64) < rounds() {
@@ -239,7 +240,8 @@ fn a_crash_during_creation_leaves_a_usable_data_directory() {
     });
 }
 
-/// The server hits an error. It must end, or continue to work, as `on_error` says.
+/// Starts the server so that a fail point returns an error. The server must exit or continue to
+/// work, as `on_error` says.
 async fn cause_error(crashes: &mut CrashHarness, point: &str, on_error: ErrorEffect) {
     let from = crashes.start_failing(point, "error");
     let (name, hit) = point.split_once('@').unwrap();
@@ -307,7 +309,7 @@ fn a_stall_longer_than_every_deadline_makes_no_answer_wrong() {
         let stall =
             |name| format!("{name}=stall:{STALL_MS}@{}", 1 + crashes.harness.rng.below(STALL_HITS));
         let plan = STALLED.map(stall).join(";");
-        crashes.harness.restart_with(&[(VARIABLE, &plan)]);
+        crashes.harness.restart_with(&[(PLAN_VARIABLE, &plan)]);
         let harness = &crashes.harness;
         for name in STALLED {
             let message = format!("fail point {name}, hit");
@@ -320,7 +322,7 @@ fn a_stall_longer_than_every_deadline_makes_no_answer_wrong() {
     });
 }
 
-/// Answers to ten buyers with a short deadline.
+/// Reserves one unit for each of ten users, with a short deadline. Returns the outcomes.
 async fn reserve_ten(
     harness: &ServerHarness,
     audit_log: &Rc<RefCell<AuditLog>>,
@@ -349,10 +351,11 @@ fn no_reservation_is_granted_while_the_log_cannot_be_synced() {
                 .iter()
                 .all(|outcome| outcome.is_some_and(OutcomeClaim::is_held))
         );
+        // The fail point blocks the log thread as long as this file exists.
         let file = harness.dir.path().join("hold");
         for point in ["log.write", "log.sync"] {
             harness.kill();
-            harness.restart_with(&[(VARIABLE, &format!("{point}=block:{}", file.display()))]);
+            harness.restart_with(&[(PLAN_VARIABLE, &format!("{point}=block:{}", file.display()))]);
             assert!(client.product(product).await.unwrap().is_some());
             File::create(&file).unwrap();
             let outcomes = reserve_ten(&harness, &audit_log, product).await;

@@ -17,7 +17,7 @@ const FLAGS: [&str; 2] = ["--stream-retention-bytes", "64KiB"];
 /// Number of events that the server retains for the lagging group.
 const BACKLOG: u64 = 500;
 
-/// Answers before any group consumes events.
+/// Number of answers before any group consumes events. They cause far more than 800 events.
 const ANSWERS: usize = 20_000;
 
 const PRODUCTS: [InitialTerms; 2] = [

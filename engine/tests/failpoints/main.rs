@@ -1,5 +1,5 @@
-//! Tests that need the feature `failpoints`. Servers crash, or get an error, at each named place,
-//! and known bugs are switched on, which the other tests must find.
+//! Tests that need the feature `failpoints`. They make a server crash, or get an error, at each
+//! fail point. They also switch on known bugs, and check that other tests find them.
 
 #![allow(
     clippy::unwrap_used,

@@ -7,9 +7,10 @@
 //! The server must either serve with all answered requests intact, or name the damaged file and
 //! refuse to serve. It must never answer wrongly, crash without a message, or hang. Two data
 //! directories are damaged: one after a clean stop, and one after SIGKILL under load. Only the
-//! second one may lose something: if the log itself is damaged, requests may be lost that were
-//! answered after the sync mark was last written. The report counts these cases. `SLUICE_ROT_FLIPS`
-//! sets the number of damages. The test needs `strace` to record the file operations.
+//! second one may lose requests, and only if the log is damaged after the sync mark. The server
+//! cannot distinguish such damage from a write that the kill has interrupted. The report counts
+//! these cases. `SLUICE_ROT_FLIPS` sets the number of damages. The test needs `strace` to record
+//! the file operations.
 
 use std::env;
 use std::fmt::Write;
@@ -25,7 +26,7 @@ use crate::power::rng::ImageRng;
 use crate::power::traffic::CompletedFrame;
 use crate::power::tree::{Content, Ino, PAGE_LEN, Tree};
 
-/// Damages of a short run.
+/// Number of damages if `SLUICE_ROT_FLIPS` is not set.
 const DAMAGES: usize = 160;
 
 /// Threads that start servers on damaged directories.
@@ -34,15 +35,16 @@ const WORKERS: usize = 2;
 /// sled can loop for ever on a damaged file. After this time the server gives up.
 const OPEN_TIMEOUT: &[&str] = &["--log-open-timeout", "5s"];
 
-/// Bytes at both ends of a page that are damaged more often than others.
-const HEAD_LEN: u64 = 64;
+/// The first and the last bytes of a page, this many each, are damaged more often than the others.
+const EDGE_LEN: u64 = 64;
 
 /// An undamaged data directory.
 struct IntactDirectory {
     name: &'static str,
     tree: Tree,
     oracle: Oracle,
-    /// The requests that the sync mark covers, if that is fewer than were answered.
+    /// The expected state if everything after the sync mark is lost. `None` after a clean stop,
+    /// when nothing may be lost.
     at_sync_mark: Option<Oracle>,
 }
 
@@ -115,8 +117,8 @@ fn record_directories(recordings: &Recordings, rng: &mut ImageRng) -> [IntactDir
     ]
 }
 
-/// What had been answered when the sync mark was last synced. Requests that were sent later may
-/// have taken effect or not.
+/// Returns an oracle that knows only the answers that were sent before the last sync of the sync
+/// mark. All other requests may have taken effect or not.
 fn at_sync_mark(run: &RecordedRun) -> Oracle {
     let is_sync_mark = |event: &TraceEvent| matches!(event, TraceEvent::Ended(_, DiskCall::Sync { path, .. }) if path.ends_with(SYNC_MARK));
     let ended = run
@@ -141,7 +143,7 @@ fn at_sync_mark(run: &RecordedRun) -> Oracle {
     oracle
 }
 
-/// Draws random damages. Half of them are near the start or the end of the used part of a file.
+/// Draws random damages. About half of them are in the first or the last used page of a file.
 fn damages(directory: &IntactDirectory, count: usize, rng: &mut ImageRng) -> Vec<(Ino, Damage)> {
     let files: Vec<Ino> = directory.tree.files().into_iter().map(|(_, ino)| ino).collect();
     let mut damages = Vec::new();
@@ -162,8 +164,8 @@ fn damages(directory: &IntactDirectory, count: usize, rng: &mut ImageRng) -> Vec
             _ => used[rng.below(used.len())],
         };
         let within = match rng.below(3) {
-            0 => rng.below(HEAD_LEN as usize),
-            1 => PAGE_LEN as usize - 1 - rng.below(HEAD_LEN as usize),
+            0 => rng.below(EDGE_LEN as usize),
+            1 => PAGE_LEN as usize - 1 - rng.below(EDGE_LEN as usize),
             _ => rng.below(PAGE_LEN as usize),
         };
         let at = (page + within as u64) % content.len();

@@ -35,21 +35,22 @@ const TERMS: SaleTerms = SaleTerms {
 
 /// Acknowledged reservations, and those without an answer.
 #[derive(Default)]
-struct AcknowledgedCalls {
+struct ReserveCalls {
     reserved: Vec<ReservationId>,
-    open: Vec<ReservationId>,
+    unanswered: Vec<ReservationId>,
 }
 
 /// Number of reservations to confirm after the disk has become too full for new ones.
 const LATE_CONFIRMS: usize = 300;
 
 /// Reserves units until the server stops answering.
-async fn sell_until_it_fails(url: &str) -> AcknowledgedCalls {
+async fn sell_until_it_fails(url: &str) -> ReserveCalls {
     let builder = Client::builder().deadline(Duration::from_secs(2));
-    // The server has gone, so trying to resolve unknown outcomes would only take time.
+    // An outcome is unknown only after the server has failed. It cannot be resolved then, so the
+    // client hardly tries.
     let client = builder.resolve_budget(Duration::from_millis(1)).connect(url).await.unwrap();
     assert!(client.put_product(PRODUCT, STOCK, TERMS).await.unwrap().is_done());
-    let mut calls = AcknowledgedCalls::default();
+    let mut calls = ReserveCalls::default();
     for user in 0.. {
         let ids: Vec<_> = (0..500).map(|_| new_reservation_id()).collect();
         let items: Vec<_> =
@@ -58,10 +59,10 @@ async fn sell_until_it_fails(url: &str) -> AcknowledgedCalls {
             match outcome {
                 Ok(ReserveOutcome::Reserved { .. }) => calls.reserved.push(*id),
                 Ok(other) => panic!("the product has enough stock, but the answer is {other:?}"),
-                Err(_) => calls.open.push(*id),
+                Err(_) => calls.unanswered.push(*id),
             }
         }
-        if !calls.open.is_empty() {
+        if !calls.unanswered.is_empty() {
             return calls;
         }
     }
@@ -69,7 +70,7 @@ async fn sell_until_it_fails(url: &str) -> AcknowledgedCalls {
 }
 
 /// Restarts the server on a working disk, and compares its state with the answers.
-async fn check(data: &Path, calls: &AcknowledgedCalls) {
+async fn check(data: &Path, calls: &ReserveCalls) {
     let server = ServingProcess::start(data);
     let client = Client::connect(&server.url).await.unwrap();
     compare(&client, calls).await;
@@ -77,10 +78,10 @@ async fn check(data: &Path, calls: &AcknowledgedCalls) {
 
 /// Checks that all acknowledged reservations exist. All other held units must belong to requests
 /// without an answer.
-async fn compare(client: &Client, calls: &AcknowledgedCalls) {
+async fn compare(client: &Client, calls: &ReserveCalls) {
     let lost = calls.reserved.len() - count_existing(client, &calls.reserved).await;
     assert_eq!(lost, 0, "of {} acknowledged reservations are lost", calls.reserved.len());
-    let expected = (calls.reserved.len() + count_existing(client, &calls.open).await) as u64;
+    let expected = (calls.reserved.len() + count_existing(client, &calls.unanswered).await) as u64;
     let product = client.product(PRODUCT).await.unwrap().unwrap();
     assert_eq!(product.held + product.sold, expected, "units are held without a request");
     assert_eq!(product.free + product.held + product.sold, product.stock);
@@ -153,8 +154,9 @@ fn check_log_fault(backend: Backend, file: &str, fault: &str) {
     assert!(retries.is_empty(), "{file}, {fault}: synced again after a failure: {retries:?}");
 }
 
-/// Returns which write of the sync mark must fail, so that the failure comes after the first
-/// reservations. The number is higher for sled, where each append writes the mark.
+/// Returns the number of the write or sync of the sync mark that must fail. It is high enough that
+/// some reservations succeed before the failure. The number is higher for sled, where each append
+/// writes the mark.
 fn late_mark_call(backend: Backend) -> u32 {
     match backend {
         Backend::Sled => 40,
@@ -184,8 +186,8 @@ fn a_failed_write_ends_the_process_without_another_sync() {
     }
 }
 
-/// Reserves units with this many frames of 500 requests.
-async fn sell(client: &Client, frames: usize, calls: &mut AcknowledgedCalls) {
+/// Sends `frames` frames with 500 reservations each.
+async fn sell(client: &Client, frames: usize, calls: &mut ReserveCalls) {
     for user in 0..frames as u64 {
         let items: Vec<_> = (0..500).map(|_| Reserve::new(PRODUCT, user, 1)).collect();
         for (order, outcome) in items.iter().zip(client.reserve_many(&items).await) {
@@ -228,7 +230,7 @@ fn the_server_continues_if_a_snapshot_cannot_be_saved() {
         let flags = [FREE_PORTS, &["--snapshot-every-bytes", "1MiB"]].concat();
         let server = ServingProcess::wait_until_ready(spawn_server_with(command, &data, &flags));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let mut calls = AcknowledgedCalls::default();
+        let mut calls = ReserveCalls::default();
         runtime.block_on(async {
             let client = Client::connect(&server.url).await.unwrap();
             assert!(client.put_product(PRODUCT, STOCK, TERMS).await.unwrap().is_done());
@@ -281,7 +283,8 @@ fn start_with_disk_delays(
     (server, raw)
 }
 
-/// Creates retries of reservations, because only the log can answer them.
+/// Creates reservations with attempt 1. The log decides each retry, so its answer must wait for the
+/// disk.
 fn retries(ids: std::ops::Range<u128>) -> Vec<ReserveItem> {
     let retry = |id| {
         let mut item = reserve_item(id, PRODUCT, 1, 1);
@@ -303,8 +306,10 @@ fn a_request_that_a_slow_disk_delays_gets_outcome_unknown_in_time() {
 
 #[test]
 #[ignore = "needs strace"]
-fn deadlines_hold_when_a_fast_disk_hangs_if_net_threads_do_not_write() {
+fn a_disk_that_hangs_causes_outcome_unknown_if_only_the_log_thread_writes() {
     let directory = tempfile::tempdir().unwrap();
+    // By default, a net thread writes the log itself while the disk is fast. If the disk then
+    // hangs, this thread cannot answer in time. Here the disk is fast until its 40th sync.
     let flags = ["--request-budget-default", "500ms", "--write-on-net-thread=false"];
     let (_served, mut raw) = start_with_disk_delays(directory.path(), &flags, "when=40+");
     let mut statuses = retries(1..100).into_iter().map(|retry| raw.reserve(retry));
@@ -374,7 +379,7 @@ fn a_nearly_full_disk_stops_only_new_reservations() {
     assert_eq!(full_server.run_command("confirm 0000000000000000000000000000001f").0, 0);
     assert_eq!(full_server.run_command("cancel 0000000000000000000000000000002f").0, 0);
     assert_eq!(full_server.run_command("product show 7").1["free"], 2);
-    // All remedies in the documentation must work.
+    // The commands that the documentation recommends for a full disk must work.
     for remedy in [
         "group create orders --update --max-backlog 10",
         "group seek orders --to end --yes",
@@ -434,7 +439,8 @@ fn reservations_stop_before_the_disk_is_full_and_continue_when_space_is_free() {
         compare(&client, &calls).await;
         let refused = client.with_deadline(Duration::from_millis(300)).reserve(PRODUCT, 1, 1).await;
         assert!(refused.is_err(), "the reservation must not be admitted: {refused:?}");
-        // The confirms run one after the other, so that each uses a page of the log.
+        // The confirms run one after the other, so that each uses another page of the log. The
+        // remaining disk space must be enough for them.
         for id in &calls.reserved[..LATE_CONFIRMS] {
             let paid = client.confirm(*id).await;
             assert!(matches!(paid, Ok(ConfirmOutcome::Confirmed { .. })), "{paid:?}");
@@ -456,7 +462,7 @@ fn reservations_stop_before_the_disk_is_full_and_continue_when_space_is_free() {
 fn a_full_disk_ends_the_process_without_a_loss() {
     let directory = tempfile::tempdir().unwrap();
     let script = "{ \"$@\"; echo \"ended with $?\"; rm \"$DIR/ballast\"; exec \"$@\"; }";
-    // Without a required minimum, the log itself fills the disk.
+    // With `--disk-free-min 0`, the server accepts reservations until the log has filled the disk.
     let mut child = start_on_small_disk(directory.path(), script, &["--disk-free-min", "0"]);
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
     let mut server = ServingProcess::from_ready_line(&lines.next().unwrap(), child);

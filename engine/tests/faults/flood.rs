@@ -41,14 +41,16 @@ const RECORD_BYTES_MAX: u64 = 300;
 /// the allocator, in bytes.
 const SLACK_BYTES: u64 = 64 << 20;
 
-/// Each phase lasts until the well-behaved clients have received this many more answers.
+/// Each phase of the test lasts until the well-behaved clients have received this many more
+/// answers.
 const PHASE_ANSWERS: u64 = 200;
 
 /// Each round sends one byte of a frame to each slow connection. The server must close all of them
 /// long before this many rounds.
 const ROUNDS_MAX: usize = 30_000;
 
-/// The request budget has its default value. If an answer takes longer, the client notices.
+/// These flags leave the request budget at its default. A request that takes longer is answered
+/// with `Busy` or `OutcomeUnknown`, which fails the test.
 const FLAGS: &[&str] = &["--log-filter", "error"];
 
 /// Short timeouts, so that the server soon closes inactive connections.
@@ -198,7 +200,8 @@ fn slow_clients_are_disconnected_with_a_reason_when_buffer_memory_is_short(io: &
         send_queries(&mut non_reading, 100);
         good.wait_for_answers(PHASE_ANSWERS);
     }
-    // Memory for replies is limited too. Replies count from the arrival of the request.
+    // Memory for replies is limited too. The server counts the memory for a reply as soon as its
+    // request has arrived.
     let reply_bytes = observer.metrics().get("sluice_buffer_bytes");
     assert!(reply_bytes <= 8 << 20, "replies use {reply_bytes} bytes");
     let bought = good.finish();

@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Returns a command that runs the server under strace, which makes one kind of call fail for some
-/// files. strace writes its output to `trace`.
+/// Returns a command that runs the server under strace, which records the system calls `calls` on
+/// `files` in the file `trace`. `fault` says which call fails, in the syntax of strace. For
+/// example, `fsync:error=EIO:when=3` makes the third `fsync` fail.
 pub(crate) fn strace_with_fault(
     trace: &Path,
     files: &[PathBuf],
@@ -16,7 +17,7 @@ pub(crate) fn strace_with_fault(
         "strace is needed: apt-get install strace"
     );
     let mut command = Command::new("strace");
-    // The files are given by name, because strace also accepts paths that do not exist yet.
+    // `-P` limits strace to the calls on this path. The file does not have to exist yet.
     for file in files {
         command.arg("-P").arg(file);
     }

@@ -53,13 +53,15 @@ fn a_server_that_must_use_io_uring_does_not_start_without_it() {
     assert!(!directory.path().join("data").exists());
 }
 
-/// The kernel closes the port of a killed process later if a ring still refers to it.
+/// If an io_uring instance still refers to the listening socket of a killed process, the kernel
+/// closes the socket with a delay. This must not make the next start fail.
 #[test]
 #[ignore = "needs io_uring"]
 fn a_killed_server_can_start_again_at_once_on_its_port() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
-    // Clients connect from 127.0.0.1, so no other test can take a port of this address.
+    // The port is free between two starts. No other test uses 127.0.0.77, and clients connect from
+    // 127.0.0.1, so nothing else can take the port in that time.
     let mut address = "127.0.0.77:0".to_owned();
     for _ in 0..10 {
         let flags =

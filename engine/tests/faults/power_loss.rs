@@ -3,8 +3,8 @@
 //!
 //! Such a disk state is called an *image* here. Any unsynced data may be missing in it, but the
 //! server must still have the outcome of each answered request. The server must also start: an
-//! error at startup is a failure too. CI runs the short form. `SLUICE_POWER_IMAGES=10000` selects
-//! the long one, and docs/TESTING.md explains how to repeat a single image. The test needs strace.
+//! error at startup is a failure too. CI checks 240 images. `SLUICE_POWER_IMAGES=10000` selects a
+//! long run, and docs/TESTING.md explains how to repeat a single image. The test needs strace.
 
 use std::env;
 
@@ -151,12 +151,13 @@ fn an_existing_data_directory_is_as_durable_as_a_new_one() {
     );
 }
 
-/// Number of images in a batch when a disk ignores syncs. With segment files, usually only one to
-/// seven of them reveal that the disk ignores all syncs. The others have lost nothing, or the
-/// server refuses to start with them. So one batch may not be enough.
+/// Number of images in one batch of the test `a_disk_that_ignores_syncs_is_noticed`. With segment
+/// files and a disk that ignores all syncs, usually only one to seven images of a batch show a lost
+/// answer. The others have lost nothing, or the server refuses to start with them. So one batch may
+/// not be enough.
 const BATCH: usize = 40;
 
-/// Maximum number of batches until the error must be found.
+/// The test fails if it has not found the error after this many batches.
 const BATCHES_MAX: u64 = 10;
 
 /// Checks batches of images from a plan that `manipulate` has changed. Returns whether `shows` is
@@ -203,8 +204,8 @@ fn a_disk_that_ignores_syncs_is_noticed() {
         finds_error,
     );
     assert!(names, "ignored syncs of directories were not detected");
-    // If the sync mark is lost too, the server cannot detect the loss. Only the comparison with the
-    // answers shows it.
+    // Now the syncs of all files are ignored. If the sync mark is lost together with the end of the
+    // log, the server cannot detect the loss. Only the comparison with the answers shows it.
     let all =
         any_batch_shows(&runs, seed, |plan| plan.with_ignored_syncs(ignoring(&[""], false)), lost);
     assert!(all, "ignored syncs of all files were not detected");

@@ -1,5 +1,6 @@
 //! Upgrades and downgrades the nodes of a cluster. The newer build has the feature `next-formats`,
-//! and `.ci/run thorough` passes its path in SLUICE_NEXT_BINARY.
+//! which simulates a future version with newer formats, and `.ci/run thorough` passes its path in
+//! SLUICE_NEXT_BINARY.
 
 use std::path::Path;
 
@@ -55,7 +56,7 @@ async fn the_leader_writes_only_what_all_members_read() {
     sell().await;
     replace_binary(&mut cluster, 1, older).await;
 
-    // The leader changes the format when the last member is upgraded.
+    // The leader starts to write entries in format 2 only after the last member is upgraded.
     for node in [1, 2] {
         replace_binary(&mut cluster, node, newer).await;
     }
@@ -68,7 +69,8 @@ async fn the_leader_writes_only_what_all_members_read() {
     sell().await;
     wait_for_page(&cluster, 3, "/stats", "\"held\":3").await;
 
-    // An older build finds newer entries in its own log. It waits, and the others continue.
+    // An older build finds newer entries in its own log. It cannot read them, so it waits for an
+    // upgrade, and the other nodes continue.
     cluster.kill(3).unwrap();
     cluster.node_mut(3).launch_mut().binary = older.to_owned();
     cluster.spawn(3).unwrap();

@@ -8,8 +8,8 @@ use sluice_server::peers::operator::OperatorRequest;
 use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster};
 use sluice_testkit::{TIMEOUT, until};
 
-/// Starts a cluster whose only unit of product 1 is held for five minutes. Product 2 opens in nine
-/// minutes.
+/// Starts a cluster with two products. The only unit of product 1 is held for five minutes, and the
+/// sale of product 2 opens in nine minutes. A clock that is ten minutes ahead is past both times.
 async fn start_sale(dir: &Path, nodes: usize) -> (LocalCluster, Client, ReservationId) {
     let launch = ClusterLaunch {
         binary: env!("CARGO_BIN_EXE_sluice").into(),
@@ -70,7 +70,7 @@ async fn a_leader_whose_clock_is_ten_minutes_ahead_ends_no_hold_and_opens_no_sal
 
 #[tokio::test]
 #[ignore = "needs faketime"]
-async fn after_eight_days_a_node_needs_consent_and_then_keeps_its_holds() {
+async fn a_clock_jump_of_eight_days_needs_a_flag_and_ends_no_hold() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, client, id) = start_sale(dir.path(), 1).await;
     restart_with_clock(&mut cluster, 1, "+200h");

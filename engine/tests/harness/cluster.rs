@@ -38,7 +38,8 @@ pub struct ClusterHarness {
     pub sale: SaleHarness,
     pub cluster: LocalCluster,
     pub launch: ClusterLaunch,
-    /// Records evidence for the checkers, if the run is checked.
+    /// Records the client traffic and the Raft logs for the checkers. `None` unless the cluster was
+    /// started with `start_checked`.
     pub evidence: Option<EvidenceCollector>,
 }
 
@@ -148,7 +149,7 @@ impl ClusterHarness {
         self.collect_log(id);
     }
 
-    /// Reads the log of a stopped node as evidence for the checkers, if the run is checked.
+    /// Reads the Raft log of a stopped node as evidence for the checkers, if the run is checked.
     pub fn collect_log(&mut self, id: u64) {
         if let Some(collector) = &mut self.evidence {
             collector.collect_log(id, &self.cluster.node(id).launch().data, false);
@@ -240,7 +241,7 @@ impl ClusterHarness {
         self.wait(&format!("node {to} to become leader"), transfer).await;
     }
 
-    /// Makes each running node the leader in turn, and checks all audit logs there.
+    /// Makes each running node the leader in turn, and compares all audit logs with its state.
     pub async fn audit_on_every_node(&self, audit_logs: &[Rc<RefCell<AuditLog>>]) {
         self.wait_until_caught_up().await;
         for id in self.running() {

@@ -83,7 +83,7 @@ impl RecordingConsumer {
         self.consumed.gaps.borrow().clone()
     }
 
-    /// Whether all events from the first to the last received one are present.
+    /// Whether the consumer has received every event from sequence 1 to the highest received one.
     pub fn has_no_missing_events(&self) -> bool {
         self.consumed.events.borrow().keys().copied().eq(1..=self.last())
     }
@@ -152,7 +152,7 @@ pub async fn last_sequence(client: &Client) -> u64 {
     client.stream_bounds().await.unwrap().last
 }
 
-/// Reads the events in the files of a stopped node. There may be gaps.
+/// Reads the events in the files of a stopped node. The result may have gaps.
 pub fn read_event_files(data: &Path) -> EventsBySequence {
     let copy = tempfile::tempdir().unwrap();
     sluice_testkit::copy_dir(&data.join("events"), &copy.path().join("events"));

@@ -1,5 +1,5 @@
-//! Copies of a node's data directory, and processes that run on them. This happens when an operator
-//! restores the wrong backup.
+//! Copies of a node's data directory, and processes that run on them. Tests use them to simulate an
+//! operator who restores the wrong backup.
 
 use std::fs;
 

@@ -1,9 +1,10 @@
-//! Collects evidence for the simulator's checkers from a cluster of real processes: the traffic of
-//! the clients from the recorder, and the logs from the data directories of stopped nodes.
+//! Collects the *evidence* that the checkers examine, from a cluster of real processes. The
+//! evidence is the traffic of the clients, which `TrafficRecorder` records, and the Raft logs and
+//! snapshots of stopped nodes. The simulator uses the same checkers.
 //!
-//! Nodes compact their logs, so the log is read each time a node is killed or stopped. The parts
-//! overlap. Only a copy is opened, because opening a log can repair it, and the node must recover
-//! from the original files. Deliberately not here: the checkers.
+//! Nodes compact their logs, so the log is read each time a node is killed or stopped. These
+//! readings may overlap. Only a copy of the log is opened, because opening a log can repair it, and
+//! the node must recover from the original files. Deliberately not here: the checkers.
 
 use std::collections::HashMap;
 use std::fs;
@@ -20,7 +21,7 @@ use sluice_testkit::server_process::free_address;
 use super::recorder::TrafficRecorder;
 use super::snapshots_in;
 
-/// Entries of a data directory that do not belong to the log.
+/// Files and folders in a data directory that do not belong to the log.
 const NOT_THE_LOG: [&str; 2] = ["snapshots", "LOCK"];
 
 /// The recorder and the logs that were read so far. Call [`collect_log`](Self::collect_log) for
@@ -77,8 +78,9 @@ impl EvidenceCollector {
             opened.unwrap_or_else(|error| panic!("cannot open the log of node {node}: {error}"));
         let snapshots = snapshots_in(data);
         let applied = snapshots.iter().copied().max().unwrap_or(0);
-        // The log of a node that joined with a snapshot does not start at index 1. All nodes join
-        // before the first client connects, so one such snapshot is sufficient for the checkers.
+        // The log of a node that joined with a snapshot does not start at index 1. The checkers
+        // then start from a snapshot. All nodes join before the first client connects, so the
+        // ledger in this snapshot is empty, and one such snapshot is sufficient.
         let needs_empty_snapshot =
             recovered.first_index > 1 && self.logs.iter().all(|log| log.empty_snapshot.is_none());
         let images = snapshots

@@ -3,8 +3,8 @@
 //!
 //! The test has root rights in its namespaces, even if the user who started it has not. The kernel
 //! removes the namespaces with their last process, and all processes end with the test. If the test
-//! is killed, only a folder with its name stays in the temporary directory. Deliberately not here:
-//! what the tests create in their namespaces.
+//! is killed, it leaves only one folder in the temporary directory, named after the test.
+//! Deliberately not here: what the tests create in their namespaces.
 
 use std::any::type_name;
 use std::env;
@@ -57,6 +57,6 @@ pub fn run_isolated<T: Fn()>(resource: IsolatedResource, _test: T, body: impl Fu
         command.env(ISOLATED, "1").env("TMPDIR", files.path()).output().unwrap();
     let (stdout, stderr) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
     print!("{stdout}{stderr}");
-    // The test harness also exits with success if it finds no test of this name.
+    // The test binary also exits with success if it finds no test of this name.
     assert!(status.success() && stdout.contains("1 passed"), "{name} in its namespace: {status}");
 }

@@ -1,5 +1,6 @@
 //! Test harness for real server processes, alone or as a cluster, with callers that put load on
-//! them and an audit of their answers. It is made for tests in which servers are killed.
+//! them and an audit of their answers. A *caller* is a task that sends requests through the client
+//! crate. It is made for tests in which servers are killed.
 
 pub mod cluster;
 pub mod command;

@@ -17,7 +17,8 @@ use std::process::{Child, Command, Stdio};
 
 use sluice_testkit::server_process::cluster::NodeEndpoints;
 
-/// The number of the hub. Nodes have the numbers from 1.
+/// The number that stands for the hub in place of a node id. It is also the last byte of the hub's
+/// IP address.
 pub const HUB: u64 = 254;
 
 /// The peer port of each node. The nodes have different IP addresses.
@@ -32,8 +33,8 @@ pub struct NetnsNetwork {
     _dir: tempfile::TempDir,
 }
 
-/// A network namespace. A process keeps it alive, and this process ends with the test, even if the
-/// test is killed.
+/// A network namespace. It exists as long as its `cat` process runs. `cat` reads from a pipe of the
+/// test, so it ends with the test, even if the test is killed.
 struct Namespace(Child);
 
 impl Namespace {

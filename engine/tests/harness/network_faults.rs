@@ -2,9 +2,10 @@
 //! the network.
 //!
 //! Callers put load on the cluster during a scenario. Afterwards every answer is audited on every
-//! node. The audit does not know when a call was made, so the scenarios test for stale refusals
-//! separately. Deliberately not here: the implementations of the network ([`super::proxies`],
-//! [`super::netns`]).
+//! node. A *stale* refusal is one that an old leader gives from outdated state. The audit cannot
+//! detect it, because it does not know when a call was made. So the scenarios test for stale
+//! refusals separately. Deliberately not here: the implementations of the network
+//! ([`super::proxies`], [`super::netns`]).
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use tokio::task::spawn_local;
 
 use super::{ClusterHarness, RunningSale, seed};
 
-/// Answers before, during and after each fault.
+/// Number of answers that a scenario waits for before, during and after each fault.
 pub const ANSWERS: usize = 500;
 
 /// The products on sale: stock, limit, hold time.
@@ -138,8 +139,8 @@ impl<N: PeerNetwork> NetworkFaultScenario<N> {
     }
 
     /// Isolates the leader with `break_leader`, waits for a new leader, and frees a unit there.
-    /// Then requests this unit from the old leader, whose refusal would be stale. Ends the fault
-    /// with `repair`.
+    /// Then requests this unit from the old leader. That node still sees the unit as held, but must
+    /// not refuse the request. Ends the fault with `repair`.
     pub async fn request_at_old_leader(
         &self,
         break_leader: impl FnOnce(&Self, u64),
@@ -244,7 +245,8 @@ struct SingleNodeClient {
 impl SingleNodeClient {
     const PRODUCT: ProductId = ProductId(77);
 
-    /// Connects to `node` and reserves the only unit of the product.
+    /// Creates the product, reserves its only unit, and checks that `node` refuses another
+    /// reservation. Returns a client of `node`, and the id of the hold.
     async fn connect(harness: &ClusterHarness, node: u64) -> (Self, ReservationId) {
         let client_of_all = harness.client().await;
         let terms = SaleTerms {

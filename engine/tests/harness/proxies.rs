@@ -30,7 +30,7 @@ const HEADER_LEN: usize = 16;
 /// Offset of the body's length in the frame header.
 const LEN_AT: usize = 8;
 
-/// Maximum length of a greeting.
+/// Maximum length of a greeting, which is the first frame on a connection between nodes.
 const GREETING_MAX: usize = 64 * 1024;
 
 /// The current state of all proxies.

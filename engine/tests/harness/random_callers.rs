@@ -1,4 +1,4 @@
-//! Callers that send all kinds of requests at random, until they are stopped or cut off. All
+//! Callers that send all kinds of requests at random, until they are stopped or aborted. All
 //! answers are recorded.
 
 use std::cell::{Cell, RefCell};
@@ -20,9 +20,10 @@ const BATCH_MAX: u64 = 64;
 /// Number of users. It is small, so that users reach their limits.
 const USERS: u64 = 400;
 
-/// Maximum time until a caller cancels a call, in microseconds.
+/// Maximum time until a caller aborts a call, in microseconds.
 const ABORT_US_MAX: u64 = 3_000;
 
+/// The reason code in cancel requests. Its value does not matter.
 const REASON: u32 = 4;
 
 /// Random numbers (SplitMix64). The same seed gives the same numbers.
@@ -109,7 +110,8 @@ impl RandomCallers {
         }
     }
 
-    /// Lets the callers receive `more` answers, and then pauses them until the next call.
+    /// Lets the callers receive `more` answers, and then pauses them until this method is called
+    /// again.
     pub fn pause_after(&self, more: usize) {
         self.pause_at.set(self.client.log().answer_count() + more);
         self.resumed.notify_waiters();
@@ -173,8 +175,8 @@ impl RandomCallers {
         }
     }
 
-    /// Cancels a call before its answer. Afterwards the caller resolves the id, repeats the
-    /// request, or does nothing.
+    /// Aborts a reserve call before its answer arrives. Afterwards the caller resolves the id,
+    /// repeats the request, or does nothing.
     async fn abort_reserve(&self) {
         let request = self.new_request();
         let wait = Duration::from_micros(self.rng.below(ABORT_US_MAX));
@@ -191,7 +193,8 @@ impl RandomCallers {
     /// Repeats an earlier request. The answer must be the same.
     async fn repeat_request(&self) {
         let Some(request) = self.random_used_request() else { return };
-        // After a definite refusal, an id may not be used again. The audit relies on this rule.
+        // A client must not send a reservation again after it was refused, and the audit relies on
+        // this rule. So a refused id is only resolved.
         let was_refused = self.client.log().was_refused(request);
         if self.rng.below(2) == 0 || was_refused {
             self.client.resolve(request).await;

@@ -3,9 +3,10 @@
 //!
 //! A request is recorded before it is forwarded, and an answer after it has arrived. One thread
 //! does both. If the record has an answer before a request, the server really gave this answer
-//! before it received the request. So a stale answer in the record is always an error of the
-//! server. A lost message appears as a call without an answer. The proxies do not delay, change or
-//! create messages. Deliberately not here: traffic between nodes ([`super::proxies`]).
+//! before it received the request. So if the answer to that request contradicts the earlier answer,
+//! the error is in the server, and not in the record. A lost message appears as a call without an
+//! answer. The proxies do not delay, change or create messages. Deliberately not here: traffic
+//! between nodes ([`super::proxies`]).
 
 use std::cell::RefCell;
 use std::collections::HashMap;

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use super::{RandomCallers, SeededRng, TIMEOUT};
 
-/// Interval between two checks whether the stock still changes.
+/// Interval between two reads of the stock in `stock_after_short_holds`.
 const POLL: Duration = Duration::from_millis(20);
 
 /// Holds with a shorter duration expire during a test.
@@ -34,6 +34,7 @@ pub struct SaleHarness {
     logs: Vec<PathBuf>,
     /// Number of lines from the end of each log that are shown when a test fails.
     lines: usize,
+    /// The id of the last product that was created.
     products: Cell<u64>,
 }
 

@@ -20,7 +20,8 @@ const CALLERS: u64 = 24;
 /// Deadline of a call. A new leader must be elected and found within this time.
 pub const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Users reach their limits, and one product sells out.
+/// The first product never sells out, users reach their limit on the second, and the third sells
+/// out.
 const PRODUCTS: [InitialTerms; 3] = [
     InitialTerms { stock: 1_000_000, per_user_limit: 0, hold_ms: 600_000 },
     InitialTerms { stock: 1_000_000, per_user_limit: 4, hold_ms: 300 },

@@ -57,6 +57,7 @@ fn events_are_written_in_order_and_a_snapshot_waits_for_them() {
     let store = open(data.path(), 2001).unwrap();
     assert_eq!(store.gaps(), [EventGap { from: 1001, to: 2000 }]);
     assert_eq!(store.reader().read(1, 2000).unwrap(), events(1..1001));
+    // 1,001 events were written, and each has 80 bytes.
     assert_eq!((metrics.event_bytes.get(), metrics.event_last.get()), (1001 * 80, 2001));
     assert_eq!((metrics.event_first.get(), metrics.events_missing.get()), (1, 1000));
     assert!(metrics.event_fsync_duration.snapshot().count() > 0);
@@ -76,7 +77,8 @@ fn excess_events_that_are_not_needed_are_dropped() {
             }
         }
     });
-    // Events that arrived after the metric was updated may have started another segment.
+    // The limit may be exceeded a little: events that arrived after the last deletion may have
+    // started another segment.
     assert!(metrics.event_disk_bytes.get() <= RETAIN_BYTES + 2 * 4096);
     assert_eq!(metrics.events_missing.get(), 0);
 }

@@ -242,8 +242,8 @@ fn a_retry_after_a_lost_connection_does_not_reserve_twice(io: &str) {
             raw.stream.shutdown(Shutdown::Both).unwrap();
         }
     }
-    // The server has made each reservation once or not at all. This second attempt makes the
-    // missing ones.
+    // The server has made each reservation once or not at all. A retry with the same id must create
+    // only the missing ones.
     for number in 1..=200_u64 {
         let mut retry = reserve_item(u128::from(number), 1, number, 1);
         retry.attempt = 1;
@@ -289,7 +289,8 @@ fn a_header_that_announces_a_too_long_body_is_refused_at_once(io: &str) {
 }
 
 /// Sends queries whose replies are much larger than the buffers of the sockets. Returns when the
-/// server has answered all of them, and waits until the client reads.
+/// server has created all replies. The client has read none of them, so most are still in the
+/// server's memory.
 fn fill_socket_with_replies(server: &TestServer, frames: usize) -> RawClient {
     let mut raw = RawClient::connect_with_small_buffer(server.address());
     raw.put_product(1, 10, TERMS);

@@ -1,8 +1,9 @@
 //! Tests of a server inside the test process: its configuration, its start, its threads, the ops
 //! port, and its answers to clients that violate the protocol.
 //!
-//! These tests start no process: for a moment, a new process holds copies of all locks, and another
-//! test could not start its server again on the same directory.
+//! These tests must not start child processes. Between `fork` and `exec`, a child has copies of all
+//! file descriptors, including the locks of data directories. Another test that restarts its server
+//! at this moment would find its directory locked.
 
 #![allow(
     clippy::unwrap_used,

@@ -23,13 +23,14 @@ use sluice_testkit::TestServer;
 /// Timeout for tests that hang. It is longer than any test needs.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-struct OpsClient {
+/// An ops server without a node. A test sets its metrics and health, and then sends HTTP requests.
+struct OpsFixture {
     server: OpsServer,
     metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
 }
 
-impl OpsClient {
+impl OpsFixture {
     fn open(settings: &[(&str, &str)]) -> Self {
         let args = ConfigArgs::default().with("ops.listen", "127.0.0.1:0");
         let args = settings.iter().fold(args, |args, (key, value)| args.with(key, value));
@@ -58,7 +59,7 @@ impl OpsClient {
 
 #[test]
 fn liveness_and_readiness_are_reported_separately() {
-    let ops = OpsClient::open(&[]);
+    let ops = OpsFixture::open(&[]);
     assert_eq!((ops.get("/healthz").0, ops.get("/readyz").0), (200, 503));
     ops.health.set_ready();
     assert_eq!((ops.get("/healthz").0, ops.get("/readyz").0), (200, 200));
@@ -76,7 +77,7 @@ fn liveness_and_readiness_are_reported_separately() {
 
 #[test]
 fn each_consumer_group_has_its_own_metrics() {
-    let ops = OpsClient::open(&[]);
+    let ops = OpsFixture::open(&[]);
     let group = |name: &str, late| GroupStats {
         group: name.to_owned(),
         lag: 12,
@@ -109,7 +110,7 @@ fn each_consumer_group_has_its_own_metrics() {
 
 #[test]
 fn the_answer_to_an_unknown_path_lists_the_known_ones() {
-    let ops = OpsClient::open(&[]);
+    let ops = OpsFixture::open(&[]);
     let (status, body) = ops.json("/metric");
     assert_eq!(status, 404);
     assert_eq!(
@@ -152,7 +153,7 @@ fn fill_metrics(metrics: &Metrics) {
 
 #[test]
 fn the_metrics_contain_the_counted_values() {
-    let ops = OpsClient::open(&[]);
+    let ops = OpsFixture::open(&[]);
     fill_metrics(&ops.metrics);
     let (status, text) = ops.get("/metrics");
     assert_eq!(status, 200);
@@ -198,7 +199,7 @@ const NOT_BASE: [&str; 12] = [
 
 #[test]
 fn the_metrics_are_well_formed_and_use_base_units() {
-    let ops = OpsClient::open(&[]);
+    let ops = OpsFixture::open(&[]);
     fill_metrics(&ops.metrics);
     let (_, text) = ops.get("/metrics");
     assert!(text.ends_with("# EOF\n"));
@@ -248,7 +249,7 @@ fn check_sample(line: &str, family: &str, kind: &str) {
 
 #[test]
 fn the_statistics_are_one_json_object() {
-    let ops = OpsClient::open(&[]);
+    let ops = OpsFixture::open(&[]);
     fill_metrics(&ops.metrics);
     let (status, body) = ops.get("/stats");
     let stats: Stats = serde_json::from_str(&body).unwrap();
@@ -277,13 +278,14 @@ fn the_figures_of_a_new_node_are_current_as_soon_as_it_is_ready() {
         }
         assert!(Instant::now() < deadline, "the node is not ready: {body}");
     };
-    // Before the first log entry, ledger time is 1970.
+    // Before the first log entry, ledger time is 0, which is the year 1970. Figures from that
+    // moment would show a lag of decades.
     assert!(stats.ledger.lag_seconds < 1e6, "a lag of {} s", stats.ledger.lag_seconds);
 }
 
 #[test]
 fn one_connection_carries_one_request() {
-    let ops = OpsClient::open(&[]);
+    let ops = OpsFixture::open(&[]);
     let mut stream = ops.connect();
     stream.write_all(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
     let mut answer = String::new();
@@ -293,7 +295,7 @@ fn one_connection_carries_one_request() {
 
 #[test]
 fn an_endless_request_is_aborted() {
-    let ops = OpsClient::open(&[("ops.request_timeout", "1m")]);
+    let ops = OpsFixture::open(&[("ops.request_timeout", "1m")]);
     let mut stream = ops.connect();
     stream.write_all(b"GET /healthz HTTP/1.1\r\nX: ").unwrap();
     // The server closes the connection during the request, so writing fails at some point.
@@ -310,7 +312,7 @@ fn an_endless_request_is_aborted() {
 
 #[test]
 fn a_silent_connection_times_out_and_frees_its_slot() {
-    let ops = OpsClient::open(&[("ops.connections_max", "1"), ("ops.request_timeout", "100ms")]);
+    let ops = OpsFixture::open(&[("ops.connections_max", "1"), ("ops.request_timeout", "100ms")]);
     let mut silent = ops.connect();
     silent.write_all(b"GET /healthz HTTP/1.1\r\n").unwrap();
     // The only connection slot is in use. This request waits in the backlog until the silent
@@ -321,7 +323,7 @@ fn a_silent_connection_times_out_and_frees_its_slot() {
 
 #[test]
 fn an_address_in_use_is_reported() {
-    let ops = OpsClient::open(&[]);
+    let ops = OpsFixture::open(&[]);
     let address = ops.server.address().to_string();
     let config = Config::load(&ConfigArgs::default().with("ops.listen", &address)).unwrap();
     let error = OpsServer::start(&config.ops, Metrics::new(), NodeHealth::new()).unwrap_err();
@@ -331,7 +333,7 @@ fn an_address_in_use_is_reported() {
 
 #[test]
 fn dropping_the_server_frees_the_port() {
-    let ops = OpsClient::open(&[]);
+    let ops = OpsFixture::open(&[]);
     let address = ops.server.address();
     drop(ops.server);
     assert!(TcpStream::connect(address).is_err());

@@ -1,5 +1,6 @@
 //! Fuzzes a real server through its sockets. Several clients send random frames, damaged or not, in
-//! random pieces. Each must get the replies that a session without a socket gives for its bytes.
+//! random pieces. The test also passes the same bytes directly to a `ServerSession`, without a
+//! socket. Each client must get the same replies as this session gives.
 //!
 //! The limits of the server are small, so it often stops reading from a connection and continues
 //! later. A driver that loses, repeats or reorders bytes at this point causes a wrong fault.
@@ -139,8 +140,8 @@ fn check_script(script: &ClientScript, address: SocketAddr) {
     if expected.fault.is_none() {
         return assert_eq!(received, expected);
     }
-    // A fault drops the replies that are not ready. If the server closes a socket with unread
-    // bytes, the reset may drop the fault too.
+    // When the server sends a fault, it drops the replies that are not ready. If the server closes
+    // a socket with unread bytes, the reset may drop the fault too.
     assert!(received.frames.iter().all(|frame| expected.frames.contains(frame)), "{received:?}");
     assert!(received.fault.is_none() || received.fault == expected.fault, "{received:?}");
 }

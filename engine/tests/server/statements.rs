@@ -1,5 +1,5 @@
-//! Compares the stock statements of a real server, as of every sequence, with a statement computed
-//! from all events. Covers restarts, snapshots and deleted events.
+//! Requests the stock statement after each event from a real server, and compares it with a
+//! statement that the test computes from the events. Covers restarts, snapshots and deleted events.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -178,6 +178,7 @@ impl ComputedStatement {
     fn apply(&mut self, event: &EventView) {
         let product = self.products.entry(event.product.0).or_default();
         product.product = event.product;
+        // `sell` creates product 3 with unlimited stock.
         let limited = event.product != ProductId(3);
         let units = event.quantity;
         let state = match event.kind {
@@ -240,7 +241,8 @@ impl ComputedStatement {
 }
 
 /// Requests the statement as of every sequence starting at `from`, and compares it with the
-/// expected one. Reservations that ended before a snapshot may be missing.
+/// expected one. The reservations in `forgotten` may be missing if they are neither held nor
+/// confirmed.
 fn check_statements(ops: &str, events: &[EventView], from: u64, forgotten: &[ReservationId]) {
     let mut expected = ComputedStatement::default();
     for at in 0..=events.len() as u64 {
@@ -359,7 +361,7 @@ fn events_in(dir: &Path) -> Vec<PathBuf> {
 #[test]
 fn a_future_sequence_is_awaited_until_the_timeout() {
     let dir = tempfile::tempdir().unwrap();
-    // The timeout of the port does not apply to requests that set a longer wait.
+    // `ops.request_timeout` must not end a request whose `wait_ms` is longer.
     let node = start(dir.path(), &[("ops.request_timeout", "100ms")]);
     let address = ops_address(&node);
     let (status, body) = get_json(&address, "/digest?at=3&wait_ms=300");

@@ -77,7 +77,7 @@ fn is_script(word: &str) -> bool {
     word.starts_with(".ci/") || word == "fuzz/run"
 }
 
-/// Returns the first name in a command that does not exist.
+/// Returns a complaint if a command names something that does not exist.
 pub(crate) fn complaint(words: &[String], known: &KnownCommands) -> Option<String> {
     let words: Vec<&str> = words.iter().map(|word| word.trim_end_matches([',', ';'])).collect();
     let (first, rest) = words.split_first()?;

@@ -59,7 +59,8 @@ const WEAK_HASH_CRATES: &[&str] = &[
 /// Hashers of the standard library without a secret key.
 const KEYLESS_HASHERS: &[&str] = &["BuildHasherDefault", "DefaultHasher", "SipHasher"];
 
-/// Programs for tests and measurements. Clients cannot choose the keys of their tables.
+/// Folders of programs for tests and measurements. They serve no clients, so their hash tables need
+/// no secret key.
 const NO_CLIENTS: &[&str] =
     &["bench/", "engine/checker/", "engine/testkit/", "engine/sim/", "fuzz/"];
 
@@ -115,7 +116,8 @@ fn every_dependency_is_used() {
             source.starts_with(folder) && !nested.iter().any(|other| source.starts_with(other))
         };
         for (name, for_tests) in dependencies(&manifest) {
-            // Examples in comments are tests too, so comments are included.
+            // Examples in doc comments run as tests. So for a dev-dependency, the search includes
+            // comments.
             let word = name.replace('-', "_");
             let is_for = |source: &&String| {
                 for_tests || source.starts_with(&format!("{folder}src/")) || folder == "fuzz/"
@@ -166,7 +168,8 @@ fn the_core_uses_no_clock_thread_file_or_socket() {
     tidy(&complaints);
 }
 
-/// Clients choose ids, users, products and members, so they could create collisions. See
+/// Clients choose the ids of reservations, users, products and members. Without a secret key, they
+/// could choose ids that collide in a hash table, and so slow the server down. See
 /// `sluice_core::hash_key`.
 #[test]
 fn hash_tables_use_a_secret_key() {

@@ -96,8 +96,8 @@ const TEST_HELPERS: &[&str] = &[
     "engine/testkit/src/sample_events.rs",
 ];
 
-/// Words that must not appear in any file, and the reason. They are split so that this file passes
-/// the check.
+/// Words that must not appear in any file, and the reason. `concat!` splits each word, so that this
+/// file does not contain it.
 const FORBIDDEN_WORDS: &[(&str, &str)] = &[
     (concat!("TO", "DO"), "do it now, or explain in docs/decisions why not"),
     (concat!("FIX", "ME"), "fix it"),
@@ -190,7 +190,7 @@ fn comments_have_at_most_100_columns() {
 
 #[test]
 fn items_have_their_own_documentation() {
-    // It is split so that this file passes the check.
+    // A doc comment must not consist only of this phrase.
     let reference = concat!("See the ", "module");
     let mut complaints = Vec::new();
     for (path, text) in files(&["rs"]) {
@@ -314,7 +314,7 @@ fn stored_seeds_belong_to_an_existing_source_file() {
 }
 
 #[test]
-fn packages_use_only_packages_that_they_may_use() {
+fn packages_depend_only_on_allowed_packages() {
     let mut complaints = Vec::new();
     for (at, (package, allowed)) in MAY_USE.iter().enumerate() {
         let is_above = |used: &&&str| MAY_USE[..at].iter().any(|(name, _)| name == *used);
@@ -419,7 +419,8 @@ fn commands_in_the_documents_name_existing_things() {
     tidy(&complaints);
 }
 
-/// If a selected module does not exist, cargo runs no test and reports success.
+/// `.ci/run` selects tests by their module. If such a module does not exist, cargo runs no test and
+/// reports success.
 #[test]
 fn the_checks_of_ci_name_existing_tests() {
     let known = known_commands();

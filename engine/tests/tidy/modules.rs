@@ -1,6 +1,7 @@
 //! Checks the modules directly in the `src/` of each package. Their imports form no cycle, so each
-//! module can be read without the modules that use it. ARCHITECTURE lists each of them, and
-//! the files in their folders. The parts of the replica do not use `Replica`.
+//! module can be read without the modules that use it. `docs/ARCHITECTURE.md` lists each of them,
+//! and the files in their folders. The components from which `Replica` is built, called its
+//! *parts*, do not use `Replica` itself.
 //!
 //! A module and its submodules may use each other. An item that the crate root re-exports belongs
 //! to the module that defines it.

@@ -62,7 +62,7 @@ fn write_first_inputs() {
         write_input("peer", number, &[&[0, bytes[1]], &bytes[8..]].concat());
         write_input("peer", 100 + number, &[&[1], &bytes[..]].concat());
     }
-    // The inputs of these targets have no format of their own, so any bytes will do.
+    // These targets convert any bytes to a script, so their first input can be arbitrary.
     for (number, name) in ["ledger", "session"].into_iter().enumerate() {
         let bytes: Vec<u8> = (0..600_u32).map(|byte| (byte * byte * 7 / 16) as u8).collect();
         write_input(name, number, &bytes);

@@ -22,18 +22,23 @@ const SHOES: ProductId = ProductId(42);
 const ANNA: UserId = UserId(7);
 const BEN: UserId = UserId(8);
 const CLEO: UserId = UserId(9);
+/// The id of Anna's reservation. `BENS` and `CLEOS` are those of Ben and Cleo.
 const ANNAS: ReservationId = ReservationId(0x0199_0000_0000_7000_8000_0000_0000_00a1);
 const BENS: ReservationId = ReservationId(0x0199_0000_0000_7000_8000_0000_0000_00b2);
 const CLEOS: ReservationId = ReservationId(0x0199_0000_0000_7000_8000_0000_0000_00c3);
+/// The id of the restock.
 const DELIVERY: ReservationId = ReservationId(0x0199_0000_0000_7000_8000_0000_0000_00d4);
+/// The id of the write-off.
 const DAMAGE: ReservationId = ReservationId(0x0199_0000_0000_7000_8000_0000_0000_00e5);
 
 /// 2026-11-11 12:00:00 UTC.
 const NOON: u64 = 1_794_398_400_000;
 const HOLD_MS: u32 = 900_000;
+/// The holds are created by log entry 3, whose time is 3 ms after noon.
 const DEADLINE: u64 = NOON + 3 + HOLD_MS as u64;
 const RESERVE_BUDGET_MS: u32 = 2_000;
 
+/// The position of a log entry. In this example, entry N has the time N ms after noon.
 fn at(index: u64) -> LedgerPosition {
     LedgerPosition { index, time_ms: NOON + index }
 }
@@ -67,7 +72,8 @@ fn example_frames() -> Vec<(&'static str, Vec<u8>)> {
     frames
 }
 
-/// The frames since version 1 of the protocol. They must not change.
+/// The *golden* frames: the expected bytes of each frame, by name. They define version 1 of the
+/// protocol, and must not change.
 const GOLDEN: &[(&str, &str)] = &[
     (
         "hello",

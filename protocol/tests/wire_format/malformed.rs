@@ -206,14 +206,14 @@ fn a_body_must_have_the_length_of_its_items() {
 
 #[test]
 fn budgets_beyond_the_limit_are_refused() {
-    for (budget_ms, sound) in
+    for (budget_ms, is_valid) in
         [(0, true), (BUDGET_MS_MAX, true), (BUDGET_MS_MAX + 1, false), (u32::MAX, false)]
     {
         let result = check(&frame_with_checksum(FrameKind::Confirm, 1, budget_ms, &[0; 24]));
         let refused = DecodeError::BudgetTooLong { got: budget_ms, limit: BUDGET_MS_MAX };
         assert_eq!(
             result.map(|header| header.unwrap().budget_ms),
-            if sound { Ok(budget_ms) } else { Err(refused) }
+            if is_valid { Ok(budget_ms) } else { Err(refused) }
         );
     }
 }
@@ -351,11 +351,11 @@ proptest! {
     fn arbitrary_bodies_with_a_valid_header_never_panic(
         kind in proptest::sample::select(FrameKind::ALL.to_vec()),
         body in proptest::collection::vec(any::<u8>(), 0..2048),
-        lie in any::<u16>(),
+        random_count in any::<u16>(),
     ) {
         let body = &body[..body.len().min(kind.body_len_max())];
-        let honest = body.len() / kind.item_len().unwrap_or(usize::MAX);
-        for count in [honest as u16, lie] {
+        let real_count = body.len() / kind.item_len().unwrap_or(usize::MAX);
+        for count in [real_count as u16, random_count] {
             let frame = frame_with_checksum(kind, count, 0, body);
             if check(&frame).is_ok() {
                 let _ = read(kind, body);

@@ -1,4 +1,5 @@
-//! Merges the events of a batch into one [`Order`] for each reservation.
+//! Merges the events of a batch into one [`Order`] for each reservation. This is a fold in the
+//! sense of `Iterator::fold`, and is not related to the ledger's folding of old reservations.
 //!
 //! The event with the highest sequence determines the state. An earlier event only adds the
 //! deadline and the reservation time, even if it arrives later. So the result does not depend on
@@ -64,9 +65,10 @@ pub(super) fn fold_events(events: &[EventView]) -> Vec<Order> {
             Entry::Occupied(slot) => {
                 let existing: &mut Order = &mut orders[*slot.get()];
                 if existing.state == OrderState::Sold && order.sequence > existing.sequence {
-                    // The id of a sold order was used again, so both orders are kept. PostgreSQL
-                    // refuses the statement, because it would change one row twice. The sink then
-                    // splits the batch until it has found the event to refuse.
+                    // A new reservation has reused the id of a sold order, and must not overwrite
+                    // this order. So the result contains both. PostgreSQL then refuses the
+                    // statement, because it would change one row twice. The sink then splits the
+                    // batch until it has found the event to refuse.
                     orders.push(order);
                 } else {
                     *existing = merge(existing, &order);

@@ -23,7 +23,8 @@ pub use row::{Order, OrderState};
 /// The default name of the table.
 pub const TABLE_DEFAULT: &str = "sluice_orders";
 
-/// The cause of a dead letter whose event would overwrite a sold order.
+/// The cause of a dead letter whose event would overwrite a sold order. The number is that of
+/// HTTP's `409 Conflict`.
 pub const CAUSE_REUSED_ID: u32 = 409;
 
 /// An [`EventHandler`] that stores the latest state of each reservation in one row.

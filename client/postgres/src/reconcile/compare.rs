@@ -72,13 +72,15 @@ impl<F: FnMut(&Finding)> OrderComparison<F> {
         }
         self.report.folded.retain(|product, FoldedComparison { server, table }| {
             let began_after = self.began_after[partition_of(*product) as usize];
+            // If the sink has received all folded orders of the product, the sums can be compared.
             if server.first_sequence > began_after {
                 return true;
             }
             if server.last_sequence <= began_after && table.reservations == 0 {
                 self.report.before_start += server.reservations;
             } else {
-                // The table should have some of these orders, but the sums do not say which.
+                // The sink started after the first of these orders. So the table can have only a
+                // part of them, and the server's sums do not say which part.
                 self.report.folded_not_compared.push(*product);
             }
             false
@@ -86,8 +88,8 @@ impl<F: FnMut(&Finding)> OrderComparison<F> {
         self.report
     }
 
-    /// Counts an order that the table does not have, and reports it if the sink received its
-    /// events.
+    /// Counts an order that the table does not have. Reports it as missing, unless its last event
+    /// was before the start of the sink.
     fn add_missing(&mut self, entry: StatementEntry) {
         if entry.sequence <= self.began_after[partition_of(entry.product) as usize] {
             self.report.before_start += 1;
@@ -98,8 +100,9 @@ impl<F: FnMut(&Finding)> OrderComparison<F> {
         (self.on_finding)(&Finding::Missing(entry));
     }
 
-    /// Counts an order that the server does not have, and reports it if the server cannot have
-    /// forgotten it.
+    /// Handles a row that has no entry in the stock statement. If the server may have folded the
+    /// order, the row is added to the table's sums of folded orders. If the server may have
+    /// forgotten the order, the row is only counted. Otherwise it is reported as extra.
     fn add_extra(&mut self, row: &Order) {
         if let Some(folded) = self.report.folded.get_mut(&row.product)
             && row.state == OrderState::Sold
@@ -308,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn folded_orders_that_cannot_be_compared_are_not_equal() {
+    fn folded_orders_that_cannot_be_compared_do_not_count_as_equal() {
         let mut server = FoldedSales::default();
         server.add(2, 1, 101);
         server.add(2, 2, 103);

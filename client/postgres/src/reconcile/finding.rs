@@ -140,9 +140,9 @@ pub struct ReconcileReport {
     /// The number of cancelled and expired rows that the server has forgotten. They have no units,
     /// and cannot be compared.
     pub forgotten: u64,
-    /// In each partition, the sink started after some sequence. This is the highest of them. Orders
-    /// whose last event was before the start in their partition were not compared. 0 means that all
-    /// orders were compared.
+    /// The sequence after which the sink started. If it differs between partitions, this is the
+    /// highest one. Orders whose last event was before the start in their partition were not
+    /// compared. 0 means that all orders were compared.
     pub began_after: u64,
     /// The number of orders that were not compared, because their last event was before the start
     /// of the sink.
@@ -153,7 +153,8 @@ pub struct ReconcileReport {
     /// in `before_start` or `folded_not_compared` instead.
     pub folded: BTreeMap<ProductId, FoldedComparison>,
     /// The products whose sums of folded orders mix orders from before and after the start of the
-    /// sink. The table may lack some of the later ones, so the report is not equal.
+    /// sink. These sums cannot be compared. The table may lack some of the later orders, so
+    /// `is_equal` returns `false`.
     pub folded_not_compared: Vec<ProductId>,
     /// The cursor of each partition of the table.
     pub cursors: [u64; PARTITIONS as usize],

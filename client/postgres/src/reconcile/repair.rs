@@ -3,9 +3,9 @@
 //!
 //! First it locks all cursors of the group, so the sink cannot write until the transaction ends.
 //! Then it checks the partitions whose rows it will write. If the sink has received events of these
-//! partitions after the comparison, nothing is written. Each row is built from the last event of
-//! its reservation. Columns that this event does not contain, such as the reservation time of a
-//! sold order, keep their values.
+//! partitions after the comparison, the findings may be out of date, and nothing is written. Each
+//! row is built from the last event of its reservation. Columns that this event does not contain,
+//! such as the reservation time of a sold order, keep their values.
 //!
 //! Deliberately not here: the decision to repair.
 
@@ -90,7 +90,8 @@ impl TableRepair {
             return Err(ReconcileError::TableChanged);
         }
         // An id that is not a UUID of version 7 contains no time, and can be used again. An older
-        // sold row with such an id may belong to another order, so it is not overwritten.
+        // sold row with such an id may belong to another order, so it is not overwritten. The 15th
+        // character of a UUID's text is its version.
         let upsert = format!(
             "INSERT INTO {} AS o ({COLUMNS}) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) \
              ON CONFLICT (reservation) DO UPDATE SET product = excluded.product, user_id = excluded.user_id, \

@@ -15,7 +15,7 @@ use super::error::ReconcileError;
 /// How long one read of the stream waits for new events.
 const TAIL_WAIT: Duration = Duration::from_secs(1);
 
-/// The memory for each reservation, as the module [`crate::reconcile`] documents it.
+/// Checks the 64 bytes for each reservation that the documentation of [`crate::reconcile`] states.
 const _: () = assert!(size_of::<StatementEntry>() == 64);
 
 /// A stock statement, as [`sluice_client::statement::encoding::read_statement`] returns it.
@@ -29,8 +29,9 @@ pub struct StockStatement {
     pub entries: Vec<StatementEntry>,
 }
 
-/// Applies the events after the stock statement to it, in each partition up to its cursor. Returns
-/// the resulting reservations, sorted by id, and the totals.
+/// Brings the stock statement up to date: applies the later events of each partition, up to the
+/// partition's entry in `cursors`. Returns the resulting reservations, sorted by id, and the
+/// totals.
 pub(super) async fn entries_as_of(
     client: &Client,
     statement: StockStatement,

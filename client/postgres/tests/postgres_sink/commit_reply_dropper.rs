@@ -17,30 +17,30 @@ const PORT: u16 = 5432;
 pub(crate) struct CommitReplyDropper {
     folder: TempDir,
     /// The number of commits whose replies were dropped.
-    pub(crate) cuts: Arc<AtomicUsize>,
+    pub(crate) dropped_replies: Arc<AtomicUsize>,
     task: JoinHandle<()>,
 }
 
 impl CommitReplyDropper {
-    /// Starts the proxy. It drops the reply of every second commit, `cuts_max` times in all.
-    pub(crate) fn open(target: PathBuf, cuts_max: usize) -> Self {
+    /// Starts the proxy. It drops the reply of every second commit, `drops_max` times in all.
+    pub(crate) fn open(target: PathBuf, drops_max: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let listener = UnixListener::bind(folder.path().join(format!(".s.PGSQL.{PORT}"))).unwrap();
-        let cuts = Arc::new(AtomicUsize::new(0));
-        let (counted, commits) = (Arc::clone(&cuts), Arc::new(AtomicUsize::new(0)));
+        let dropped_replies = Arc::new(AtomicUsize::new(0));
+        let (drop_counter, commits) = (Arc::clone(&dropped_replies), Arc::new(AtomicUsize::new(0)));
         let task = tokio::spawn(async move {
-            while let Ok((near, _)) = listener.accept().await {
-                let Ok(far) = UnixStream::connect(&target).await else { continue };
-                tokio::spawn(carry(
-                    near,
-                    far,
+            while let Ok((client, _)) = listener.accept().await {
+                let Ok(postgres) = UnixStream::connect(&target).await else { continue };
+                tokio::spawn(forward(
+                    client,
+                    postgres,
                     Arc::clone(&commits),
-                    Arc::clone(&counted),
-                    cuts_max,
+                    Arc::clone(&drop_counter),
+                    drops_max,
                 ));
             }
         });
-        Self { folder, cuts, task }
+        Self { folder, dropped_replies, task }
     }
 
     pub(crate) fn url(&self) -> String {
@@ -54,38 +54,39 @@ impl Drop for CommitReplyDropper {
     }
 }
 
-async fn carry(
-    mut near: UnixStream,
-    mut far: UnixStream,
+async fn forward(
+    mut client: UnixStream,
+    mut postgres: UnixStream,
     commits: Arc<AtomicUsize>,
-    cuts: Arc<AtomicUsize>,
-    cuts_max: usize,
+    dropped_replies: Arc<AtomicUsize>,
+    drops_max: usize,
 ) {
-    let (mut asked, mut answered) = (vec![0; 1 << 16], vec![0; 1 << 16]);
-    let mut must_cut = false;
+    let (mut request, mut reply) = (vec![0; 1 << 16], vec![0; 1 << 16]);
+    let mut must_drop_reply = false;
     loop {
         tokio::select! {
-            len = near.read(&mut asked) => {
+            len = client.read(&mut request) => {
                 let Ok(len @ 1..) = len else { return };
                 // The client waits for all earlier replies before it commits, so `COMMIT` arrives
                 // in a separate message.
-                if asked[..len].windows(7).any(|word| word == b"COMMIT\0") {
+                if request[..len].windows(7).any(|word| word == b"COMMIT\0") {
                     let nth = commits.fetch_add(1, Ordering::Relaxed);
-                    must_cut = nth % 2 == 1 && cuts.load(Ordering::Relaxed) < cuts_max;
+                    must_drop_reply =
+                        nth % 2 == 1 && dropped_replies.load(Ordering::Relaxed) < drops_max;
                 }
-                if far.write_all(&asked[..len]).await.is_err() {
+                if postgres.write_all(&request[..len]).await.is_err() {
                     return;
                 }
             }
-            len = far.read(&mut answered) => {
+            len = postgres.read(&mut reply) => {
                 let Ok(len @ 1..) = len else { return };
-                if must_cut {
+                if must_drop_reply {
                     // PostgreSQL has replied, so the transaction is committed. The proxy does not
                     // forward the reply.
-                    cuts.fetch_add(1, Ordering::Relaxed);
+                    dropped_replies.fetch_add(1, Ordering::Relaxed);
                     return;
                 }
-                if near.write_all(&answered[..len]).await.is_err() {
+                if client.write_all(&reply[..len]).await.is_err() {
                     return;
                 }
             }

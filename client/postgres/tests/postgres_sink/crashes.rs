@@ -15,7 +15,7 @@ const BATCH: usize = 50;
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
 async fn events_take_effect_once_although_postgresql_is_killed() {
     let mut shop = SinkFixture::open().await;
-    let working = start(shop.sink().batch_max(BATCH));
+    let running_sink = start(shop.sink().batch_max(BATCH));
     let client = shop.client.clone();
     let selling = tokio::spawn(async move { sell(&client, 6_000).await });
     for kill in 1..=4_usize {
@@ -26,9 +26,9 @@ async fn events_take_effect_once_although_postgresql_is_killed() {
         shop.postgres.restart();
     }
     shop.reserved.extend(selling.await.unwrap());
-    shop.agrees().await;
-    shop.each_event_once().await;
-    let counts = working.stop().await;
+    shop.assert_orders_match().await;
+    shop.assert_each_event_applied_once().await;
+    let counts = running_sink.stop().await;
     assert!(
         counts.connection_losses >= 4,
         "the sink did not notice the lost connections: {counts:?}"
@@ -51,29 +51,29 @@ async fn events_take_effect_once_although_both_sinks_crash() {
             member.abort().await;
         }
     }
-    let working = start(shop.sink());
+    let running_sink = start(shop.sink());
     shop.reserved.extend(selling.await.unwrap());
-    shop.agrees().await;
-    shop.each_event_once().await;
-    working.stop().await;
+    shop.assert_orders_match().await;
+    shop.assert_each_event_applied_once().await;
+    running_sink.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
 async fn a_commit_whose_reply_is_lost_is_not_repeated() {
     let mut shop = SinkFixture::open().await;
-    let cutter = CommitReplyDropper::open(shop.postgres.socket(), 12);
+    let proxy = CommitReplyDropper::open(shop.postgres.socket(), 12);
     shop.sell(2_000).await;
     let sink = PostgresSink::new(
         shop.client.consume(GROUP),
-        cutter.url().parse().unwrap(),
+        proxy.url().parse().unwrap(),
         AuditedOrdersTable::default(),
     );
-    let working = start(sink.batch_max(BATCH));
-    shop.agrees().await;
-    shop.each_event_once().await;
-    let counts = working.stop().await;
-    assert_eq!(cutter.cuts.load(Ordering::Relaxed), 12);
+    let running_sink = start(sink.batch_max(BATCH));
+    shop.assert_orders_match().await;
+    shop.assert_each_event_applied_once().await;
+    let counts = running_sink.stop().await;
+    assert_eq!(proxy.dropped_replies.load(Ordering::Relaxed), 12);
     assert!(counts.repeated >= 12, "committed events were not recognised: {counts:?}");
 }
 
@@ -81,9 +81,9 @@ async fn a_commit_whose_reply_is_lost_is_not_repeated() {
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
 async fn a_session_that_hangs_in_its_transaction_does_not_stop_the_sink() {
     let mut shop = SinkFixture::open().await;
-    let working = start(shop.sink());
+    let running_sink = start(shop.sink());
     shop.sell(100).await;
-    shop.agrees().await;
+    shop.assert_orders_match().await;
     // Simulates a member that hangs in its transaction: this session locks the cursor rows of all
     // partitions and stays idle.
     let idle = shop.connect().await;
@@ -93,7 +93,7 @@ async fn a_session_that_hangs_in_its_transaction_does_not_stop_the_sink() {
     .await
     .unwrap();
     shop.sell(100).await;
-    shop.agrees().await;
-    shop.each_event_once().await;
-    working.stop().await;
+    shop.assert_orders_match().await;
+    shop.assert_each_event_applied_once().await;
+    running_sink.stop().await;
 }

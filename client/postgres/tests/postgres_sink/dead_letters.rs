@@ -16,7 +16,7 @@ use sluice_testkit::until;
 use crate::fixture::{GROUP, SinkFixture, append_to_audit_table, create_audit_table, start};
 
 /// The user whose reservations the handler refuses.
-const UNWANTED: u64 = 666_666;
+const REFUSED_USER: u64 = 666_666;
 
 /// How the handler refuses an event.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -24,7 +24,7 @@ enum RefusalKind {
     /// A statement fails, as it would with a violated constraint.
     Constraint,
     /// A statement fails, and the handler ignores the error.
-    Hidden,
+    IgnoredError,
     /// The handler returns an error.
     HandlerError,
     /// The handler panics.
@@ -35,7 +35,7 @@ enum RefusalKind {
 struct RefusingHandler {
     kind: RefusalKind,
     refuses: Arc<AtomicBool>,
-    refused: Arc<AtomicUsize>,
+    refusal_count: Arc<AtomicUsize>,
 }
 
 impl EventHandler for RefusingHandler {
@@ -49,13 +49,13 @@ impl EventHandler for RefusingHandler {
         transaction: &Transaction<'_>,
         events: &[EventView],
     ) -> Result<(), EventHandlerError> {
-        let is_unwanted =
-            |event: &EventView| event.user.0 == UNWANTED && event.kind == EventKind::Reserved;
-        if self.refuses.load(Ordering::Relaxed) && events.iter().any(is_unwanted) {
-            self.refused.fetch_add(1, Ordering::Relaxed);
+        let is_refused =
+            |event: &EventView| event.user.0 == REFUSED_USER && event.kind == EventKind::Reserved;
+        if self.refuses.load(Ordering::Relaxed) && events.iter().any(is_refused) {
+            self.refusal_count.fetch_add(1, Ordering::Relaxed);
             match self.kind {
                 RefusalKind::Constraint => drop(transaction.execute("SELECT 1 / 0", &[]).await?),
-                RefusalKind::Hidden => {
+                RefusalKind::IgnoredError => {
                     assert!(transaction.execute("SELECT 1 / 0", &[]).await.is_err());
                 }
                 RefusalKind::HandlerError => {
@@ -66,7 +66,7 @@ impl EventHandler for RefusingHandler {
                 }
                 RefusalKind::Panic => panic!("not wanted"),
             }
-            if self.kind == RefusalKind::Hidden {
+            if self.kind == RefusalKind::IgnoredError {
                 return Ok(());
             }
         }
@@ -76,42 +76,43 @@ impl EventHandler for RefusingHandler {
 
 struct RefusalFixture {
     shop: SinkFixture,
-    is_picky: Arc<AtomicBool>,
-    refused: Arc<AtomicUsize>,
+    refuses: Arc<AtomicBool>,
+    refusal_count: Arc<AtomicUsize>,
 }
 
 impl RefusalFixture {
     async fn begin() -> Self {
-        let (is_picky, refused) = (Arc::new(AtomicBool::new(true)), Arc::default());
-        Self { shop: SinkFixture::open().await, is_picky, refused }
+        let (refuses, refusal_count) = (Arc::new(AtomicBool::new(true)), Arc::default());
+        Self { shop: SinkFixture::open().await, refuses, refusal_count }
     }
 
-    fn sink(&self, way: RefusalKind, attempts_max: u32) -> PostgresSink<RefusingHandler> {
-        let picky = RefusingHandler {
-            kind: way,
-            refuses: Arc::clone(&self.is_picky),
-            refused: Arc::clone(&self.refused),
+    fn sink(&self, refusal_kind: RefusalKind, attempts_max: u32) -> PostgresSink<RefusingHandler> {
+        let handler = RefusingHandler {
+            kind: refusal_kind,
+            refuses: Arc::clone(&self.refuses),
+            refusal_count: Arc::clone(&self.refusal_count),
         };
-        let consumer = self.shop.client.consume(GROUP).settings(SinkFixture::terms(attempts_max));
-        PostgresSink::new(consumer, self.shop.config(), picky)
+        let consumer =
+            self.shop.client.consume(GROUP).settings(SinkFixture::group_settings(attempts_max));
+        PostgresSink::new(consumer, self.shop.config(), handler)
     }
 
     /// Returns the sequences of the skipped events, and the cursor of the product's partition.
-    async fn noted(&self, product: u64) -> (Vec<u64>, u64) {
+    async fn skipped_and_cursor(&self, product: u64) -> (Vec<u64>, u64) {
         let mut client = self.shop.connect().await;
         let table = TableName::new("sluice_orders");
         let snapshot =
             read_snapshot(&mut client, &SinkTables::default(), &table, GROUP).await.unwrap();
-        let undone = snapshot.skipped.iter().map(|undone| undone.sequence).collect();
-        (undone, snapshot.done_through[partition_of(product.into()) as usize])
+        let skipped = snapshot.skipped.iter().map(|skipped| skipped.sequence).collect();
+        (skipped, snapshot.done_through[partition_of(product.into()) as usize])
     }
 
-    async fn dead(&self) -> Vec<u64> {
-        dead(&self.shop.client).await
+    async fn dead_letter_sequences(&self) -> Vec<u64> {
+        dead_letter_sequences(&self.shop.client).await
     }
 }
 
-async fn dead(client: &Client) -> Vec<u64> {
+async fn dead_letter_sequences(client: &Client) -> Vec<u64> {
     let letters = client.dead_letters(GROUP, 0).await.unwrap().unwrap_or_default();
     letters.iter().map(|letter| letter.sequence).collect()
 }
@@ -119,59 +120,59 @@ async fn dead(client: &Client) -> Vec<u64> {
 /// Sells before and after a refused reservation, in its partition and in others. The refused event
 /// becomes a dead letter. It is redriven once while the handler still refuses it, and once after
 /// the handler accepts it. At the end all events are delivered again.
-async fn check_that_a_refused_event_is_redriven(way: RefusalKind) {
-    let mut scene = RefusalFixture::begin().await;
-    scene.shop.sell(100).await;
-    let unwanted = scene.shop.reserve(5, UNWANTED, 1).await;
-    scene.shop.sell(100).await;
-    let sequence = scene.shop.client.reservation(unwanted).await.unwrap().unwrap().sequence;
-    let working = start(scene.sink(way, 3));
-    let last = scene.shop.caught_up().await;
-    assert_eq!(scene.dead().await, [sequence]);
-    let taken = scene.shop.applied_events().await;
-    assert_eq!(taken.len() as u64, last - 1, "all events except the refused one took effect");
-    assert!(taken.iter().all(|(taken, _)| *taken != sequence));
-    let (undone, cursor) = scene.noted(5).await;
-    assert_eq!(undone, [sequence]);
+async fn check_that_a_refused_event_is_redriven(refusal_kind: RefusalKind) {
+    let mut fixture = RefusalFixture::begin().await;
+    fixture.shop.sell(100).await;
+    let unwanted = fixture.shop.reserve(5, REFUSED_USER, 1).await;
+    fixture.shop.sell(100).await;
+    let sequence = fixture.shop.client.reservation(unwanted).await.unwrap().unwrap().sequence;
+    let running_sink = start(fixture.sink(refusal_kind, 3));
+    let last = fixture.shop.wait_until_caught_up().await;
+    assert_eq!(fixture.dead_letter_sequences().await, [sequence]);
+    let applied = fixture.shop.applied_events().await;
+    assert_eq!(applied.len() as u64, last - 1, "all events except the refused one took effect");
+    assert!(applied.iter().all(|(applied, _)| *applied != sequence));
+    let (skipped, cursor) = fixture.skipped_and_cursor(5).await;
+    assert_eq!(skipped, [sequence]);
     assert!(cursor > sequence, "the cursor of its partition moved beyond it");
 
-    let refused = scene.refused.load(Ordering::Relaxed);
-    redrive(&scene, sequence).await;
+    let refusal_count = fixture.refusal_count.load(Ordering::Relaxed);
+    redrive(&fixture, sequence).await;
     until("the event to be refused again", async || {
-        scene.refused.load(Ordering::Relaxed) > refused
+        fixture.refusal_count.load(Ordering::Relaxed) > refusal_count
     })
     .await;
-    until("the event to be a dead letter again", async || letter_rests(&scene, sequence).await)
+    until("the event to be a dead letter again", async || is_parked(&fixture, sequence).await)
         .await;
-    assert_eq!(scene.noted(5).await.0, [sequence]);
+    assert_eq!(fixture.skipped_and_cursor(5).await.0, [sequence]);
 
-    scene.is_picky.store(false, Ordering::Relaxed);
-    redrive(&scene, sequence).await;
-    until("the event to succeed", async || scene.dead().await.is_empty()).await;
-    let (undone, later_cursor) = scene.noted(5).await;
-    assert!(undone.is_empty(), "the event took effect");
+    fixture.refuses.store(false, Ordering::Relaxed);
+    redrive(&fixture, sequence).await;
+    until("the event to succeed", async || fixture.dead_letter_sequences().await.is_empty()).await;
+    let (skipped, later_cursor) = fixture.skipped_and_cursor(5).await;
+    assert!(skipped.is_empty(), "the event took effect");
     assert!(later_cursor >= cursor, "the cursor never moves back");
-    let counts = working.stop().await;
+    let counts = running_sink.stop().await;
     assert!(counts.parked >= 1 && counts.refused_deliveries >= 3, "{counts:?}");
 
     // All events are delivered again, including the former dead letter. None of them takes effect
     // twice.
-    assert!(scene.shop.client.seek_group(GROUP, 0).await.unwrap().is_done());
-    let working = start(scene.sink(way, 3));
-    scene.shop.caught_up().await;
-    let counts = working.stop().await;
+    assert!(fixture.shop.client.seek_group(GROUP, 0).await.unwrap().is_done());
+    let running_sink = start(fixture.sink(refusal_kind, 3));
+    fixture.shop.wait_until_caught_up().await;
+    let counts = running_sink.stop().await;
     assert_eq!((counts.events, counts.repeated), (0, last), "{counts:?}");
-    assert_eq!(scene.shop.applied_events().await.len() as u64, last);
+    assert_eq!(fixture.shop.applied_events().await.len() as u64, last);
 }
 
-async fn redrive(scene: &RefusalFixture, sequence: u64) {
-    let outcome = scene.shop.client.redrive(GROUP, sequence).await.unwrap();
+async fn redrive(fixture: &RefusalFixture, sequence: u64) {
+    let outcome = fixture.shop.client.redrive(GROUP, sequence).await.unwrap();
     assert!(matches!(outcome, DeadLetterOutcome::Done { .. }), "{outcome:?}");
 }
 
 /// Returns whether the event is a dead letter that is not being redriven.
-async fn letter_rests(scene: &RefusalFixture, sequence: u64) -> bool {
-    let letters = scene.shop.client.dead_letters(GROUP, 0).await.unwrap().unwrap();
+async fn is_parked(fixture: &RefusalFixture, sequence: u64) -> bool {
+    let letters = fixture.shop.client.dead_letters(GROUP, 0).await.unwrap().unwrap();
     letters.iter().any(|letter| letter.sequence == sequence && !letter.is_redriven)
 }
 
@@ -184,7 +185,7 @@ async fn an_event_that_violates_a_constraint_is_redriven() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
 async fn an_event_whose_failed_statement_is_ignored_is_redriven() {
-    check_that_a_refused_event_is_redriven(RefusalKind::Hidden).await;
+    check_that_a_refused_event_is_redriven(RefusalKind::IgnoredError).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -212,50 +213,53 @@ async fn later_events_in_the_next_batch_wait_for_a_refused_event() {
 }
 
 async fn check_that_later_events_wait(batch_max: usize) {
-    let mut scene = RefusalFixture::begin().await;
-    let unwanted = scene.shop.reserve(5, UNWANTED, 1).await;
-    let later = scene.shop.reserve(5, 1, 1).await;
-    let elsewhere = scene.shop.reserve(6, 1, 1).await;
+    let mut fixture = RefusalFixture::begin().await;
+    let unwanted = fixture.shop.reserve(5, REFUSED_USER, 1).await;
+    let later = fixture.shop.reserve(5, 1, 1).await;
+    let in_other_partition = fixture.shop.reserve(6, 1, 1).await;
     assert_ne!(partition_of(5.into()), partition_of(6.into()));
-    let sequence = async |id| scene.shop.client.reservation(id).await.unwrap().unwrap().sequence;
-    let [unwanted, later, elsewhere] =
-        [sequence(unwanted).await, sequence(later).await, sequence(elsewhere).await];
-    let working = start(scene.sink(RefusalKind::Constraint, 0).batch_max(batch_max));
-    let has = async |sequence| {
-        scene.shop.applied_events().await.iter().any(|(taken, _)| *taken == sequence)
+    let sequence = async |id| fixture.shop.client.reservation(id).await.unwrap().unwrap().sequence;
+    let [unwanted, later, in_other_partition] =
+        [sequence(unwanted).await, sequence(later).await, sequence(in_other_partition).await];
+    let running_sink = start(fixture.sink(RefusalKind::Constraint, 0).batch_max(batch_max));
+    let is_applied = async |sequence| {
+        fixture.shop.applied_events().await.iter().any(|(applied, _)| *applied == sequence)
     };
     until("the other event", async || {
-        scene.shop.applied_event_count().await > 0 && has(elsewhere).await
+        fixture.shop.applied_event_count().await > 0 && is_applied(in_other_partition).await
     })
     .await;
-    let refused = scene.refused.load(Ordering::Relaxed);
-    until("more attempts", async || scene.refused.load(Ordering::Relaxed) > refused + 3).await;
-    assert!(!has(later).await && !has(unwanted).await);
-    scene.is_picky.store(false, Ordering::Relaxed);
-    // `each_event_once` also checks the order.
-    scene.shop.each_event_once().await;
-    working.stop().await;
+    let refusal_count = fixture.refusal_count.load(Ordering::Relaxed);
+    until("more attempts", async || {
+        fixture.refusal_count.load(Ordering::Relaxed) > refusal_count + 3
+    })
+    .await;
+    assert!(!is_applied(later).await && !is_applied(unwanted).await);
+    fixture.refuses.store(false, Ordering::Relaxed);
+    // `assert_each_event_applied_once` also checks the order.
+    fixture.shop.assert_each_event_applied_once().await;
+    running_sink.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
 async fn a_dead_letter_does_not_count_as_applied_after_a_crash() {
-    let mut scene = RefusalFixture::begin().await;
-    let unwanted = scene.shop.reserve(5, UNWANTED, 1).await;
-    let sequence = scene.shop.client.reservation(unwanted).await.unwrap().unwrap().sequence;
+    let mut fixture = RefusalFixture::begin().await;
+    let unwanted = fixture.shop.reserve(5, REFUSED_USER, 1).await;
+    let sequence = fixture.shop.client.reservation(unwanted).await.unwrap().unwrap().sequence;
     // With one attempt, the event becomes a dead letter at once. The sink that refused it crashes
     // before it does anything else.
-    let first = start(scene.sink(RefusalKind::Constraint, 1));
-    until("the dead letter", async || scene.dead().await == [sequence]).await;
+    let first = start(fixture.sink(RefusalKind::Constraint, 1));
+    until("the dead letter", async || fixture.dead_letter_sequences().await == [sequence]).await;
     first.abort().await;
-    scene.shop.reserve(5, 1, 1).await;
-    scene.is_picky.store(false, Ordering::Relaxed);
-    let second = start(scene.sink(RefusalKind::Constraint, 1));
-    let last = scene.shop.caught_up().await;
-    assert_eq!(scene.shop.applied_events().await.len() as u64, last - 1);
-    redrive(&scene, sequence).await;
-    until("the event to succeed", async || scene.dead().await.is_empty()).await;
-    assert_eq!(scene.shop.applied_events().await.len() as u64, last);
-    assert_eq!(scene.noted(5).await.0, [0_u64; 0]);
+    fixture.shop.reserve(5, 1, 1).await;
+    fixture.refuses.store(false, Ordering::Relaxed);
+    let second = start(fixture.sink(RefusalKind::Constraint, 1));
+    let last = fixture.shop.wait_until_caught_up().await;
+    assert_eq!(fixture.shop.applied_events().await.len() as u64, last - 1);
+    redrive(&fixture, sequence).await;
+    until("the event to succeed", async || fixture.dead_letter_sequences().await.is_empty()).await;
+    assert_eq!(fixture.shop.applied_events().await.len() as u64, last);
+    assert_eq!(fixture.skipped_and_cursor(5).await.0, [0_u64; 0]);
     second.stop().await;
 }

@@ -34,7 +34,7 @@ pub(crate) const EXPIRING_PRODUCT: u64 = 1_000;
 const CALLS: usize = 400;
 
 /// A server, a PostgreSQL and a client. Sell with [`Self::sell`], run a sink, and then call
-/// [`Self::agrees`].
+/// [`Self::assert_orders_match`].
 pub(crate) struct SinkFixture {
     _server: TestServer,
     pub(crate) postgres: PostgresServer,
@@ -56,8 +56,14 @@ impl SinkFixture {
         for product in 1..=PRODUCTS {
             assert!(client.put_product(product, 1_000_000, terms).await.unwrap().is_done());
         }
-        let fleeting = SaleTerms { hold_ms: 100, ..terms };
-        assert!(client.put_product(EXPIRING_PRODUCT, 1_000_000, fleeting).await.unwrap().is_done());
+        let short_hold_terms = SaleTerms { hold_ms: 100, ..terms };
+        assert!(
+            client
+                .put_product(EXPIRING_PRODUCT, 1_000_000, short_hold_terms)
+                .await
+                .unwrap()
+                .is_done()
+        );
         Self { _server: server, postgres, client, reserved: Vec::new() }
     }
 
@@ -76,8 +82,8 @@ impl SinkFixture {
         id
     }
 
-    /// Makes `count` reservations. One quarter is confirmed, one cancelled, one stays held, and one
-    /// expires.
+    /// Makes `count` reservations. They are divided equally among four results: confirmed,
+    /// cancelled, still held, and expired.
     pub(crate) async fn sell(&mut self, count: u64) {
         self.reserved.extend(sell(&self.client, count).await);
     }
@@ -98,7 +104,7 @@ impl SinkFixture {
     }
 
     /// Waits until the group has acknowledged all events. Returns the last sequence.
-    pub(crate) async fn caught_up(&self) -> u64 {
+    pub(crate) async fn wait_until_caught_up(&self) -> u64 {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let last = self.client.stream_bounds().await.unwrap().last;
@@ -132,14 +138,14 @@ impl SinkFixture {
     }
 
     /// Checks that each reservation is one order, in the state that the server reports.
-    pub(crate) async fn agrees(&self) {
+    pub(crate) async fn assert_orders_match(&self) {
         let held = async || self.client.product(EXPIRING_PRODUCT).await.unwrap().unwrap().held;
         until("the short holds to expire", async || held().await == 0).await;
-        self.caught_up().await;
+        self.wait_until_caught_up().await;
         let orders = self.orders().await;
         assert_eq!(orders.len(), self.reserved.len(), "each reservation is one order");
         for id in &self.reserved {
-            let known = self.client.reservation(*id).await.unwrap().unwrap();
+            let on_server = self.client.reservation(*id).await.unwrap().unwrap();
             let order = &orders[id];
             let state = match order.state {
                 OrderState::Held => ReservationState::Held,
@@ -147,26 +153,35 @@ impl SinkFixture {
                 OrderState::Cancelled => ReservationState::Cancelled,
                 OrderState::Expired => ReservationState::Expired,
             };
-            let here = (state, order.product, order.user, order.quantity, order.sequence);
+            let in_table = (state, order.product, order.user, order.quantity, order.sequence);
             assert_eq!(
-                here,
-                (known.state, known.product, known.user, known.quantity.into(), known.sequence)
+                in_table,
+                (
+                    on_server.state,
+                    on_server.product,
+                    on_server.user,
+                    on_server.quantity.into(),
+                    on_server.sequence
+                )
             );
             let reason =
-                (known.state == ReservationState::Cancelled).then_some(known.reason.into());
+                (on_server.state == ReservationState::Cancelled).then_some(on_server.reason.into());
             assert_eq!(order.reason, reason, "{id}");
-            assert!(known.deadline_ms == 0 || order.deadline_ms == Some(known.deadline_ms), "{id}");
+            assert!(
+                on_server.deadline_ms == 0 || order.deadline_ms == Some(on_server.deadline_ms),
+                "{id}"
+            );
         }
     }
 
     /// Checks that each event has taken effect exactly once, and that the events of each partition
     /// were applied in order.
-    pub(crate) async fn each_event_once(&self) {
-        let last = self.caught_up().await;
-        let taken = self.applied_events().await;
-        let mut sequences: Vec<u64> = taken.iter().map(|(sequence, _)| *sequence).collect();
+    pub(crate) async fn assert_each_event_applied_once(&self) {
+        let last = self.wait_until_caught_up().await;
+        let applied = self.applied_events().await;
+        let mut sequences: Vec<u64> = applied.iter().map(|(sequence, _)| *sequence).collect();
         let mut last_sequences = [0; 64];
-        for (sequence, product) in &taken {
+        for (sequence, product) in &applied {
             let previous = &mut last_sequences[partition_of((*product).into()) as usize];
             assert!(
                 *previous < *sequence,
@@ -178,7 +193,7 @@ impl SinkFixture {
         assert!(
             sequences.iter().copied().eq(1..=last),
             "expected each of {last} events once, got {} events",
-            taken.len()
+            applied.len()
         );
     }
 
@@ -198,9 +213,9 @@ impl SinkFixture {
         row.get::<_, i64>(0) as usize
     }
 
-    /// Group terms under which an event becomes a dead letter after this many failed deliveries.
+    /// Group settings with which an event becomes a dead letter after this many failed deliveries.
     /// Retries follow at once.
-    pub(crate) fn terms(attempts_max: u32) -> GroupSettings {
+    pub(crate) fn group_settings(attempts_max: u32) -> GroupSettings {
         GroupSettings {
             attempts_max,
             retry_delay_ms: 1,
@@ -221,8 +236,8 @@ async fn reserve(client: &Client, product: u64, user: u64, quantity: u32) -> Res
 pub(crate) async fn sell(client: &Client, count: u64) -> Vec<ReservationId> {
     let mut sold = Vec::new();
     let all: Vec<u64> = (0..count).collect();
-    for some in all.chunks(CALLS) {
-        let orders = some.iter().map(|nth| async move {
+    for chunk in all.chunks(CALLS) {
+        let orders = chunk.iter().map(|nth| async move {
             let product = if nth % 4 == 3 { EXPIRING_PRODUCT } else { 1 + nth % PRODUCTS };
             let id = reserve(client, product, *nth, 1 + (*nth % 3) as u32).await;
             match nth % 4 {

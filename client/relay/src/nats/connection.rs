@@ -42,7 +42,8 @@ impl NatsConnection {
         }
         let (failure_sender, failure) = watch::channel(None);
         let failure_sender = Arc::new(failure_sender);
-        // At most one reconnect, because `async-nats` reads 0 as "no limit".
+        // The relay wants no reconnects. But `async-nats` reads 0 as "no limit", so 1 is the lowest
+        // possible limit.
         let client = options
             .name("sluice relay")
             .connection_timeout(REQUEST_TIMEOUT)

@@ -1,4 +1,5 @@
-//! The destination: publishes messages, and recovers after an error.
+//! [`NatsDestination`]: publishes messages to a JetStream stream, and connects again after an
+//! error.
 
 use std::time::Duration;
 

@@ -2,9 +2,10 @@
 //! this relay's *source*. The source is the name of the Sluice cluster whose events the relay
 //! copies: see [`HEADER_SOURCE`].
 //!
-//! The leader of the stream answers all these requests. Replicas are not asked, because they can
-//! lag. A deposed leader can still return an old answer. Then NATS refuses the next message that
-//! the relay publishes, and the relay starts again. Deliberately not here: publishing.
+//! NATS can replicate a stream on several of its servers. The relay asks only their leader, because
+//! the others can lag. A server that has just lost the leadership can still return an old answer.
+//! Then NATS refuses the next message that the relay publishes, and the relay starts again.
+//! Deliberately not here: publishing.
 
 use async_nats::jetstream::context::{Context, CreateStreamErrorKind, GetStreamErrorKind};
 use async_nats::jetstream::stream::{Config, Info, RetentionPolicy, StorageType, Stream};
@@ -25,8 +26,8 @@ pub const HEADER_TIME: &str = "Sluice-Time";
 /// The relay searches backwards from the end of the stream for the last message of this source.
 /// This is the maximum number of positions that it checks. The search skips deleted messages and a
 /// few that were published by hand. If it finds no message of this source, the relay refuses the
-/// stream. The only exception is a stream that was searched completely and has no message of any
-/// relay.
+/// stream. There is one exception: if the search has covered the whole stream and found no message
+/// of any relay, the relay treats the stream as empty.
 const SEARCH_MAX: u64 = 1_000;
 
 /// The end of a stream.

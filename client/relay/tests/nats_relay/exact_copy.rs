@@ -22,9 +22,9 @@ async fn each_event_is_published_once_and_acknowledged() {
     shop.sell(2_000).await;
     let last = shop.last().await;
     wait_until_stored(&nats, last).await;
-    let tally = relay.task.stop().await;
+    let counts = relay.task.stop().await;
     assert_eq!(
-        (tally.events, tally.duplicates, tally.gaps, tally.restarts, tally.stored_upto),
+        (counts.events, counts.duplicates, counts.gaps, counts.restarts, counts.stored_upto),
         (last, 0, 0, 0, last)
     );
     assert_eq!(shop.cursor(GROUP_DEFAULT).await, last);
@@ -68,8 +68,8 @@ async fn no_event_is_missing_after_the_broker_was_killed_repeatedly() {
         });
     }
     wait_until_stored(&nats, shop.last().await).await;
-    let tally = relay.task.stop().await;
-    assert!(tally.restarts >= 3, "{tally}");
+    let counts = relay.task.stop().await;
+    assert!(counts.restarts >= 3, "{counts}");
     assert_is_copy(&messages(&stream(&nats).await).await, &shop.events().await);
 }
 
@@ -156,8 +156,8 @@ async fn deleted_messages_at_the_end_of_the_stream_are_published_again() {
     relay.task.stop().await;
     let stream = stream(&nats).await;
     let last = stream.get_info().await.unwrap().state.last_sequence;
-    for place in last - 99..=last {
-        assert!(stream.delete_message(place).await.unwrap());
+    for position in last - 99..=last {
+        assert!(stream.delete_message(position).await.unwrap());
     }
     let relay = RunningRelay::start(Relay::new(shop.client.clone(), destination(&nats)));
     shop.sell(100).await;
@@ -180,8 +180,9 @@ async fn messages_of_other_publishers_are_ignored() {
     }
     shop.sell(100).await;
     wait_until_stored(&nats, shop.last().await).await;
-    let tally = relay.task.stop().await;
-    assert_eq!(tally.restarts, 3);
+    let counts = relay.task.stop().await;
+    // Each of the three other messages took the position that the relay expected to use next.
+    assert_eq!(counts.restarts, 3);
     let mut messages = messages(&stream(&nats).await).await;
     messages.retain(|message| message.subject.as_str() != "sluice.by-hand");
     assert_is_copy(&messages, &shop.events().await);

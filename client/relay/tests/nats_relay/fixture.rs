@@ -92,6 +92,7 @@ impl RelayFixture {
         events
     }
 
+    /// Returns the sequence of the last event on the server.
     pub(crate) async fn last(&self) -> u64 {
         self.client.stream_bounds().await.unwrap().last
     }
@@ -146,7 +147,7 @@ pub(crate) async fn wait_until_stored(nats: &NatsServer, sequence: u64) {
     let jetstream = jetstream(nats).await;
     until("the stream to contain all events", async || {
         let Ok(stream) = jetstream.get_stream("SLUICE").await else { return false };
-        // Messages that were published by hand may follow it.
+        // This subject matches only events, and not the messages that a test has published by hand.
         match stream.get_last_raw_message_by_subject("sluice.*.*").await {
             Ok(message) => sequence_of(&message) >= Some(sequence),
             Err(_) => false,
@@ -167,9 +168,9 @@ pub(crate) fn header<'a>(message: &'a StreamMessage, name: &str) -> Option<&'a s
 pub(crate) async fn messages(stream: &Stream) -> Vec<StreamMessage> {
     let state = stream.get_info().await.unwrap().state;
     let mut messages = Vec::new();
-    for place in state.first_sequence.max(1)..=state.last_sequence {
+    for position in state.first_sequence.max(1)..=state.last_sequence {
         // Deleted messages are skipped.
-        messages.extend(stream.get_raw_message(place).await.ok());
+        messages.extend(stream.get_raw_message(position).await.ok());
     }
     messages
 }

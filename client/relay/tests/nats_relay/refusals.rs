@@ -31,12 +31,12 @@ async fn a_stream_with_unsuitable_settings_is_refused_and_not_changed() {
         (Config { no_ack: true, ..config(&["sluice.>"]) }, "does not acknowledge"),
     ];
     for (config, words) in rows {
-        let made = jetstream.create_stream(config).await.unwrap().cached_info().config.clone();
+        let created = jetstream.create_stream(config).await.unwrap().cached_info().config.clone();
         let relay = RunningRelay::start(Relay::new(shop.client.clone(), destination(&nats)));
         let error = relay.task.failure().await;
         assert!(error.to_string().contains(words), "{error}");
-        let left = stream(&nats).await.get_info().await.unwrap();
-        assert_eq!((left.config, left.state.messages), (made, 0));
+        let info_afterwards = stream(&nats).await.get_info().await.unwrap();
+        assert_eq!((info_afterwards.config, info_afterwards.state.messages), (created, 0));
         jetstream.delete_stream("SLUICE").await.unwrap();
     }
     // The subjects belong to another stream.
@@ -85,9 +85,9 @@ async fn a_stream_of_another_source_or_with_later_events_is_refused() {
 async fn a_rejected_login_is_reported_without_the_password() {
     let shop = RelayFixture::open().await;
     let nats = NatsServer::start_with("authorization { user: shop, password: s3cret }");
-    let at = nats.address();
+    let address = nats.address();
     let as_user = |user: &str| {
-        let target = NatsTarget::parse(&format!("nats://{user}@{at}")).unwrap();
+        let target = NatsTarget::parse(&format!("nats://{user}@{address}")).unwrap();
         Relay::new(shop.client.clone(), NatsDestination::new(target, "shop").unwrap())
     };
     let error = RunningRelay::start(as_user("shop:wr0ng")).task.failure().await;
@@ -103,11 +103,11 @@ async fn a_rejected_login_is_reported_without_the_password() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-async fn a_group_that_selects_events_is_refused() {
+async fn a_group_that_filters_events_is_refused() {
     let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
-    let terms = GroupSettings { kinds: EventKind::Confirmed.bit(), ..GroupSettings::default() };
-    let made = shop.client.put_group("sales", Start::Beginning, &terms).await.unwrap();
-    assert!(matches!(made, GroupOutcome::Done { .. }));
+    let settings = GroupSettings { kinds: EventKind::Confirmed.bit(), ..GroupSettings::default() };
+    let created = shop.client.put_group("sales", Start::Beginning, &settings).await.unwrap();
+    assert!(matches!(created, GroupOutcome::Done { .. }));
     let relay = Relay::new(shop.client.clone(), destination(&nats)).group("sales");
     assert!(matches!(
         RunningRelay::start(relay).task.failure().await,
@@ -120,6 +120,7 @@ async fn a_group_that_selects_events_is_refused() {
 async fn later_events_wait_until_a_dead_letter_is_redriven() {
     let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
     shop.sell(30).await;
+    // Any event in the middle of the stream would do.
     let parked = 40;
     let mut consumer = shop.client.consume(GROUP_DEFAULT).open().await.unwrap();
     loop {

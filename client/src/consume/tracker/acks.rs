@@ -3,9 +3,9 @@
 //!
 //! Each acknowledgement costs the ledger as much as a reservation does. So the consumer sends few
 //! of them: partitions with the same position share one, and partitions with similar positions
-//! share the lowest. A lagging acknowledgement matters only after a crash, because more events are
-//! then delivered again. If the application waits in [`Consumer::flush`](crate::Consumer::flush),
-//! the exact positions are sent.
+//! share the lowest. For example, two partitions at 500 and 502 may both be acknowledged up to 500.
+//! The only cost is that a few more events are delivered again after a crash. If the application
+//! waits in [`Consumer::flush`](crate::Consumer::flush), the exact positions are sent.
 
 use sluice_protocol::Status;
 use sluice_protocol::consumer_request::AckItem;
@@ -127,6 +127,7 @@ impl DeliveryTracker {
     }
 
     fn apply_ack(&mut self, item: &AckItem) {
+        // An acknowledgement without partitions is for one redriven dead letter.
         if item.partitions() == 0 {
             let is_acked = |delivery: &super::OutstandingDelivery| {
                 delivery.sequence() == item.upto() && delivery.is_in(DeliveryState::Done)
@@ -148,11 +149,11 @@ impl DeliveryTracker {
         self.ack_counter.flush_progress.notify_waiters();
     }
 
-    /// Returns whether the server knows everything that can be acknowledged. An event after an
-    /// unprocessed one of the same partition cannot be acknowledged yet.
+    /// Returns whether the server has stored all acknowledgements that can be sent. An event after
+    /// an unprocessed one of the same partition cannot be acknowledged yet.
     pub(crate) fn is_flushed(&mut self) -> bool {
         self.collect_done();
-        !self.partitions.iter().any(super::PartitionTracker::has_unsent_ack)
+        !self.partitions.iter().any(super::PartitionTracker::has_unconfirmed_ack)
             && !self.redriven.iter().any(|delivery| delivery.is_in(DeliveryState::Done))
     }
 

@@ -3,7 +3,7 @@
 //!
 //! After partitions have moved, the consumer reads the stream again from the group's cursor. In the
 //! partitions that it keeps, it skips the events that the application already has. It forgets the
-//! events that the application has not seen yet, because they are delivered again.
+//! fetched events that the application has not seen yet, because the server sends them again.
 
 use sluice_protocol::Status;
 use sluice_protocol::consumer_request::{FetchItem, MemberItem};
@@ -262,7 +262,7 @@ impl DeliveryTracker {
     fn revoke_partition(&mut self, index: usize) {
         let partition = std::mem::take(&mut self.partitions[index]);
         self.outstanding -= partition.outstanding.len();
-        self.has_lost_acks |= partition.has_unsent_ack()
+        self.has_lost_acks |= partition.has_unconfirmed_ack()
             || partition.outstanding.iter().any(|delivery| delivery.is_in(DeliveryState::Done));
         for delivery in &partition.outstanding {
             self.has_revoked_deliveries |= delivery.revoke();

@@ -74,13 +74,15 @@ pub(crate) struct DeliveryTracker {
     redriven: Vec<OutstandingDelivery>,
     /// The redriven dead letters that are not yet delivered.
     redriven_ready: VecDeque<DeliveryEvent>,
-    /// The number of the last redrive that was received. The next fetch requests the later ones.
+    /// The server numbers the redrives of a group. This is the number of the last one that was
+    /// received. The next fetch requests the later ones.
     redriven_upto: u64,
     /// The redriven dead letters that the server has recorded as processed, each with the number of
     /// the last fetch at that time. The reply to this fetch or to an earlier one may still contain
     /// them.
     redriven_acked: Vec<(u64, u64)>,
-    /// The number of outstanding deliveries. The window limits it.
+    /// The number of *outstanding* deliveries: events that were put into a batch for the
+    /// application, and that the tracker has not removed as done yet. `window` is its maximum.
     outstanding: usize,
     /// The number of events that the application has acknowledged since acknowledgements were last
     /// sent.
@@ -94,7 +96,8 @@ pub(crate) struct DeliveryTracker {
     pub(crate) is_assignment_stale: bool,
     /// The number of fetches so far.
     fetch_count: u64,
-    /// The sequence before a damaged event, and whether the application was informed about it.
+    /// The sequence before a damaged event, and whether the application has got an error about this
+    /// damage.
     damaged_after: Option<(u64, bool)>,
     notices: VecDeque<ConsumerNotice>,
     /// The number of gap notices, including those that the application has not received yet.

@@ -2,8 +2,9 @@
 //! delivery, and the position up to which all events are done.
 //!
 //! The events of a partition are in these states, from the lowest sequence to the highest: done,
-//! outstanding, held back, and ready. Ready events were fetched, and wait in a queue that all
-//! partitions share. Deliberately not here: the order between partitions.
+//! outstanding, held back, and ready. Outstanding events were put into a batch for the application.
+//! Ready events were fetched, and wait in a queue that all partitions share. Deliberately not here:
+//! the order between partitions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -158,7 +159,7 @@ impl PartitionTracker {
     }
 
     /// Whether there are done events that the server has not confirmed yet.
-    pub(crate) fn has_unsent_ack(&self) -> bool {
+    pub(crate) fn has_unconfirmed_ack(&self) -> bool {
         self.done_upto > self.acked_upto
     }
 

@@ -1,4 +1,5 @@
-//! Tests of leader detection and of the detection of silent servers.
+//! Tests how the session learns which node is the leader, and since when its server has been
+//! silent.
 
 use super::*;
 

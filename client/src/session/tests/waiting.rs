@@ -96,7 +96,7 @@ fn a_waiting_fetch_counts_as_silence_only_after_its_wait_time() {
 }
 
 #[test]
-fn a_ping_does_not_change_the_start_of_the_silence_of_a_fetch() {
+fn a_ping_does_not_restart_the_silence_while_a_fetch_is_unanswered() {
     let mut fixture = SessionFixture::new();
     let fetched_at = fixture.now;
     let _fetch = fetch(&mut fixture);

@@ -45,7 +45,8 @@ pub struct ProductFinding {
     pub sold: u64,
     /// Units of held reservations, added up over the ids.
     pub held: u64,
-    /// The largest number of units by which the taken units exceeded the stock at any moment.
+    /// The largest number of units by which the held and sold units exceeded the stock at any
+    /// moment.
     pub oversold: u64,
 }
 
@@ -56,7 +57,8 @@ pub struct Findings {
     pub ids: usize,
     /// Answers that were checked.
     pub answers: usize,
-    /// Refusals whose figures were checked against the order of all events.
+    /// Refusals whose figures, such as the number of free units, were checked against the order of
+    /// all events.
     pub refusals: usize,
     /// Contradictions found.
     pub contradiction_count: usize,
@@ -184,7 +186,8 @@ impl AuditLog {
     }
 
     /// Units of holds whose deadline has passed and whose expiry event is not yet written. The
-    /// engine still counts them as held.
+    /// engine reports such an id as expired with sequence 0, but the product still counts its units
+    /// as held.
     fn overdue_held_units(&self, product: ProductId, final_state: &FinalState) -> u64 {
         let requests =
             self.requests.iter().zip(final_state.reservations.iter().map(Option::as_deref));

@@ -76,8 +76,7 @@ impl From<Product> for FinalProduct {
 }
 
 impl FinalProduct {
-    /// The product and its unit counts: everything that an event can change. The read position is
-    /// left out.
+    /// The product and its unit counts. The read position is left out.
     fn units(&self) -> (ProductId, u64, u64, u64, u64) {
         (self.product, self.stock, self.free, self.held, self.sold)
     }
@@ -98,8 +97,9 @@ pub struct FinalState {
 ///
 /// The caller must stop all changes first. Holds that expire during a read cause one more read.
 ///
-/// The condition is equal unit counts, not an equal log index. An idle node writes a time entry
-/// each second, so a long read would never start and end at the same index.
+/// The products count as the same if their unit counts are equal. The log indexes are not compared.
+/// An idle node writes a time entry each second, so a long read would never start and end at the
+/// same index.
 ///
 /// # Errors
 /// No answer came within the client's deadline.

@@ -2,14 +2,17 @@
 //!
 //! Sequences have no gaps, and each event of a sale belongs to an id that the audit knows. So the
 //! answers and the final states give the whole history: when units were taken, and when they were
-//! sold or returned. This allows two checks that no single answer allows:
+//! sold or returned. Units are *taken* while they are held or sold. The history allows two checks
+//! that no single answer allows:
 //!
 //! - At no moment were more units taken than were in stock, or than a user's limit allows.
-//! - The figures in each refusal were true at the log index of the refusal.
+//! - The figures in each refusal, such as the number of free units, were true at the log index of
+//!   the refusal.
 //!
 //! Some events are unknown: the expiry of a hold that was paid late, and the start of a hold whose
-//! answer was lost. Therefore the units taken are kept as a range from a minimum to a maximum. The
-//! check reports a contradiction only if no value in the range explains the answer.
+//! answer was lost. So the history does not know the exact number of taken units, and stores a
+//! minimum and a maximum. The check reports a contradiction only if no value between the two
+//! explains the answer.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -20,7 +23,7 @@ use super::final_state::{FinalReservation, FinalState};
 use super::outcome_claim::OutcomeClaim;
 use super::{AuditLog, AuditedAnswer, AuditedRequest, RequestIndex, RequestPurpose};
 
-/// Units taken, sold and in stock at one moment, or the change of them by one event.
+/// Units taken, sold and in stock at one moment, or the amounts by which one event changes them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct UnitLevels {
     /// The minimum number of units held and sold.
@@ -326,12 +329,14 @@ fn add_reservation_events(
             .then_some((reservation.sequence, reservation.deadline_ms))
     });
     let initial_change = if hold.is_none() { change(0, units, 0) } else { UnitLevels::default() };
-    // A hold may have expired at its deadline. Until the late payment, other users may have taken
-    // its units.
-    let may_be_retaken = hold.is_some_and(|(_, deadline_ms)| reservation.ended_ms >= deadline_ms);
+    // If a reservation was confirmed at or after its deadline, its hold had expired before, and
+    // other users may have had its units in between. The sequence of this expiry is unknown. So
+    // until the confirmation, the units count only towards the maximum.
+    let has_reached_deadline =
+        hold.is_some_and(|(_, deadline_ms)| reservation.ended_ms >= deadline_ms);
     let (sequence, end_index) = (reservation.sequence, end_index(answers));
     match (reservation.state, hold) {
-        (ReservationState::Confirmed, Some((hold_sequence, _))) if may_be_retaken => {
+        (ReservationState::Confirmed, Some((hold_sequence, _))) if has_reached_deadline => {
             add_event(hold_sequence, hold_index, change(0, units, 0));
             add_event(sequence, end_index, change(units, 0, units));
         }

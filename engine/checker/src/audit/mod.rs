@@ -4,8 +4,8 @@
 //! the sale, [`read_final_state`] reads the engine, and [`AuditLog::check`] looks for
 //! contradictions: a reservation that is missing, a refusal that took units, a confirmed sale that
 //! expired, or more units taken at one moment than were in stock. The audit uses only the answers
-//! and the final state. It shares no state with the engine, so an error in the engine cannot also
-//! change the result of the audit.
+//! and the final state. It shares no state with the engine, so a bug in the engine cannot corrupt
+//! the audit's own records.
 //!
 //! A client that is audited must follow one rule. After a definite refusal, or an error that says
 //! "nothing was done", it must use a new id for its next attempt. After a call without an answer,

@@ -27,9 +27,9 @@ pub enum OutcomeClaim {
     Expired { sequence: u64, is_final: bool },
     /// The id changed the stock.
     Applied { sequence: u64, first: bool },
-    /// The id took nothing. Figures are present only if the answer is not a repetition of an
-    /// earlier refusal: for `Insufficient` and `SoldOut` the free and the held units, for
-    /// `LimitReached` the limit and the user's units.
+    /// The id took nothing. For `Insufficient` and `SoldOut`, `figures` contains the free and the
+    /// held units. For `LimitReached`, it contains the limit and the user's units. It is `None` for
+    /// other statuses, and if the answer repeats an earlier refusal.
     Refused { status: Status, figures: Option<(u64, u64)> },
     /// The id has a tombstone: it took nothing and never will.
     Tombstoned,
@@ -61,8 +61,8 @@ impl OutcomeClaim {
     }
 }
 
-/// Stands for answers that a well-formed request never gets. They are recorded as refusals with
-/// [`Status::Invalid`], which the audit always reports.
+/// The status for answers that a well-formed request never gets. Such an answer is recorded as a
+/// refusal with [`Status::Invalid`], which the audit always reports as a contradiction.
 const UNEXPECTED_STATUS: Status = Status::Invalid;
 
 impl From<&ReserveOutcome> for OutcomeClaim {

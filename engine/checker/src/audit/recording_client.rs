@@ -1,7 +1,7 @@
 //! A client that records each of its calls in an audit log.
 //!
 //! Each method returns what the answer says about the id. `None` means that the outcome is unknown.
-//! [`RecordingClient::resolve`] can determine it.
+//! The caller can then learn the outcome with [`RecordingClient::resolve`].
 //!
 //! Deliberately not here: retries. The caller decides on them.
 
@@ -197,8 +197,9 @@ impl RecordingClient {
         Reserve::new(request.product, request.user, request.quantity).with_id(request.id)
     }
 
-    /// Records the result of the first call under an id. If the client did not know the outcome, it
-    /// has sent a resolve, which may have written a tombstone.
+    /// Records the result of the first call under an id. The errors `Aborted` and `Unresolved` mean
+    /// that the client crate got no outcome and then sent a resolve, which may have written a
+    /// tombstone.
     fn record_first(
         &self,
         index: RequestIndex,
@@ -221,8 +222,8 @@ impl RecordingClient {
         Some(claim)
     }
 
-    /// Records the result of a repeated call under an id. An error of this call says nothing about
-    /// the earlier calls, so it leaves no record.
+    /// Records the result of a repeated call under an id. If this call fails without an effect, an
+    /// earlier call may still have taken units. So such an error is not recorded.
     fn record_retry(
         &self,
         index: RequestIndex,

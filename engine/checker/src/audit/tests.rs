@@ -41,6 +41,21 @@ impl SaleFixture {
     /// A sale of three units, of which each user may have one. One unit is sold. One is cancelled
     /// and then sold to another user. One expires and is confirmed late. The other requests are
     /// refused, get a tombstone, or get no answer.
+    ///
+    /// The test cases refer to requests and answers by their positions in the audit log:
+    ///
+    /// | request | answers | outcome                                   |
+    /// |---------|---------|-------------------------------------------|
+    /// | 0       | 0, 1    | held, then confirmed                      |
+    /// | 1       | 2, 3    | held, then cancelled                      |
+    /// | 2       | 4, 5, 6 | held, expired, then confirmed late        |
+    /// | 3       | 7, 8    | held, then confirmed                      |
+    /// | 4       | 9       | `Insufficient`                            |
+    /// | 5       | 10      | `LimitReached`                            |
+    /// | 6       | 11      | tombstone                                 |
+    /// | 7       | 12      | the call failed without an effect         |
+    /// | 8       | none    | the answer was lost, and the hold expired |
+    /// | 9       | 13      | `SoldOut`                                 |
     fn consistent() -> Self {
         let mut sale = Self { log: AuditLog::default(), final_state: FinalState::default() };
         sale.log.add_product(PRODUCT, INITIAL_TERMS);

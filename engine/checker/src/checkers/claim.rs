@@ -125,11 +125,11 @@ impl Claim {
     }
 
     /// Returns why `later` contradicts this claim, or `None` if it does not. `later` must belong to
-    /// the same id and to the same or a higher index. `forgotten` says whether the ledger may have
-    /// forgotten an ended outcome in between, so that the id could be used again.
-    pub fn contradiction_with(&self, later: &Self, forgotten: bool) -> Option<&'static str> {
+    /// the same id and to the same or a higher index. `may_be_forgotten` says whether the ledger
+    /// may have forgotten an ended outcome in between, so that the id could be used again.
+    pub fn contradiction_with(&self, later: &Self, may_be_forgotten: bool) -> Option<&'static str> {
         use ReservationState::{Cancelled, Confirmed, Expired, Held, None as Nothing};
-        if forgotten {
+        if may_be_forgotten {
             return None;
         }
         match (self.state, later.state) {

@@ -14,13 +14,13 @@ use crate::history::RecordedDelivery;
 /// The content of a node's event files when they are opened.
 #[derive(Clone, Copy, Debug)]
 pub struct OpenedEventFiles<'a> {
-    /// The last event of the recovered ledger.
+    /// The sequence of the last event of the recovered ledger.
     pub last_event: u64,
     /// All readable events, in order.
     pub events: &'a [EventRecord],
     /// The sequence of the next event to be written.
     pub next: u64,
-    /// The last event that the files report as deleted by retention.
+    /// The sequence of the last event that the files report as deleted by retention.
     pub dropped_up_to: u64,
 }
 

@@ -33,7 +33,7 @@ struct EqualCalls {
     maybe_logged: usize,
     /// Calls that were answered as not executed.
     not_executed: usize,
-    /// Calls that were answered from the log, by index.
+    /// For each log index, the number of calls that were answered from the entry at this index.
     logged_by_index: BTreeMap<u64, usize>,
 }
 
@@ -95,8 +95,8 @@ impl FinalityChecker {
                 _ => equal_calls.not_executed += 1,
             }
         }
-        // Commands that remove a member from a consumer group are left out. The leader also
-        // proposes them itself, so there may be no client call for them.
+        // Commands that remove a member from a consumer group are not checked. The leader also
+        // proposes them itself when a session times out, so there may be no client call for them.
         let client_commands = timeline
             .commands()
             .iter()

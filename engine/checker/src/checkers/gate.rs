@@ -37,7 +37,8 @@ impl GateChecker {
         )
     }
 
-    /// Checks that the tokens equal the free units. Call this when no request is in flight.
+    /// Checks that the tokens equal the free units. Call this when no request is in flight. Each
+    /// element of `tokens` is a product id and the number of its tokens.
     ///
     /// # Errors
     /// [`Violation`]

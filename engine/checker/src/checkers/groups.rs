@@ -1,6 +1,7 @@
-//! Checks deliveries to consumer groups, and their effects. A delivery must contain exactly the
-//! events that the group has for this member at the index of the delivery. At the end, each
-//! selected event must have taken effect exactly once.
+//! Checks deliveries to consumer groups, and their effects. An event *takes effect* when a consumer
+//! stores the result of processing it. A delivery must contain exactly the events that the group
+//! has for this member at the index of the delivery. At the end, each selected event must have
+//! taken effect exactly once.
 //!
 //! The expected partitions, epochs, cursors and dead letters come from the model. The model is
 //! compared with the real group when entries are applied. Deliberately not here: checks of the
@@ -19,10 +20,10 @@ use crate::model::{ModelGroup, Timeline};
 /// The effects that the consumers of a group have recorded in their own storage.
 #[derive(Clone, Debug, Default)]
 pub struct EffectTable {
-    /// How often each event has taken effect.
+    /// For each sequence, how often its event has taken effect.
     pub effects: BTreeMap<u64, u32>,
-    /// Events up to this sequence may be missing, because the group was moved or a gap was
-    /// reported.
+    /// Events up to this sequence may be missing, because an operator moved the cursors of the
+    /// group, or a node reported a gap.
     pub skippable_upto: u64,
 }
 
@@ -48,7 +49,7 @@ impl GroupChecker {
         self.checks += 1;
         let RecordedDelivery { item, head, events } = delivery;
         let (member, status, at) = (item.member, head.answer.status(), head.answer.as_of());
-        // `Busy` and all statuses after it say nothing about the group.
+        // `Busy` and all statuses with a higher number say nothing about the group.
         if head.answer.status_byte() >= Status::Busy as u8 {
             return Ok(());
         }
@@ -96,7 +97,7 @@ impl GroupChecker {
         }
         stream.check_first_event(node, first_stored)?;
         let last_event = timeline.applied_entry(at.index).map_or(0, |entry| entry.sequence);
-        // A fetch can start after the last event that a lagging node knows.
+        // The scanned sequence may exceed `last` if the consumer has read further on another node.
         if last > last_event || upto_or_first_stored > last.max(item.scanned_upto()) {
             return violation!(
                 "groups",

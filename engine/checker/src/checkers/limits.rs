@@ -58,8 +58,8 @@ impl LimitChecker {
         Ok(())
     }
 
-    /// Checks the units of one user before and after some entries. A `limit` of 0 means that there
-    /// is none.
+    /// Checks the units of one user before and after some entries. `units` is the number after
+    /// them. A `limit` of 0 means no limit.
     ///
     /// # Errors
     /// [`Violation`]

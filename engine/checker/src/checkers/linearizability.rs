@@ -56,8 +56,8 @@ impl LinearizabilityChecker {
         if source == AnswerSource::NoClaim {
             return Ok(source);
         }
-        // An empty page contains no index that could be compared below. It is stale if a product
-        // was already visible at `lowest_index`.
+        // An empty page contains no index that could be compared below. The page is stale if a
+        // product that belongs on it already existed at `lowest_index`.
         if let (RecordedRequest::ListProducts(item), RecordedReply::Products(page)) =
             (&call.request, reply)
             && page.is_empty()

@@ -93,7 +93,7 @@ impl LivenessChecker {
                 }
                 Some(reply)
                     if !reply.claims_nothing()
-                        && states_outcome(reply)
+                        && determines_outcome(reply)
                         && call.sent_us >= faults_ended_us =>
                 {
                     resolved.insert(id);
@@ -121,6 +121,6 @@ fn is_unknown(reply: &RecordedReply) -> bool {
 
 /// Whether the answer determines the outcome of the id. `Full` does not, because the ledger had no
 /// space to store an outcome.
-fn states_outcome(reply: &RecordedReply) -> bool {
+fn determines_outcome(reply: &RecordedReply) -> bool {
     reply.answer().is_some_and(|answer| answer.status() != Some(Status::Full))
 }

@@ -32,9 +32,9 @@
 //! - `setup`: the settings of the checkers, and their results
 //!
 //! Some checkers use only the log, some only the answers of clients, and some only the ledgers. So
-//! a bug is missed only if it affects all three. If disks lose synced data, acknowledged changes
-//! can be lost. Then ledgers, logs and answers are not compared with each other
-//! ([`CheckerSetup::disks_are_reliable`]).
+//! a bug that falsifies one of these sources is still found with the others. If disks lose synced
+//! data, acknowledged changes can be lost. Then ledgers, logs and answers are not compared with
+//! each other ([`CheckerSetup::disks_are_reliable`]).
 
 mod claim;
 pub mod conservation;

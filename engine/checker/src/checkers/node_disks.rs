@@ -112,8 +112,8 @@ pub struct NodeDisks {
     members: BTreeMap<u64, Membership>,
 }
 
-/// The number of latest memberships that a leader may have used to count a quorum. The leader may
-/// not have applied the latest changes yet, and at most two changes can be in progress.
+/// A leader may have counted a quorum with any of the last three memberships. It uses the last
+/// membership that it has applied, and up to two later changes can be in progress.
 const RECENT_MEMBERSHIPS: usize = 3;
 
 impl NodeDisks {
@@ -150,8 +150,8 @@ impl NodeDisks {
         self.members.insert(index, members.clone());
     }
 
-    /// Whether a quorum stores this entry. The quorum may belong to any membership that the leader
-    /// may have used.
+    /// Whether a quorum stores this entry. A quorum of any of the last `RECENT_MEMBERSHIPS`
+    /// memberships is sufficient.
     pub fn quorum_stores(&self, index: u64, term: u64, checksum: u32) -> bool {
         self.is_quorum(index, |node| {
             self.disks.get(node).is_some_and(|disk| disk.stores(index, term, checksum))

@@ -60,9 +60,10 @@ impl OutcomeChecker {
         time_ms >= sent_ms.saturating_add(self.retention_ms)
     }
 
-    /// Whether this claim is a refusal that the ledger may have evicted later. This needs more ids
-    /// than there is space for refusals. It is impossible after a cancel or a resolve has pinned
-    /// the refusal.
+    /// Whether this claim is a refusal that the ledger may have evicted later. The ledger deletes
+    /// its oldest refusal early (evicts it) when it stores too many. So an eviction is possible
+    /// only if clients have sent more than `refusals_max` ids, and if no cancel or resolve has
+    /// pinned the refusal.
     pub fn may_be_evicted(&self, id: u128, claim: &Claim) -> bool {
         let is_pinned = claim.is_final
             || self.pinned_index.get(&id).is_some_and(|index| *index < claim.at.index);
@@ -82,7 +83,9 @@ impl OutcomeChecker {
             let pinned_index = self.pinned_index.entry(id).or_insert(index);
             *pinned_index = index.min(*pinned_index);
         }
-        // An id with a time never looks unused. Once it is forgotten, answers make no claims.
+        // After the ledger has forgotten an id, the id can get a second outcome. This is not true
+        // for an id that contains its creation time: the ledger answers `TooOld`, which is no
+        // claim. So all claims about such an id must agree, however late they are.
         let has_time = ReservationId(id).created_ms().is_some();
         let contradiction = |previous: &Claim, next: &Claim| {
             let is_forgotten = !has_time && self.may_be_forgotten(id, next.at.time_ms);

@@ -1,5 +1,5 @@
 //! Invariant 2: no product is oversold. Three independent sources are checked: the counters of a
-//! ledger, its single reservations, and the replies to the clients.
+//! ledger, its individual reservations, and the replies to the clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -292,8 +292,9 @@ impl RaftChecker {
     }
 
     /// Checks an entry when the first node applies it. `node_term` is the current term of this
-    /// node. The leaders of this term and of all later terms must have had the entry before they
-    /// wrote their own entries.
+    /// node. The entry was committed in `node_term` or earlier. So the leaders of `node_term` and
+    /// of all later terms must have had it, and cannot have written entries of their own at or
+    /// before its index. The leader that created the entry is not checked.
     ///
     /// # Errors
     /// [`Violation`]

@@ -76,9 +76,9 @@ impl ReplicaChecker {
         self.applied.remove(&node);
     }
 
-    /// Records that a node has applied an entry. If this is the last entry that the ledger
-    /// contains, the ledger is checked. Then returns all entries since the last check, and what
-    /// they may have changed.
+    /// Records that a node has applied an entry. If the node applied several entries at once,
+    /// `ledger` is already beyond `index`, and the result is `None`. Otherwise this method checks
+    /// the ledger, and returns the entries since the last check and what they may have changed.
     ///
     /// # Errors
     /// [`Violation`]
@@ -160,8 +160,8 @@ impl ReplicaChecker {
                 return violation!("replicas", "node {node}: {difference}");
             }
         }
-        // Only the groups of the first node that reaches this index are compared with the model.
-        // The digests compare the other nodes with it.
+        // Only the groups of the first node that reaches this index are compared with the model. A
+        // difference on another node shows in the digests.
         if entries.touches_groups
             && index == timeline.last_index()
             && let Err(difference) = timeline.compare_groups(ledger)

@@ -6,8 +6,8 @@
 //! these numbers are wrong. The ledger time in an answer is only used to determine which holds had
 //! expired. A call without an answer may have been executed at any time after it was sent, or
 //! never. If its command is in the log, the search uses the ledger time of the log entry. Otherwise
-//! the search omits the call. Calls that share products or ids form a set, and each set is searched
-//! separately.
+//! the search omits the call. The calls are divided into *sets*, so that calls of different sets
+//! share no product and no id. Each set is searched separately.
 
 use std::collections::hash_map::DefaultHasher;
 use std::collections::{BTreeMap, BTreeSet};
@@ -85,9 +85,9 @@ impl SequentialSearch {
         settings: LedgerSettings,
     ) -> Result<(), Violation> {
         // The sequential server never deletes outcomes, but the real ledger deletes them after the
-        // retention time. So runs that last longer than the retention time are not searched.
-        // Neither are runs with evicted refusals, because an eviction depends on the calls of all
-        // sets.
+        // retention time. So runs that last longer than the retention time are not searched. Runs
+        // in which the ledger may have evicted a refusal are not searched either. The ledger evicts
+        // refusals when it stores too many, and this depends on the calls of all sets.
         let mut times = (1..=timeline.last_index())
             .map(|index| timeline.at(index).time_ms)
             .filter(|ms| *ms != 0);
@@ -165,9 +165,10 @@ impl SequentialSearch {
 /// order.
 #[derive(Debug)]
 struct LogPositions {
-    /// Commands that belong to no answer: index, position in the entry, and ledger time.
+    /// Commands whose answer no client has received: index, position in the entry, and ledger time.
     unanswered: BTreeMap<LogCommand, Vec<(u64, usize, u64)>>,
-    /// Commands that belong to an answer: their positions in the entry, by index.
+    /// Commands whose answer a client has received. The key contains the log index, and the values
+    /// are the positions in this entry.
     answered: BTreeMap<(LogCommand, u64), Vec<usize>>,
 }
 

@@ -46,8 +46,8 @@ impl fmt::Display for SequentialCall {
 
 /// The parts of an answer that the sequential server can compute: the status, the state, the
 /// waiting time, and some of the numbers. That server knows neither log indexes nor the sequences
-/// of events. So most numbers of the statuses below 16, which are not refusals, are left out: they
-/// are sequences.
+/// of events. The statuses below 16 are not refusals, and their answers contain sequences. So of
+/// their numbers, only the deadline is kept.
 fn without_log_position(answer: &Answer) -> (u8, u8, u32, [u64; 3]) {
     let numbers = match answer.status() {
         Some(Status::Reserved | Status::Already) => [0, answer.deadline_ms(), 0],
@@ -76,6 +76,8 @@ pub(super) fn states_after(state: &ModelState, call: &SequentialCall) -> Vec<Mod
     if without_log_position(&answer) == without_log_position(received) {
         states.push(next);
     }
+    // The server may refuse a first attempt without storing an outcome, which gives a second
+    // possible state. The numbers of refusals start at 16.
     if let RecordedRequest::Reserve(item) = &call.request
         && item.attempt == 0
         && received.status().is_some_and(|status| status as u8 >= 16)

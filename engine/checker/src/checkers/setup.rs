@@ -24,7 +24,8 @@ pub struct CheckerSetup {
     /// Whether a quorum always keeps its synced data. If not, acknowledged outcomes can be lost, so
     /// ledgers, logs and answers are not compared with each other.
     pub disks_are_reliable: bool,
-    /// Whether to search for a sequential order of the calls. This is only possible for small runs.
+    /// Whether to search for a sequential order of the calls. This is only fast enough for small
+    /// runs (see the module `search`).
     pub searches_order: bool,
 }
 
@@ -56,7 +57,8 @@ pub struct RecoveredDisk<'a> {
 }
 
 /// An action that only a running member with an intact disk may perform. Do not report attempts
-/// without effect, such as a vote request that all peers reject, or an answer that asserts nothing.
+/// without effect, such as a vote request that all peers reject, or an answer that says nothing
+/// about the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberAction {
     /// The node granted or requested a vote (not a pre-vote), and a peer accepted it.

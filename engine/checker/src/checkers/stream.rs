@@ -140,8 +140,9 @@ impl StreamChecker {
                 "event {lost} was durable on node {node}, but is missing after recovering event {upto}"
             );
         }
-        // After a restart, the node may create dropped events again from the log. It may delete
-        // them at any time, so they do not count as durable.
+        // After a restart, the node applies the log again, and so may create events that retention
+        // had already deleted. The node may delete these again at any time, so its files need not
+        // keep them.
         node_events.durable = present.split_off(&(node_events.dropped_upto + 1));
         Ok(())
     }

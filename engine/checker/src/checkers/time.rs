@@ -28,7 +28,7 @@ pub struct TimeChecker {
     pub checks: u64,
     /// The last known position of each node's ledger.
     positions: BTreeMap<u64, LedgerPosition>,
-    /// The first deadline of each hold that an answer contained.
+    /// For each id, the deadline in the first answer that contained one.
     promises: BTreeMap<u128, PromisedDeadline>,
     /// For each id, the earliest ledger time at which an answer reported the hold as expired.
     expired_ms: BTreeMap<u128, u64>,
@@ -56,8 +56,8 @@ impl TimeChecker {
         Ok(())
     }
 
-    /// Compares the state of an id in a node's ledger with its state and deadline before the last
-    /// entries.
+    /// Compares the state of an id in a node's ledger with `before`: the state and the deadline
+    /// that the id had before the node applied its latest entries.
     ///
     /// # Errors
     /// [`Violation`]

@@ -117,9 +117,12 @@ impl Timeline {
             Some(record) => {
                 let (state, view) = record.view(id, self.cutoff_ms(at.index));
 
-                let from_ms =
-                    if state.took_nothing() { self.horizon(at.index).for_id_ms(id) } else { 0 };
-                (Answer::reservation_found(at, state).remembering_from(from_ms), Some(view)).into()
+                let from_ms = if state.took_nothing() {
+                    self.horizon(at.index).remembered_from_ms(id)
+                } else {
+                    0
+                };
+                (Answer::reservation_found(at, state).with_id_horizon(from_ms), Some(view)).into()
             }
         }
     }

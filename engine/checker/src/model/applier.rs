@@ -1,5 +1,6 @@
 //! Applies one log entry to the model: advances the time, executes the commands in order, expires
-//! due holds, and forgets old outcomes.
+//! due holds, and forgets old outcomes. A hold is *due* if its deadline has passed and no sweep has
+//! ended it yet.
 
 use std::collections::BTreeSet;
 
@@ -41,8 +42,8 @@ pub struct ModelApplier<'a> {
     pub(super) changed: &'a mut EntryChanges,
     /// The log position of all answers.
     pub(super) at: LedgerPosition,
-    /// The number of due holds that the commands may still expire, in addition to the minimum for
-    /// each command.
+    /// The number of due holds that the commands may still expire, in addition to the
+    /// `SWEEPS_PER_COMMAND_MIN` holds that each command may always expire.
     sweeps_left: usize,
 }
 
@@ -90,9 +91,9 @@ impl<'a> ModelApplier<'a> {
         }
     }
 
-    /// Applies an entry. Returns the commands with their answers, or `None` if the payload contains
-    /// another term than the entry. Such an entry has no effect, because its proposer may have
-    /// answered that the commands were not executed.
+    /// Applies an entry. Returns the commands with their answers, or `None` if the Raft term of the
+    /// entry differs from the term in which it was proposed. Such an entry has no effect, because
+    /// the node that proposed it may have told the clients that their commands were not executed.
     ///
     /// # Errors
     /// [`EntryError`] if the data cannot be decoded.
@@ -146,7 +147,7 @@ impl<'a> ModelApplier<'a> {
         id_and_user: (u128, u64),
         quantity_and_detail: (u64, u64),
     ) -> u64 {
-        if !self.state.numbers_events {
+        if !self.state.assigns_numbers {
             return self.state.sequence;
         }
         self.state.sequence += 1;
@@ -177,7 +178,7 @@ impl<'a> ModelApplier<'a> {
         user: u64,
         quantity: u32,
     ) -> ModelRecord {
-        self.state.records_made += u64::from(self.state.numbers_events);
+        self.state.records_made += u64::from(self.state.assigns_numbers);
         ModelRecord {
             kind,
             product,
@@ -307,7 +308,8 @@ impl<'a> ModelApplier<'a> {
         SweepResult::Enough
     }
 
-    /// The answer to a request with invalid fields. `None` if all fields are valid.
+    /// The answer to a request with invalid fields. `None` if all fields are valid. If a request
+    /// has no id, product or quantity, the caller passes 1, which is always valid.
     pub(super) fn invalid_request(&self, id: u128, product: u64, quantity: u32) -> Option<Answer> {
         let quantity_max = u64::from(limits::QUANTITY_MAX);
         let quantity = u64::from(quantity);

@@ -236,8 +236,8 @@ impl ModelApplier<'_> {
         let attempts = earlier_attempts + 1;
         // If `attempts_max` is 0, there is no limit.
         let is_last = item.is_permanent() || (1..=attempts).contains(&group.settings.attempts_max);
-        // A redriven event becomes a dead letter again after one failure. If the group has too many
-        // dead letters, other events are retried even after their last attempt.
+        // A redriven event is parked again after one failure. Any other event is parked after its
+        // last attempt if the group has space for another dead letter, and is retried otherwise.
         if is_redriven
             || (is_last
                 && group.dead_letters.len() + group.removed_dead_letters.len() < DEAD_LETTERS_MAX)

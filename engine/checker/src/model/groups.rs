@@ -58,7 +58,9 @@ pub struct ModelGroup {
     pub failing: BTreeMap<u32, (u64, u32, u64)>,
     /// The dead letters by sequence.
     pub dead_letters: BTreeMap<u64, ModelDeadLetter>,
-    /// Removed dead letters that the cursor of their partition has not passed yet.
+    /// The sequences of dead letters that were removed before the cursor of their partition had
+    /// passed them. They are kept until all cursors have passed them, so that their events are not
+    /// delivered again.
     pub removed_dead_letters: BTreeSet<u64>,
     /// The number of the last redrive.
     pub redrives: u64,
@@ -130,9 +132,9 @@ impl ModelGroup {
             && self.wants_product(event.product)
     }
 
-    /// Whether the event is a dead letter, or a removed one that the cursor of its partition has
-    /// not passed yet. Such an event is not delivered in order.
-    pub fn is_dead_letter(&self, sequence: u64) -> bool {
+    /// Whether the event is a dead letter, or is in `removed_dead_letters`. The normal delivery, in
+    /// the order of the stream, skips such an event.
+    pub fn skips_as_dead_letter(&self, sequence: u64) -> bool {
         self.dead_letters.contains_key(&sequence) || self.removed_dead_letters.contains(&sequence)
     }
 
@@ -143,13 +145,13 @@ impl ModelGroup {
         partitions >> partition & 1 == 1
             && event.sequence > self.partitions[partition as usize].cursor
             && self.wants(event)
-            && !self.is_dead_letter(event.sequence)
+            && !self.skips_as_dead_letter(event.sequence)
     }
 
-    /// Adds or removes a member and reassigns the partitions. The numbers of partitions differ by
-    /// at most one between members. If some members get one partition more, these are the members
-    /// that had the most partitions before, and among equals those that joined first. A member that
-    /// loses partitions keeps those with the lowest numbers.
+    /// Adds a member if `joins` is true, and removes it otherwise. Then reassigns the partitions.
+    /// The numbers of partitions differ by at most one between members. If some members get one
+    /// partition more, these are the members that had the most partitions before, and among equals
+    /// those that joined first. A member that loses partitions keeps those with the lowest numbers.
     pub(super) fn rebalance(&mut self, member: u64, joins: bool) {
         self.epoch += 1;
         match joins {
@@ -279,12 +281,12 @@ impl ModelGroup {
             &redrives.collect::<Vec<_>>(),
             &expected.into_iter().collect(),
         )?;
-        // Some events are no longer dead letters, for example because their cursor has passed them.
+        // Of all events that were ever dead letters, both groups must still skip the same ones.
         let sequences = self.all_dead_letters.iter().copied();
         self.check(
             "the list of skipped events",
-            &sequences.clone().filter(|at| actual.is_dead_letter(*at)).collect::<Vec<_>>(),
-            &sequences.filter(|at| self.is_dead_letter(*at)).collect(),
+            &sequences.clone().filter(|at| actual.skips_as_dead_letter(*at)).collect::<Vec<_>>(),
+            &sequences.filter(|at| self.skips_as_dead_letter(*at)).collect(),
         )
     }
 

@@ -7,7 +7,7 @@
 //!   expires due holds
 //! - `commands`: decodes the commands of an entry. `reservation`, `stock` and `group_commands`
 //!   execute them.
-//! - `groups`: consumer groups
+//! - `groups`: consumer groups; `retention`: deletes old records, and retires products
 //! - `timeline`: the state at each index. `answers` decides whether a reply is correct at its
 //!   index.
 //!

@@ -65,8 +65,8 @@ impl ModelApplier<'_> {
 
     /// Decides whether a reservation is refused. Returns the refusal, or `None` if the units can be
     /// reserved. Sweeps due holds first, if this could free enough units. `Err` contains an answer
-    /// without a decision: `Busy` if the sweep limit is reached, or `Queueing` if a consumer group
-    /// lags too much.
+    /// that is not stored as the outcome of the id: `Busy` if the sweep limit is reached, or
+    /// `Queueing` if a consumer group lags too much.
     fn refusal(&mut self, item: &ReserveCommand) -> Result<Option<Answer>, Answer> {
         let (at, units) = (self.at, u64::from(item.quantity));
         let Some(product) = self.state.products.get(&item.product).copied() else {
@@ -98,7 +98,8 @@ impl ModelApplier<'_> {
         user: u64,
         units: u64,
     ) -> Result<Option<Shortage>, Answer> {
-        // A sweep can only help while the user has units that it could return.
+        // A sweep lowers the user's units only by expiring holds of this user. So stop sweeping
+        // when the user has no units left.
         let is_enough = |applier: &Self| {
             applier.is_within_limit(product, user, units) || applier.user_units(product, user) == 0
         };
@@ -172,7 +173,8 @@ impl ModelApplier<'_> {
         self.expire_if_due(id);
         let record = self.state.records[&id];
         if record.kind == RecordKind::Tombstone {
-            return Answer::tombstone(self.at).remembering_from(self.state.horizon.for_id_ms(id));
+            return Answer::tombstone(self.at)
+                .with_id_horizon(self.state.horizon.remembered_from_ms(id));
         }
         if record.kind != kind || (record.product, record.user, record.quantity) != payload {
             return Answer::status_only(self.at, Status::IdConflict);
@@ -185,14 +187,13 @@ impl ModelApplier<'_> {
         self.expire_if_due(id);
         let record = &self.state.records[&id];
         match record.state {
-            ReservationState::Tombstone => {
-                Answer::tombstone(self.at).remembering_from(self.state.horizon.for_id_ms(id))
-            }
+            ReservationState::Tombstone => Answer::tombstone(self.at)
+                .with_id_horizon(self.state.horizon.remembered_from_ms(id)),
             ReservationState::Refused => Answer::already_refused(
                 self.at,
                 record.refused_with.expect("a refused id has a reason"),
             )
-            .remembering_from(self.state.horizon.for_id_ms(id)),
+            .with_id_horizon(self.state.horizon.remembered_from_ms(id)),
             ReservationState::Held => Answer::already(
                 self.at,
                 ReservationState::Held,
@@ -333,6 +334,6 @@ impl ModelApplier<'_> {
         let mut record = self.new_record(RecordKind::Tombstone, 0, 0, 0);
         record.state = ReservationState::Tombstone;
         self.store_record(id, record);
-        Answer::tombstone(self.at).remembering_from(self.state.horizon.for_id_ms(id))
+        Answer::tombstone(self.at).with_id_horizon(self.state.horizon.remembered_from_ms(id))
     }
 }

@@ -99,7 +99,7 @@ impl ModelApplier<'_> {
     pub(super) fn check_can_record(&self, id: u128) -> Option<Answer> {
         let refused_ms = self.state.horizon.refused_ms;
         if ReservationId(id).created_ms().is_some_and(|ms| ms < refused_ms) {
-            return Some(Answer::status_only(self.at, Status::TooOld).remembering_from(refused_ms));
+            return Some(Answer::status_only(self.at, Status::TooOld).with_id_horizon(refused_ms));
         }
         (self.counted_records() >= self.state.records_max).then(|| self.full_answer())
     }
@@ -113,7 +113,7 @@ impl ModelApplier<'_> {
             self.state.horizon.refused_ms = self.state.horizon.refused_ms.max(after_ms);
         }
         self.state.refusals.push_back(id);
-        if !self.state.numbers_events {
+        if !self.state.assigns_numbers {
             // Different orders of the same calls must lead to equal states.
             self.state.refusals.make_contiguous().sort_unstable();
         }
@@ -151,8 +151,8 @@ impl ModelApplier<'_> {
         }
     }
 
-    /// Returns the ids before the first one whose retention time has not passed, but at most
-    /// [`FORGOTTEN_PER_ENTRY_MAX`].
+    /// Takes ids from the start of `ids` as long as their retention time has passed. Returns at
+    /// most [`FORGOTTEN_PER_ENTRY_MAX`] of them.
     fn due<'a>(&self, ids: impl Iterator<Item = &'a u128>) -> Vec<u128> {
         let latest_ms = self.state.cutoff_ms.checked_sub(self.state.retention_ms);
         let is_due = |id: &u128| Some(self.state.records[id].ended_ms) <= latest_ms;

@@ -29,7 +29,8 @@ pub struct ModelProduct {
     pub sealed: bool,
     /// Whether the product is retired.
     pub retired: bool,
-    /// Whether units were folded and no longer count for their users.
+    /// Whether a reservation was folded without a buyer total. Then the model no longer knows how
+    /// many units each user has, and the product cannot get a per-user limit.
     pub has_forgotten_buyers: bool,
     /// The sequence of its last event.
     pub last_sequence: u64,
@@ -150,14 +151,15 @@ pub struct ModelState {
     /// The time with which deadlines are compared. It follows ledger time, but stands still during
     /// a grace period.
     pub(super) cutoff_ms: u64,
-    /// The cutoff when the last grace period started, and the end of this period.
+    /// The value of `cutoff_ms` when the last grace period started, and the time at which this
+    /// period ends.
     pub(super) grace_ms: (u64, u64),
     /// The number of events so far.
     pub(super) sequence: u64,
     /// Whether events, records and retention positions are numbered. The search for an order of the
-    /// calls does not number them, because it does not know which other calls were executed in
-    /// between.
-    pub(super) numbers_events: bool,
+    /// calls (`checkers::search`) does not number them, because it does not know which other calls
+    /// were executed in between.
+    pub(super) assigns_numbers: bool,
     /// The number of records that were ever created.
     pub(super) records_made: u64,
     pub(super) tombstones: usize,
@@ -167,7 +169,7 @@ pub struct ModelState {
     pub(super) sales: VecDeque<u128>,
     /// The product, the user and the folded units of each buyer total, the oldest first.
     pub(super) buyer_totals: Vec<(u64, u64, u64)>,
-    /// The buyer totals of retired products.
+    /// The buyer totals of retired products. Each entry of the log deletes some of them.
     pub(super) released_totals: VecDeque<(u64, u64, u64)>,
     pub(super) horizon: ModelHorizon,
     pub(super) products: BTreeMap<u64, ModelProduct>,
@@ -180,8 +182,8 @@ pub struct ModelState {
     /// and id.
     pub(super) holds_by_deadline: BTreeSet<(u64, usize, (u32, u64), u128)>,
     /// The order in which outcomes are forgotten: the end time and the id, by position. Outcomes
-    /// are forgotten strictly in this order. So all outcomes after one that must be kept are kept
-    /// too.
+    /// are forgotten strictly in this order. So if one outcome must still be kept, all later ones
+    /// are kept too.
     pub(super) retention_order: BTreeMap<u64, (u64, u128)>,
     pub(super) last_retention_position: u64,
     /// The consumer groups.
@@ -190,14 +192,16 @@ pub struct ModelState {
     pub(super) last_group: u32,
 }
 
-/// The times from which ids are remembered.
+/// The id horizon. An id may contain its creation time (a UUID of version 7), so there are separate
+/// times for ids with and without one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct ModelHorizon {
     /// For ids that contain a time: the ledger remembers all ids that were created from then on.
     pub(super) timed_ms: u64,
     /// For ids without a time: the ledger remembers all outcomes that ended from then on.
     pub(super) untimed_ms: u64,
-    /// An id that contains an earlier time may have had a refusal that the ledger has evicted.
+    /// If an id contains an earlier time than this, the ledger may have refused the id and then
+    /// evicted the refusal to make space.
     pub(super) refused_ms: u64,
 }
 
@@ -206,16 +210,16 @@ impl ModelHorizon {
     pub(super) fn unknown_answer(self, at: LedgerPosition, id: u128) -> Answer {
         match ReservationId(id).created_ms() {
             Some(ms) if ms < self.timed_ms => {
-                Answer::status_only(at, Status::TooOld).remembering_from(self.timed_ms)
+                Answer::status_only(at, Status::TooOld).with_id_horizon(self.timed_ms)
             }
             _ => Answer::status_only(at, Status::UnknownReservation)
-                .remembering_from(self.for_id_ms(id)),
+                .with_id_horizon(self.remembered_from_ms(id)),
         }
     }
 
     /// The time before which the ledger may have forgotten an outcome of this id. 0 for an id that
     /// contains a time, because the ledger recognises a forgotten one as `TooOld`.
-    pub(super) fn for_id_ms(self, id: u128) -> u64 {
+    pub(super) fn remembered_from_ms(self, id: u128) -> u64 {
         ReservationId(id).created_ms().map_or(self.untimed_ms, |_| 0)
     }
 }
@@ -255,7 +259,7 @@ impl ModelState {
             cutoff_ms: 0,
             grace_ms: (0, 0),
             sequence: 0,
-            numbers_events: true,
+            assigns_numbers: true,
             records_made: 0,
             tombstones: 0,
             refusals: VecDeque::new(),
@@ -278,12 +282,12 @@ impl ModelState {
     /// The empty state for the search for an order of the calls. Events are not numbered, so that
     /// different orders of the same calls can lead to equal states.
     pub fn unnumbered(settings: LedgerSettings) -> Self {
-        Self { numbers_events: false, ..Self::new(settings) }
+        Self { assigns_numbers: false, ..Self::new(settings) }
     }
 
     /// Adds an ended id to the order in which outcomes are forgotten. Returns its position.
     pub(super) fn add_to_retention_order(&mut self, since_ms: u64, id: u128) -> u64 {
-        if !self.numbers_events {
+        if !self.assigns_numbers {
             return 0;
         }
         self.last_retention_position += 1;

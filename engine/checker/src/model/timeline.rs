@@ -28,12 +28,14 @@ pub struct AppliedEntry {
     pub checksum: u32,
     /// The ledger time after the entry.
     pub time_ms: u64,
-    /// The latest deadline that counts as passed after the entry.
+    /// The latest deadline that counts as passed after the entry. It equals `time_ms`, except in a
+    /// grace period.
     pub cutoff_ms: u64,
     horizon: ModelHorizon,
     /// The sequence of the last event after the entry.
     pub sequence: u64,
-    /// Whether the entry has no effect, because its payload contains another term than the entry.
+    /// Whether the entry has no effect, because its Raft term differs from the term in which it was
+    /// proposed.
     pub is_void: bool,
     /// The commands with their answers.
     pub answers: Vec<CommandAnswer>,
@@ -52,10 +54,11 @@ pub enum AnswerSource {
     Log,
     /// The state at the answer's index.
     State,
-    /// The log entry or the state. Both explain a refusal if the entry stored it and then evicted
-    /// it, so that the id has no record after the entry.
+    /// The log entry or the state. This happens if the entry stored a refusal and then evicted it.
+    /// The id has no record after the entry, so the server can give the same refusal at the same
+    /// index from its state, too.
     LogOrState,
-    /// None, because the answer asserts nothing.
+    /// No source, because the answer says nothing about the ledger. An example is `Busy`.
     NoClaim,
 }
 

@@ -1,11 +1,12 @@
 //! Reconstructs the committed log from the logs of nodes that have stopped or were killed. Each of
 //! these logs may lack its first entries, because the node has deleted them.
 //!
-//! The log ends at the highest index that a cleanly stopped node has applied. The entries are
-//! collected backwards from there. The entries of a node's log are accepted in two cases: if the
-//! node knew that they were committed, or if its log also contains the next entry that was already
-//! accepted. The second case relies on a property of Raft: two logs that agree on an entry agree on
-//! all earlier ones. The checker for Raft checks this property ([`crate::checkers::raft`]).
+//! The committed log ends at the highest index that a cleanly stopped node has applied. The entries
+//! are collected backwards from there. The entries of a node's log are accepted in two cases: if
+//! the node knew that they were committed, or if its log also contains the entry directly after
+//! them, and this entry was already accepted. The second case relies on a property of Raft: two
+//! logs that agree on an entry agree on all earlier ones. The checker for Raft checks this property
+//! ([`crate::checkers::raft`]).
 //!
 //! The first entries can be missing in all logs, because nodes join the cluster with a snapshot
 //! before the first client connects. The ledger in such a snapshot is empty. So the missing entries

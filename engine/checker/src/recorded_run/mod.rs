@@ -269,7 +269,8 @@ impl RecordedRunChecker {
     }
 
     /// Checks that each node has the correct final state: its newest image, with the later entries
-    /// of its own log applied. Committed entries that the node had not received are added.
+    /// of its own log applied. If the node's log ends early, the rest of the committed log is
+    /// applied too.
     fn check_final_states(
         &mut self,
         logs: &[StoppedNodeLog],

@@ -64,7 +64,7 @@ fn run_with_all_requests() -> ScriptedRun {
     run
 }
 
-/// The delivery to a reader that starts after a sequence, if there are no further events.
+/// An empty delivery, which claims that there are no events after `sequence`.
 fn nothing_after(run: &ScriptedRun, sequence: u64) -> RecordedDelivery {
     let last = run.log.ledger.sequence();
     let head = DeliveryHeader::new(Answer::delivery(run.at(), last, last, 1), 0, u64::MAX, 0);
@@ -89,12 +89,12 @@ fn a_correct_run_passes_and_is_checked_by_each_checker() {
     let last = run.log.ledger.sequence();
     run.checkers.check_delivery(1, &nothing_after(&run, last)).unwrap();
     run.check_idle().unwrap();
-    let tally = run.checkers.finish().unwrap();
-    for (checker, checks) in &tally.checks {
+    let counts = run.checkers.finish().unwrap();
+    for (checker, checks) in &counts.checks {
         assert!(*checks > 0 || *checker == "search undecided", "{checker} checked nothing");
     }
-    assert_eq!(tally.unanswered, 1);
-    assert_eq!(tally.statuses["Reserved"], 3);
+    assert_eq!(counts.unanswered, 1);
+    assert_eq!(counts.statuses["Reserved"], 3);
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn a_stale_refusal_is_found() {
 }
 
 #[test]
-fn a_refusal_may_be_older_than_its_reply_but_not_than_its_request() {
+fn a_refusal_is_correct_if_it_was_true_between_request_and_reply() {
     let mut run = ScriptedRun::new();
     run.put(1, 1, TERMS);
     run.reserve(1, 1, 7, 1);
@@ -266,9 +266,9 @@ fn an_unanswered_request_may_take_effect_once() {
         let mut run = ScriptedRun::new();
         run.put(1, 1, TERMS);
         let call = run.send(reserve(1, 1, 7, 1));
-        let call_too = run.send(reserve(1, 1, 7, 1));
+        let second_call = run.send(reserve(1, 1, 7, 1));
         run.receive(call, Answer::outcome_unknown()).unwrap();
-        run.receive(call_too, Answer::busy(5)).unwrap();
+        run.receive(second_call, Answer::busy(5)).unwrap();
         for _ in 0..times {
             run.commit(vec![command_batch(&reserve(1, 1, 7, 1))]);
         }
@@ -337,7 +337,7 @@ fn check_claims(claims: &[Claim]) -> CheckResult {
 fn an_id_has_one_outcome() {
     let held = claim(5, ReservationState::Held, 3);
     let expired = claim(9, ReservationState::Expired, 4);
-    let settled = Claim { is_final: true, ..expired };
+    let final_expiry = Claim { is_final: true, ..expired };
     let confirmed = claim(12, ReservationState::Confirmed, 6);
     check_claims(&[held, expired, confirmed, claim(14, ReservationState::Confirmed, 6)]).unwrap();
     check_claims(&[confirmed, held, claim(1, ReservationState::None, 0), expired]).unwrap();
@@ -348,8 +348,8 @@ fn an_id_has_one_outcome() {
     check_claims(&[refused(3, Status::Closed), refused(4, Status::Closed)]).unwrap();
 
     assert_found(check_claims(&[held, claim(7, ReservationState::Held, 5)]), "outcome");
-    assert_found(check_claims(&[held, settled, confirmed]), "outcome");
-    assert_found(check_claims(&[confirmed, settled]), "outcome");
+    assert_found(check_claims(&[held, final_expiry, confirmed]), "outcome");
+    assert_found(check_claims(&[confirmed, final_expiry]), "outcome");
     assert_found(check_claims(&[confirmed, claim(14, ReservationState::Cancelled, 7)]), "outcome");
     assert_found(
         check_claims(&[
@@ -478,14 +478,14 @@ fn contradictory_answers_are_found_without_the_log() {
     assert_found(search(&[put.clone(), took.clone(), sold, back]), "search");
     // An unanswered reservation may have been executed or not. The search uses the log only to find
     // its ledger time.
-    let silent = RecordedCall { reply: None, ..took };
-    search(&[put.clone(), silent.clone(), call(reserve(2, 1, 8, 1), 3, 20, refusal)]).unwrap();
-    search(&[put, silent, call(reserve(2, 1, 8, 1), 3, 20, Answer::reserved(at, 3, deadline_ms))])
+    let lost = RecordedCall { reply: None, ..took };
+    search(&[put.clone(), lost.clone(), call(reserve(2, 1, 8, 1), 3, 20, refusal)]).unwrap();
+    search(&[put, lost, call(reserve(2, 1, 8, 1), 3, 20, Answer::reserved(at, 3, deadline_ms))])
         .unwrap();
 }
 
 #[test]
-fn commands_of_another_term_may_be_reported_as_not_done() {
+fn a_command_committed_in_another_term_may_be_answered_as_not_done() {
     let mut run = ScriptedRun::new();
     run.put(1, 1, TERMS);
     let call = run.send(reserve(1, 1, 7, 1));

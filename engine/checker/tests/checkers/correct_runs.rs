@@ -32,7 +32,8 @@ struct RandomClients {
     /// Requests that were sent, but neither proposed nor answered.
     open: Vec<(CallId, RecordedRequest)>,
     /// Replies that were sent, but not received.
-    under_way: Vec<(CallId, RecordedReply)>,
+    replies_in_flight: Vec<(CallId, RecordedReply)>,
+    /// The id, the product, the user and the quantity of each reserve request so far.
     used: Vec<(u128, u64, u64, u32)>,
     next_id: u128,
 }
@@ -104,9 +105,9 @@ impl RandomClients {
                 self.run.advance_ms(ms);
             }
             _ => {
-                for _ in 0..self.random.below(4).min(self.under_way.len() as u64) {
-                    let at = self.random.below(self.under_way.len() as u64) as usize;
-                    let (call, reply) = self.under_way.swap_remove(at);
+                for _ in 0..self.random.below(4).min(self.replies_in_flight.len() as u64) {
+                    let at = self.random.below(self.replies_in_flight.len() as u64) as usize;
+                    let (call, reply) = self.replies_in_flight.swap_remove(at);
                     if self.random.below(12) != 0 {
                         self.run.receive_reply(call, reply).unwrap();
                     }
@@ -122,7 +123,9 @@ impl RandomClients {
         for (call, request) in std::mem::take(&mut self.open) {
             match self.random.below(12) {
                 0..=6 if request.command_kind().is_some() => taken.push((call, request)),
-                7 => self.under_way.push((call, RecordedReply::Answer(Answer::not_leader(2)))),
+                7 => self
+                    .replies_in_flight
+                    .push((call, RecordedReply::Answer(Answer::not_leader(2)))),
                 8 => {}
                 _ => self.open.push((call, request)),
             }
@@ -132,7 +135,7 @@ impl RandomClients {
         for ((call, _), answer) in taken.into_iter().zip(answers) {
             let answer =
                 if self.random.below(15) == 0 { Answer::outcome_unknown() } else { answer };
-            self.under_way.push((call, RecordedReply::Answer(answer)));
+            self.replies_in_flight.push((call, RecordedReply::Answer(answer)));
         }
     }
 
@@ -140,7 +143,7 @@ impl RandomClients {
     fn read(&mut self) {
         for (call, request) in std::mem::take(&mut self.open) {
             match self.answer_of(&request) {
-                Some(reply) => self.under_way.push((call, reply)),
+                Some(reply) => self.replies_in_flight.push((call, reply)),
                 None => self.open.push((call, request)),
             }
         }
@@ -164,14 +167,14 @@ impl RandomClients {
             RecordedRequest::Reserve(item)
                 if item.attempt == 0 && ledger.reservation(item.id()).is_none() =>
             {
-                let Some(standing) = ledger.product_state(item.product()) else {
+                let Some(state) = ledger.product_state(item.product()) else {
                     return Some(RecordedReply::Answer(Answer::status_only(
                         at,
                         Status::UnknownProduct,
                     )));
                 };
-                let short = !standing.has_free(u64::from(item.quantity()));
-                short.then(|| RecordedReply::Answer(standing.shortage_answer(at)))
+                let short = !state.has_free(u64::from(item.quantity()));
+                short.then(|| RecordedReply::Answer(state.shortage_answer(at)))
             }
             _ => None,
         }
@@ -189,7 +192,7 @@ impl RandomClients {
         if self.run.log.ledger.settings().records_max > 1000 {
             self.run.checkers.on_faults_ended(self.run.now_us);
         }
-        for (call, reply) in std::mem::take(&mut self.under_way) {
+        for (call, reply) in std::mem::take(&mut self.replies_in_flight) {
             self.run.receive_reply(call, reply).unwrap();
         }
         for id in 1..self.next_id {
@@ -200,32 +203,35 @@ impl RandomClients {
     }
 }
 
-fn crowd(seed: u64, steps: u64, settings: LedgerSettings) -> CheckCounts {
+/// Lets random clients make `steps` steps, and runs all checkers. Panics at a violation.
+fn run_random_clients(seed: u64, steps: u64, settings: LedgerSettings) -> CheckCounts {
     let setup = CheckerSetup {
         searches_order: true,
         digest_every: 16,
         settings,
         ..CheckerSetup::new(&NODES)
     };
-    let mut crowd = RandomClients {
+    let mut clients = RandomClients {
         run: ScriptedRun::with(setup),
         random: TestRng(seed | 1),
         open: Vec::new(),
-        under_way: Vec::new(),
+        replies_in_flight: Vec::new(),
         used: Vec::new(),
         next_id: 1,
     };
-    crowd.run.put(1, 4, TERMS);
+    clients.run.put(1, 4, TERMS);
     for _ in 0..steps {
-        crowd.step();
+        clients.step();
     }
-    crowd.finish()
+    clients.finish()
 }
 
+/// With this seed, one entry stores a refusal and evicts it again, and the same request is also
+/// refused from the state at this index. The checkers must accept both answers.
 #[test]
 fn a_refusal_that_its_own_entry_has_evicted_can_be_repeated_without_the_log() {
     let settings = LedgerSettings { records_max: 1, ..LedgerSettings::default() };
-    crowd(14_338_090_810_876_725_899, 250, settings);
+    run_random_clients(14_338_090_810_876_725_899, 250, settings);
 }
 
 proptest! {
@@ -233,18 +239,18 @@ proptest! {
 
     #[test]
     fn random_correct_runs_pass(seed in any::<u64>()) {
-        let tally = crowd(seed, 250, LedgerSettings::default());
-        prop_assert!(tally.checks["search"] > 0);
-        prop_assert!(tally.checks["search undecided"] == 0, "{tally:?}");
+        let counts = run_random_clients(seed, 250, LedgerSettings::default());
+        prop_assert!(counts.checks["search"] > 0);
+        prop_assert!(counts.checks["search undecided"] == 0, "{counts:?}");
     }
 
     #[test]
     fn random_correct_runs_pass_while_ids_are_forgotten(seed in any::<u64>(), retention_ms in 0_u64..200) {
-        crowd(seed, 250, LedgerSettings { retention_ms, ..LedgerSettings::default() });
+        run_random_clients(seed, 250, LedgerSettings { retention_ms, ..LedgerSettings::default() });
     }
 
     #[test]
     fn random_correct_runs_pass_with_a_full_ledger(seed in any::<u64>(), records_max in 1_u32..20) {
-        crowd(seed, 250, LedgerSettings { records_max, ..LedgerSettings::default() });
+        run_random_clients(seed, 250, LedgerSettings { records_max, ..LedgerSettings::default() });
     }
 }

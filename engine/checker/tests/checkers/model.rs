@@ -64,7 +64,7 @@ fn put() -> impl Strategy<Value = PutProductCommand> {
     )
 }
 
-fn group() -> impl Strategy<Value = CommandBatch> {
+fn batch() -> impl Strategy<Value = CommandBatch> {
     prop_oneof![
         8 => prop::collection::vec(reserve(), 1..6).prop_map(CommandBatch::Reserve),
         4 => prop::collection::vec(id(), 1..4).prop_map(CommandBatch::Confirm),
@@ -83,8 +83,8 @@ fn group() -> impl Strategy<Value = CommandBatch> {
 type Entry = (i64, bool, Vec<CommandBatch>);
 
 fn entry() -> impl Strategy<Value = Entry> {
-    let moved = prop_oneof![20 => 0_i64..30, 2 => -50_i64..0, 1 => 60_000_i64..200_000];
-    (moved, prop::bool::weighted(0.95), prop::collection::vec(group(), 0..5))
+    let clock_change_ms = prop_oneof![20 => 0_i64..30, 2 => -50_i64..0, 1 => 60_000_i64..200_000];
+    (clock_change_ms, prop::bool::weighted(0.95), prop::collection::vec(batch(), 0..5))
 }
 
 fn settings() -> impl Strategy<Value = LedgerSettings> {
@@ -94,21 +94,21 @@ fn settings() -> impl Strategy<Value = LedgerSettings> {
         .prop_map(|(records_max, retention_ms)| LedgerSettings { records_max, retention_ms })
 }
 
-fn side_by_side(settings: LedgerSettings, entries: Vec<Entry>) {
+fn compare_model_and_ledger(settings: LedgerSettings, entries: Vec<Entry>) {
     let mut log = ScriptedLog::with(settings);
     let mut timeline = Timeline::new(settings);
-    for (moved, own_term, groups) in entries {
-        log.now_ms = log.now_ms.saturating_add_signed(moved);
-        let mut entry = log.entry(groups.clone());
-        entry.term += u64::from(!own_term);
+    for (clock_change_ms, is_in_proposed_term, batches) in entries {
+        log.now_ms = log.now_ms.saturating_add_signed(clock_change_ms);
+        let mut entry = log.entry(batches.clone());
+        entry.term += u64::from(!is_in_proposed_term);
         let answers = log.apply(&entry);
         timeline.replay(&entry).unwrap();
         let step = timeline.applied_entry(entry.index).unwrap();
-        let mine: Vec<_> = step.answers.iter().map(|(.., answer)| *answer).collect();
-        assert_eq!(step.is_void, !own_term);
+        let model_answers: Vec<_> = step.answers.iter().map(|(.., answer)| *answer).collect();
+        assert_eq!(step.is_void, !is_in_proposed_term);
         assert_eq!(
-            answers, mine,
-            "the answers of the ledger (left) and of the model (right) to {groups:?} differ"
+            answers, model_answers,
+            "the answers of the ledger (left) and of the model (right) to {batches:?} differ"
         );
         timeline.compare_ledger(&log.ledger).unwrap();
     }
@@ -122,7 +122,7 @@ proptest! {
         settings in settings(),
         entries in prop::collection::vec(entry(), 1..60),
     ) {
-        side_by_side(settings, entries);
+        compare_model_and_ledger(settings, entries);
     }
 }
 
@@ -135,12 +135,12 @@ fn is_noticed(mutant: &str) -> bool {
         .env("SLUICE_MUTANTS", mutant)
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&child.stdout);
+    let output = String::from_utf8_lossy(&child.stdout);
     assert!(
-        said.contains("1 passed") || said.contains("Test failed: "),
-        "the test did not run: {said}"
+        output.contains("1 passed") || output.contains("Test failed: "),
+        "the test did not run: {output}"
     );
-    assert!(!said.contains("there is no mutant"), "{mutant}");
+    assert!(!output.contains("there is no mutant"), "{mutant}");
     !child.status.success()
 }
 

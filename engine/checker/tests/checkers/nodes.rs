@@ -23,6 +23,7 @@ fn put(product: u64, stock: u64) -> sluice_core::ledger::command::CommandBatch {
     )))
 }
 
+/// A log step that stores these entries, and a vote for node `vote` in this term. 0 means no vote.
 fn append(term: u64, vote: u64, entries: &[LogEntry]) -> LogStep {
     let hard_state = Some(HardState { term, vote, commit: 0 });
     LogStep { hard_state, entries: entries.to_vec(), compact_to: 0, reset: None }
@@ -81,15 +82,15 @@ fn logs_that_do_not_match_are_found() {
 
 #[test]
 fn a_committed_entry_that_is_replaced_truncated_or_missing_is_found() {
-    let settled = |run: &mut ScriptedRun| {
+    let commit_two_entries = |run: &mut ScriptedRun| {
         run.put(1, 1, TERMS);
         run.put(2, 1, TERMS);
     };
     let mut run = ScriptedRun::new();
-    settled(&mut run);
+    commit_two_entries(&mut run);
     assert_found(run.checkers.on_log_synced(2, &append(2, 2, &[entry_of(2, 2, vec![])])), "raft");
     let mut run = ScriptedRun::new();
-    settled(&mut run);
+    commit_two_entries(&mut run);
     let first = run.log.entries[0].clone();
     assert_found(run.checkers.on_log_synced(2, &append(2, 2, &[first])), "raft");
 
@@ -190,7 +191,7 @@ fn a_quorum_is_counted_among_the_voters_at_its_index() {
     let joint =
         Membership { voters: vec![1, 4, 5], outgoing: vec![1, 2, 3], ..Membership::default() };
     let five = Membership { voters: vec![1, 2, 3, 4, 5], ..Membership::default() };
-    let holders = |members: &Membership, nodes: &[u64]| {
+    let apply_if_synced_on = |members: &Membership, nodes: &[u64]| {
         let mut run = ScriptedRun::new();
         for _ in 0..4 {
             run.commit(vec![]);
@@ -210,11 +211,11 @@ fn a_quorum_is_counted_among_the_voters_at_its_index() {
         }
         run.lead(&entry).map(|_| ())
     };
-    holders(&joint, &[1, 2, 4]).unwrap();
-    assert_found(holders(&joint, &[1, 2, 3]), "quorum");
-    assert_found(holders(&joint, &[1, 4, 5]), "quorum");
-    holders(&five, &[1, 4, 5]).unwrap();
-    assert_found(holders(&five, &[1, 2]), "quorum");
+    apply_if_synced_on(&joint, &[1, 2, 4]).unwrap();
+    assert_found(apply_if_synced_on(&joint, &[1, 2, 3]), "quorum");
+    assert_found(apply_if_synced_on(&joint, &[1, 4, 5]), "quorum");
+    apply_if_synced_on(&five, &[1, 4, 5]).unwrap();
+    assert_found(apply_if_synced_on(&five, &[1, 2]), "quorum");
 }
 
 #[test]
@@ -237,17 +238,17 @@ fn an_answer_before_its_node_has_applied_the_entry_is_found() {
 fn a_replica_that_differs_is_found() {
     // The ledgers differ in a record that the entry changed.
     let mut run = ScriptedRun::new();
-    let entry = run.commit(vec![put(1, 1)]);
-    assert_eq!(entry.len(), 1);
-    let call = run.log.entry(vec![command_batch(&reserve(1, 1, 7, 1))]);
+    let answers = run.commit(vec![put(1, 1)]);
+    assert_eq!(answers.len(), 1);
+    let entry = run.log.entry(vec![command_batch(&reserve(1, 1, 7, 1))]);
     for node in NODES {
-        run.durable(node, &call).unwrap();
+        run.durable(node, &entry).unwrap();
     }
-    run.lead(&call).unwrap();
+    run.lead(&entry).unwrap();
     let other = run.log.entry(vec![command_batch(&reserve(1, 1, 8, 1))]);
     let ledger = run.others.get_mut(&2).unwrap();
-    ledger.apply(call.index, call.term, &other.data, &mut DiscardEffects).unwrap();
-    assert_found(run.checkers.on_entry_applied(2, &call, call.term, ledger), "replicas");
+    ledger.apply(entry.index, entry.term, &other.data, &mut DiscardEffects).unwrap();
+    assert_found(run.checkers.on_entry_applied(2, &entry, entry.term, ledger), "replicas");
 
     // The ledgers differ in another record. Only the digest shows this.
     let mut run = ScriptedRun::new();
@@ -372,7 +373,7 @@ fn a_stopped_node_that_acts_is_found() {
 fn a_node_that_acts_after_it_lost_synced_data_is_found() {
     let entries = [entry_of(1, 1, vec![]), entry_of(2, 1, vec![]), entry_of(3, 1, vec![])];
     let hard_state = HardState { term: 3, vote: 2, commit: 1 };
-    let recovers = |kept: &RecoveredDisk<'_>| {
+    let vote_after_recovery = |kept: &RecoveredDisk<'_>| {
         let mut run = ScriptedRun::new();
         run.checkers.on_log_synced(2, &append(3, 2, &entries)).unwrap();
         run.checkers.on_log_synced(2, &LogStep { compact_to: 1, ..LogStep::default() }).unwrap();
@@ -382,35 +383,39 @@ fn a_node_that_acts_after_it_lost_synced_data_is_found() {
         run.checkers.on_member_action(2, MemberAction::Vote)
     };
     let whole = RecoveredDisk { hard_state, snapshot: (1, 1), log: &entries[1..] };
-    recovers(&whole).unwrap();
-    recovers(&RecoveredDisk { snapshot: (3, 1), log: &[], ..whole }).unwrap();
-    recovers(&RecoveredDisk { snapshot: (0, 0), log: &entries, ..whole }).unwrap();
-    assert_found(recovers(&RecoveredDisk { log: &entries[1..2], ..whole }), "exclusion");
-    assert_found(recovers(&RecoveredDisk { log: &[], ..whole }), "exclusion");
-    assert_found(recovers(&RecoveredDisk { snapshot: (0, 0), log: &[], ..whole }), "exclusion");
+    vote_after_recovery(&whole).unwrap();
+    vote_after_recovery(&RecoveredDisk { snapshot: (3, 1), log: &[], ..whole }).unwrap();
+    vote_after_recovery(&RecoveredDisk { snapshot: (0, 0), log: &entries, ..whole }).unwrap();
+    assert_found(vote_after_recovery(&RecoveredDisk { log: &entries[1..2], ..whole }), "exclusion");
+    assert_found(vote_after_recovery(&RecoveredDisk { log: &[], ..whole }), "exclusion");
+    assert_found(
+        vote_after_recovery(&RecoveredDisk { snapshot: (0, 0), log: &[], ..whole }),
+        "exclusion",
+    );
     let other = [entry_of(2, 1, vec![]), entry_of(3, 2, vec![])];
-    assert_found(recovers(&RecoveredDisk { log: &other, ..whole }), "exclusion");
+    assert_found(vote_after_recovery(&RecoveredDisk { log: &other, ..whole }), "exclusion");
     let unvoted = HardState { vote: 0, ..hard_state };
-    assert_found(recovers(&RecoveredDisk { hard_state: unvoted, ..whole }), "exclusion");
+    assert_found(vote_after_recovery(&RecoveredDisk { hard_state: unvoted, ..whole }), "exclusion");
     let earlier = HardState { term: 2, ..hard_state };
-    assert_found(recovers(&RecoveredDisk { hard_state: earlier, ..whole }), "exclusion");
+    assert_found(vote_after_recovery(&RecoveredDisk { hard_state: earlier, ..whole }), "exclusion");
 }
 
 #[test]
 fn a_late_or_missing_answer_is_found() {
-    let slow = |healed: bool, ms: u64| {
+    let answer_after_ms = |have_faults_ended: bool, ms: u64| {
         let mut run = ScriptedRun::new();
         run.put(1, 1, TERMS);
-        if healed {
+        if have_faults_ended {
             run.checkers.on_faults_ended(run.now_us);
         }
         let call = run.send(reserve(1, 1, 7, 1));
         run.advance_ms(ms);
         run.receive(call, Answer::busy(5))
     };
-    slow(false, 60_000).unwrap();
-    slow(true, 10_000).unwrap();
-    assert_found(slow(true, 20_000), "liveness");
+    // During faults, an answer may take any time. Without faults, the default limit is 15 s.
+    answer_after_ms(false, 60_000).unwrap();
+    answer_after_ms(true, 10_000).unwrap();
+    assert_found(answer_after_ms(true, 20_000), "liveness");
 
     let mut run = ScriptedRun::new();
     run.put(1, 1, TERMS);

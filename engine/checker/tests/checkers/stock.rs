@@ -56,7 +56,7 @@ fn an_oversold_unit_is_found_in_the_counters() {
 }
 
 #[test]
-fn reservations_are_counted_one_by_one() {
+fn counters_that_match_the_sums_of_the_reservations_pass() {
     let mut run = ScriptedRun::new();
     run.put(1, 5, TERMS);
     run.reserve(1, 1, 7, 2);
@@ -82,6 +82,7 @@ fn put(stock: u64, per_user_limit: u32) -> RecordedCall {
     call(request, Some(Answer::done(AT, 2)))
 }
 
+/// The calls of a purchase: a reservation whose answer was lost, and its confirmation.
 fn bought(id: u128, user: u64, quantity: u32) -> [RecordedCall; 2] {
     let took = call(reserve(id, 1, user, quantity), None);
     let confirm = RecordedRequest::Confirm(ReservationIdItem::new(ReservationId(id)));
@@ -136,7 +137,7 @@ fn a_user_above_the_limit_is_found() {
 }
 
 #[test]
-fn ledger_time_that_goes_back_or_jumps_is_found() {
+fn ledger_time_may_jump_forward_but_goes_back_only_after_a_restart() {
     let at = |index, time_ms| LedgerPosition { index, time_ms };
     let mut time = TimeChecker::default();
     time.check_clock(1, at(1, 0)).unwrap();
@@ -152,17 +153,18 @@ fn ledger_time_that_goes_back_or_jumps_is_found() {
 #[test]
 fn a_hold_that_ends_wrongly_is_found() {
     use ReservationState::{Cancelled, Confirmed, Expired, Held};
-    let goes = |before, after| TimeChecker::default().check_transition((1, AT), 1, before, after);
-    goes((ReservationState::None, 0), (Held, START_MS + 5)).unwrap();
-    goes((Held, START_MS), (Expired, 0)).unwrap();
-    goes((Held, START_MS + 5), (Confirmed, 0)).unwrap();
-    goes((Expired, 0), (Confirmed, 0)).unwrap();
-    assert_found(goes((Held, START_MS + 1), (Expired, 0)), "time");
-    assert_found(goes((Held, START_MS + 5), (Held, START_MS + 4)), "time");
-    assert_found(goes((Confirmed, 0), (Expired, 0)), "time");
-    assert_found(goes((Confirmed, 0), (ReservationState::None, 0)), "time");
-    assert_found(goes((Cancelled, 0), (Held, START_MS + 5)), "time");
-    assert_found(goes((Cancelled, 0), (Confirmed, 0)), "time");
+    let check_change =
+        |before, after| TimeChecker::default().check_transition((1, AT), 1, before, after);
+    check_change((ReservationState::None, 0), (Held, START_MS + 5)).unwrap();
+    check_change((Held, START_MS), (Expired, 0)).unwrap();
+    check_change((Held, START_MS + 5), (Confirmed, 0)).unwrap();
+    check_change((Expired, 0), (Confirmed, 0)).unwrap();
+    assert_found(check_change((Held, START_MS + 1), (Expired, 0)), "time");
+    assert_found(check_change((Held, START_MS + 5), (Held, START_MS + 4)), "time");
+    assert_found(check_change((Confirmed, 0), (Expired, 0)), "time");
+    assert_found(check_change((Confirmed, 0), (ReservationState::None, 0)), "time");
+    assert_found(check_change((Cancelled, 0), (Held, START_MS + 5)), "time");
+    assert_found(check_change((Cancelled, 0), (Confirmed, 0)), "time");
 }
 
 #[test]
@@ -196,9 +198,9 @@ fn the_model_has_the_sweep_limits_of_the_ledger() {
         let entry = log.entry(groups);
         let answers = log.apply(&entry);
         timeline.replay(&entry).unwrap();
-        let mine: Vec<_> =
+        let model_answers: Vec<_> =
             timeline.applied_entry(entry.index).unwrap().answers.iter().map(|(.., a)| *a).collect();
-        assert_eq!(answers, mine);
+        assert_eq!(answers, model_answers);
         timeline.compare_ledger(&log.ledger).unwrap();
         answers
     };
@@ -213,7 +215,9 @@ fn the_model_has_the_sweep_limits_of_the_ledger() {
         );
     }
     log.now_ms += 1000;
-    let greedy = vec![
+    // The first two requests need 5,000 sweeps, which is more than one entry may make for its
+    // commands. So one request gets `Busy`, with the retry delay of 20 ms.
+    let reserves = vec![
         hold(20_001, 3000),
         hold(20_002, 2000),
         hold(20_003, 2),
@@ -222,7 +226,7 @@ fn the_model_has_the_sweep_limits_of_the_ledger() {
     ];
     let answers = apply(
         &mut log,
-        vec![CommandBatch::Reserve(greedy), CommandBatch::Confirm(vec![9_999, 9_998])],
+        vec![CommandBatch::Reserve(reserves), CommandBatch::Confirm(vec![9_999, 9_998])],
     );
     assert!(answers.contains(&Answer::busy(20)), "{answers:?}");
     for _ in 0..5 {

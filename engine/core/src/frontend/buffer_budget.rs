@@ -2,8 +2,8 @@
 //! use.
 //!
 //! There are separate budgets for input and for replies. A connection that waits for reply memory
-//! still holds its input. With a common budget, the input of the waiting connections could use up
-//! the memory that they wait for.
+//! still holds its input. With one budget for both, the input of the waiting connections could fill
+//! the budget. Then there would never be memory for their replies.
 //!
 //! The shares follow the dynamic thresholds of Choudhury and Hahne (1998): a connection may use up
 //! to one eighth of the free memory. While little is used, this is far more than any connection

@@ -1,6 +1,6 @@
-//! Fetches that wait for events, and queries about the stream. Net threads process both without the
-//! replica thread. They read the newest events from memory, and request older ones from the event
-//! files.
+//! Fetches that wait for events, and queries about the stream. A *fetch* is a consumer's request
+//! for the next events. Net threads process both without the replica thread. They read the newest
+//! events from memory, and request older ones from the event files.
 //!
 //! Deliberately not here: the choice of events for a member (`stream`), and file access.
 
@@ -44,14 +44,15 @@ pub enum EventFileRead {
 pub enum EventFileReadFailure {
     /// The files cannot be read now. A later read may succeed.
     Busy,
-    /// This node does not have the events, and is fetching them from other members.
+    /// This node does not have the events, and is fetching them from other nodes.
     Absent {
-        /// The next sequence that this node may have.
+        /// The first sequence after the missing events. This node may have the events from there
+        /// on.
         next: u64,
     },
-    /// No member of the cluster has the events.
+    /// No node of the cluster has the events.
     Lost {
-        /// The next sequence that some member may have.
+        /// The first sequence after the lost events. Some node may have the events from there on.
         next: u64,
     },
 }
@@ -244,7 +245,8 @@ impl Frontend {
             || std::mem::replace(&mut self.event_fetches.groups_version, groups_version)
                 != groups_version;
         for waiting in std::mem::take(&mut self.event_fetches.waiting) {
-            // Only the leader answers fetches of a consumer group. Without a group, the id is 0.
+            // Only the leader answers fetches of a consumer group. A fetch without a group has the
+            // group id 0, and any node answers it.
             if let Some(answer) = gate_shut_answer.filter(|_| waiting.fetch.member().0 != 0) {
                 self.reply_all(waiting.target, 1, answer);
                 continue;
@@ -329,7 +331,8 @@ impl Frontend {
         }
     }
 
-    /// An answer with the first and last sequence of the stream, and with `sequence`.
+    /// The answer to a stream query: the first and last sequence of the stream, and `sequence`,
+    /// which is the sequence at the requested time.
     fn stream_bounds(&self, sequence: u64) -> Answer {
         let bounds = self.published.stream.recent.range();
         Answer::delivery(self.published.applied(), bounds.first, bounds.last, sequence)

@@ -37,7 +37,7 @@ pub struct FairQueueKey {
 pub struct FairQueue {
     /// The cost of the waiting request of each connection.
     waiting: BTreeMap<FairQueueKey, RequestCost>,
-    /// The finish tag of the connection that was served last.
+    /// The position of the connection that was served last. New positions are counted from here.
     virtual_time: u64,
 }
 
@@ -63,7 +63,7 @@ impl FairQueue {
         self.waiting.first_key_value().map(|(key, cost)| (key.connection, *cost))
     }
 
-    /// Removes the first connection and advances the virtual time.
+    /// Removes the first connection, and records its position as the one that was served last.
     pub fn pop_front(&mut self) {
         let (key, _) = self.waiting.pop_first().expect("the queue is not empty");
         self.virtual_time = key.finish_tag;

@@ -120,9 +120,11 @@ pub struct Frontend {
     /// The product gate that was used last. Consecutive requests for a popular product find it
     /// without a hash lookup.
     last_product_gate: Option<(ProductId, Arc<ProductGate>)>,
-    /// The gate of the current term. `None` while the gate is shut.
+    /// The gate of the current Raft term. `None` while the gate is shut: this node does not lead,
+    /// or it leads but cannot admit requests.
     gate: Option<Arc<Gate>>,
-    /// The serial number of the last pending frame.
+    /// The serial number of the last pending frame. The keys of `pending_frames` are reused, so
+    /// this number shows whether an answer belongs to the current frame with its key.
     serial: u32,
 }
 
@@ -197,8 +199,8 @@ impl Frontend {
     /// answer `Busy`. An idle frontend accepts a request of any size.
     pub fn has_capacity(&self, items: usize) -> bool {
         let fits = |used: usize, more: usize, max: usize| used == 0 || used + more <= max;
-        // A frame can need two requests to the replica: commands, and requests that need a ledger
-        // check.
+        // A frame can need two requests to the replica: one with the items to propose, and one with
+        // the items that the replica must first check against the ledger.
         fits(self.in_flight, 2, self.limits.requests_in_flight_max)
             && fits(self.items_in_flight, items, self.limits.items_in_flight_max)
             && fits(self.deferred.len(), items, self.limits.deferred_max)
@@ -209,7 +211,7 @@ impl Frontend {
         self.reply_all(target, items, Answer::busy(BUSY_RETRY_MS));
     }
 
-    /// The time limit of a frame that asks for `budget_ms`, milliseconds.
+    /// The time limit of a frame that asks for `budget_ms`, in milliseconds.
     pub fn budget_ms(&self, budget_ms: u32) -> u32 {
         let requested_ms = if budget_ms == 0 { self.limits.budget_default_ms } else { budget_ms };
         requested_ms.min(self.limits.budget_max_ms)
@@ -239,7 +241,8 @@ impl Frontend {
             ReplyItems::Answers(answers)
                 if request.item_indexes.is_empty() && request.answered_early.is_empty() =>
             {
-                // A read that was refused. It has one answer for each item.
+                // The replica has rejected a read, for example with `NotLeader`. Such a request is
+                // always a whole frame, and has one answer for each item.
                 let frame = self.pending_frames.remove(key);
                 self.reply_answers(frame.target, answers);
             }

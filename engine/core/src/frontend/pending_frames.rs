@@ -14,8 +14,8 @@ pub struct ReplyTarget {
     pub correlation: u64,
     /// The kind of the request.
     pub kind: FrameKind,
-    /// The arrival time by the clock of the net thread, in microseconds. The reply has the same
-    /// value.
+    /// The arrival time by the clock of the net thread, in microseconds. The frontend returns it
+    /// unchanged with the reply.
     pub arrived_us: u64,
 }
 

@@ -1,10 +1,10 @@
 //! Decides one reserve request: it is admitted, refused, deferred, or decided by the ledger.
 //!
 //! This module implements the rule for refusals: a request is refused only because of committed
-//! state that the replica has applied and published. To ensure this, the caller must load `applied`
-//! before this module reads the product's state. In a cluster with other voters, a ReadIndex that
-//! started after the request's arrival must also have completed. The gate alone never refuses a
-//! request.
+//! state that the replica has applied and published. To ensure this, the caller must load the
+//! published applied index (`applied`) before this module reads the product's state. In a cluster
+//! with other voters, a ReadIndex that started after the request's arrival must also have
+//! completed. The gate alone never refuses a request.
 
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::{LedgerPosition, RefusedField};
@@ -21,8 +21,8 @@ use crate::time::Moment;
 pub(super) enum ReserveDecision {
     /// The gate has granted tokens for the units. The request is proposed to the log.
     Admit,
-    /// The request is proposed to the log without tokens, because only the ledger can decide
-    /// a retry.
+    /// The request is proposed to the log without tokens, because it is a retry and the gate had
+    /// too few tokens. Only the log may decide a retry.
     Propose,
     /// The user may have reached the limit, or the id may be known. The replica checks this in the
     /// ledger, and then refuses or proposes the request.
@@ -65,10 +65,11 @@ pub(super) fn decide_first_attempt(
     let decision = decide_from_published(published, product_gate, item, stripe, applied, now);
     match decision {
         ReserveDecision::Refuse(_) if !is_confirmed => ReserveDecision::Defer,
-        // The filter of known ids is read after the product's state. So it contains every id whose
-        // units were taken up to that index. Only the ledger knows whether the id really has an
-        // outcome. The request is not proposed directly, because an overfull filter matches every
-        // id, and each refusal would then be written to the log and remembered.
+        // The filter of known ids is read after the product's state. So it contains every id that
+        // has taken units in that state. Only the ledger knows whether the id really has an
+        // outcome. So the replica looks the id up. Proposing the request instead would be correct
+        // but expensive: an overfull filter matches every id, so every refusal would be written to
+        // the log and stored.
         ReserveDecision::Refuse(_) if published.may_contain_id(item.id.into()) => {
             ReserveDecision::CheckLedger
         }

@@ -16,7 +16,8 @@ use crate::ledger::command::{CommandBatch, ReserveCommand};
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin};
 use crate::time::Moment;
 
-/// How many requests before its decision the filters of a request are prefetched.
+/// While the frontend decides request `n` of a frame, it prefetches the filter memory for request
+/// `n + PREFETCH_DISTANCE`.
 const PREFETCH_DISTANCE: usize = 6;
 
 /// A reserve request that will be decided again later.
@@ -25,8 +26,8 @@ pub(super) struct DeferredRequest {
     frame: u32,
     item_index: u16,
     item: ReserveCommand,
-    /// The number of the ReadIndex that must be confirmed before this request can be refused. It
-    /// belongs to `term`.
+    /// The number of the ReadIndex that must be confirmed before this request can be refused. The
+    /// number is valid only in the Raft term `term`.
     read_index: u64,
     term: u64,
 }
@@ -174,7 +175,8 @@ impl Frontend {
         }
         let product_gate = self.last_product_gate.as_ref().map(|(_, product_gate)| &**product_gate);
         if attempt > 0 && !fault::is_on(Mutant::RetryAnsweredWithoutLog) {
-            // A retry takes tokens if it can get them. The log decides it in both cases.
+            // A retry takes tokens if the gate has enough. It is proposed with or without them,
+            // because only the log may decide a retry.
             let has_tokens = product_gate
                 .is_some_and(|product_gate| product_gate.tokens.try_take(stripe, item.quantity));
             return if has_tokens { ReserveDecision::Admit } else { ReserveDecision::Propose };

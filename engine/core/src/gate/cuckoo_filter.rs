@@ -3,23 +3,26 @@
 //! that it does not contain. It never answers *no* for a key that it contains.
 //!
 //! The layout follows the cuckoo filter (B. Fan et al., CoNEXT 2014). A bucket is one word with
-//! four 16-bit fingerprints. A key has two buckets, one with an even and one with an odd number,
-//! and is stored in the emptier one. If both are full, a fingerprint of the even bucket moves to
-//! its own odd bucket. If this is not possible either, the even bucket becomes *saturated*: it
-//! answers *maybe* from then on. There are no chains of moves, because the table is large enough to
-//! need none.
+//! four slots. Each slot can store a *fingerprint*: 16 bits of the hash of a key. A key has two
+//! buckets, one with an even and one with an odd number, and is stored in the emptier one. If both
+//! are full, a fingerprint of the even bucket moves to its own odd bucket. If this is not possible
+//! either, the even bucket becomes *saturated*: it answers *maybe* from then on. Unlike in the
+//! paper, a moved fingerprint never displaces another one. The table is so large that this is
+//! almost never necessary.
 //!
-//! Two keys with the same fingerprint that share one bucket also share the other, because the
-//! second bucket follows from the first and the fingerprint. So it does not matter which of the two
-//! copies is removed. With independent buckets, removing one key could hide the other.
+//! Each key adds one *copy* of its fingerprint. Two keys with the same fingerprint that share one
+//! bucket also share the other, because the second bucket is computed from the first and the
+//! fingerprint. So when one of the keys is removed, it does not matter which of the two copies is
+//! deleted. With independent buckets, removing one key could hide the other.
 //!
 //! **Copies move from even to odd buckets, never back.** For this reason a reader needs no lock and
-//! no second lookup. A reader checks the even bucket first. Take a key that stays in the set. If
-//! its even bucket has no copy at the time of the read, its odd bucket has one. A removal takes a
-//! copy from the odd bucket only if the even bucket has none. At that time the odd bucket has one
-//! copy for each key with this fingerprint, so one remains for our key. Therefore the reader finds
-//! a copy when it reads the odd bucket later. Release stores and acquire loads make this order the
-//! same on all processors.
+//! no second lookup. A reader checks the even bucket first. Suppose that it looks for a key K that
+//! stays in the set, and finds no copy in the even bucket. Then the odd bucket has a copy at this
+//! moment. Before the reader gets there, the writer may remove another key with the same
+//! fingerprint. But a removal takes a copy from the odd bucket only if the even bucket has none. In
+//! that case the odd bucket has one copy for each of these keys, so the copy for K remains.
+//! Therefore the reader finds it. Release stores and acquire loads make this order the same on all
+//! processors.
 //!
 //! The rate of false positives is 8 slots × the share of used slots × 2⁻¹⁶, plus the share of
 //! saturated buckets. The second part is much smaller (see the tests).
@@ -104,8 +107,9 @@ impl CuckooFilter {
         size_of_val(&*self.buckets) as u64
     }
 
-    /// Whether the set may contain the key with this hash. If the caller learned of a key after its
-    /// insertion, the answer is `true` until the key is removed.
+    /// Whether the set may contain the key with this hash. If the insertion of the key happened
+    /// before this call, in the sense of the memory model, the answer is `true` until the key is
+    /// removed.
     pub fn maybe_contains(&self, hash: u64) -> bool {
         let BucketPair { fingerprint, even, odd } = self.buckets_of(hash);
         // Read the even bucket first. The module documentation explains why.

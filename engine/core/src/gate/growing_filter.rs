@@ -5,7 +5,8 @@
 //! 16 times the expected number of keys, there are up to five layers, so a reader makes five checks
 //! instead of one. A full layer is never copied, and readers never wait. To grow, the filter
 //! allocates zeroed memory for the next layer. It writes to the pages of this memory in advance,
-//! one page for every 64 inserts.
+//! one page for every 64 inserts, so that the page faults do not all happen when the layer is first
+//! used.
 //!
 //! **A key is removed only if exactly one layer may contain it.** That layer contains the key,
 //! because a filter has no false negatives. If several layers may contain the key, all but one are
@@ -71,8 +72,9 @@ impl GrowingFilter {
         Self { layers, layer_count: AtomicU64::new(1) }
     }
 
-    /// Whether the set may contain the key with this hash. If the caller learned of a key after its
-    /// insertion, the answer is `true` until the key is removed.
+    /// Whether the set may contain the key with this hash. If the insertion of the key happened
+    /// before this call, in the sense of the memory model, the answer is `true` until the key is
+    /// removed.
     pub fn maybe_contains(&self, hash: u64) -> bool {
         self.layers().any(|layer| layer.filter.maybe_contains(hash))
     }
@@ -171,8 +173,8 @@ impl GrowingFilter {
     }
 
     /// Makes the next layer visible to readers, and returns it. If the largest number of layers is
-    /// reached, returns the newest layer. A thread that learns of a key in the layer also sees the
-    /// layer, because the key is inserted later.
+    /// reached, returns the newest layer. The layer is published before any key is inserted into
+    /// it. So a thread that must see such a key also sees the layer.
     #[cold]
     fn grow(&self) -> &FilterLayer {
         if let Some(next) = self.next_layer() {

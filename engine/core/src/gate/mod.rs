@@ -1,7 +1,8 @@
 //! The gate: it admits a reservation to the log, or defers it. It never refuses one.
 //!
 //! A gate belongs to one term of one leader. The replica builds it from the ledger after the
-//! leader's first entry is applied. All net threads share it, and it is dropped when the term ends.
+//! leader's first entry is applied. From then on the gate is *open*. While a node has no gate, we
+//! say that its gate is *shut*. All net threads share it, and it is dropped when the term ends.
 //! Requests carry the gate from which their tokens came, so tokens of one term never return to the
 //! gate of another.
 //!
@@ -49,7 +50,8 @@ pub struct Gate {
 /// One product at the gate of one term.
 #[derive(Debug)]
 pub struct ProductGate {
-    /// The published state of the product. The replica and the gates of other terms share it.
+    /// The published state of the product. The replica owns it too, and passes it to the gates of
+    /// later terms.
     pub state: Arc<ProductStateCell>,
     /// The tokens of this term.
     pub tokens: Tokens,
@@ -82,8 +84,9 @@ impl Gate {
     ///
     /// # Panics
     ///
-    /// If the gate already has the product. A second entry would have new tokens for units whose
-    /// first tokens are in flight. So the gate would admit reservations that the ledger refuses.
+    /// If the gate already has the product. Adding it again would create new tokens for units whose
+    /// tokens are still with requests in flight. So the gate would admit reservations that the
+    /// ledger refuses.
     pub fn add(&self, product: ProductId, state: Arc<ProductStateCell>, available: Option<u64>) {
         let product_gate =
             Arc::new(ProductGate { state, tokens: Tokens::new(self.stripes, available) });

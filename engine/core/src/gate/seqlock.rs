@@ -49,8 +49,8 @@ impl<const N: usize> Seqlock<N> {
         self.version.store(next, Ordering::Release);
     }
 
-    /// Returns the words of a single publication. If the caller has learned of a publication
-    /// through a synchronising load, the result is that publication or a newer one.
+    /// Returns the words of a single publication. If a publication happened before this call, in
+    /// the sense of the memory model, the result is that publication or a newer one.
     pub fn read(&self) -> [u64; N] {
         loop {
             // Acquire: pairs with the release store in `publish`, so that no word is older than

@@ -25,8 +25,9 @@
 //! relaxed. Only two sequences must not miss each other: "return tokens, then read the debt" and
 //! "raise the debt, then read the stripes". If both reads returned old values, tokens and debt
 //! would exist at the same time, and units that the ledger has already given away could be sold
-//! again. The sequentially consistent fence at the start of `Tokens::repay_debt` separates the two
-//! steps of both sequences.
+//! again. Both sequences call `Tokens::repay_debt` for their second step. The sequentially
+//! consistent fence at its start ensures that at least one of the reads sees the other thread's
+//! write.
 //!
 //! Deliberately not here: refusals, persistence, and leader terms. A new gate is built for each
 //! term.
@@ -74,8 +75,9 @@ impl Tokens {
             return true;
         }
         // Reads all stripes before changing any. If the product has run out, nothing is written,
-        // and its stripes remain shared in all caches. In addition, a large request that cannot
-        // succeed does not hide the last units from other threads.
+        // and its stripes remain shared in all caches. Also, a large request that cannot succeed
+        // does not collect the last tokens. Other threads would find no tokens until it had
+        // returned them.
         if self.available() < units || fault::is_on(Mutant::StripesNotSwept) {
             return false;
         }
@@ -164,8 +166,8 @@ impl Tokens {
 
     /// Ensures that tokens and debt do not remain at the same time. Called after tokens were
     /// returned and after the debt was raised. If two threads call this at the same time, at least
-    /// one of them sees the other's change. A third thread may have collected tokens at that time.
-    /// It also calls this function when it returns them.
+    /// one of them sees the other's change. The stripes may look empty because a third thread has
+    /// just collected their tokens. If that thread returns the tokens, it calls this function too.
     fn repay_debt(&self, own_stripe: usize) {
         loop {
             fence(Ordering::SeqCst);

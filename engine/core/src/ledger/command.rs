@@ -40,8 +40,9 @@ const PREFIX_LEN: usize = 8;
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Default)]
 pub struct EntryPayload {
     /// The Raft term in which the proposer was the leader. If the log entry has another term, the
-    /// ledger ignores its commands, because the proposer may have answered that they were not
-    /// executed. This is only a safeguard: replicas do not forward proposals to another leader.
+    /// ledger ignores its commands, because the proposer may have told its clients that the
+    /// commands were not executed. This is only a safeguard: replicas do not forward proposals to
+    /// another leader.
     pub proposer_term: u64,
     /// The ledger clock of the proposer, in milliseconds since 1970. Ledger time moves forward to
     /// this time.

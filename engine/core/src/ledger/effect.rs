@@ -33,8 +33,8 @@ pub trait EffectSink {
     /// (`false`).
     fn on_known_id(&mut self, id: ReservationId, is_known: bool);
 
-    /// Reports that ids with an earlier time are too old. It is called before the ledger reports
-    /// such an id as forgotten.
+    /// Reports the id horizon: the ledger may have forgotten ids that were created before this
+    /// time. It is called before the ledger reports such an id as forgotten.
     fn on_id_horizon(&mut self, _time_ms: u64) {}
 
     /// A hint that [`EffectSink::on_buyer`] may follow soon for these users. An implementation with

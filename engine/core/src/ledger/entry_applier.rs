@@ -1,5 +1,5 @@
 //! Applies one log entry: executes its commands in order and answers each of them once. Then it
-//! expires due holds and forgets old outcomes.
+//! expires due holds, which are holds whose deadline has passed, and forgets old outcomes.
 //!
 //! Deliberately not here: how each command is executed (`reservation`, `product_commands` and
 //! `groups`).
@@ -137,8 +137,8 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         self.ledger.records.len() < self.ledger.settings.records_max
     }
 
-    /// Checks the time in an id that has no record yet. Returns the answer if this time is too far
-    /// in the future, or before the id horizon.
+    /// Checks the creation time that an id may contain, for an id that has no record yet. Returns
+    /// the answer if this time is too far in the future, or before the id horizon.
     #[inline]
     pub(super) fn check_id_time(&self, id: u128) -> Option<Answer> {
         let created_ms = ReservationId(id).created_ms()?;
@@ -155,9 +155,10 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         self.ledger.horizon.too_old_answer(self.at, id)
     }
 
-    /// Returns the answer if this id cannot get a record: its refusal may have been evicted, or the
-    /// ledger is full. A request that would change the stock makes this check after all others, so
-    /// that a full ledger still answers "sold out".
+    /// Returns the answer if this id cannot get a record. It is `TooOld` if the ledger may have
+    /// refused the id earlier and then evicted the refusal to make space, and `Full` if the ledger
+    /// is full. A request that would change the stock makes this check after all others, so that a
+    /// full ledger still answers "sold out".
     #[inline]
     pub(super) fn check_new_record(&self, id: u128) -> Option<Answer> {
         self.ledger

@@ -9,10 +9,10 @@
 //! order as the original.
 //!
 //! A hold is *due*, and counts as expired, as soon as the ledger time reaches its deadline, even if
-//! no sweep has processed it yet. A *sweep* only updates the counters. So the limit of sweeps per
-//! entry does not affect correctness. Before a command is refused, all due holds of its product
-//! must be swept. If this would exceed the limit, the answer is `Busy`, which says nothing about
-//! the stock.
+//! no sweep has processed it yet. A *sweep* only records this: it frees the units and creates the
+//! event. So the limit of sweeps per entry does not affect correctness. Before a command is refused
+//! for lack of units or for the user's limit, all due holds of its product must be swept. If this
+//! would exceed the limit, the answer is `Busy`, which says nothing about the stock.
 //!
 //! After an outage, holds expire later than their deadline: see `grace`.
 
@@ -124,8 +124,9 @@ impl ProductHolds {
     }
 }
 
-/// The future changes that only depend on time: the earliest deadline of each product, and the
-/// opening and closing times of sales.
+/// The times at which the state changes without a command: the earliest deadline of each product,
+/// and the opening and closing times of sales. The time from opening to closing is the *window* of
+/// a sale.
 #[derive(Default)]
 pub(super) struct DeadlineIndex {
     /// The earliest deadline of each product with holds, and the slot of the product.
@@ -204,8 +205,8 @@ pub(super) enum ExpireOutcome {
     Expired,
     /// No hold is due, so the free units are exact.
     NothingDue,
-    /// More holds are due than this entry may expire. The command must not be refused and must be
-    /// retried.
+    /// More holds are due than this entry may expire. The command must get `Busy` and not a
+    /// refusal, because the remaining due holds may have the units that it needs.
     SweepLimitReached,
 }
 

@@ -32,7 +32,8 @@ impl GracePeriod {
         if now_ms < self.until_ms { self.after_ms } else { now_ms }
     }
 
-    /// The ledger time at which a hold with this deadline expires. 0 stays 0.
+    /// The ledger time at which a hold with this deadline expires. The deadline 0 means that there
+    /// is no hold, and is returned unchanged.
     #[inline]
     pub(super) fn expiry_ms(&self, deadline_ms: u64) -> u64 {
         if deadline_ms > self.after_ms { deadline_ms.max(self.until_ms) } else { deadline_ms }

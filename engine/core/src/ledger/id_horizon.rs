@@ -1,7 +1,9 @@
 //! How far back the ledger remembers ids. A forgotten id must never look unused.
 //!
-//! An id with a time (a UUID of version 7) is recognised as too old forever. For other ids, the
-//! ledger can only say since when it remembers them.
+//! An id may contain its creation time (a UUID of version 7). After the ledger has forgotten such
+//! an id, it sees from this time that the id is old, and answers `TooOld`. A forgotten id without a
+//! time cannot be recognised. So an answer which says that such an id took no units also contains
+//! the time since which the ledger remembers all outcomes.
 //!
 //! Deliberately not here: when records are forgotten (`retention`).
 
@@ -17,9 +19,10 @@ use crate::fault::{self, Mutant};
 /// time is 0 until the first id of its kind is forgotten, and never decreases.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct IdHorizon {
-    /// For ids with a time. It is compared with the time in the id.
+    /// For ids with a time: the ledger may have forgotten an id that was created before this time.
     pub(super) timed_ms: u64,
-    /// For ids without a time. It is a ledger time.
+    /// For ids without a time: the ledger may have forgotten an outcome that it stored before this
+    /// ledger time.
     untimed_ms: u64,
     /// For ids with a time whose refusal was evicted: the ledger forgot it before the end of the
     /// retention time, because there were too many refusals. These ids never had units, so the
@@ -60,23 +63,23 @@ impl IdHorizon {
 
     /// Adds the horizon to an answer which says that an id took no units, if the id contains no
     /// time. Such an id may have had an outcome before the horizon, which the ledger forgot.
-    pub(super) fn qualify(&self, answer: Answer, id: u128) -> Answer {
+    pub(super) fn add_to_answer(&self, answer: Answer, id: u128) -> Answer {
         if ReservationId(id).created_ms().is_some() {
             answer
         } else {
-            answer.remembering_from(self.untimed_ms)
+            answer.with_id_horizon(self.untimed_ms)
         }
     }
 
     /// The answer to a query or a confirm for an id without a record.
     pub(super) fn unknown_answer(&self, at: LedgerPosition, id: u128) -> Answer {
         let unknown = Answer::status_only(at, Status::UnknownReservation);
-        self.too_old_answer(at, id).unwrap_or_else(|| self.qualify(unknown, id))
+        self.too_old_answer(at, id).unwrap_or_else(|| self.add_to_answer(unknown, id))
     }
 }
 
 #[inline]
 fn too_old_answer(at: LedgerPosition, id: u128, horizon_ms: u64) -> Option<Answer> {
     (ReservationId(id).created_ms()? < horizon_ms)
-        .then(|| Answer::status_only(at, Status::TooOld).remembering_from(horizon_ms))
+        .then(|| Answer::status_only(at, Status::TooOld).with_id_horizon(horizon_ms))
 }

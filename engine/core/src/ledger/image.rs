@@ -9,9 +9,10 @@
 //! 12 … rkyv archive (little-endian, 32-bit offsets, unaligned)
 //! ```
 //!
-//! Each section contains the index of the image and the number of its first row. So the loader
-//! detects sections of another image or in the wrong order. If there are no consumer groups, the
-//! image has one section for groups, which contains only the last id that a group had.
+//! Each section after the header contains the log index of the image, and the number of the
+//! section's first row. So the loader detects sections of another image or in the wrong order. If
+//! there are no consumer groups, the image has one section for groups, which contains only the last
+//! group id that was assigned.
 //!
 //! Tables that can be rebuilt from the rows are not part of an image. So the same state has the
 //! same bytes with any hash key, and [`Ledger::digest`] is computed from these bytes.
@@ -156,7 +157,8 @@ impl Image {
             .chain(group_sections(format, index, self.groups))
     }
 
-    /// The value that [`Ledger::digest`] had at this index. Releases the rows while it computes.
+    /// The value that [`Ledger::digest`] had at this index. Like `sections`, it releases each chunk
+    /// of rows after it is encoded.
     pub fn digest(self) -> u64 {
         self.sections().fold(0, |digest, section| fold_digest(digest, &section))
     }
@@ -209,7 +211,7 @@ impl Ledger {
 
 /// Adds bytes to a digest, eight at a time: xor, multiply, then xor the upper half into the lower.
 /// This function must never change, because nodes of different versions compare their digests. It
-/// detects accidents, but an attacker could forge a match.
+/// detects accidental differences, but an attacker could forge a match.
 fn fold_digest(digest: u64, bytes: &[u8]) -> u64 {
     const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
     let step = |digest: u64, word: u64| {

@@ -51,7 +51,8 @@ impl Ledger {
         Self::from_sections_with(sections, capacity, hash_key, in_sequence)
     }
 
-    /// Like [`Ledger::from_sections`], but builds the id table and the quotas with `join`.
+    /// Like [`Ledger::from_sections`], but runs two jobs through `join`, which may use two threads:
+    /// one builds the id table, and one counts the units of each user.
     ///
     /// # Errors
     ///

@@ -141,8 +141,9 @@ impl Ledger {
         }
     }
 
-    /// Applies the committed log entry with this index and term. An entry without data is the first
-    /// entry of a new leader or a change of the membership, and only changes the index.
+    /// Applies the committed log entry with this index and term. `data` is empty for the first
+    /// entry of a new leader and for a change of the membership. Such an entry only changes the
+    /// index.
     ///
     /// First, ledger time moves forward. Then the commands are executed in order. At the end, a
     /// limited number of holds expire and a limited number of old outcomes are forgotten.
@@ -191,12 +192,14 @@ impl Ledger {
         }
         if grace_ms > 0 {
             self.grace.start(before_ms, self.now_ms.saturating_add(grace_ms.into()));
-            // The published state of a product says when its first hold expires.
+            // The published state of a product says when its first hold expires. The grace period
+            // may delay this, so these products must be published again.
             self.deadlines.products_with_holds().for_each(|slot| self.products.mark_changed(slot));
         }
     }
 
-    /// The latest deadline that counts as passed. It is the ledger time, except in a grace period.
+    /// The latest deadline that counts as passed. It is the ledger time. In a grace period, it
+    /// stays at the ledger time before the outage.
     #[inline]
     fn cutoff_ms(&self) -> u64 {
         self.grace.cutoff_ms(self.now_ms)

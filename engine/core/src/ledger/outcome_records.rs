@@ -37,7 +37,8 @@ pub(super) struct ListHeads {
     /// Cancelled and expired reservations, tombstones, pinned refusals, and the stock changes of
     /// retired products.
     pub(super) ended: RecordList,
-    /// Refusals that can be evicted, the oldest first.
+    /// Refusals that are not pinned, the oldest first. If there are too many, the ledger evicts the
+    /// oldest: it deletes the record before its retention time has passed.
     pub(super) refused: RecordList,
     /// Confirmed reservations, in the order of their confirmation.
     pub(super) confirmed: RecordList,
@@ -134,8 +135,9 @@ impl OutcomeRecords {
         self.find_key(id, false)
     }
 
-    /// Finds an outcome or a buyer total. A client can choose an id that equals the key of a buyer
-    /// total, so the kind is part of the comparison.
+    /// Finds an outcome or a buyer total. Both are in the same table, and the key of a buyer total
+    /// is made of its product and its user. A client can choose an id that equals such a key, so
+    /// `is_buyer_total` is compared too.
     #[inline]
     pub(super) fn find_key(&self, id: u128, is_buyer_total: bool) -> Option<u32> {
         let hash = self.hash(id);

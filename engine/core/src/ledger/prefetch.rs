@@ -42,7 +42,8 @@ impl Ledger {
         prefetch_all(hashes, |hash| quotas.prefetch(hash));
     }
 
-    /// Prefetches the entries of these ids in the id table, and then their records.
+    /// Prefetches the entries of these ids in the id table, and then their records. A lookup reads
+    /// the record, and `black_box` keeps the compiler from removing the unused lookups.
     fn prefetch_records(&self, ids: impl Iterator<Item = u128> + Clone) {
         prefetch_all(ids.clone().map(|id| self.records.hash(id)), |hash| {
             self.records.prefetch(hash);

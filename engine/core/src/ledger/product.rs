@@ -60,10 +60,10 @@ pub(super) struct LedgerProduct {
     pub(super) last_sequence: u64,
     /// The records of its restocks and write-offs.
     pub(super) stock_changes: RecordList,
-    /// One record for each user who has folded units.
+    /// The buyer totals: one record for each user with units in folded reservations.
     pub(super) buyer_totals: RecordList,
     /// Whether units were folded without a buyer total. If so, the ledger no longer knows how many
-    /// units each user has, and refuses to add a limit for each user.
+    /// units each user has, and refuses to set a per-user limit.
     pub(super) has_forgotten_buyers: bool,
     #[rkyv(with = StoredFoldedSales)]
     pub(super) folded: FoldedSales,
@@ -167,7 +167,7 @@ impl LedgerProduct {
             || current + u64::from(additional) <= u64::from(self.per_user_limit)
     }
 
-    /// Whether the product has a limit for each user.
+    /// Whether the product has a per-user limit.
     pub(super) fn is_limited_per_user(&self) -> bool {
         self.per_user_limit != 0
     }

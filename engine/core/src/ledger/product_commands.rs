@@ -1,7 +1,8 @@
 //! Commands that change products: put, restock, write-off, seal and retire.
 //!
-//! Repeating a put has no further effect, so a put needs no id. A repeated restock or write-off
-//! would be counted twice. So it has an id, like a reservation.
+//! A *put* creates a product or changes its terms. Repeating a put has no further effect, so a put
+//! needs no id. A repeated restock or write-off would be counted twice. So it has an id, like a
+//! reservation.
 //!
 //! Deliberately not here: the counters of a product (`product`), and ids that already have an
 //! outcome (`reservation`).

@@ -1,7 +1,8 @@
 //! Quotas: how many units of a product each user has, held and confirmed together.
 //!
-//! All products are counted, even those without a limit, because a limit can be set later. Quotas
-//! are not part of an image: they are rebuilt from the records.
+//! A quota is the number of units in use, and not a limit. The units of all products are counted,
+//! even of those without a per-user limit, because a limit can be set later. Quotas are not part of
+//! an image: they are rebuilt from the records.
 //!
 //! Deliberately not here: the limits, which belong to the products.
 

@@ -11,7 +11,7 @@ use super::chunked_table::NO_ROW;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum IdUse {
-    /// The id was made unusable before its first use, or the row is free.
+    /// The id is a tombstone, or the row is free.
     None = 0,
     /// A reservation.
     Reserve = 1,
@@ -45,9 +45,9 @@ pub(super) struct IdPayload {
 pub(super) struct OutcomeRecord {
     pub(super) id: u128,
     pub(super) user: u64,
-    /// The sequence of the event that led to the current state. A refusal has no event. It stores
-    /// the requested product id here, because this product may not exist. A buyer total stores its
-    /// units here.
+    /// The sequence of the event that led to the current state. A refusal has no event, and stores
+    /// the requested product id here. It cannot use `product`, because the product may not exist
+    /// and then has no slot. A buyer total stores its units here.
     pub(super) sequence: u64,
     /// The deadline of a held or expired reservation. In other states, the time at which the state
     /// was reached, or the refusal was pinned. Ledger time, in milliseconds.
@@ -69,7 +69,7 @@ pub(super) struct OutcomeRecord {
 const _: () = assert!(size_of::<OutcomeRecord>() == 64);
 
 impl Default for OutcomeRecord {
-    /// A free row at the end of the stack.
+    /// A free row at the bottom of the stack of free rows.
     fn default() -> Self {
         Self {
             id: 0,
@@ -125,7 +125,7 @@ impl OutcomeRecord {
         Self { next, ..Self::default() }
     }
 
-    /// A record for an id that was made unusable before its first use.
+    /// A tombstone: the record of an id that was cancelled or resolved before its first use.
     pub(super) fn tombstone(id: u128, time_ms: u64) -> Self {
         Self { id, time_ms, state: ReservationState::Tombstone as u8, ..Self::default() }
     }

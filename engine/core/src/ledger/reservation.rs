@@ -12,8 +12,10 @@
 //! An id has one outcome. A repeated command gets the same outcome again, and another use of the id
 //! gets `IdConflict`.
 //!
-//! A refusal can be evicted before its retention time ends. So a cancel or a resolve *pins* it:
-//! the answer stays the same, but the record is kept and counted like a tombstone.
+//! If the ledger stores too many refusals, it *evicts* the oldest: it deletes the record before its
+//! retention time ends. But the answer to a cancel or a resolve promises that the id will never
+//! take units. So these commands *pin* a refusal: the answer stays the same, but the record is kept
+//! and counted like a tombstone.
 //!
 //! An expired hold can still be confirmed if the payment arrives late. This is no longer possible
 //! after a client has cancelled the hold, or has received the answer that the confirmation failed.
@@ -160,7 +162,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return Err(Answer::queueing());
         }
         self.ensure_available(product_slot, payload.user, payload.quantity)?;
-        // Check this last. A buyer should not wait for units that are not available.
+        // Check the lag of the consumer groups last. `Queueing` tells a buyer to try again, which
+        // is useless if the units are not available.
         if must_wait(self) { Err(Answer::queueing()) } else { Ok(product_slot) }
     }
 
@@ -322,17 +325,17 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Err(answer) if answer.status() == Some(Status::Busy) => return answer,
             Err(_) => None,
         };
-        let Some(is_first) = added else {
+        let Some(are_first_units_of_user) = added else {
             self.forbid_confirm(slot);
             return Answer::expired(self.at, record.sequence);
         };
         let product = self.ledger.products.get_mut(record.product);
         product.sell_free(record.quantity);
-        let (product_id, is_limited) = (ProductId(product.id), !product.is_unlimited());
-        if is_first {
+        let (product_id, has_stock_limit) = (ProductId(product.id), !product.is_unlimited());
+        if are_first_units_of_user {
             self.effects.on_buyer(product_id, UserId(record.user), true);
         }
-        if is_limited {
+        if has_stock_limit {
             self.effects.on_available_change(product_id, -i64::from(record.quantity));
         }
         self.ledger.records.remove_ended(slot);
@@ -376,7 +379,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             self.ledger.records.push_ended(slot);
             self.effects.on_known_id(ReservationId(id), true);
         }
-        self.ledger.horizon.qualify(Answer::tombstone(self.at), id)
+        self.ledger.horizon.add_to_answer(Answer::tombstone(self.at), id)
     }
 
     /// Returns the outcome for a cancel or a resolve. If the outcome is a refusal, this method pins
@@ -397,7 +400,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             && self.ledger.records.tombstones() < self.ledger.settings.tombstones_max()
     }
 
-    /// Finds the record of an id. If it is held and its deadline has passed, it expires first.
+    /// Finds the record of an id. If it is a hold whose deadline has passed, this method expires
+    /// the hold first.
     fn find_current(&mut self, id: u128) -> Option<(u32, OutcomeRecord)> {
         let slot = self.ledger.records.find(id)?;
         let record = *self.ledger.records.get(slot);
@@ -414,12 +418,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     fn outcome_answer(&self, record: &OutcomeRecord) -> Answer {
         match record.state() {
             ReservationState::Tombstone => {
-                self.ledger.horizon.qualify(Answer::tombstone(self.at), record.id)
+                self.ledger.horizon.add_to_answer(Answer::tombstone(self.at), record.id)
             }
-            ReservationState::Refused => self
-                .ledger
-                .horizon
-                .qualify(Answer::already_refused(self.at, record.refusal_status()), record.id),
+            ReservationState::Refused => self.ledger.horizon.add_to_answer(
+                Answer::already_refused(self.at, record.refusal_status()),
+                record.id,
+            ),
             ReservationState::Held => {
                 Answer::already(self.at, ReservationState::Held, record.sequence, record.time_ms)
             }

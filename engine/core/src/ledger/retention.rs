@@ -8,7 +8,7 @@
 //! - Buyer totals, restocks and write-offs stay until their product is retired.
 //!
 //! During a grace period, no record reaches the end of its retention time, because clients retry
-//! their requests after an outage.
+//! their requests after an outage and must still get the stored outcomes.
 //!
 //! Deliberately not here: the answers about forgotten ids (`id_horizon`).
 

@@ -3,8 +3,9 @@
 
 use rkyv::{Archive, Deserialize, Serialize};
 
-/// The largest number of due holds that the sweep at the end of an entry expires. Holds that the
-/// commands expire do not count. An entry creates fewer holds than this, so the sweeps keep up.
+/// The largest number of due holds that the sweep at the end of an entry expires. A hold is *due*
+/// if its deadline has passed and no sweep has ended it yet. Holds that the commands expire do not
+/// count. An entry creates fewer holds than this, so the sweeps keep up.
 pub const TIME_SWEEPS_PER_ENTRY_MAX: usize = 2048;
 
 /// The largest number of due holds that one entry expires for its commands, in addition to
@@ -30,9 +31,10 @@ pub const FORGOTTEN_PER_ENTRY_MAX: usize = 4096;
 /// advances.
 pub const FULL_RETRY_MS: u32 = 1000;
 
-/// When the ledger evicts a refusal, ids with the same or an earlier time can no longer take units.
-/// For this rule, the time in the refused id counts as at most this many milliseconds after the
-/// refusal. Otherwise a client whose clock is ahead could stop the sale.
+/// When the ledger evicts a refusal, the refused id must still never take units. So from then on,
+/// no new id with the same or an earlier creation time can take units. If a client's clock is
+/// ahead, its evicted id would block the new ids of all other clients. To prevent this, the
+/// creation time counts as at most this many milliseconds after the refusal.
 pub const REFUSED_ID_LEAD_MS_MAX: u64 = 2_000;
 
 /// The largest number of products, including retired ones.
@@ -51,8 +53,9 @@ pub struct LedgerSettings {
 }
 
 impl LedgerSettings {
-    /// The largest number of tombstones and pinned refusals. Clients can create them at no cost, so
-    /// the other half of the records is kept for requests that take units.
+    /// The largest number of tombstones and pinned refusals. It is half of `records_max`. Clients
+    /// can create any number of them without buying anything, so the other half is kept for
+    /// requests that take units.
     pub fn tombstones_max(&self) -> u32 {
         self.records_max.div_ceil(2)
     }
@@ -63,8 +66,8 @@ impl LedgerSettings {
     }
 
     /// How far the time in a new id may be ahead of ledger time, in milliseconds. When the ledger
-    /// forgets an id, all older ids become too old. So an id from the far future would later block
-    /// the ids of all other clients.
+    /// forgets an id, it answers `TooOld` to all unknown ids with the same or an earlier time. So
+    /// an id from the far future would later block the ids of all other clients.
     pub fn id_lead_ms_max(&self) -> u64 {
         self.retention_ms / 2
     }

@@ -6,11 +6,11 @@
 //! started with equal sizes. With ten million entries, a few thousand are moved at a time.
 //!
 //! A shard is an array of cache lines. The hash of an entry selects its *home* line. If this line
-//! is full, the entry is stored in the next line that has a free place. So all lines between an
-//! entry and its home are full. When an entry is removed, later entries move back to keep this
-//! true, so no deletion markers are necessary. Entries in a line have no gaps, so the last place
-//! shows whether the line is full. Most lookups read one line, and [`ShardedTable::prefetch`] can
-//! load it early.
+//! is full, the entry is stored in the next line that has a free place. So all lines from an
+//! entry's home up to the line before the entry are full. When an entry is removed, later entries
+//! move back to keep this true, so no deletion markers are necessary. Entries in a line have no
+//! gaps, so the last place shows whether the line is full. Most lookups read one line, and
+//! [`ShardedTable::prefetch`] can load it early.
 //!
 //! This is linear probing with buckets (Knuth vol. 3, 6.4). It has little clustering, because a
 //! line with several places rarely overflows.

@@ -14,7 +14,8 @@ use crate::hash_key::HashKey;
 
 const KEYS: u64 = 100_000;
 
-/// The most lines that a lookup may read. With random keys, the longest lookup reads up to 40.
+/// The most cache lines that a lookup may read. With random keys, the longest lookup reads up to
+/// 40.
 const LONGEST_MAX: usize = 100;
 
 /// Some fast hash functions give all ids with this upper half the same hash, with any seed.

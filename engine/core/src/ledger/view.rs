@@ -1,10 +1,10 @@
 //! Read access to the ledger between two entries.
 //!
 //! A read changes nothing, so it cannot sweep. A reservation is reported as expired from its
-//! deadline on, even if it was not swept yet. The counters are not corrected in this way. While
-//! [`Ledger::has_due_holds`] is true, the units of due holds still count as held, for the product
-//! and for its users, so no refusal may be based on them. [`ProductState::has_no_due_holds`]
-//! reports this for a single product.
+//! deadline on, even if it was not swept yet. Such a hold is *due*. The counters are not corrected
+//! in this way. While [`Ledger::has_due_holds`] is true, the units of due holds still count as
+//! held, for the product and for its users, so no refusal may be based on them.
+//! [`ProductState::has_no_due_holds`] reports this for a single product.
 //!
 //! Deliberately not here: the binary format (`image`).
 
@@ -47,9 +47,10 @@ impl ProductState {
     }
 
     /// The refusal of a first attempt before the sale opens or after it closes. `None` if the sale
-    /// may be open. This includes the case that the ledger clock has reached the opening time, but
-    /// ledger time has not. In this case the log must decide, because the entry with this request
-    /// moves ledger time forward, and so opens the sale.
+    /// may be open. The result is also `None` if the ledger clock (`clock_ms`) has reached the
+    /// opening time, but the time of the last entry (`at`) has not. In this case the log must
+    /// decide, because the entry with this request moves ledger time forward, and so opens the
+    /// sale.
     pub fn window_answer(&self, at: LedgerPosition, clock_ms: u64) -> Option<Answer> {
         if at.time_ms < self.opens_ms && clock_ms < self.opens_ms {
             return Some(Answer::not_open(at, self.opens_ms));
@@ -155,7 +156,10 @@ impl Ledger {
         };
         let found = Answer::reservation_found(self.position(), state);
 
-        (if state.took_nothing() { self.horizon.qualify(found, id.0) } else { found }, Some(view))
+        (
+            if state.took_nothing() { self.horizon.add_to_answer(found, id.0) } else { found },
+            Some(view),
+        )
             .into()
     }
 
@@ -164,7 +168,8 @@ impl Ledger {
         self.horizon.too_old_answer(self.position(), id.0)
     }
 
-    /// Ids with an earlier time than this are too old, unless they still have an outcome.
+    /// An id that was created before this time gets `TooOld`, unless the ledger still has its
+    /// outcome.
     pub fn id_horizon_ms(&self) -> u64 {
         self.horizon.timed_ms
     }

@@ -1,8 +1,8 @@
 //! Finds learners that never connected, so that the leader can remove them.
 //!
-//! A node becomes a learner before it starts for the first time. If it never starts, it would
-//! occupy one of the places of the cluster forever, and a few failed joins would occupy all of
-//! them. A learner that has connected once is never removed automatically, because only the
+//! A node becomes a learner before it starts for the first time. If it never starts, it would stay
+//! a member forever. The number of members is limited, so after a few failed joins no further node
+//! could join. A learner that has connected once is never removed automatically, because only the
 //! operator knows whether it will return.
 
 use std::collections::BTreeMap;
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_learner_that_has_connected_gets_its_full_time_again() {
+    fn the_time_of_a_learner_starts_again_if_it_was_not_absent_in_between() {
         let mut absent = AbsentLearners::default();
         assert_eq!(absent.update(&[4, 5], 0), None);
         assert_eq!(absent.update(&[5], 1), None);

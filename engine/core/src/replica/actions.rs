@@ -11,7 +11,8 @@ use crate::ledger::image::Image;
 use crate::request::ReplicaRequest;
 use crate::stream::EventLogStep;
 
-/// The actions that the caller must perform after each call of the replica. The caller empties it.
+/// The actions that the caller must perform after each call of the replica. The caller removes the
+/// actions that it has performed.
 #[derive(Debug, Default)]
 pub struct ReplicaActions {
     /// Log writes, in order. Each has a number, which the caller passes to
@@ -52,8 +53,8 @@ pub struct ReplicaActions {
     pub stop_reason: Option<StopReason>,
 }
 
-/// The ReadIndex requests that were started or completed since this was last emptied. They are
-/// numbered from 1, and complete in order.
+/// The ReadIndex requests that were started or completed since the caller last reset this value.
+/// They are numbered from 1, and complete in order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReadIndexProgress {
     /// The first request that was started. 0 if none was.

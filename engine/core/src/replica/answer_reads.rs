@@ -47,11 +47,12 @@ impl Replica {
         }
     }
 
-    /// Publishes which ReadIndex requests can be used. This happens after the publication of the
-    /// ledger, so a net thread that sees the confirmation also sees the state that belongs to it.
-    /// The log index of a ReadIndex is the commit index at its start. The leader may not have
-    /// applied this index yet, because the followers can form a majority before the leader has
-    /// stored the entry. The ReadIndex is usable only after the index is applied.
+    /// Publishes the number of the last ReadIndex that is confirmed and whose log index is applied.
+    /// The replica calls this after it has published the state of the ledger, so a net thread that
+    /// sees the confirmation also sees the state that belongs to it. The log index of a ReadIndex
+    /// is the commit index at its start. The leader may not have applied this index yet, because
+    /// the followers can form a majority before the leader has stored the entry. The ReadIndex is
+    /// usable only after the index is applied.
     pub(super) fn confirm_read_indexes(&mut self, actions: &mut ReplicaActions) {
         let applied = self.applied.ledger().index();
         if let Some(number) = self.read_indexes.take_usable(applied, &mut self.outbox) {
@@ -156,7 +157,7 @@ impl Replica {
         }
     }
 
-    /// Answers all waiting reads with an error.
+    /// Answers all waiting reads with `NotLeader`, or with `Busy` if this node leads.
     fn reject_reads(&mut self, actions: &mut ReplicaActions) {
         let answer = self.applied.published().gate_shut_answer();
         let mut requests = self.follower_reads.drain();

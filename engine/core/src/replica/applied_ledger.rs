@@ -1,4 +1,4 @@
-//! The ledger at the applied index, and what the net threads see of it.
+//! The ledger at the applied index, and its publication for the net threads.
 
 use std::sync::Arc;
 
@@ -25,8 +25,9 @@ pub(super) struct EntryChange {
 /// Applies committed entries to the ledger, and publishes the result for the net threads.
 ///
 /// For each entry, the replica calls [`Self::apply`] and then [`Self::answer_requests`]. After the
-/// last entry of a `Ready`, it calls [`Self::publish`] and [`Self::publish_events`]. The published
-/// state is never newer than the ledger, and is older only while the replica handles a `Ready`.
+/// last entry of a `Ready` (a batch of work from raft-rs), it calls [`Self::publish`] and
+/// [`Self::publish_events`]. The published state is never newer than the ledger, and is older only
+/// while the replica handles a `Ready`.
 #[derive(Debug)]
 pub(super) struct AppliedLedger {
     ledger: Ledger,
@@ -34,6 +35,7 @@ pub(super) struct AppliedLedger {
     /// The answers of the last entry. This buffer and the next one are reused, to avoid
     /// allocations. Both are empty between two entries.
     answers: Vec<Answer>,
+    /// The changes of free units in the last entry, for which the gate gains or loses tokens.
     credits: Vec<(ProductId, i64)>,
     /// Events of applied entries that are not published yet.
     events: Vec<EventRecord>,

@@ -13,8 +13,8 @@ use crate::time::Moment;
 
 /// On the leader.
 impl Replica {
-    /// Changes the membership. The result appears in a later [`ReplicaActions::change_results`],
-    /// with this ticket.
+    /// Changes the membership. `ticket` is a number that the caller chooses. The result appears
+    /// with this number in a later [`ReplicaActions::change_results`].
     pub fn change_members(&mut self, ticket: u64, change: MembershipChange) {
         match self.propose_change(change) {
             Ok((index, term)) => self.members.add_proposed(ticket, index, term),
@@ -148,9 +148,10 @@ impl Replica {
             && !self.members.contains_own_node()
             && self.node.raft.state == StateRole::Leader
         {
-            // Raft would continue to lead, although it no longer tracks the progress of this node.
-            // As a follower, the removed node continues to vote and to answer until enough others
-            // know of its removal, because they may still need its vote.
+            // This leader has removed itself. raft-rs would let it continue to lead, although it no
+            // longer tracks the progress of this node. So the node steps down here. As a follower,
+            // the removed node continues to vote and to answer until enough others know of its
+            // removal, because they may still need its vote.
             let term = self.node.raft.term;
             self.node.raft.become_follower(term, 0);
         }

@@ -26,7 +26,8 @@ pub(super) struct ClusterMembers {
     own_node: u64,
     applied: Membership,
     proposed: Vec<ProposedMembershipChange>,
-    /// Results that are not reported yet.
+    /// Results that are not reported yet: the ticket, and the log index at which the change was
+    /// complete, or the error.
     results: Vec<(u64, Result<u64, MembershipChangeError>)>,
 }
 
@@ -96,7 +97,7 @@ impl ClusterMembers {
         self.proposed.push(ProposedMembershipChange { index, term, ticket });
     }
 
-    /// Adds the result of a change that was not proposed.
+    /// Records that the change with this ticket was rejected, and so was never proposed.
     pub(super) fn reject(&mut self, ticket: u64, error: MembershipChangeError) {
         self.results.push((ticket, Err(error)));
     }

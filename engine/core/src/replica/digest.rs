@@ -1,12 +1,12 @@
 //! Compares the state of all replicas regularly, and reports differences.
 //!
-//! If two replicas differ at the same index, there is a bug or a memory error. Without this check
-//! it would first show as a wrong answer. All replicas freeze an image at the same points without
-//! coordination: at the entries with which the ledger time passes a multiple of
-//! [`DIGEST_EVERY_MS`]. A background thread computes a digest of the image. Each replica sends its
-//! digest to the others and compares theirs with its own. If a digest is lost, or is skipped
-//! because the previous one is not finished, one comparison is missing. The next one still finds
-//! the difference, because a difference does not disappear.
+//! If two replicas differ at the same index, there is a bug or a memory error. Without this check,
+//! the first sign of the difference would be a wrong answer to a client. All replicas freeze an
+//! image at the same points without coordination: after each entry that moves ledger time past a
+//! multiple of [`DIGEST_EVERY_MS`]. A background thread computes a digest of the image. Each
+//! replica sends its digest to the others and compares theirs with its own. If a digest is lost, or
+//! is skipped because the previous one is not finished, one comparison is missing. The next one
+//! still finds the difference, because a difference does not disappear.
 //!
 //! Deliberately not here: a reaction to a difference. A replica cannot know which state is correct,
 //! so none is stopped.
@@ -18,8 +18,8 @@ use super::disk::Membership;
 /// The interval between two digests in ledger milliseconds.
 pub const DIGEST_EVERY_MS: u64 = 60_000;
 
-/// The number of own digests that are kept, and the number of digests per peer that are kept until
-/// this replica reaches their index.
+/// How many digests are kept for each node. This node keeps its own digests for peers that lag. It
+/// keeps the digests of a peer until it has computed its own digest for the same index.
 const RETAINED_MAX: usize = 4;
 
 /// A difference between two replicas.

@@ -56,12 +56,12 @@ pub struct LogStep {
     /// New entries without gaps. They replace all stored entries from the index of the first one
     /// on.
     pub entries: Vec<LogEntry>,
-    /// Entries up to this index are in a durable snapshot, and the store may delete them in small
-    /// steps. 0 = none.
+    /// Entries up to this index are in a durable snapshot, and the store may delete them. It does
+    /// not have to delete all of them at once. 0 = none.
     pub compact_to: u64,
     /// Index and term of a received snapshot, which is already durable. The store deletes the whole
-    /// log, and `entries` follow the snapshot. After this step, the node recovers from this
-    /// snapshot.
+    /// log, and `entries` follow the snapshot. If the node restarts after this step, it starts from
+    /// this snapshot.
     pub reset: Option<(u64, u64)>,
 }
 
@@ -108,8 +108,8 @@ impl Membership {
     }
 
     /// Whether `node` was a member and was removed. New nodes get ids greater than all earlier
-    /// ones. A full `removed` list may have dropped its lowest ids. In this case, an id below the
-    /// first listed id counts as removed, unless it belongs to a member.
+    /// ones. When the `removed` list is full, its lowest ids are dropped. So if the list is full,
+    /// each id below the first listed id counts as removed, unless it belongs to a member.
     pub fn was_removed(&self, node: u64) -> bool {
         let is_below_full_list = self.removed.len() >= REMOVED_MAX
             && self.removed.first().is_some_and(|first| node < *first);

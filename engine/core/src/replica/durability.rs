@@ -14,8 +14,8 @@ use super::disk::{HardState, LogStep};
 use super::log;
 use crate::fault::{self, Mutant};
 
-/// Maximum number of log steps with proposed entries that are in progress. One is being written,
-/// and the others contain full entries and wait.
+/// A leader proposes no further entries while this many log steps are in progress. One of them is
+/// being written. The others wait, and their entries are full: they have about the maximum size.
 const PROPOSING_STEPS_MAX: usize = 4;
 /// The number of log steps for which the caller's queue must have capacity. These are the steps
 /// with proposals, and a few that only contain Raft's HardState.
@@ -51,7 +51,9 @@ pub(super) struct Durability {
     durable_term: u64,
     /// Raft's number of the last `Ready`.
     last_ready: u64,
-    /// A `Ready` that wrote nothing while no step was in progress. Raft can treat it as persisted.
+    /// The number of a `Ready` that had nothing to write, at a time when no step was in progress.
+    /// No report of the disk will follow for it, so the replica must itself tell Raft that it is
+    /// persisted.
     unreported_ready: Option<u64>,
     /// Messages that wait for the step with this number.
     messages: VecDeque<(u64, Vec<Message>)>,
@@ -102,9 +104,9 @@ impl Durability {
     }
 
     /// Returns the step that stores the data of a `Ready`, with its number. `entries` are the
-    /// entries of the `Ready`. If `reset` is set, the step first deletes the whole log. Returns
-    /// `None` if nothing must be synced. If only the commit index has changed, it is written with
-    /// the next step.
+    /// entries of the `Ready`. `reset` is the index and term of a received snapshot. If it is set,
+    /// the step first deletes the whole log. Returns `None` if nothing must be synced. If only the
+    /// commit index has changed, it is written with the next step.
     pub(super) fn write_ready(
         &mut self,
         ready: &Ready,

@@ -9,9 +9,10 @@ use crate::fault::{self, Mutant};
 use crate::hash_key::HashKey;
 
 /// Replaces the random election timeouts of Raft by timeouts that depend only on the seed, the
-/// node, the term and the number of the attempt. So the simulator can repeat each run.
+/// node, the term and the number of timeouts that were chosen before. So the simulator can repeat
+/// each run.
 ///
-/// It also contains the quarantine. In this time, the node neither votes nor starts an election,
+/// It also counts down the quarantine. In this time, the node neither votes nor starts an election,
 /// because it has just started, or because its disk may have lost entries.
 #[derive(Debug)]
 pub(super) struct ElectionTimer {
@@ -19,8 +20,8 @@ pub(super) struct ElectionTimer {
     seed: HashKey,
     /// Remaining ticks of the quarantine.
     quarantine_ticks: usize,
-    /// The state for which the timeout was last drawn: the term, the role, and the number of
-    /// timeouts drawn so far.
+    /// The term and the role for which the current timeout was chosen, and the number of timeouts
+    /// chosen so far.
     drawn_for: (u64, StateRole, u64),
 }
 
@@ -71,15 +72,16 @@ impl ElectionTimer {
         let (term, role, count) = self.drawn_for;
         if (term, role) != (raft.term, raft.state) || is_repeated_pre_vote {
             self.drawn_for = (raft.term, raft.state, count + 1);
-            // After an unsuccessful pre-vote, try again sooner. A pre-vote stores nothing, so it is
-            // cheap.
+            // A pre-vote has just started. Pretend that half an election timeout has already
+            // passed, so that the node tries again sooner if the pre-vote fails. A pre-vote writes
+            // nothing to the disk, so it is cheap.
             if raft.state == StateRole::PreCandidate {
                 raft.election_elapsed = ELECTION_TICKS / 2;
             }
         }
         let hash = self.seed.hash_one((self.node, raft.term, self.drawn_for.2));
         // After a heartbeat, a node rejects vote requests for one election timeout. So a candidate
-        // waits a little longer than that before it requests votes.
+        // waits at least one heartbeat interval longer than that before it requests votes.
         let range = (ELECTION_TICKS - HEARTBEAT_TICKS) as u64;
         raft.set_randomized_election_timeout(
             ELECTION_TICKS + HEARTBEAT_TICKS + (hash % range) as usize,

@@ -2,15 +2,16 @@
 //! answers are as current as those of the leader.
 //!
 //! While reads wait and no request is in flight, the node asks the leader for a ReadIndex. All
-//! reads that are waiting at this time share it. Later reads wait for the next one. The leader
-//! starts a ReadIndex after the request has arrived, and returns the index at which it was
-//! confirmed. The node answers the reads from its own ledger as soon as it has applied this index.
+//! reads that are waiting at this time share this request. Later reads wait for the next request.
+//! After the request has arrived, the leader notes its commit index, confirms with a majority that
+//! it still leads, and returns this index. The node answers the reads from its own ledger as soon
+//! as it has applied this index.
 //!
 //! If there is no response in time, the node sends a new request with another id to the current
 //! leader. Ids are never reused, and responses to an earlier process of the node are ignored.
 //!
-//! Deliberately not here: reads on the leader (`answer_reads`). Published state of a node that does
-//! not lead, such as product states, filters and the gate, is not used to answer anything.
+//! Deliberately not here: reads on the leader (`answer_reads`). A node that does not lead never
+//! answers from its published product states, its filters or a gate.
 
 use std::collections::VecDeque;
 
@@ -29,8 +30,8 @@ use crate::request::ReplicaRequest;
 /// confirm a ReadIndex within this time has probably lost contact with a majority.
 const RETRY_TICKS: u32 = ELECTION_TICKS as u32;
 
-/// Ticks after which a waiting read is answered with an error. Normally, the frontend has already
-/// answered the client by then.
+/// Ticks after which a waiting read is answered with an error. Normally, the budget of the request
+/// has ended earlier, and the frontend has already answered the client.
 const READ_TIMEOUT_TICKS: u64 = ticks_for_ms(2_000) as u64;
 
 /// Counters of ReadIndex requests between nodes, since the start of the process.

@@ -1,8 +1,9 @@
 //! Decides when this node introduces itself to its peers.
 //!
-//! Peers accept other messages of this process only after its hello. A node that has not heard from
-//! a leader for a long time sends its hello again. If the node was removed from the cluster, it
-//! learns this from the answers.
+//! The *hello* is the message with which a process introduces itself. Peers accept other messages
+//! of this process only after its hello. A node that has not heard from a leader for a long time
+//! sends its hello again. If the node was removed from the cluster, it learns this from the
+//! answers.
 
 use std::collections::BTreeSet;
 
@@ -63,8 +64,8 @@ impl HelloSender {
 
     /// Handles one tick. Sends a hello to the peers that have not accepted it. Also sends one to
     /// all members if no leader has sent a message for a long time, or if this node knows that it
-    /// was removed. A removed node may stop only after others have informed it of its removal in
-    /// their answers (`removed_nodes`).
+    /// was removed. A removed node needs the answers to its hellos: it may stop only after its
+    /// peers have answered that it was removed (`removed_nodes`).
     pub(super) fn tick(
         &mut self,
         members: &ClusterMembers,
@@ -72,8 +73,9 @@ impl HelloSender {
         leads: bool,
         outbox: &mut ReplicaOutbox,
     ) {
-        // Removed nodes may never answer a hello. This node knows which nodes were removed only
-        // after it has applied the log that existed at its start.
+        // Stop sending hellos to nodes that are not members, because a removed node might never
+        // answer. But first apply the log that existed at the start of this process. Until then,
+        // the applied membership may lack nodes that are members.
         if applied >= self.hello.last_index {
             self.unconfirmed.retain(|node| members.applied().contains(*node));
         }

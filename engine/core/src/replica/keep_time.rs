@@ -12,7 +12,7 @@ use crate::time::Moment;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockStatus {
     /// The median clock of the voters minus ledger time. It is negative if ledger time is ahead. If
-    /// the median is unknown, the clock of this node replaces it.
+    /// the median is unknown, the system clock of this node is used instead.
     pub ledger_lag_ms: i64,
     /// The system clock of this node minus the median clock of the voters. 0 if that is unknown.
     pub own_offset_ms: i64,
@@ -40,8 +40,9 @@ impl Replica {
         }
     }
 
-    /// Handles the messages about clocks. On the leader, it also updates the ledger clock. It must
-    /// be called before entries are proposed. `has_applied` says whether entries were just applied.
+    /// Exchanges clock requests and responses with the voters. On the leader, it also updates the
+    /// ledger clock, opens the gate, and checks the system clock. The replica must call it before
+    /// it proposes entries. `has_applied` says whether entries were just applied.
     pub(super) fn keep_time(&mut self, now: Moment, has_applied: bool) {
         let ledger_ms = self.applied.ledger().now_ms();
         let can_sell = self.applied.published().write_level() == WriteLevel::AllRequests;
@@ -71,11 +72,14 @@ impl Replica {
     fn update_ledger_clock(&mut self, now: Moment, has_applied: bool) {
         let ledger_ms = self.applied.ledger().now_ms();
         let is_idle = self.durability.is_idle() && self.pending_entries.is_empty();
-        // An idle leader can commit, because Raft deposes a leader that has lost its majority.
+        // A leader that has just applied entries can commit. An idle leader has no such proof. But
+        // it counts as able to commit, because it would step down if it lost contact with a
+        // majority.
         let can_commit = (is_idle || has_applied) && self.accepts_confirms();
         let clock = &mut self.ledger_clock;
         if clock.start(now, ledger_ms) || clock.detect_outage(now, can_commit, ledger_ms) {
-            // The leader needs new responses, because they also contain the latest anchors.
+            // The ledger clock is now unset. Ask the voters for their clocks again at once. Their
+            // responses may also contain a later anchor than this node has.
             self.voter_clocks.reset();
         }
         let readings = || self.voter_clocks.readings(now, &self.members.applied().voters);
@@ -102,7 +106,8 @@ impl Replica {
     }
 
     /// Transfers the leadership if a majority of the voters agrees on another time than the clock
-    /// of this node. This node continues to lead until another voter has caught up.
+    /// of this node. The new leader must have all committed entries, a correct clock, and free disk
+    /// space. While there is no such voter, this node continues to lead.
     fn transfer_if_clock_is_wrong(&mut self, now: Moment) {
         if !self.leadership.take_clock_check() {
             return;

@@ -34,7 +34,7 @@ pub(super) enum LeadershipState {
 
 /// The leadership of this node. Raft's role can change during each call of Raft. So the replica
 /// first passes the new role to [`Self::end_if_lost`] and then to [`Self::begin_if_elected`], and
-/// only then looks at the state.
+/// only then calls [`Self::state`].
 ///
 /// The gate opens at most once in each term, and only after the first entry of this term was
 /// applied here. After [`Self::stop`], it never opens again.
@@ -72,15 +72,15 @@ impl Leadership {
         }
     }
 
-    /// Whether this node may propose entries with commands: it has applied the first entry of its
-    /// term.
+    /// Whether this node may propose entries: it leads, has applied the first entry of its term,
+    /// and is not shutting down.
     pub(super) fn may_propose(&self) -> bool {
         matches!(self.state, LeadershipState::WaitingForLedgerTime | LeadershipState::Open(_))
     }
 
     /// Ends the leadership if this node no longer leads its term. Returns whether it has ended now.
-    /// It compares terms and not only roles: during a pause, the node can lose the leadership and
-    /// win it again.
+    /// It compares terms and not only roles: between two calls, the node can lose the leadership
+    /// and win it again in a later term.
     pub(super) fn end_if_lost(&mut self, term: u64, leads: bool) -> bool {
         let leads_same_term = leads && term == self.last_led_term;
         let is_lost = !leads_same_term
@@ -123,7 +123,7 @@ impl Leadership {
         self.state = LeadershipState::Stopping;
     }
 
-    /// Handles one tick. `leads` is Raft's role.
+    /// Handles one tick. `leads` is true if Raft's role is leader.
     pub(super) fn tick(&mut self, leads: bool) {
         self.ticks_since_leading =
             if leads { 0 } else { self.ticks_since_leading.saturating_add(1) };

@@ -132,9 +132,10 @@ pub(super) fn refuse_from_ledger(ledger: &Ledger, request: &mut ReplicaRequest, 
 /// The answer to a first attempt that the current state of the ledger does not allow. `None` if the
 /// log has to decide.
 ///
-/// An id that already has an outcome is passed to the log, which returns that outcome. A request
-/// for a product with due holds is also passed to the log, because their units become free when the
-/// log sweeps them.
+/// An id that already has an outcome is passed to the log, which returns that outcome. A request is
+/// also passed to the log if the product has due holds: holds whose deadline has passed, but that
+/// are not swept yet. Their units become free when the entry is applied, so the request may
+/// succeed.
 fn refusal(ledger: &Ledger, command: &ReserveCommand, clock_ms: u64) -> Option<Answer> {
     let (at, product) = (ledger.position(), ProductId(command.product));
     if ledger.reservation(command.id.into()).is_some() {

@@ -1,12 +1,12 @@
 //! The ledger clock: the time that the leader writes into log entries.
 //!
 //! The clock runs on the leader's monotonic clock, and approaches the median clock of the voters
-//! slowly. It jumps only after an outage, or after a restart of all nodes. Decision 005 gives the
-//! reasons.
+//! slowly. It jumps only after an outage, or after a restart of all nodes. Decision 005 in
+//! `docs/decisions` gives the reasons.
 //!
 //! A new leader must know whether there was an outage, even if its system clock is wrong. So the
 //! nodes pass an *anchor* to each other: the latest value of the ledger clock at which the cluster
-//! could commit, and its age by monotonic clocks.
+//! could commit, and the time that has passed since then, measured with monotonic clocks.
 //!
 //! Deliberately not here: measuring the clocks of the voters (`voter_clocks`).
 
@@ -19,17 +19,18 @@ use crate::time::Moment;
 pub const OUTAGE_MS: u64 = 10_000;
 /// If ledger time lags the ledger clock by this many milliseconds, a time entry moves it forward.
 pub(super) const TIME_ENTRY_EVERY_MS: u64 = 1_000;
-/// The same limit while the disk is nearly full.
+/// Replaces [`TIME_ENTRY_EVERY_MS`] while the disk is nearly full.
 pub(super) const TIME_ENTRY_RARELY_EVERY_MS: u64 = 60_000;
-/// The ledger clock runs faster or slower than the monotonic clock by at most one part in this
-/// many.
-const SLEW_ONE_IN: u64 = 10;
+/// To *slew* is to correct a clock by running it faster or slower. A correction is at most the
+/// elapsed time divided by this number, that is 10 %.
+const SLEW_DIVISOR: u64 = 10;
 /// Time between two corrections of the ledger clock, in milliseconds.
 const SLEW_EVERY_MS: u64 = 100;
 /// How long the leader waits for the remaining voters if those that have answered disagree, in
 /// milliseconds.
 const VOTERS_WAIT_MS: u64 = 1_000;
-/// The largest jump for which the leader trusts its own system clock at once, in milliseconds.
+/// If the leader's system clock differs from the expected time by at most this many milliseconds,
+/// the leader trusts it, even if neither other voters nor the kernel confirm it.
 const TRUSTED_JUMP_MS_MAX: u64 = 60_000;
 
 /// What the leader does after an outage. All values are milliseconds.
@@ -48,29 +49,30 @@ pub struct OutageRules {
 pub enum ClockWait {
     /// No other clock confirms the system clock, and the kernel does not report it as synchronised.
     Synchronisation,
-    /// The jump would exceed [`OutageRules::jump_ms_max`], so an operator must allow it.
-    Consent {
+    /// The jump would exceed [`OutageRules::jump_ms_max`], so an operator must correct the clock or
+    /// raise this limit.
+    JumpTooLarge {
         /// The length of the jump in milliseconds.
         jump_ms: u64,
     },
 }
 
-/// The leader has set the ledger clock from system clocks, and has proposed an entry with this
-/// time.
+/// A jump of ledger time. The leader has set the ledger clock from system clocks instead of an
+/// anchor, and has proposed an entry with the new time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimeJump {
     /// The ledger time before the jump. 0 in a new cluster.
     pub from_ms: u64,
     /// The ledger time after the jump. It is never less than `from_ms`.
     pub to_ms: u64,
-    /// Whether a majority of several voters has agreed. Otherwise the leader has used its own
-    /// clock.
+    /// Whether the clocks of a majority of the voters agreed on the new time. If not, or if there
+    /// is only one voter, the leader has used its own system clock.
     pub is_agreed: bool,
     /// Whether the jump follows an outage, so that a grace period starts.
     pub follows_outage: bool,
 }
 
-/// The ledger clock. On other nodes than the leader, it only keeps the anchor.
+/// The ledger clock. On a node that does not lead, it only keeps the anchor.
 ///
 /// A new leader calls [`Self::start`]. While the clock is unset, the leader proposes nothing, and
 /// calls [`Self::try_set`]. While it runs, the leader calls [`Self::detect_outage`] before each
@@ -97,8 +99,9 @@ enum ClockState {
 struct UnsetClock {
     /// Whether this leader has observed an outage itself.
     follows_outage: bool,
-    /// Since when the clocks of a majority are known, by the monotonic clock.
+    /// The monotonic time at which the leader first knew the system clocks of a majority.
     majority_since_ms: Option<u64>,
+    /// Whether the kernel has reported that the system clock is synchronised.
     is_synchronised: bool,
     wait: Option<ClockWait>,
 }
@@ -138,7 +141,8 @@ impl LedgerClock {
         matches!(self.state, ClockState::Unset(_))
     }
 
-    /// Why the clock cannot be set. `None` if it is set, or will be set after a round trip.
+    /// Why the clock cannot be set. `None` if it is not unset, or if the leader only waits for the
+    /// responses of the voters.
     pub(super) fn wait(&self) -> Option<ClockWait> {
         if let ClockState::Unset(unset) = &self.state { unset.wait } else { None }
     }
@@ -150,9 +154,9 @@ impl LedgerClock {
         if is_due && !fault::is_on(Mutant::NoGracePeriod) { self.rules.grace_ms } else { 0 }
     }
 
-    /// Whether ledger time has caught up with the value at which the clock started. It may still
-    /// lag this value by less than [`TIME_ENTRY_EVERY_MS`]. Returns `false` while the next entry
-    /// must start a grace period.
+    /// Whether ledger time has caught up with the value at which the ledger clock started on this
+    /// leader. A lag of less than [`TIME_ENTRY_EVERY_MS`] counts as caught up. Returns `false`
+    /// while the next entry must start a grace period.
     pub(super) fn is_ledger_current(&self, ledger_ms: u64) -> bool {
         let close_ms = ledger_ms.saturating_add(TIME_ENTRY_EVERY_MS);
         self.running().is_some_and(|clock| clock.first_ms < close_ms) && self.grace_ms() == 0
@@ -166,7 +170,7 @@ impl LedgerClock {
         if accepts_confirms { clock.jump.take() } else { clock.jump }
     }
 
-    /// The response of this node to a request for its clock, without `asked_ms`.
+    /// The response of this node to a request for its clock. The caller fills in `asked_ms`.
     pub(super) fn report(&self, now: Moment, can_sell: bool) -> ClockReport {
         let (anchor_ms, anchor_age_ms) =
             self.anchor.map_or((0, 0), |anchor| (anchor.clock_ms, anchor.age_ms(now)));
@@ -174,8 +178,9 @@ impl LedgerClock {
     }
 
     /// Adopts the anchor of another node if it is later than the anchor of this node. A leader
-    /// keeps ledger time close to its anchor. So an anchor far beyond `ledger_ms` is either wrong,
-    /// or this node lags. This node ignores such an anchor until its ledger time is close to it.
+    /// writes time entries, so ledger time is never far behind its anchor. So if an anchor is far
+    /// beyond `ledger_ms`, either the anchor is wrong or this node lags. This node ignores such an
+    /// anchor until its ledger time is close to it.
     pub(super) fn adopt_anchor(&mut self, now: Moment, report: &ClockReport, ledger_ms: u64) {
         let own_ms = self.anchor.map_or(0, |anchor| anchor.clock_ms);
         let latest_ms = ledger_ms.saturating_add(TIME_ENTRY_RARELY_EVERY_MS + OUTAGE_MS);
@@ -190,8 +195,9 @@ impl LedgerClock {
         self.state = ClockState::Stopped;
     }
 
-    /// Continues the clock of the previous leader, if the clock is stopped. Returns `true` if this
-    /// is not possible, so that the clock is now unset.
+    /// Starts a stopped clock, and does nothing in other states. If the anchor is recent, the clock
+    /// continues from it, and the result is `false`. Otherwise the clock becomes unset, and the
+    /// result is `true`.
     pub(super) fn start(&mut self, now: Moment, ledger_ms: u64) -> bool {
         if !matches!(self.state, ClockState::Stopped) {
             return false;
@@ -200,8 +206,9 @@ impl LedgerClock {
         !self.try_continue(now, ledger_ms)
     }
 
-    /// Returns `true` if an outage has begun, so that the clock is now unset. `can_commit` says
-    /// whether the leader knows at this moment that it can commit confirms.
+    /// Updates the anchor while the cluster can commit. If the cluster could not commit for longer
+    /// than [`OUTAGE_MS`], makes the clock unset and returns `true`. `can_commit` says whether the
+    /// leader knows at this moment that it can commit confirms.
     pub(super) fn detect_outage(&mut self, now: Moment, can_commit: bool, ledger_ms: u64) -> bool {
         let is_ledger_current = self.is_ledger_current(ledger_ms);
         let ClockState::Running(clock) = &mut self.state else { return false };
@@ -210,7 +217,9 @@ impl LedgerClock {
                 ClockState::Unset(UnsetClock { follows_outage: true, ..UnsetClock::default() });
             return true;
         }
-        // Other nodes must not learn of a jump before it is committed with its grace period.
+        // After a jump, do not move the anchor until the entry with the jump and its grace period
+        // is applied. Otherwise a new leader could continue from the new time without a grace
+        // period.
         if can_commit && is_ledger_current {
             clock.available = ClockPoint::new(now, clock.base.read(now));
             self.anchor = Some(clock.available);
@@ -223,7 +232,7 @@ impl LedgerClock {
         let ClockState::Running(clock) = &mut self.state else { return };
         let (elapsed_ms, clock_ms) = (clock.base.age_ms(now), clock.base.read(now));
         if elapsed_ms >= SLEW_EVERY_MS {
-            let step_ms = elapsed_ms / SLEW_ONE_IN;
+            let step_ms = elapsed_ms / SLEW_DIVISOR;
             let target_ms = readings().median_ms(clock_ms).unwrap_or(clock_ms);
             let next_ms = target_ms.clamp(clock_ms - step_ms, clock_ms.saturating_add(step_ms));
             clock.base = ClockPoint::new(now, next_ms);
@@ -237,7 +246,8 @@ impl LedgerClock {
         }
     }
 
-    /// Sets an unset clock, unless the leader has to wait. All proposed entries must be applied.
+    /// Sets an unset clock, unless the leader has to wait. Call it only when all proposed entries
+    /// are applied, so that `ledger_ms` is the time of the last entry.
     pub(super) fn try_set(&mut self, now: Moment, readings: &ClockReadings, ledger_ms: u64) {
         // The responses of the voters may have brought a later anchor.
         if self.try_continue(now, ledger_ms) || !readings.has_majority() {
@@ -258,13 +268,13 @@ impl LedgerClock {
             || unset.is_synchronised
             || time_ms.abs_diff(expected_ms) <= TRUSTED_JUMP_MS_MAX;
         if jump_ms > self.rules.jump_ms_max {
-            unset.wait = Some(ClockWait::Consent { jump_ms });
+            unset.wait = Some(ClockWait::JumpTooLarge { jump_ms });
         } else if !is_trusted && waited_ms < self.rules.sync_wait_ms {
             unset.wait = Some(ClockWait::Synchronisation);
         } else {
             // If there is an anchor, `try_continue` has found it too old, which proves an outage.
-            // If the clock is behind ledger time, it cannot show how long the cluster was down, so
-            // the leader assumes an outage.
+            // If the system clock is behind ledger time, it cannot show how long the cluster was
+            // down, so the leader assumes an outage.
             let follows_outage = unset.follows_outage
                 || self.anchor.is_some()
                 || jump_ms > OUTAGE_MS

@@ -84,7 +84,7 @@ pub(super) struct LogCache {
     membership: Membership,
     /// The newest durable snapshot.
     snapshot: SnapshotMeta,
-    /// Set if a follower needs a newer snapshot than `snapshot`.
+    /// Set if Raft wanted to send a snapshot to a follower, but `snapshot` was too old for this.
     newer_snapshot_needed: Cell<bool>,
 }
 
@@ -187,9 +187,9 @@ impl Storage for LogCache {
         let from = (low - self.before_first.0 - 1) as usize;
         let to = (high - self.before_first.0 - 1) as usize;
         let max = max_size.into();
-        // Stop at the size limit. A follower that lacks a gigabyte receives it in thousands of
-        // messages. Without this limit, the leader would copy the whole rest of the log for each of
-        // them.
+        // Stop at the size limit. A follower that lacks a gigabyte of the log receives it in
+        // thousands of messages. Without this limit, the leader would copy the whole rest of the
+        // log for each of them.
         let (mut entries, mut bytes) = (Vec::new(), 0);
         for position in from..to {
             if max.is_some_and(|max| bytes > max) {
@@ -329,6 +329,7 @@ mod tests {
         // Replaces all entries, and then removes all.
         log.append(&[entry(ENTRIES_PER_CHUNK as u64 + 101, 4)]);
         log.compact(ENTRIES_PER_CHUNK as u64 + 101);
+        // 613 is `ENTRIES_PER_CHUNK + 101`. An empty log starts after its last index.
         assert_eq!((log.first_index().unwrap(), log.last_index().unwrap()), (614, 613));
         log.append(&[entry(614, 5)]);
         assert_eq!(log.term(614).unwrap(), 5);

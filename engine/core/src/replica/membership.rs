@@ -103,8 +103,9 @@ pub enum MembershipChangeError {
         /// Number of missing entries.
         lag: u64,
     },
-    /// The leader has not received messages from the node recently. As a voter, it would count as a
-    /// failed one. It also could not take over the leadership.
+    /// The leader has not received messages from the node recently. So the node must not become a
+    /// voter, because it would be a failed voter from the start. It cannot become the leader
+    /// either.
     #[error(
         "node {node} does not answer: is it running, and can the nodes reach each other's peer ports?"
     )]
@@ -219,8 +220,8 @@ impl MembershipChange {
     }
 }
 
-/// Decodes a change of the membership from a log entry. Returns `None` if no leader proposes such a
-/// change. All nodes then treat the entry as empty.
+/// Decodes a change of the membership from a log entry. Returns `None` if the data is not a change
+/// that a correct leader could have proposed. All nodes then treat the entry as empty.
 pub(super) fn read_change(data: &[u8]) -> Option<ConfChangeV2> {
     // A valid change needs less than 64 bytes. The limit bounds the recursion of the decoder.
     const ENCODED_LEN_MAX: usize = 128;
@@ -268,7 +269,8 @@ pub(super) fn possible_members(snapshot: &SnapshotMeta, entries: &[LogEntry]) ->
 }
 
 impl RecoveredState {
-    /// Whether `node` is the only member at the end of the log. Any other node needs its peers.
+    /// Whether `node` is the only member at the end of the log. If it is not, the node cannot work
+    /// without connections to peers.
     pub fn is_only_member(&self, node: u64) -> bool {
         let mut nodes: BTreeSet<u64> = self.snapshot.membership.nodes().collect();
         for single in changes_after(&self.snapshot, &self.entries) {

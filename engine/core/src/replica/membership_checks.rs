@@ -39,7 +39,7 @@ impl<'a> MembershipChecks<'a> {
             || !self.members.outgoing.is_empty()
     }
 
-    /// Whether the leader may propose this change now.
+    /// Checks that the leader may propose this change now.
     pub(super) fn check_change(
         &self,
         change: MembershipChange,
@@ -96,7 +96,7 @@ impl<'a> MembershipChecks<'a> {
         }
     }
 
-    /// Whether a node is a voter.
+    /// Checks that a node is a voter.
     pub(super) fn check_voter(&self, node: u64) -> Result<(), MembershipChangeError> {
         match self.members.contains(node) {
             _ if self.members.voters.contains(&node) => Ok(()),
@@ -105,8 +105,8 @@ impl<'a> MembershipChecks<'a> {
         }
     }
 
-    /// Whether a majority of the voters would be reachable after the voter `removed` is removed and
-    /// the voter `added` is added.
+    /// Checks that a majority of the voters would be reachable after the voter `removed` is removed
+    /// and the voter `added` is added.
     fn check_remaining_quorum(
         &self,
         removed: u64,
@@ -122,7 +122,7 @@ impl<'a> MembershipChecks<'a> {
         if reachable > voters / 2 { Ok(()) } else { Err(MembershipChangeError::NoQuorum) }
     }
 
-    /// Whether a node is a learner, is reachable, and has caught up.
+    /// Checks that a node is a learner, is reachable, and has caught up.
     fn check_learner(&self, node: u64) -> Result<(), MembershipChangeError> {
         if !self.members.learners.contains(&node) {
             return Err(match self.members.contains(node) {

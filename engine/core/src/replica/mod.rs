@@ -44,7 +44,8 @@
 //!    completed requests to their net threads.
 //! 3. Save each snapshot on another thread, then call [`Replica::snapshot_saved`] or
 //!    [`Replica::snapshot_failed`].
-//! 4. If [`ReplicaActions::applied_entries`] is not 0, wake the net threads that wait for applies.
+//! 4. If [`ReplicaActions::applied_entries`] is not 0, wake the net threads that wait for the next
+//!    applied entry.
 //! 5. Send [`ReplicaActions::messages`] to their nodes, and pass received messages to
 //!    [`Replica::receive`]. Messages may be lost. Log the reason if one is rejected.
 //! 6. Answer each of [`ReplicaActions::chunk_reads`] with [`Replica::complete_chunk_read`]. Answer
@@ -166,7 +167,7 @@ pub struct ReplicaConfig {
     /// Seed of the election timeouts. It should differ between the nodes of a cluster. It is not
     /// secret, because other nodes can observe the timeouts.
     pub seed: u64,
-    /// Number of net threads. Each has its own stripe in every gate.
+    /// Number of net threads. Each has its own stripe of the tokens of every product.
     pub stripes: usize,
     /// A snapshot is due when this many log bytes were applied since the last one.
     pub snapshot_every_bytes: u64,
@@ -211,15 +212,15 @@ pub struct Replica {
     hello_sender: HelloSender,
 
     outbox: ReplicaOutbox,
-    /// Set if the received snapshot contradicts entries that this node has applied. The process
-    /// ends when the log step with this number is durable.
+    /// Set if a received snapshot shows that the cluster has lost entries that this node has
+    /// applied. The process ends when the log step with this number is durable.
     stop_after_log_step: Option<u64>,
     stop_reason: Option<StopReason>,
 }
 
 impl Replica {
-    /// Takes a request from a net thread. It returns with its answers in a later
-    /// [`ReplicaActions::completed`].
+    /// Takes a request from a net thread. A later call of [`Replica::drive`] returns the request
+    /// with its answers in [`ReplicaActions::completed`].
     pub fn submit(&mut self, request: Box<ReplicaRequest>) {
         match &request.operation {
             ReplicaOperation::Commands(_) => self.proposal_queue.push(request),
@@ -269,7 +270,7 @@ impl Replica {
             && !self.snapshots.is_saving()
     }
 
-    /// Whether the process must end. It may still have to wait for its disk.
+    /// Whether the process must end, now or as soon as a log step is durable.
     fn is_ending(&self) -> bool {
         self.stop_reason.is_some() || self.stop_after_log_step.is_some()
     }
@@ -300,9 +301,9 @@ impl Replica {
         self.drain_outbox(actions);
     }
 
-    /// Whether no further log step can be queued. This happens only to followers, because a leader
-    /// limits its proposals. A follower loses nothing by waiting: it could not send its
-    /// acknowledgements before the disk has finished anyway.
+    /// Whether the queue of log steps is full, so that the next `Ready` must wait. This happens
+    /// only to followers, because a leader limits its proposals. The wait does not slow a follower
+    /// down: it may acknowledge entries only after the disk has stored them anyway.
     fn is_log_queue_full(&self) -> bool {
         self.node.raft.state != StateRole::Leader && self.durability.is_queue_full()
     }

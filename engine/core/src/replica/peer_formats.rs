@@ -18,7 +18,8 @@ impl PeerFormats {
     }
 
     pub(super) fn record(&mut self, node: u64, formats: Formats) {
-        // Forged hellos must not fill the memory. Forgetting a peer is always safe.
+        // Forged hellos must not fill the memory. Forgetting a peer is always safe, because it then
+        // gets the oldest formats.
         if self.peers.len() >= PEERS_MAX {
             self.peers.pop_last();
         }

@@ -65,8 +65,9 @@ pub struct PeerStatus {
 }
 
 impl PeerStatus {
-    /// Whether a message arrived within the election timeout. Followers normally send each other no
-    /// messages. So on a follower, the other followers do not appear reachable.
+    /// Whether a message arrived within the election timeout. Followers exchange only a few
+    /// messages, such as one clock request per second. So on a follower, the other followers often
+    /// appear unreachable.
     pub fn is_reachable(&self) -> bool {
         self.silent_ms.is_some_and(|ms| ms <= ELECTION_TICKS as u64 * TICK_MS)
     }

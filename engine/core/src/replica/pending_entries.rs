@@ -39,8 +39,9 @@ impl PendingEntries {
         self.entries.push_back(PendingEntry { index, term, requests });
     }
 
-    /// Resolves the requests that waited for an index up to `index` or for an earlier term, after
-    /// an entry of `term` was applied at `index`.
+    /// Call it after an entry of `term` was applied at `index`. Removes the pending entries whose
+    /// result is now known, and returns their requests. These are the entries up to `index`, and
+    /// all entries of earlier terms.
     pub(super) fn resolve(&mut self, index: u64, term: u64) -> ResolvedRequests {
         let mut resolved = ResolvedRequests::default();
         let has_term =

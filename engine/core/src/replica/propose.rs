@@ -15,8 +15,9 @@ use crate::time::Moment;
 
 /// The largest number of entries that are proposed together. They are written in one log step.
 const ENTRIES_PER_LOG_STEP_MAX: usize = 8;
-/// Ticks after which a node that no longer leads answers its undecided requests with
-/// `OutcomeUnknown`. If it can reach the new leader, it learns their outcomes within a few ticks.
+/// Ticks after which a former leader gives up the requests that it has proposed but not applied,
+/// and answers them with `OutcomeUnknown`. If it can reach the new leader, it learns their outcomes
+/// within a few ticks.
 const UNDECIDED_TIMEOUT_TICKS: u32 = ticks_for_ms(450);
 
 impl Replica {
@@ -104,8 +105,8 @@ impl Replica {
         }
     }
 
-    /// Whether a time entry is necessary: a hold or the start or end of a sale is due, or ledger
-    /// time lags the clock.
+    /// Whether a time entry is necessary: a hold has reached its deadline, old records can be
+    /// deleted, a sale must open or close, or ledger time lags the ledger clock too much.
     fn needs_time_entry(&self, clock_ms: u64) -> bool {
         let ledger_ms = self.applied.ledger().now_ms();
         let is_change_due = self
@@ -135,8 +136,9 @@ impl Replica {
 
     /// Time until [`Replica::drive`] has work to do without any input, in milliseconds.
     pub fn next_action_in_ms(&self, now: Moment) -> u64 {
-        // While a log step is in progress, the caller is woken when the disk has finished it.
-        // Without disk space, no time entry is due.
+        // Only an idle leader with an open gate and with disk space proposes time entries. In all
+        // other cases, return a long time. If a log step is in progress, the report of the disk
+        // wakes the caller earlier.
         let is_idle = self.durability.is_idle()
             && self.pending_entries.is_empty()
             && !self.ledger_clock.is_unset();
@@ -157,9 +159,9 @@ impl Replica {
             .map_or(TIME_ENTRY_EVERY_MS, |clock_ms| next_entry_ms.saturating_sub(clock_ms))
     }
 
-    /// Answers undecided requests of an earlier leadership with `OutcomeUnknown`. If this node is
-    /// cut off from the others, it may not learn the outcome for a long time. The clients can ask
-    /// the new leader.
+    /// On a former leader, answers the requests that it has proposed but not applied with
+    /// `OutcomeUnknown`. If this node is cut off from the others, it may not learn the outcome for
+    /// a long time. The clients can ask the new leader.
     pub(super) fn fail_undecided(&mut self, actions: &mut ReplicaActions) {
         let leads = self.node.raft.state == StateRole::Leader;
         if leads

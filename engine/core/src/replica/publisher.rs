@@ -1,5 +1,6 @@
-//! Publishes the state of the ledger for the net threads. Readers rely on this order: first the
-//! gate's tokens, then the product states, then the applied index.
+//! Publishes the state of the ledger for the net threads. The net threads rely on the order in
+//! which changes are published: first the gate's tokens, then the product states, then the applied
+//! index.
 
 use std::hash::BuildHasher;
 use std::sync::Arc;
@@ -23,15 +24,16 @@ use crate::stream::{EventBlock, EventLogStep};
 /// stripes are empty.
 const RETURN_STRIPE: usize = 0;
 
-/// Number of tables for product states. Each grows on its own, so with a million products only a
-/// few thousand entries move at a time.
+/// Number of tables for product states. A hash table moves all its entries when it grows. With this
+/// many tables and a million products, only a few thousand entries move at a time.
 const PRODUCT_SHARDS: usize = 256;
 
 /// The published state cells of all products.
 type ProductStateCells = [HashMap<ProductId, Arc<ProductStateCell>, HashKey>; PRODUCT_SHARDS];
 
-/// The table for a product. It is selected with other bits of the hash than those that the table
-/// itself uses.
+/// The table for a product. It is selected with bits of the hash that the table itself does not
+/// use. Otherwise all products of a table would have these bits in common, and would collide more
+/// often.
 fn product_shard(product: ProductId, hash_key: HashKey) -> usize {
     (hash_key.hash_one(product) >> 32) as usize % PRODUCT_SHARDS
 }
@@ -66,7 +68,7 @@ impl EffectSink for EffectCollector<'_> {
     }
 
     fn on_available_change(&mut self, product: ProductId, units: i64) {
-        // A sweep returns units of the same product many times in a row.
+        // Add up consecutive changes of one product. A sweep often causes many of them in a row.
         match self.credits.last_mut() {
             Some((last, sum)) if *last == product => *sum += units,
             _ => self.credits.push((product, units)),

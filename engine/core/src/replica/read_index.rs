@@ -25,7 +25,8 @@ pub(super) fn read_index_context(node: NodeId, term: u64, number: u64) -> Vec<u8
     context
 }
 
-/// The number in such a context. `None` if another node or another term created the context.
+/// The number of the ReadIndex in a context from [`read_index_context`]. `None` if another node or
+/// another term created the context.
 pub(super) fn read_index_number(context: &[u8], node: NodeId, term: u64) -> Option<u64> {
     let mut parts = context
         .chunks_exact(8)
@@ -53,7 +54,7 @@ struct ReadIndexRequester {
 pub(super) struct LeaderReadIndexes {
     /// Confirmed by a majority, but not applied yet: number and log index.
     awaiting_apply: Vec<(u64, u64)>,
-    /// The last usable ReadIndex, and its log index.
+    /// The number of the last usable ReadIndex, and its log index.
     last_usable: (u64, u64),
     /// The requests of other nodes, by node id.
     requesters: BTreeMap<u64, ReadIndexRequester>,

@@ -98,9 +98,10 @@ impl Replica {
             "Raft accepts only the loaded snapshot"
         );
         if ledger.sequence() < self.applied.ledger().sequence() {
-            // The cluster has lost entries that this node had applied. Either too many disks have
-            // lost data, or two processes used copies of one disk. Consumers may have read events
-            // of these entries here. So this process ends, and the next one starts from the
+            // The snapshot has a higher log index than this ledger, but fewer events. So the
+            // cluster has lost entries that this node had applied. Either too many disks have lost
+            // data, or two processes used copies of one disk. Consumers may have read the events of
+            // these entries from this node. So this process ends, and the next one starts from the
             // snapshot.
             self.stop_after_log_step = Some(self.durability.next_step());
             return Some((meta.index, meta.term));
@@ -118,8 +119,9 @@ impl Replica {
         self.members.replace(meta.membership);
         self.applied.published().read_indexes.set_only_member(self.members.is_alone());
         self.hello_sender.add_members(self.members.others());
-        // The snapshot file is durable, but the log step that refers to it is not. Until that step
-        // is durable, this node must not tell any node that this snapshot has removed it.
+        // The snapshot file is durable, but the log step that refers to it is not. The membership
+        // in the snapshot may list newly removed nodes. This node must not inform them of their
+        // removal until that step is durable.
         self.removed_nodes.add_pending(self.durability.next_step(), self.members.applied());
         Some(reset)
     }

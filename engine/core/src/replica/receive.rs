@@ -33,7 +33,7 @@ pub enum StopReason {
     #[error(
         "the cluster has lost log entries that this node had applied, and so it may have lost acknowledged requests: find out whether two processes used copies of one data directory, or whether disks have lost data. After a restart, this node continues with the state of the cluster"
     )]
-    Contradicted,
+    ClusterLostEntries,
     /// This node was removed, and the others no longer need its vote.
     #[error("this node was removed from the cluster")]
     Removed,
@@ -43,10 +43,10 @@ pub enum StopReason {
 }
 
 impl StopReason {
-    /// Whether a new process may start with the same data directory. Otherwise it would end for the
-    /// same reason.
+    /// Whether it makes sense to start a new process with the same data directory. If not, the new
+    /// process would end for the same reason.
     pub fn may_start_again(self) -> bool {
-        matches!(self, Self::DiskFailed | Self::Contradicted)
+        matches!(self, Self::DiskFailed | Self::ClusterLostEntries)
     }
 }
 
@@ -123,7 +123,8 @@ impl Replica {
         let progress = raft.prs().get(node).filter(|_| raft.state == StateRole::Leader);
         let matched = progress.map_or(0, |progress| progress.matched);
         // If the sender has stored a later term than this leader, a newer leader may have replaced
-        // entries that are not committed.
+        // uncommitted entries in the sender's log. Then the sender must have only the committed
+        // ones.
         if hello.term == raft.term { matched } else { matched.min(raft.raft_log.committed) }
     }
 
@@ -182,8 +183,9 @@ impl Replica {
     /// was removed from the cluster.
     fn handle_refusal(&mut self, from: &PeerIdentity, refusal: PeerRefusal, quorum: u64) {
         let is_same_cluster = from.cluster == self.config.identity.cluster;
-        // A wrong address can lead to a node of another cluster. So this node accepts
-        // `OtherCluster` only if it has not joined a cluster yet.
+        // If an address is wrong, this node may reach a node of another cluster. That node must not
+        // be able to stop a working member. So this node accepts `OtherCluster` only if it has not
+        // joined a cluster yet.
         let is_accepted = match refusal {
             PeerRefusal::OtherCluster => self.members.applied().is_empty(),
             _ => is_same_cluster && !self.removed_nodes.is_removal_durable(from.node),
@@ -218,8 +220,8 @@ impl Replica {
         };
         match kind {
             // This node has just started, or its disk may have lost entries. A node must not vote
-            // for some time after a heartbeat of the leader. A new process does not know when the
-            // previous process received its last heartbeat, so it waits too.
+            // for one election timeout after a heartbeat. A new process does not know when the
+            // previous process received its last heartbeat, so it waits this long after its start.
             MsgRequestVote | MsgRequestPreVote | MsgTimeoutNow
                 if self.election_timer.is_in_quarantine() =>
             {
@@ -242,9 +244,9 @@ impl Replica {
             }
             _ => {}
         }
-        // Record the term only if the sender has certainly stored it. A pre-vote contains a future
-        // term. A request for a first snapshot repeats the leader's term, and its sender has stored
-        // nothing yet.
+        // Record the term only if the sender has certainly stored it: a later hello with a lower
+        // term counts as lost data. A pre-vote contains a future term. A new node that requests its
+        // first snapshot only repeats the leader's term, and has not stored it.
         let is_term_stored = !matches!(kind, MsgRequestPreVote | MsgRequestPreVoteResponse)
             && message.request_snapshot == 0;
         if is_term_stored {
@@ -292,7 +294,8 @@ impl Replica {
             {
                 Err(Rejection::OtherLeader { term, leader })
             }
-            // A heartbeat contains only commit indexes that this node has acknowledged.
+            // The commit index in a heartbeat is never beyond the last entry that this node has
+            // acknowledged.
             MsgHeartbeat
                 if term >= own_term
                     && message.commit > last_index

@@ -21,8 +21,8 @@ pub struct RecoveredState {
     pub hard_state: HardState,
     /// The log entries. Those that the snapshot includes are ignored.
     pub entries: Vec<LogEntry>,
-    /// The index of the received snapshot to which the log was last reset, or 0. The log can be
-    /// empty after this index.
+    /// The index of the received snapshot to which the log was last reset, or 0. It is valid that
+    /// no entries follow this index.
     pub log_reset_index: u64,
 }
 

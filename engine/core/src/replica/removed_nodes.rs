@@ -8,8 +8,9 @@
 //! The peers inform a removed node of its removal. Before a peer does this, the removal must be
 //! durable on the peer's own disk. The removed node stops when enough peers have informed it. It
 //! also stops if at least one peer has informed it, and no Raft message has arrived for a long
-//! time. In this case, the other peers that it knows may be removed too, and may never answer. If
-//! it stops too early, the operator can start it again, and it continues to vote.
+//! time. This second rule is necessary because the other peers that it knows may have been removed
+//! too, and then they never answer. If the node stops too early, the operator can start it again,
+//! and it continues to vote.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -18,7 +19,7 @@ use super::ticks::ticks_for_ms;
 
 /// If at least one peer has informed this node of its removal, the node stops after this many ticks
 /// without a Raft message.
-const UNNEEDED_TICKS: u32 = ticks_for_ms(60_000);
+const STOP_AFTER_SILENT_TICKS: u32 = ticks_for_ms(60_000);
 
 /// The removed nodes of the cluster, and the peers that have informed this node that it was
 /// removed. This node informs a peer of its removal only after the removal is durable here.
@@ -33,7 +34,8 @@ pub(super) struct RemovedNodes {
     /// has stored the last change knows that they are committed, and a majority has stored that
     /// change.
     known_to_majority: Membership,
-    /// Whether a membership change was applied, and its commit index is not stored yet.
+    /// Whether a membership change was applied, and the commit index that includes it is not being
+    /// stored yet. The change counts as durable only when this commit index is on the disk.
     must_store_commit: bool,
     /// Peers that have informed this node of its removal.
     refusers: BTreeSet<u64>,
@@ -76,7 +78,7 @@ impl RemovedNodes {
         std::mem::take(&mut self.must_store_commit)
     }
 
-    /// Records that this membership is durable as soon as the log step is durable.
+    /// Records that this membership will be durable when the log step with the number `step` is.
     pub(super) fn add_pending(&mut self, step: u64, members: &Membership) {
         self.pending.push_back((step, members.clone()));
     }
@@ -105,10 +107,10 @@ impl RemovedNodes {
     }
 
     /// Handles one tick. Returns true if a peer has informed this node of its removal, and no
-    /// Raft message has arrived for [`UNNEEDED_TICKS`].
-    pub(super) fn tick_and_check_unneeded(&mut self) -> bool {
+    /// Raft message has arrived for [`STOP_AFTER_SILENT_TICKS`].
+    pub(super) fn tick_and_check_may_stop(&mut self) -> bool {
         self.ticks_since_message += 1;
-        !self.refusers.is_empty() && self.ticks_since_message >= UNNEEDED_TICKS
+        !self.refusers.is_empty() && self.ticks_since_message >= STOP_AFTER_SILENT_TICKS
     }
 
     /// Records that a peer has informed this node of its removal. Returns whether at least `quorum`

@@ -22,7 +22,7 @@ impl Replica {
     pub fn persisted(&mut self, number: u64) {
         let ready = self.durability.record_durable(number);
         if self.stop_after_log_step.is_some_and(|step| step <= number) {
-            self.stop_reason = Some(StopReason::Contradicted);
+            self.stop_reason = Some(StopReason::ClusterLostEntries);
             return;
         }
         self.node.on_persist_ready(ready);
@@ -107,8 +107,8 @@ impl Replica {
     }
 
     /// Reports that this file is complete, checked, loaded and durable. It is stored with the
-    /// node's own snapshots. The node recovers from it after a [`super::disk::LogStep`] has reset
-    /// the log to its index.
+    /// node's own snapshots. A restart uses it only after a [`super::disk::LogStep`] has reset the
+    /// log to its index.
     pub fn complete_incoming(&mut self, file: SnapshotFileId, meta: SnapshotMeta, ledger: Ledger) {
         self.snapshot_transfers.record_loaded(file, meta, ledger, &mut self.outbox);
     }

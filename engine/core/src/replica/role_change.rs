@@ -21,7 +21,7 @@ impl Replica {
         }
     }
 
-    /// Shuts the gate, and completes everything that only a leader can continue.
+    /// Shuts the gate, and rejects or cancels the work that only a leader can continue.
     fn stop_leading(&mut self, actions: &mut ReplicaActions) {
         self.applied.published().set_gate(None);
         self.applied.published().stream.ack_rates.reset();
@@ -35,7 +35,8 @@ impl Replica {
         self.snapshot_transfers.cancel_outgoing();
         self.members.abandon_proposed();
         self.read_indexes.abandon();
-        // Other reads stay, because a node that does not lead can answer them too.
+        // Reject the reserve requests that wait for a check against the ledger. Queries stay in the
+        // queue, because a node that does not lead can answer them too.
         self.reject_ledger_checks(actions);
         let read_indexes = &self.applied.published().read_indexes;
         if read_indexes.last_confirmed() < read_indexes.last_started() {

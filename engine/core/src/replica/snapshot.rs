@@ -58,8 +58,8 @@ impl SnapshotSchedule {
     }
 
     /// The log in memory is retained after this index. If the cluster has other members, this is
-    /// the older snapshot. So a follower that lags a little receives entries and needs no snapshot.
-    /// A single node keeps only the entries after the newest snapshot.
+    /// the index of the older snapshot. So a follower that lags a little receives entries and needs
+    /// no snapshot. A single node keeps only the entries after the newest snapshot.
     pub(super) fn compact_memory_to(&self, is_only_member: bool) -> u64 {
         self.durable[usize::from(!is_only_member)]
     }

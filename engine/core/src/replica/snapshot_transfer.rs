@@ -28,7 +28,7 @@ pub const CHUNK_LEN: usize = 64 * 1024;
 /// Ticks without an answer after which a chunk is sent again.
 const RESEND_TICKS: u32 = ticks_for_ms(500);
 /// Ticks without an answer after which a transfer fails.
-const FAILED_TICKS: u32 = ticks_for_ms(4_000);
+const TRANSFER_TIMEOUT_TICKS: u32 = ticks_for_ms(4_000);
 
 /// A read of a part of a snapshot file, to be sent to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -185,9 +185,9 @@ impl SnapshotTransfers {
         if received_len == file.len {
             return self.finish(from, SnapshotStatus::Finish);
         }
-        // Send the same chunk again only after a while. Otherwise each repeated answer would cause
-        // another copy of the chunk. The answer shows that the peer is running, so the transfer
-        // does not fail.
+        // The answer shows that the peer is running, so the timeout of the transfer starts again.
+        // If the peer still needs the chunk in flight, do not send it again here: `tick` does this
+        // later. Otherwise each repeated answer would cause another copy of the chunk.
         transfer.unanswered_ticks = 0;
         if received_len != transfer.offset {
             transfer.offset = received_len;
@@ -218,7 +218,7 @@ impl SnapshotTransfers {
         let mut failed = Vec::new();
         for (to, transfer) in &mut self.outgoing {
             transfer.unanswered_ticks += 1;
-            if transfer.unanswered_ticks >= FAILED_TICKS {
+            if transfer.unanswered_ticks >= TRANSFER_TIMEOUT_TICKS {
                 failed.push(*to);
             } else if transfer.unanswered_ticks.is_multiple_of(RESEND_TICKS) {
                 let index = transfer.message.get_snapshot().get_metadata().index;
@@ -283,7 +283,7 @@ impl SnapshotTransfers {
     }
 
     /// Forgets the transfer of this file, because the file was deleted after an error. The peer
-    /// gets no answer, so it waits before it sends a part again.
+    /// gets no answer, so it sends a part again only after [`RESEND_TICKS`].
     pub(super) fn record_failed(&mut self, file: SnapshotFileId) {
         if !fault::is_on(Mutant::ChunkFailureIgnored) {
             self.incoming_transfer.take_if(|transfer| transfer.file == file);

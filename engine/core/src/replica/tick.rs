@@ -18,14 +18,15 @@ impl Replica {
         }
         self.peer_identities.tick();
         if self.election_timer.tick() {
-            // This node does not vote yet. It must still count the time since the last heartbeat,
-            // so that it can start an election when it may vote.
+            // This node is in quarantine, so Raft gets no tick and starts no election. But the time
+            // since the last heartbeat must still be counted, so that the node can start an
+            // election soon after the quarantine.
             self.node.raft.election_elapsed += 1;
         } else if self.node.raft.state == StateRole::Leader || self.can_campaign() {
             self.node.tick();
         }
         self.election_timer.draw_timeout(&mut self.node.raft);
-        if self.removed_nodes.tick_and_check_unneeded() {
+        if self.removed_nodes.tick_and_check_may_stop() {
             self.stop_reason = Some(StopReason::Removed);
         }
         let (leads, leader) = (self.node.raft.state == StateRole::Leader, self.node.raft.leader_id);
@@ -46,7 +47,8 @@ impl Replica {
     /// snapshot is being installed: before an election, Raft searches the committed entries that
     /// are not applied yet for changes of the membership, and it cannot read them during the
     /// installation. Second, while this node is the only voter and a part of its log is not
-    /// durable: such a node wins the election without waiting for a sync.
+    /// durable: such a node would win the election at once, and Raft panics if the log of a new
+    /// leader is not durable.
     pub(super) fn can_campaign(&self) -> bool {
         let raft = &self.node.raft;
         let is_durable = raft.raft_log.last_index() == raft.raft_log.persisted;

@@ -5,8 +5,8 @@
 /// unavailable. An election timeout must be much longer than the time in which a heartbeat arrives
 /// and is handled.
 pub const TICK_MS: u64 = 30;
-/// Time between two ticks of a node without peers, in milliseconds. It has no leader to monitor,
-/// and should sleep while it is idle.
+/// Time between two ticks of a node without peers, in milliseconds. It is longer than [`TICK_MS`],
+/// because such a node has no leader to monitor, and should rarely wake up while it is idle.
 pub(super) const SINGLE_NODE_TICK_MS: u64 = 100;
 
 /// Raft's election timeout in ticks. For this time after a heartbeat, a node votes for no other

@@ -3,7 +3,7 @@
 //! Each node asks each voter once a second. A response counts only if the round trip was short. So
 //! a message that has waited in a queue cannot make a clock look wrong.
 //!
-//! Deliberately not here: what follows for ledger time (`ledger_clock`).
+//! Deliberately not here: how the measured clocks change ledger time (`ledger_clock`).
 
 use std::collections::BTreeMap;
 
@@ -71,8 +71,8 @@ impl VoterClocks {
         self.reports.push((from, report));
     }
 
-    /// Answers the requests with `own`, and takes samples from the responses. Passes each usable
-    /// response to `on_report`.
+    /// Answers the waiting requests with `own`, the report of this node. Takes samples from the
+    /// waiting responses. Passes each usable response to `on_report`.
     pub(super) fn exchange(
         &mut self,
         now: Moment,
@@ -91,9 +91,10 @@ impl VoterClocks {
             else {
                 continue;
             };
-            // The voter has read its clock at some time during the round trip. Of the possible
-            // values, take the one closest to this node's clock. So delays cause no error if the
-            // clocks are synchronised.
+            // The voter has read its clock at some time during the round trip. So its clock now
+            // shows between the reported value and this value plus the round trip. From this range,
+            // take the value closest to this node's clock. So delays cause no error if the clocks
+            // are synchronised.
             let system_ms = now
                 .system_ms
                 .clamp(report.system_ms, report.system_ms.saturating_add(round_trip_ms));
@@ -165,8 +166,10 @@ impl ClockReadings {
     }
 
     /// The median clock. If some clocks are unknown or the number of voters is even, the median is
-    /// a range, and the result is its value closest to `near_ms`. So a minority of the clocks never
-    /// moves the result away from `near_ms`. `None` if no majority of the clocks is known.
+    /// a range, and the result is its value closest to `near_ms`. So the result is above or below
+    /// `near_ms` only if the clocks of a majority of all voters are. For example, if two of three
+    /// clocks are known and show 10 and 90, the range is 10 to 90. `None` if no majority of the
+    /// clocks is known.
     pub(super) fn median_ms(&self, near_ms: u64) -> Option<u64> {
         let lowest = self.sorted_ms.len().checked_sub(self.majority())?;
         Some(near_ms.clamp(self.sorted_ms[lowest], self.sorted_ms[self.majority() - 1]))

@@ -70,8 +70,8 @@ impl OutboundBuffer {
         }
     }
 
-    /// The memory of the buffer in bytes while it contains data. The memory of an idle buffer is
-    /// counted as part of the connection.
+    /// The memory of the buffer in bytes while it contains data. An empty buffer counts as 0,
+    /// because it keeps at most [`IDLE_CAPACITY_MAX`] bytes.
     pub(super) fn memory_bytes(&self) -> usize {
         if self.bytes.is_empty() { 0 } else { self.bytes.capacity() }
     }

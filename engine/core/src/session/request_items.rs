@@ -100,7 +100,7 @@ impl RequestItems<'_> {
         }
     }
 
-    /// Whether this is a read that needs a ReadIndex. Each member can answer it.
+    /// Whether this is a read that needs a ReadIndex. Each node of the cluster can answer it.
     pub fn needs_read_index(&self) -> bool {
         matches!(
             self,
@@ -113,8 +113,9 @@ impl RequestItems<'_> {
         )
     }
 
-    /// The free disk space that this request needs. Requests that end a reservation or help to free
-    /// space need less than those that sell.
+    /// The lowest write level at which this request is accepted. The level falls as the disk fills.
+    /// Requests that sell are rejected first. Requests that end a reservation or help to free disk
+    /// space are accepted for longer.
     pub fn write_level(&self) -> WriteLevel {
         match self {
             Self::Reserve(_)
@@ -146,8 +147,8 @@ impl RequestItems<'_> {
         }
     }
 
-    /// Whether the request reads only the committed events of this node. Each member can answer it,
-    /// even without a leader.
+    /// Whether the request reads only the committed events of this node. Each node can answer it,
+    /// even without a leader. A fetch does so if it has group id 0, which means no group.
     pub fn reads_local_state(&self) -> bool {
         match self {
             Self::Fetch(item) => item.member.group_id() == 0,

@@ -1,8 +1,9 @@
 //! Counts the events of each partition and kind before a given sequence.
 //!
-//! For each page of consecutive sequences, it stores running totals. The difference of two totals
-//! is the number of events between them. So the cost of a query does not depend on the lag of a
-//! group. The replica thread writes, and other threads read at the same time.
+//! The sequences are divided into *pages* of 4,096. For each page, this module stores running
+//! totals: the number of events up to the end of the page. The difference between the totals of two
+//! pages is the number of events between their ends. So the cost of a query does not depend on the
+//! lag of a group. The replica thread writes, and other threads read at the same time.
 //!
 //! Deliberately not here: single events (`recent_events`), and counts for each product, because
 //! there are too many products.
@@ -48,7 +49,8 @@ pub(super) struct RunningTotals(Option<Arc<CountPage>>);
 
 impl RunningTotals {
     /// Number of events of these kinds in a partition, from the start of the count to the page
-    /// boundary. `kinds` is a bit mask. The number wraps.
+    /// boundary. In the mask `kinds`, bit `n` selects the kind with the number `n`. The result
+    /// wraps at 2^32.
     pub(super) fn total(&self, partition: u32, kinds: u32) -> u32 {
         #[cfg(test)]
         READS.set(READS.get() + 1);
@@ -105,8 +107,9 @@ impl EventCounts {
         self.first_counted.store(first_counted, Ordering::Release);
     }
 
-    /// Returns a page boundary at or after `sequence`. All events from this boundary on are
-    /// counted. `last` is the sequence of the newest event.
+    /// Returns a page boundary at or after `sequence`, from which on all events are counted. A
+    /// boundary is a multiple of [`PAGE_SEQUENCES`]. For sequence 1, the result can be 0. `last` is
+    /// the sequence of the newest event.
     pub(super) fn counted_from(&self, sequence: u64, last: u64) -> u64 {
         let first_counted = self.first_counted.load(Ordering::Acquire);
         // The first page that contains no event before `sequence`. For sequence 1 this is page 0,

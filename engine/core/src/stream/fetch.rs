@@ -1,9 +1,10 @@
 //! Selects the events for a member of a consumer group.
 //!
-//! The member sends the last sequence up to which it has scanned the stream. The server scans the
-//! events after it. It selects an event if it is in a partition of the member and the group needs
-//! it. The reply also contains the new position of the scan. So the server does not have to
-//! remember what it has delivered. If a delivery is lost, the member fetches it again.
+//! The request contains the position of the member's scan: the last sequence that the server has
+//! examined for this member. The server scans the events after this position. It selects an event
+//! if it is in a partition of the member and the group needs it. The reply also contains the new
+//! position of the scan. So the server does not have to remember what it has delivered. If a
+//! delivery is lost, the member fetches it again.
 //!
 //! Deliberately not here: waiting for new events, and reading files.
 
@@ -48,6 +49,7 @@ pub(crate) enum FetchProgress {
 struct FetchingMember<'a> {
     /// `None` for a reader without a group, which gets all events.
     group: Option<&'a ConsumerGroup>,
+    /// One bit for each partition that the member owns.
     partitions: u64,
     epoch: u64,
 }
@@ -115,8 +117,8 @@ impl EventFetch {
             epoch: group.map_or(0, ConsumerGroup::epoch),
         };
         if reader.epoch != self.item.epoch() {
-            // The member does not know its current partitions. The reply contains them, but no
-            // events.
+            // The request has another epoch than the group, so the member does not know its current
+            // partitions. The reply contains the epoch and the partitions, but no events.
             return FetchProgress::Ready(self.empty_delivery(stream, at), Vec::new());
         }
         let mut events = Vec::new();
@@ -140,7 +142,8 @@ impl EventFetch {
         FetchProgress::Ready(header(answer), events)
     }
 
-    /// Whether the request accepts only events that are stored on this node.
+    /// Whether the request accepts only events that are stored on this node. Another node sends
+    /// such a request to fill a gap in its own event files.
     pub(crate) fn requires_local_events(&self) -> bool {
         self.member() == (0, FetchItem::LOCAL_ONLY)
     }
@@ -183,7 +186,9 @@ impl EventFetch {
         )
     }
 
-    /// Adds the redriven dead letters of this member. Returns the number of the last redrive.
+    /// Adds the redriven dead letters that this member has not received yet. A group numbers its
+    /// redrives, and the request contains the last number that the member has received. Returns the
+    /// new last number.
     fn collect_redriven(&self, reader: FetchingMember<'_>, events: &mut Vec<EventRecord>) -> u64 {
         let Some(group) = reader.group else { return 0 };
         let mut last_redrive = self.item.last_redrive();

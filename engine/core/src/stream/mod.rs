@@ -89,9 +89,9 @@ impl EventStream {
         self.groups.load().last_unneeded(last) + 1
     }
 
-    /// Publishes the groups of a ledger that has replaced another one. The versions of the two
-    /// ledgers are independent of each other, so they are not compared. Only the replica thread
-    /// calls it.
+    /// Publishes the groups of a ledger that has replaced another one. Unlike [`Self::set_groups`],
+    /// it does not compare the version counters, because different groups of two ledgers can have
+    /// the same version. Only the replica thread calls it.
     pub(crate) fn replace_groups(&self, groups: &ConsumerGroups) {
         self.groups.store(Arc::new(groups.clone()));
     }
@@ -108,9 +108,9 @@ impl EventStream {
         self.groups().iter().map(|group| self.view_with_progress_stats(group.view())).collect()
     }
 
-    /// Adds two values that the ledger does not contain to the record of a group. The time of the
-    /// oldest unacknowledged event is known if this event is in memory. The rate at which the group
-    /// acknowledges events is known only on the leader.
+    /// Completes the record of a group with two values that the ledger does not contain. The time
+    /// of the oldest unacknowledged event is known if this event is in memory. The rate at which
+    /// the group acknowledges events is known only on the leader.
     pub(crate) fn with_leader_stats(&self, record: GroupRecord) -> GroupRecord {
         self.view_with_progress_stats(record.into()).into()
     }

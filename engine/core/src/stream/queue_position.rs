@@ -56,8 +56,8 @@ struct GroupBacklog<'a> {
     partitions: Vec<PartitionBacklog>,
     /// Sequences of dead letters that the cursors have not passed, in ascending order.
     dead_letters: Vec<u64>,
-    /// For some pages: the first sequence of the page, and the sequences in it that the group must
-    /// still process, in ascending order.
+    /// The pages that this request has already read event by event. For each: its first sequence,
+    /// and the sequences in it that the group must still process, in ascending order.
     pages: Vec<(u64, Vec<u64>)>,
 }
 

@@ -3,9 +3,9 @@
 //!
 //! The events are in a ring of blocks. Each slot of the ring is an atomically replaced pointer.
 //! Events that are not yet in files are never removed. The others are removed, oldest first, when
-//! the memory limit is exceeded. If a reader finds another block than it expected, the replica
-//! thread has replaced the block in the meantime. The events of the old block are available in
-//! files. Deliberately not here: files.
+//! the memory limit is exceeded. A reader may find a newer block in a slot than it expected,
+//! because the replica thread has reused the slot in the meantime. The reader then gets the events
+//! of the old block from files. Deliberately not here: files.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -187,8 +187,9 @@ impl RecentEvents {
         if let Some(block) = found.as_ref().filter(|block| is_before(&block.events()[0])) {
             return Some(block.first() + block.events().partition_point(is_before) as u64);
         }
-        // The result is only correct if the previous block ends before that time. Otherwise an
-        // older event may match.
+        // The result is the first event of the found block, or the next future event if no block
+        // was found. This is certain only if the previous block is still in memory and ends before
+        // `time_ms`. Otherwise an older event may be at or after this time too.
         let previous = self.block(number.checked_sub(1)?).filter(|block| ends_before(block))?;
         let next = previous.last() + 1;
         found.is_none_or(|block| block.first() == next).then_some(next)
@@ -201,7 +202,8 @@ impl RecentEvents {
         let (mut low, mut high) = (self.front.load(Ordering::Acquire).min(back), back);
         while low < high {
             let middle = low + (high - low) / 2;
-            // A missing block was removed, so it is older than all others.
+            // An empty slot contained a block that was removed in the meantime. Blocks are removed
+            // oldest first, so search among the newer ones.
             match self.slot(middle).load().as_ref() {
                 Some(block) if !is_before(block) => high = middle,
                 _ => low = middle + 1,

@@ -1,5 +1,5 @@
-//! Tests with ids that a malicious client has chosen to collide. They cover the filters that are
-//! read before the log, and two ledgers with different hash keys.
+//! Tests with ids that a malicious client has chosen to collide. They cover the filters of the
+//! published state, and two ledgers with different hash keys.
 //!
 //! Deliberately not here: the hash tables of the ledger, which `src/ledger/tests.rs` tests.
 

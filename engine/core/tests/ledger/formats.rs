@@ -197,7 +197,7 @@ fn the_largest_frames_of_each_kind_fit_into_an_entry() {
         (0..1024).map(|_| ConsumerGroupCommand::Ack(Box::new(ack))).collect(),
         (0..1024).map(|_| join("orders", 5)).collect(),
         (0..512).map(|_| nak(&event, false)).collect(),
-        // As many as fit into a frame of 64 KiB.
+        // As many as fit into a frame of 64 KiB, at 168 bytes for each item.
         (0..65_536 / 168).map(|_| put_group("orders", &GroupSettings::default())).collect(),
     ];
     let empty = entry_payload(Vec::new()).encode().len();
@@ -229,8 +229,8 @@ fn forged_event(sequence: u64, product: u64) -> EventView {
     }
 }
 
-/// Returns a ledger with two groups. The first has members, a failed delivery, dead letters and a
-/// redriven one.
+/// Returns a ledger with two groups. The first has members, a failed delivery, and dead letters.
+/// One dead letter is redriven, and one is dropped. In the image, this group is section 3.
 fn ledger_with_groups() -> ObservedLedger {
     let mut observed = ObservedLedger::new(SETTINGS, 1);
     for payload in golden_payloads() {
@@ -352,8 +352,8 @@ fn every_flipped_bit_of_a_group_is_refused() {
     }
 }
 
-/// An image may be damaged before its checksum is computed. It must be rejected, or load as another
-/// ledger that can be saved and can apply entries.
+/// An image may be damaged before its checksum is computed, for example by a memory error. It must
+/// be rejected, or load as another ledger that can be saved and can apply entries.
 #[test]
 fn flipped_bits_with_a_correct_checksum_never_load_as_an_impossible_group() {
     let original = sections(&mut ledger_with_groups().ledger);

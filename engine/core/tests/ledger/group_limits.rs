@@ -148,14 +148,15 @@ fn a_failed_delivery_is_retried_when_the_dead_letters_are_full() {
     let group = observed.ledger.groups().get(1).unwrap();
     let failing = group.failing(partition).unwrap();
     assert_eq!((failing.sequence, failing.attempts), (last.sequence(), 2));
-    assert!(!group.is_dead_letter(last.sequence()));
+    assert!(!group.skips_as_dead_letter(last.sequence()));
     assert_eq!(
         observed.ledger.product(ProductId(1)).unwrap().held,
         1,
         "a delivery that is retried must not cancel its reservation"
     );
 
-    // A removed dead letter occupies its row until the cursor has passed its event.
+    // A dropped dead letter still counts towards the limit until the cursor has passed its event.
+    // So the first nak is retried, and only the nak after the ack parks the event.
     let drop =
         ConsumerGroupCommand::DropDeadLetter(GroupById { group_id: 1, argument: first.sequence() });
     assert_eq!(

@@ -113,8 +113,8 @@ fn ack() -> impl Strategy<Value = ConsumerGroupCommand> {
     )
 }
 
-/// An event that no ledger has produced. `ModelComparison` replaces it with a real event if it has
-/// one with this sequence.
+/// An event that no ledger has produced. If the ledger has a real event with this sequence,
+/// `ModelComparison` usually uses that one instead.
 fn event() -> impl Strategy<Value = [u8; EVENT_LEN]> {
     (sequence(), 0..8_usize, 1..=PRODUCTS, 0..USERS, 1..4_u64, 1..=IDS).prop_map(
         |(sequence, kind, product, user, quantity, id)| {
@@ -254,7 +254,9 @@ fn the_random_entries_cover_all_reactions_of_groups() {
                     .filter(|partition| group.failing(*partition).is_some_and(|it| it.attempts > 2))
                     .count();
                 dropped += (0..60)
-                    .filter(|at| group.is_dead_letter(*at) && group.dead_letter(*at).is_none())
+                    .filter(|at| {
+                        group.skips_as_dead_letter(*at) && group.dead_letter(*at).is_none()
+                    })
                     .count();
             }
         }

@@ -113,6 +113,7 @@ fn flipped_bits_with_a_correct_checksum_never_load_as_an_inconsistent_ledger() {
     let mut refused = 0;
     let mut total = 0;
     for section in 0..sections.len() {
+        // Skip the first 12 bytes of the section: its header, which ends with the checksum.
         for bit in 12 * 8..sections[section].len() * 8 {
             let mut damaged = sections.clone();
             damaged[section][bit / 8] ^= 1 << (bit % 8);
@@ -137,8 +138,9 @@ fn flipped_bits_with_a_correct_checksum_never_load_as_an_inconsistent_ledger() {
     assert!(refused > 0 && refused < total, "{refused} of {total} images were rejected");
 }
 
-/// A ledger that loaded the numbers in this test could not continue. For example, a hold would
-/// never expire, or no further hold could be added after it.
+/// Writes impossible hold times and deadlines into an image. A ledger that loaded them would not
+/// work correctly. For example, a hold would never expire, or no further hold could be added after
+/// it.
 #[test]
 fn numbers_that_no_entry_writes_are_refused() {
     let sections = sections(&mut ledger_in_every_state().ledger);
@@ -238,7 +240,7 @@ fn an_image_has_the_state_of_its_index_when_it_is_written_later() {
         vec![CommandBatch::Confirm(vec![1, 5000, 9999]), CommandBatch::PutProduct(vec![put(3)])],
     );
     observed.apply(1500, vec![]);
-    let sections = write_on_other_thread(image);
+    let sections = sections_of_sendable(image);
     let loaded = load(&sections, 2).unwrap();
     assert_eq!((loaded.index(), loaded.digest()), (index, digest));
     assert_eq!(loaded.product(ProductId(3)), None);
@@ -277,8 +279,9 @@ fn a_ledger_can_move_to_another_thread() {
     is_send::<Ledger>();
 }
 
-/// Writes an image on another thread, as the server does.
-fn write_on_other_thread(image: Image) -> Vec<Vec<u8>> {
+/// Returns the sections of an image. It compiles only if the image and its iterator can be sent to
+/// another thread, as the server does. It does not start a thread.
+fn sections_of_sendable(image: Image) -> Vec<Vec<u8>> {
     fn sendable<T: Send + 'static>(value: T) -> T {
         value
     }

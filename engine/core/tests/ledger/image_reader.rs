@@ -98,6 +98,7 @@ fn the_rows_of_an_image_equal_the_ledger() {
     let ledger = &observed.ledger;
     assert_eq!(sequence, ledger.sequence());
     let mut seen = 0;
+    // The number of rows in each `ReservationState`. Position 0 counts the due holds instead.
     let mut states = [0; 8];
     for row in rows {
         match row {

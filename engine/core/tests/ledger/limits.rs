@@ -36,7 +36,8 @@ fn reserve(ids: std::ops::Range<u128>, product: u64) -> CommandBatch {
     )
 }
 
-/// Applies one entry with `count` holds at time 1000. They expire at 1100.
+/// Applies one entry with `count` holds at time 1000. At 1100 they become *due*: their deadline has
+/// passed, and they wait for a sweep.
 fn ledger_with_holds(count: u64) -> ObservedLedger {
     let mut observed = ObservedLedger::new(SETTINGS, 1);
     observed.apply(1000, vec![put(1, count, 100), reserve(1..u128::from(count) + 1, 1)]);
@@ -301,6 +302,7 @@ fn the_units_of_a_user_are_limited_even_if_stock_is_not() {
     };
     observed.apply(1000, vec![CommandBatch::PutProduct(vec![unlimited])]);
     let largest = |id| ReserveCommand { id, product: 1, user: 7, quantity: 1_000_000_000 };
+    // A user can have fewer than 2^44 units of a product.
     let count_max = (1_u128 << 44) / 1_000_000_000;
     let effects = observed
         .apply(1000, vec![CommandBatch::Reserve((1..=count_max + 1).map(largest).collect())]);

@@ -22,7 +22,8 @@ use crate::ledger_support::model_comparison::{
 use crate::ledger_support::{ObservedLedger, RecordedEffects};
 
 fn id() -> impl Strategy<Value = u128> {
-    // During a run, these ids are first too new, then usable, and then too old.
+    // These ids contain a time. As ledger time advances during a run, each is first too new, then
+    // usable, and then too old.
     let timed = (0..16_u64).prop_map(|step| ReservationId::with_time(START_MS + 150 * step, 0).0);
     prop_oneof![30 => 1..=IDS, 10 => timed, 1 => Just(0_u128)]
 }

@@ -99,7 +99,7 @@ scripts! {
         t 5900
         time
         cancel r3 = Tombstone before 5401"
-    refused_retries_hide_no_answer_and_block_no_cancel: "
+    stored_refusals_do_not_block_cancels_or_turn_later_refusals_into_full: "
         settings records=2
         t 5000
         put p1 stock=0 = Done #1

@@ -105,7 +105,8 @@ fn no_entry_moves_many_rows_of_tables_that_were_created_empty() {
     assert_eq!(growing.ledger.totals().held, RECORDS - 100 * COMMANDS_PER_ENTRY);
 }
 
-/// With this capacity, all parts of the tables become full at the same time.
+/// Each table consists of shards that grow separately. With this capacity, all shards become full
+/// at about the same time.
 #[test]
 fn no_entry_moves_many_rows_of_tables_that_were_created_for_a_million() {
     assert_grew_in_small_steps(&filled_ledger(1_000_000));

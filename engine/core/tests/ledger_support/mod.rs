@@ -31,7 +31,8 @@ pub(crate) struct ObservedLedger {
     seed: u64,
     buyers: BTreeSet<(u64, u64)>,
     known_ids: BTreeSet<u128>,
-    /// Free tokens as a gate would count them from answers and credits.
+    /// The free tokens of each product, as a gate would count them from the answers and from the
+    /// reported changes of the free units (`RecordedEffects::credits`).
     tokens: BTreeMap<u64, i64>,
     product_states: BTreeMap<u64, ProductState>,
     sequence: u64,

@@ -20,7 +20,7 @@ pub(crate) const PRODUCTS: u64 = 4;
 pub(crate) const USERS: u64 = 3;
 pub(crate) const START_MS: u64 = 1_000_000;
 
-/// The limits are small, so that records collide and rows are reused often.
+/// The limits are small, so that the table of records is often full, and its rows are reused often.
 pub(crate) const SETTINGS: LedgerSettings = LedgerSettings { records_max: 16, retention_ms: 700 };
 
 #[derive(Clone, Debug)]
@@ -116,7 +116,8 @@ impl ModelComparison {
     }
 
     /// Replaces the generated events in the commands of consumer groups by real events with the
-    /// same sequence. Some stay as generated, and some are damaged.
+    /// same sequence. The random `cause` of a nak selects the exceptions: one event in 16 stays as
+    /// generated, and one in 16 is damaged.
     fn with_events(&self, batches: &[CommandBatch]) -> Vec<CommandBatch> {
         let mut batches = batches.to_vec();
         for batch in &mut batches {
@@ -204,8 +205,12 @@ impl ModelComparison {
         }
         for (group, expected) in ledger.groups().iter().zip(model.groups_at(index)) {
             for sequence in 0..=ledger.sequence() {
-                let is_dead_letter = group.is_dead_letter(sequence);
-                assert_eq!(is_dead_letter, expected.is_dead_letter(sequence), "event {sequence}");
+                let skips_as_dead_letter = group.skips_as_dead_letter(sequence);
+                assert_eq!(
+                    skips_as_dead_letter,
+                    expected.skips_as_dead_letter(sequence),
+                    "event {sequence}"
+                );
             }
         }
     }

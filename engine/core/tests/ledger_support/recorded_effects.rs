@@ -13,7 +13,8 @@ pub struct RecordedEffects {
     pub answers: Vec<Answer>,
     /// The events.
     pub events: Vec<LedgerEvent>,
-    /// Pairs of product and units.
+    /// Changes of the free units that the ledger has reported: the product, and the number of
+    /// units, which may be negative.
     pub credits: Vec<(u64, i64)>,
     /// Product, user, and whether the user has units of the product.
     pub buyers: Vec<(u64, u64, bool)>,

@@ -17,8 +17,15 @@
 //! ```
 //!
 //! A product is created or changed with `put p1 stock=10 limit=2 hold=1000 opens=1 closes=2
-//! unlimited`. Without `stock`, the command only changes the terms. `#n` is the sequence of an
-//! event. `t` alone does not move ledger time: the next entry does. `script/group_commands.rs`
+//! unlimited`. Without `stock`, the command only changes the terms. With `keep`, the terms that it
+//! does not name stay as they are. Otherwise they get their defaults, such as `hold=1000`.
+//!
+//! The text after ` = ` is the expected result. `r1` is a reservation id, `p1` a product, and `u1`
+//! a user. `#n` is the sequence of an event, and `#0` means that there was no event. In an answer,
+//! `back 6000` is the earliest time at which held units can return, and `before 5001` says that the
+//! ledger may have forgotten ids from before this time.
+//!
+//! The command `t` alone does not move ledger time: the next entry does. `script/group_commands.rs`
 //! describes the commands of consumer groups.
 
 mod group_commands;

@@ -11,7 +11,7 @@ pub(crate) fn enable_from_env() {
             reason = "the test reads the environment, not the crate"
         )]
         let names = std::env::var("SLUICE_MUTANTS").unwrap_or_default();
-        // Mutants of the engine crate are accepted here too, but have no effect.
+        // The names of mutants in other crates are accepted too, but have no effect in these tests.
         for name in names.split(',').filter(|name| !name.is_empty()) {
             assert!(sluice_core::fault::switch_on(name), "there is no mutant {name:?}");
         }

@@ -36,7 +36,8 @@ fn run_for_ms(cluster: &mut TestCluster, ms: u64) {
 }
 
 /// Asserts that ledger time is `error_ms` ahead of the true time, and that the unit is still held.
-/// An idle leader moves ledger time once a second.
+/// The tolerance is a little more than a second, because an idle leader moves ledger time only once
+/// a second.
 #[track_caller]
 fn assert_time(cluster: &mut TestCluster, error_ms: i64) {
     let leader = cluster.leader();
@@ -118,6 +119,7 @@ fn ledger_time_approaches_the_median_clock_slowly_in_both_directions() {
         let (mut cluster, [_, followers @ ..]) = cluster_with_hold();
         cluster.clock_errors_ms.extend(followers.map(|node| (node, sign * TEN_MINUTES_MS)));
         run_for_ms(&mut cluster, 40_000);
+        // The ledger clock is corrected by 10 % of the elapsed time.
         assert_time(&mut cluster, sign * 4_000);
         let node = cluster.node(followers[0]);
         assert!(sign * node.replica.clock_status(node.now).ledger_lag_ms > 590_000);
@@ -178,17 +180,18 @@ fn a_single_node_continues_without_ntp_after_the_wait() {
 }
 
 #[test]
-fn a_jump_of_more_than_a_week_does_not_happen_without_consent() {
+fn ledger_time_does_not_jump_by_more_than_the_limit() {
     let mut node = TestNode::recover(node_with_hold().disk, START_MS + OUTAGE_RULES.jump_ms_max);
     node.run_for_ms(MINUTE_MS);
     node.replica.clock_synchronised();
     node.run_for_ms(MINUTE_MS);
-    assert!(matches!(node.replica.clock_wait(), Some(ClockWait::Consent { .. })));
+    assert!(matches!(node.replica.clock_wait(), Some(ClockWait::JumpTooLarge { .. })));
     assert_eq!(node.replica.ledger().now_ms(), START_MS);
     node.now.system_ms = START_MS + HOUR_MS;
     assert_grace_period(&mut node);
 }
 
+/// The process does not run for an hour, for example because its machine sleeps.
 #[test]
 fn a_suspension_is_an_outage() {
     let mut node = node_with_hold();

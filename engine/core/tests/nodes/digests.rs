@@ -51,6 +51,7 @@ fn replicas_take_digests_at_the_same_points_and_compare_each_with_all_others() {
         );
         let counts = counts(cluster.node(node));
         assert_eq!(counts.computed, points.len() as u64);
+        // Three digests, each compared with two peers.
         assert_eq!((counts.compared - before.compared, counts.diverged), (6, 0));
     }
 }

@@ -286,8 +286,8 @@ fn a_read_index_started_before_the_request_does_not_answer_it() {
 fn a_ledger_check_at_a_deposed_leader_is_answered_not_leader() {
     let (mut cluster, leader, follower) = new_cluster();
     assert_eq!(cluster.reserve(leader, 7).status(), Some(Status::Reserved));
-    // The id is known, so the ledger must decide. The net thread has sent the request, and the
-    // replica has not received it.
+    // The id is already known, so the frontend passes the request to the replica for a check
+    // against the ledger. The test holds the request back until the leadership has changed.
     let items = [reserve_item(7, 1, 7, 1)];
     let sent = cluster.node(leader).send(FrameKind::Reserve, RequestItems::Reserve(&items));
     let outgoing: Vec<_> = cluster.node(leader).frontend.drain_outgoing().collect();

@@ -80,7 +80,7 @@ fn reservations_end_as_usual_when_nothing_can_be_reserved() {
 
 /// When its disk is nearly full, an idle node writes only about one time entry per minute.
 #[test]
-fn time_entries_take_little_of_the_last_space() {
+fn a_nearly_full_disk_gets_few_time_entries() {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
     node.published.set_write_level(WriteLevel::ExistingReservations);

@@ -207,7 +207,8 @@ fn hash(a: u64, b: u64) -> u64 {
     HashKey::new(42).hash_one((a, b))
 }
 
-/// The number of keys that fills a table of 2¹⁶ buckets to its intended load.
+/// The number of keys that fills a table of 2¹⁶ buckets, with four slots each, to its intended
+/// load.
 const FULL_TABLE_KEYS: u64 = (1 << 18) / SLOTS_PER_KEY as u64;
 
 fn false_positives_per_million(filter: &CuckooFilter) -> usize {
@@ -223,7 +224,8 @@ fn a_full_filter_has_few_false_positives() {
         filter.insert(hash(1, user));
     }
     assert_eq!(filter.saturated_buckets(), 0);
-    // 8 slots, half of them used, divided by 65,534 fingerprints: 61 per million.
+    // A lookup compares 8 slots, and half of them are used. Each matches one of 65,534
+    // fingerprints. So 4 / 65,534 of the lookups are false positives: 61 per million.
     let false_positives = false_positives_per_million(&filter);
     assert!((45..=80).contains(&false_positives), "{false_positives} false positives per million");
     assert!((0..FULL_TABLE_KEYS).all(|user| filter.maybe_contains(hash(1, user))));
@@ -292,8 +294,8 @@ fn filters_do_not_grow_while_their_keys_are_replaced() {
         }
     }
     assert_eq!((filters.layer_count(), filters.saturated_buckets()), (2, 0));
-    // If both layers may contain a key, `remove` leaves it there. This affects about one key in ten
-    // thousand.
+    // If both layers may contain a key, `remove` cannot know which of them does, and removes
+    // nothing. This affects about one key in ten thousand.
     let stale = (0..198 * keys).filter(|user| filters.maybe_contains(hash(1, *user))).count();
     assert!(stale < 198 * keys as usize / 2000, "{stale} keys were not removed");
     let remaining = 198 * keys..200 * keys;
@@ -321,7 +323,7 @@ fn removing_a_key_keeps_its_twin_in_another_layer() {
 }
 
 #[test]
-fn a_product_state_is_always_of_one_index() {
+fn a_reader_never_sees_a_mix_of_two_product_states() {
     let state_of = |index: u64| PublishedProductState {
         index,
         time_ms: index,

@@ -2,8 +2,8 @@
 //! can claim to be a member. So these tests try each field of each message. A replica must reject a
 //! bad field. No message may cause a panic, or leave a disk that cannot be read again.
 //!
-//! Deliberately not here: plausible false messages. They are possible until peers are
-//! authenticated.
+//! Deliberately not here: false messages that a correct replica could also have sent. A node cannot
+//! detect them, because peers are not authenticated.
 
 mod arbitrary;
 
@@ -359,8 +359,7 @@ fn a_message_that_no_replica_sends_is_rejected_for_each_of_its_fields() {
         term: status.term,
         last: status.last_index,
     };
-    // The follower has received messages only from its leader. This `PeerHello` introduces the
-    // third node.
+    // Some cases come from the third node. This `PeerHello` makes sure that the follower knows it.
     let hello = PeerMessage::Hello(PeerHello {
         formats: Formats::NEWEST,
         term: base.term,

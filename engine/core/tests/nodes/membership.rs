@@ -16,7 +16,8 @@ use crate::support::cluster::TestCluster;
 use crate::support::{START_MS, TestDisk, TestNode};
 
 /// A process must send a `PeerHello` to all members. Suppose that a second process starts on a copy
-/// of a disk. A member that does not get its hello would continue to acknowledge the first process.
+/// of a disk. A member that does not get the hello of the second process would continue to accept
+/// the messages of the first one.
 #[test]
 fn a_process_sends_its_hello_to_members_that_are_not_in_its_snapshot() {
     let mut cluster = TestCluster::new(3, u64::MAX);
@@ -89,8 +90,8 @@ fn a_node_with_entries_that_its_cluster_has_lost_stops_and_can_restart() {
     }
     cluster.start(up_to_date, up_to_date + 100, new_disk);
     cluster.pass_ticks(30);
-    assert_eq!(cluster.node(up_to_date).stop_reason, Some(StopReason::Contradicted));
-    assert!(StopReason::Contradicted.may_start_again());
+    assert_eq!(cluster.node(up_to_date).stop_reason, Some(StopReason::ClusterLostEntries));
+    assert!(StopReason::ClusterLostEntries.may_start_again());
     let disk = cluster.kill(up_to_date);
     cluster.start(up_to_date, up_to_date + 100, disk);
     cluster.pass_ticks(30);

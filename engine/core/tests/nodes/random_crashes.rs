@@ -83,6 +83,7 @@ enum UnansweredRequest {
     Reserves(Vec<ReserveItem>),
     ById(FrameKind, Vec<u128>),
     StockChange(u128),
+    /// A frame with this number of items, whose answers are only counted.
     Other(usize),
 }
 
@@ -204,8 +205,8 @@ impl RandomizedNode {
         self.unanswered.insert(correlation, UnansweredRequest::Reserves(items));
     }
 
-    /// Crashes after the disk has stored the first `synced` steps. The replica does not learn of
-    /// them.
+    /// Crashes after the disk has stored the first `synced` pending log steps, but before the
+    /// replica has learned that they are durable.
     fn crash(&mut self, synced: usize) {
         self.node.sync_without_report(synced);
         self.record_durable_log();

@@ -39,7 +39,8 @@ fn each_node_reports_its_role() {
         .unwrap();
     cluster.pass_ticks(20);
     assert_eq!(role(&mut cluster, 4), NodeRole::Learner);
-    // No other disk can store the removal, so the change stays pending.
+    // The disks of the learner and of the voter that stays complete no writes. The change is
+    // pending until the leader and the node that is being removed have stored it.
     cluster.stalled_disks.insert(other);
     cluster.stalled_disks.insert(4);
     assert!(!cluster.node(leader).replica.status().has_pending_change);
@@ -57,7 +58,7 @@ fn each_node_reports_its_role() {
 }
 
 #[test]
-fn a_leader_knows_how_far_the_others_are() {
+fn a_leader_reports_the_replication_progress_of_its_peers() {
     let mut cluster = TestCluster::new(3, u64::MAX);
     cluster.put(1, 100);
     let leader = cluster.leader();

@@ -202,7 +202,8 @@ fn a_retry_is_decided_in_the_log_and_its_refusal_is_final() {
     assert_eq!(status(node.retry(2, 1, 2, 1)), Status::Insufficient);
     assert!(node.last_index() > last);
     node.cancel(1);
-    // The delayed first attempt arrives. It must not get the unit that the retry was refused.
+    // The delayed first attempt arrives. A unit is free now, but the id was already refused, so the
+    // request must not get it.
     let late = node.reserve(2, 1, 2, 1);
     assert_eq!((status(late), late.state()), (Status::Already, ReservationState::Refused));
     assert_eq!(late.refused_with(), Some(Status::Insufficient));
@@ -296,7 +297,7 @@ fn a_write_off_that_overtakes_reservations_in_flight_oversells_nothing() {
 }
 
 #[test]
-fn an_idle_node_has_no_early_timer() {
+fn a_node_asks_to_run_at_once_only_if_it_can_write_a_due_time_entry() {
     let mut node = TestNode::new();
     node.put(1, 10, SaleTerms { hold_ms: 1000, ..TERMS });
     node.reserve(1, 1, 1, 1);
@@ -373,7 +374,7 @@ fn a_filter_with_too_many_ids_does_not_turn_refusals_into_records() {
     node.put(1, 1, TERMS);
     node.reserve(1, 1, 1, 1);
     node.put(2, 1, SaleTerms { opens_ms: START_MS + 5000, ..TERMS });
-    // This is far more than the filter was created for.
+    // The filter of known ids was created for far fewer ids than these.
     for id in 2..=10_000 {
         node.resolve(id);
     }

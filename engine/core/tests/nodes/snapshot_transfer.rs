@@ -57,7 +57,8 @@ fn a_late_chunk_report_does_not_reset_a_complete_snapshot() {
     cluster.dropped_message = Some((slow, MessageType::MsgSnapshot));
     cluster.start(slow, slow + 100, disk);
     cluster.pass_ticks(4);
-    // Simulates a last chunk that arrives twice: the second copy finds no incoming file.
+    // Simulates a last chunk that arrives twice. The first copy has completed the file. So for the
+    // second copy, the caller finds no incomplete file, and reports that it has 0 bytes.
     let (_, chunk) = cluster.first_chunk.clone().unwrap();
     cluster.node(slow).replica.complete_chunk_write(chunk.file, 0);
     cluster.dropped_message = None;

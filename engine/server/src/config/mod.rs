@@ -98,8 +98,8 @@ impl ResolvedConfig {
         Config::build(self)
     }
 
-    /// Returns `None` only while the configuration is checked, if the value of this setting is
-    /// invalid.
+    /// Returns the setting with this key. `None` if its value is invalid. This can happen only
+    /// inside [`resolve_config`], which then returns errors instead of this configuration.
     fn find(&self, key: &str) -> Option<&ResolvedSetting> {
         self.settings.iter().find(|setting| setting.key == key)
     }

@@ -239,7 +239,8 @@ fn is_section(name: &str) -> bool {
         .any(|setting| setting.key.split_once('.').is_some_and(|(section, _)| section == name))
 }
 
-/// Returns the known key that is most similar. A correct name in the wrong section has distance 0.
+/// Returns the known key that is most similar. The names are also compared without their sections,
+/// so a correct name in the wrong section is found too.
 fn nearest_key(key: &str) -> Option<&'static str> {
     let name = |key| str::rsplit(key, '.').next().unwrap_or_default();
     SETTINGS

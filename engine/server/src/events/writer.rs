@@ -1,8 +1,8 @@
 //! The thread that writes events, and the handle with which other threads use it.
 //!
 //! The replica thread sends blocks of events, and never waits for the writer. The queue has no
-//! limit. Instead, the node admits no reservations while [`EventWriterHandle::queued_bytes`] is
-//! above a limit, and no confirms and cancels either above twice this limit. Queued blocks are
+//! limit. Instead, the node rejects new reservations while [`EventWriterHandle::queued_bytes`] is
+//! above a limit. Above twice this limit, it also rejects confirms and cancels. Queued blocks are
 //! written together. The snapshot thread waits until all events before its snapshot are durable.
 //!
 //! Deliberately not here: the files ([`sluice_storage::events`]).
@@ -26,10 +26,11 @@ const WRITE_BYTES_MAX: usize = 1 << 20;
 /// and share the next write. Consumers read them from memory, so they do not wait for this.
 const GATHER_TIME: Duration = Duration::from_millis(10);
 
-/// Interval between checks for old segments.
+/// Interval between two checks for old event files (*segments*) that retention can delete.
 const RETAIN_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The interval after a new segment was created. Then there may be old segments to delete.
+/// Replaces [`RETAIN_INTERVAL`] after a new segment was created, because the files may now exceed
+/// their size limit.
 const RETAIN_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// A job for the thread. If it has a [`SyncSender`], the thread reports the end of the job to it.
@@ -38,7 +39,7 @@ enum WriterJob {
     Write(Arc<EventBlock>),
     /// Continue after this sequence, because the ledger was replaced.
     Reset(u64),
-    /// Make all events durable. They include this sequence.
+    /// Make all written events durable. The event with this sequence must be among them.
     Sync(u64, SyncSender<()>),
     StoreMissing(Vec<EventRecord>, SyncSender<()>),
     Repair(Vec<EventRecord>, SyncSender<()>),
@@ -106,7 +107,8 @@ impl EventWriterHandle {
     }
 
     /// Called when a snapshot has replaced the ledger. `upto` is the last event of the new ledger.
-    /// Events up to it that were not sent before become missing.
+    /// Events up to `upto` that were not passed to [`Self::push`] count as missing, and must be
+    /// fetched from other nodes.
     pub fn reset(&self, upto: u64) {
         self.enqueue(WriterJob::Reset(upto));
     }
@@ -151,7 +153,8 @@ impl EventWriterHandle {
         }
     }
 
-    /// Marks missing events up to this sequence as dropped, if no older events are stored.
+    /// Treats missing events up to this sequence as if retention had deleted them. This affects
+    /// only events before the oldest stored event.
     pub fn mark_dropped(&self, upto: u64) {
         self.enqueue(WriterJob::MarkDropped(upto));
     }
@@ -180,8 +183,8 @@ impl EventWriter {
     ///
     /// # Errors
     ///
-    /// [`StreamError`]. The caller must end the process. It must keep this value until then,
-    /// because other threads may still send events.
+    /// [`StreamError`]. The caller must end the process. It must not drop this `EventWriter` until
+    /// then, because other threads may still send events, and would panic if the queue were closed.
     pub fn run(
         &mut self,
         metrics: &Metrics,
@@ -219,8 +222,8 @@ impl EventWriter {
         }
     }
 
-    /// Runs a job, and the job that was taken from the queue together with it, if there is one.
-    /// Returns whether the thread continues.
+    /// Runs a job. A write takes further writes from the queue, and may take one job of another
+    /// kind while it does so. This job is run too. Returns whether the thread continues.
     fn run_job(&mut self, job: WriterJob) -> Result<bool, StreamError> {
         let mut next = Some(job);
         while let Some(job) = next.take() {

@@ -19,8 +19,9 @@ const STATUS_COLUMNS: usize = 64;
 const _: () =
     assert!((Status::Queueing as usize) < STATUS_COLUMNS, "Queueing has the highest number");
 
-/// Answers by request kind and status. Each frame updates it, so it is a flat table: an addition
-/// takes 2 ns, and 5 ns if two threads count. With the crate's `Family`, it takes 24 ns and 90 ns.
+/// Answers by request kind and status. Each reply frame updates these counts, so they must be fast.
+/// In this flat table, an addition takes 2 ns, or 5 ns if two threads count at the same time. With
+/// the crate's `Family`, it takes 24 ns and 90 ns.
 #[derive(Debug)]
 pub struct AnswerCounts {
     cells: Box<[AtomicU64]>,
@@ -43,8 +44,8 @@ impl AnswerCounts {
         self.cells[row(kind) * STATUS_COLUMNS + status as usize].fetch_add(n, Relaxed);
     }
 
-    /// Counts the answers of one reply frame. A run of equal statuses, the usual case in a sale,
-    /// costs one addition.
+    /// Counts the answers of one reply frame. Consecutive answers with the same status cost only
+    /// one addition together. In a sale, this is the usual case.
     ///
     /// # Panics
     /// As [`AnswerCounts::add`].

@@ -1,7 +1,8 @@
 //! The lag of each consumer group, as the leader sees it, and whether it is above the alarm limit.
 //!
 //! There are at most 64 groups, so each of them has its own time series. Only the leader reports
-//! groups. Other nodes would report the same values later, and they do not know the rates.
+//! groups. Other nodes would report the same lag with a delay, and they do not know how fast a
+//! group acknowledges events.
 //!
 //! Deliberately not here: single members of a group.
 
@@ -28,7 +29,7 @@ pub struct GroupStats {
     pub lag: u64,
     /// Age of the oldest unacknowledged event, in seconds. 0 if there is none. If this event is no
     /// longer in memory, its age is unknown. In this case the value is the time since this node
-    /// last saw the cursor move. It may be shorter than the age.
+    /// last saw the cursor move. This time may be shorter than the true age.
     pub oldest_unacknowledged_seconds: f64,
     /// Sequences that the group acknowledges per second, smoothed.
     pub acknowledged_per_second: f64,
@@ -49,8 +50,8 @@ pub struct GroupStats {
 #[derive(Debug)]
 pub(crate) struct GroupLagMonitor {
     alarm_age_ms: u64,
-    /// For each lagging group: its id, its cursor, and the time since which the cursor has not
-    /// moved, in milliseconds.
+    /// For each lagging group: its id, its cursor, and the time at which this monitor first saw the
+    /// group lag at this cursor, in milliseconds.
     lagging: Vec<(u32, u64, u64)>,
     /// The ids of the groups that lagged too far at the last update.
     reported_late: Vec<u32>,
@@ -236,12 +237,13 @@ mod tests {
     }
 
     #[test]
-    fn a_group_stops_reservations_from_its_lag_limit_on() {
+    fn a_group_stops_reservations_if_its_lag_reaches_the_limit() {
         let stops = |lag_max| {
             let mut group = view(5, 0);
             group.settings.admission_lag_max = lag_max;
             GroupLagMonitor::new(10_000).update(&[group], 9, 0)[0].stops_reservations
         };
+        // The lag is 9 - 5 = 4 events. The limit 0 disables the check.
         assert_eq!([0, 3, 4, 5].map(stops), [false, true, true, false]);
     }
 }

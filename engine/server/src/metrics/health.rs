@@ -1,10 +1,10 @@
 //! The condition of this node: whether it is live, whether it is ready to serve clients, and if
 //! not, why.
 //!
-//! These are two separate questions, because they have different consequences. A load balancer
-//! sends no traffic to a node that is not *ready*, until the node is ready again. A supervisor
-//! restarts a node that is not *live*. Only a poisoned node is not live: it cannot trust its own
-//! state, and never becomes healthy again.
+//! *Live* and *ready* have different consequences. A load balancer sends no traffic to a node that
+//! is not *ready*, until the node is ready again. A supervisor restarts a node that is not *live*.
+//! A node is live unless it is *poisoned*. A poisoned node cannot trust its own state, for example
+//! after a failed sync, and never becomes healthy again.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -79,7 +79,7 @@ impl NodeHealth {
         self.set_condition(NodeCondition::Ready, Cow::Borrowed(""));
     }
 
-    /// The node follows the leader that the reason names.
+    /// The node is a follower. `reason` says which node is the leader.
     pub fn set_following(&self, reason: impl Into<Cow<'static, str>>) {
         self.set_condition(NodeCondition::Following, reason.into());
     }

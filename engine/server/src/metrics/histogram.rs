@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn bucket_bounds_are_inclusive_above() {
+    fn the_upper_bound_of_a_bucket_is_inclusive() {
         let sizes = SizeHistogram::default();
         sizes.record_many(1024, 7);
         sizes.record(1025);

@@ -49,8 +49,8 @@ label! {
     GateOutcome as "outcome" {
         /// Refused from committed state, without the log.
         Refused,
-        /// Deferred, because it can be neither admitted nor refused yet. If it is refused or sent
-        /// to the ledger later, it counts again.
+        /// Deferred, because it can be neither admitted nor refused yet. If it is later refused or
+        /// sent to the ledger, it is counted for that outcome too.
         Deferred,
         /// Sent to the ledger, because the user may have reached the limit of units, or the ledger
         /// may already know the request id.

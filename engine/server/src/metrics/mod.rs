@@ -1,6 +1,6 @@
-//! What a node reports about itself: counters, totals, health and members. The working threads
-//! update them, and the ops port exports them. They exist before the port opens, and also work
-//! without it.
+//! What a node reports about itself: counters, totals, health and members. The threads of the node
+//! update these metrics, and the ops port exports them. The metrics exist before this port opens,
+//! and also work without it.
 //!
 //! Each metric is declared once in this file, with its field, its name and its help text. Metrics
 //! use only base units (seconds, bytes), and the name ends with the unit. The doc comment of a

@@ -64,7 +64,8 @@ fn count_answers(answers: &AnswerCounts) -> [u64; 3] {
     let all = |kind: FrameKind| -> u64 {
         Status::ALL.iter().map(|status| answers.get(kind, *status)).sum()
     };
-    // The statuses 16 to 47 are refusals. With higher ones, the server has not decided the request.
+    // The statuses 16 to 47 are refusals. A higher status, such as `Busy`, means that the server
+    // has not decided the request.
     let refusals = Status::ALL.iter().filter(|status| (16..48).contains(&(**status as u8)));
     [
         FrameKind::ITEM_REQUESTS.into_iter().map(all).sum(),

@@ -24,7 +24,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// How many waiting connections are accepted before the net thread serves the open ones.
 const ACCEPTS_PER_TURN: usize = 128;
 
-/// The listening socket. The net thread passes its events to it, and calls
+/// The listening socket. The net thread passes the events of this socket to the acceptor, and calls
 /// [`Self::update_interest`] before each wait.
 pub(super) struct Acceptor {
     listener: TcpListener,
@@ -33,7 +33,7 @@ pub(super) struct Acceptor {
     shared: Arc<NodeShared>,
     /// The net thread that gets the next connection.
     next_thread: usize,
-    /// The mode that the driver knows.
+    /// The input mode that was last passed to the driver.
     mode: InputMode,
     /// When the acceptor continues after an error.
     paused_until: Option<Instant>,
@@ -94,15 +94,18 @@ impl Acceptor {
         self.paused_until = Some(Instant::now() + ACCEPT_BACKOFF);
     }
 
-    /// Tells the driver how to accept. Returns when this must be called again at the latest.
+    /// Sets the input mode of the listening socket in the driver. If the acceptor is paused after
+    /// an error, returns the time at which the pause ends. The caller must call this function again
+    /// at that time.
     pub(super) fn update_interest(
         &mut self,
         driver: &mut dyn SocketDriver,
         now: Instant,
     ) -> Option<Instant> {
         self.paused_until.take_if(|until| *until <= now);
-        // Near the limit, connections are accepted one by one. A driver that accepts many at once
-        // could use the descriptors that are reserved for the log.
+        // Near the maximum number of connections, the acceptor accepts them itself, one by one. The
+        // driver accepts many at once, so it could exceed the maximum and use the file descriptors
+        // that are reserved for the log.
         let input = match self.paused_until {
             Some(_) => InputMode::Paused,
             None if self.free_connections() > 2 * ACCEPTS_PER_WAIT_MAX => InputMode::Deliver,

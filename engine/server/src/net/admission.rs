@@ -2,11 +2,12 @@
 //! memory is short.
 //!
 //! If the thread has no capacity, the next request of a connection waits in a fair queue. During
-//! this time the connection is not read, so TCP slows its client down. So a client does not get
-//! `Busy` only because other clients send many requests.
+//! this time the connection is not read, so TCP slows its client down. If the thread answered
+//! `Busy` instead, a client with few requests would be rejected because other clients send many.
 //!
 //! While the first request in the queue waits for memory, small requests overtake it. Otherwise
-//! they would wait until many slow clients have been closed, one group after the other.
+//! they could wait for a long time: the thread frees memory by closing slow connections, and it may
+//! need many rounds for all large requests in the queue.
 //!
 //! The core decides the order of the queue ([`FairQueue`]) and how much memory each connection may
 //! use ([`BufferBudget`]).
@@ -40,7 +41,8 @@ const SMALL_REPLY_BYTES_MAX: usize = 4 * 1024;
 /// buffer memory.
 pub(super) struct ConnectionAdmission {
     queue: FairQueue,
-    /// The connections in `queue` whose request is small, with its cost.
+    /// The connections in `queue` whose request is small. The value is the id of the connection and
+    /// the cost of its request.
     small_requests: BTreeMap<FairQueueKey, (u64, RequestCost)>,
     /// The budget for received bytes of incomplete frames, and of frames that wait.
     input: BufferBudget,
@@ -83,8 +85,9 @@ impl ConnectionAdmission {
         self.input_mode
     }
 
-    /// Chooses the input mode. The driver may deliver bytes only while much memory is free, because
-    /// it does not know the share of a connection. Returns whether it must stop this now.
+    /// Chooses the input mode. In the mode `Deliver`, the driver reads from sockets without a limit
+    /// for each connection. So this mode is used only while much memory is free. Returns true if
+    /// the mode has just changed from `Deliver` to `Notify`.
     pub(super) fn update_input_mode(&mut self) -> bool {
         let share = self.input.connection_max();
         // The two thresholds differ, so that the mode does not change in each turn.
@@ -191,9 +194,9 @@ impl ConnectionAdmission {
     }
 }
 
-/// Chooses among `slow` connections, beginning with those that use the most bytes, until the others
-/// use at most half of `memory`. A connection that uses less than the average of all `count`
-/// connections is not chosen.
+/// Chooses the `slow` connections to close, beginning with those that use the most bytes. It stops
+/// when the remaining connections use at most half of the budget `memory`. A connection that uses
+/// less than the average of all `count` connections is not chosen.
 fn largest_users(
     memory: &BufferBudget,
     slow: impl Iterator<Item = (u64, usize)>,
@@ -238,10 +241,12 @@ mod tests {
         };
         let published = PublishedState::new(NodeId(1), 1000, HashKey::new(1));
         let frontend = Frontend::new(0, Arc::new(published), limits);
+        // The budget for replies is 2 MiB. `full` leaves space for `SMALL`, but not for `LARGE`.
         let (empty, full) = (BufferUsage::default(), BufferUsage { input: 0, replies: 2_090_000 });
         admission.update_usage(empty, full);
         (1..=3).for_each(|id| assert!(admission.try_admit(id, 0, LARGE, &frontend).is_err()));
-        // After the first of these requests was served, the other two are before all new ones.
+        // Serve the first large request. Then the other two come before every new request in the
+        // queue.
         admission.update_usage(full, empty);
         assert_eq!(admission.admit_next(&frontend), Some(1));
         admission.update_usage(empty, full);

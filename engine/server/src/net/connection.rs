@@ -20,10 +20,10 @@ use crate::metrics::labels::FaultLabel;
 
 /// How many bytes a connection may always buffer, even if memory is short. This is enough for a
 /// request with one item.
-const READ_MIN: usize = 4 * 1024;
+const INPUT_SHARE_BYTES_MIN: usize = 4 * 1024;
 
 /// How long a client may need for one frame or for reading its replies before the connection counts
-/// as slow. This matters only if memory is short.
+/// as slow. If memory is short, the thread closes slow connections.
 const SLOW_AFTER: Duration = Duration::from_millis(250);
 
 /// What all connections of a net thread use.
@@ -35,8 +35,9 @@ pub(super) struct NetContext {
     pub(super) now: Instant,
 }
 
-/// A client connection. The event loop passes its inputs to it. Then it sends
-/// [`Self::outgoing`], and asks [`Self::interest`] what the connection waits for.
+/// A client connection. The event loop passes inputs to the connection. Then the loop sends the
+/// bytes of [`Self::outgoing`], and calls [`Self::interest`] to learn what the connection waits
+/// for.
 pub(super) struct ClientConnection {
     id: u64,
     session: Box<dyn ConnectionSession>,
@@ -93,8 +94,8 @@ impl ClientConnection {
         }
     }
 
-    /// Takes bytes from the socket, and passes the complete frames to the frontend. No bytes mean
-    /// that the client has closed its sending side.
+    /// Takes bytes from the socket, and passes the complete frames to the frontend. An empty slice
+    /// means that the client has closed its sending side.
     pub(super) fn receive(&mut self, bytes: &[u8], context: &mut NetContext) {
         self.is_half_closed |= bytes.is_empty();
         if bytes.is_empty() || self.session.progress().is_closed {
@@ -118,8 +119,8 @@ impl ClientConnection {
         if self.is_socket_full || self.is_aborted { &[] } else { self.session.outgoing() }
     }
 
-    /// Records that the socket has accepted this many of the outgoing bytes. Processes the requests
-    /// that have waited for this.
+    /// Records that the socket has accepted this many of the outgoing bytes. Then processes the
+    /// requests that have waited until earlier replies were sent.
     pub(super) fn mark_sent(&mut self, bytes: usize, context: &mut NetContext) {
         self.session.mark_written(bytes);
         let unsent = self.session.outgoing().len();
@@ -154,12 +155,14 @@ impl ClientConnection {
             context.requests.metrics().faults.get_or_create(&FaultLabel(code)).inc();
             self.session.close(code);
         }
-        // At a shutdown, the net thread limits how long the client may still read.
+        // A shutdown does not abort the connection, because the net thread itself limits how long
+        // clients may still read.
         self.is_aborted |= self.reply_stall.since().is_some() && code != FaultCode::ShuttingDown;
     }
 
-    /// What the driver must report about the socket. `None` if the connection has ended. It has
-    /// then left the queue and freed its memory, and the caller must drop it.
+    /// What the driver must report about the socket. `None` if the connection has ended. In this
+    /// case the connection has left the admission queue and has returned its memory to the budgets,
+    /// and the caller must drop it.
     pub(super) fn interest(&mut self, context: &mut NetContext) -> Option<SocketInterest> {
         let progress = self.session.progress();
         let is_done = progress.is_closed
@@ -252,13 +255,13 @@ impl ClientConnection {
     /// How many bytes may be read at once. If the buffered bytes already use the connection's share
     /// of the memory, the result is 0.
     fn free_input_bytes(&self, context: &NetContext) -> usize {
-        let share = context.admission.share().input.max(READ_MIN);
+        let share = context.admission.share().input.max(INPUT_SHARE_BYTES_MIN);
         share.saturating_sub(self.session.progress().buffered).min(READ_BYTES_MAX)
     }
 
     /// Passes complete frames to the frontend until there is no capacity. If the first request was
-    /// admitted from the queue, `queued_since_us` is the time when it started to wait, and it is
-    /// always processed.
+    /// admitted from the queue, `queued_since_us` is the time when it started to wait. Such a
+    /// request is processed without another check of the capacity.
     fn process_requests(&mut self, context: &mut NetContext, mut queued_since_us: Option<u64>) {
         if self.wait_reason == WaitReason::OwnReplies {
             self.wait_reason = WaitReason::NotWaiting;

@@ -28,8 +28,9 @@ use crate::shared::NodeShared;
 /// Interval between checks of request deadlines and of the buffer memory.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// With this many new items, the thread does not first read the other ready connections. So the
-/// replica and the clients work on large frames while the thread decodes the next ones.
+/// When this many new items have arrived, the thread passes them to the replica and sends its
+/// replies before it reads more connections. So the replica and the clients have work while the
+/// thread decodes the next frames.
 const BATCH_ITEMS_MAX: usize = 256;
 
 /// The connections and requests of one net thread. In each turn, the thread calls `set_time`, the
@@ -39,8 +40,9 @@ pub(super) struct EventLoop {
     connections: HashMap<u64, ConnectionEntry>,
     /// The connections that had an input since the last `drain_interests`.
     changed: Vec<u64>,
-    /// A time for each connection, which is not later than its deadline. A deadline usually moves
-    /// to a later time, and this set is corrected only when the old time has come.
+    /// One timer for each connection: a time and the id of the connection. The time is not later
+    /// than the deadline of the connection. If the deadline moves to a later time, which is the
+    /// usual case, the timer is corrected only when it expires.
     timers: BTreeSet<(Instant, u64)>,
     next_check: Instant,
     /// The replies of one flush. The list is kept only to reuse its memory.
@@ -50,7 +52,7 @@ pub(super) struct EventLoop {
 /// A connection, and what the loop remembers about it.
 struct ConnectionEntry {
     connection: ClientConnection,
-    /// The interest that the driver knows. `None` for a new connection.
+    /// The interest that was last passed to the driver. `None` for a new connection.
     interest: Option<SocketInterest>,
     /// Its time in `timers`.
     timer: Option<Instant>,
@@ -96,7 +98,7 @@ impl EventLoop {
         self.change(id, |connection, context| connection.read_limit(context)).unwrap_or(0)
     }
 
-    /// Takes received bytes. No bytes mean that the client has closed its sending side.
+    /// Takes received bytes. An empty slice means that the client has closed its sending side.
     pub(super) fn received(&mut self, id: u64, bytes: &[u8]) {
         self.change(id, |connection, context| connection.receive(bytes, context));
     }
@@ -260,8 +262,8 @@ impl EventLoop {
         }
     }
 
-    /// If connections wait for memory, closes slow connections. The paused ones are read again as
-    /// soon as their share allows it.
+    /// If connections wait for memory, closes slow connections. Also checks whether the connections
+    /// that were paused for lack of memory can be read again.
     fn free_memory(&mut self) {
         if !self.context.admission.has_waiting() {
             return;

@@ -41,8 +41,8 @@ pub(super) struct RequestExchange {
     last_recheck: Instant,
     /// The counts of the frontend that the metrics already contain.
     reported_counts: FrontendCounts,
-    /// The counters of refused, deferred and other requests that the gate did not admit. To find
-    /// them in the metrics for each frame, the thread would have to take a lock.
+    /// The counters of requests that the gate did not admit: refused, deferred, and sent to the
+    /// ledger. They are stored here, because each lookup in the metrics takes a lock.
     gate_not_admitted: [Counter; 3],
 }
 
@@ -128,7 +128,8 @@ impl RequestExchange {
         self.unflushed_items
     }
 
-    /// When [`Self::collect`] must be called although the thread is not woken.
+    /// The time at which deferred requests must be checked again. The event loop must call
+    /// [`Self::collect`] at this time, even if no other thread wakes it.
     pub(super) fn next_recheck(&self) -> Option<Instant> {
         self.frontend.has_deferred().then(|| self.last_recheck + RECHECK_INTERVAL)
     }
@@ -176,8 +177,9 @@ impl RequestExchange {
         let needs_recheck = self.frontend.needs_recheck();
         let needed_recheck = self.own_handle().needs_recheck.swap(needs_recheck, Ordering::SeqCst);
         if needs_recheck && !needed_recheck {
-            // The replica may already have applied the entry for which the requests wait. It has
-            // not woken this thread then, because the flag was not set.
+            // The replica may already have applied the entry for which the requests wait. In this
+            // case it did not wake this thread, because the flag was not set yet. So the thread
+            // wakes itself.
             self.own_handle().waker.wake();
         }
         replies.extend(self.frontend.drain_replies());
@@ -192,7 +194,7 @@ impl RequestExchange {
         &self.shared.nets[self.index]
     }
 
-    /// Requests older events from the thread that reads event files. This thread puts the result
+    /// Requests older events from the thread that reads event files. That thread puts the result
     /// into the queue `event_read_results`.
     fn read_from_files(&self, read: EventFileRead) {
         let (shared, index) = (Arc::clone(&self.shared), self.index);

@@ -8,8 +8,8 @@ use sluice_core::frontend::FrameReply;
 use sluice_core::session::{BufferUsage, RequestCost, ServerSession, SessionEvent, SessionFault};
 use sluice_protocol::{FaultCode, NodeId};
 
-/// The protocol of one connection. The methods have the meaning of those of [`ServerSession`], and
-/// are called in the order that its module describes.
+/// The protocol of one connection. Each method corresponds to a method of [`ServerSession`]. The
+/// module `sluice_core::session` describes the order of the calls.
 pub(super) trait ConnectionSession {
     fn receive(&mut self, shared: &mut BytesMut);
     fn next_request_cost(&self) -> Option<RequestCost>;

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn trickling_reads_do_not_reset_the_stall() {
+    fn reading_a_few_bytes_does_not_reset_the_stall() {
         let start = Instant::now();
         let mut stall = ReplyStall::default().after_write(1000, 1_000_000, start);
         for second in 1..60 {

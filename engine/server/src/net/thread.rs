@@ -64,7 +64,8 @@ pub(super) fn run(mut parts: NetThreadParts) {
         send_results: Vec::new(),
         interests: Vec::new(),
     };
-    // After the flag is set, all answers are in the queue of this thread.
+    // When `is_all_answered` is true, the replica has put its last answers into the queue of this
+    // thread. The code after the loop sends them.
     while !shared.is_all_answered() {
         thread.wait(None);
         thread.process();
@@ -116,7 +117,7 @@ impl NetThread {
         true
     }
 
-    /// Reads once from a socket, if its connection has space.
+    /// Reads once from a socket, unless its connection may not buffer more bytes now.
     fn read(&mut self, id: u64) {
         let buffer = &mut self.read_buffer[..self.event_loop.read_limit(id)];
         if buffer.is_empty() {
@@ -134,7 +135,8 @@ impl NetThread {
         loop {
             let is_woken = self.parts.shared.nets[self.parts.index].waker.take_wake();
             self.add_accepted();
-            // The replica comes first, so that the disk works while the replies are sent.
+            // The replica runs before the replies are sent, so that the log thread can write while
+            // this thread sends.
             let must_write = self.event_loop.advance(is_woken) && self.parts.replica.run();
             self.send();
             self.update_interests();

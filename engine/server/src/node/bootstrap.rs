@@ -128,7 +128,8 @@ pub(super) fn create_cluster(
 ) -> Result<DataDirIdentity, BootstrapError> {
     let cluster = ClusterId(random_u128()?);
     let identity = DataDirIdentity { cluster, node: FIRST_NODE_ID, incarnation: random_u64()? };
-    // Without its incarnation, the nodes that join later would accept any incarnation of this node.
+    // The membership must contain the incarnation of this node. Otherwise the nodes that join later
+    // would accept this node even after its disk was wiped.
     let members = Membership {
         voters: vec![FIRST_NODE_ID.0],
         incarnations: vec![(FIRST_NODE_ID.0, identity.incarnation)],

@@ -1,6 +1,7 @@
 //! Warns the operator before a table of the ledger is full.
 //!
-//! A full node stays ready, because it must still accept confirms, cancels and `sluice limits`.
+//! A node whose ledger is full stays ready, because it must still accept confirms, cancels and
+//! `sluice limits`.
 
 use sluice_core::ledger::LedgerTotals;
 use sluice_core::ledger::settings::{LedgerSettings, PRODUCTS_MAX};

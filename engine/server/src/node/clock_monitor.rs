@@ -21,8 +21,9 @@ pub(super) struct ClockMonitor {
 }
 
 impl ClockMonitor {
-    /// Ends the wait of the leader if the kernel reports a synchronised clock. Otherwise logs why
-    /// the leader waits.
+    /// A new leader may wait before it sells, because it does not trust its system clock. If it
+    /// waits for NTP and the kernel reports a synchronised clock, this function ends the wait.
+    /// Otherwise it logs the reason for the wait once.
     pub(super) fn check_wait(&mut self, replica: &mut Replica) {
         let wait = replica.clock_wait();
         if wait == Some(ClockWait::Synchronisation) && is_system_clock_synchronised() {
@@ -69,7 +70,7 @@ pub(super) fn describe_wait(wait: ClockWait) -> String {
         ClockWait::Synchronisation => "the system clock differs from ledger time by more than a \
             minute, and is not synchronised. This node waits for NTP, at most for --clock-sync-wait"
             .to_owned(),
-        ClockWait::Consent { jump_ms } => format!(
+        ClockWait::JumpTooLarge { jump_ms } => format!(
             "ledger time would jump forward by {:.1} days, and it can never go back. If the clock \
             is wrong, correct it. If it is right, restart the nodes with --time-jump-max {}d",
             jump_ms as f64 / DAY_MS as f64,
@@ -89,8 +90,9 @@ pub(super) fn log_jump(jump: TimeJump) {
     }
 }
 
-/// Stores whether a difference is too large. Returns the new value if it has changed. A warning
-/// ends only at half of the tolerance, so that a difference near the limit does not fill the log.
+/// Stores in `is_wrong` whether the difference between two clocks is too large. Returns the new
+/// value if it has changed. A warning ends only at half of the tolerance, so that a difference near
+/// the limit does not fill the log.
 fn update(is_wrong: &mut bool, difference_ms: i64) -> Option<bool> {
     let limit_ms = if *is_wrong { CLOCK_TOLERANCE_MS / 2 } else { CLOCK_TOLERANCE_MS };
     let exceeds = difference_ms.unsigned_abs() > limit_ms;

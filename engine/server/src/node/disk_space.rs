@@ -34,7 +34,8 @@ impl DiskSpace {
     /// as the next higher level. So when the node leaves a level, some space is left for the lower
     /// levels.
     pub(super) fn new(dir: &Path, config: &LogConfig) -> Self {
-        // A *remedy* is a change of consumer groups, after which fewer events must be kept.
+        // In the name of the setting, *remedy* means a change of consumer groups that frees disk
+        // space. For example, the events of a removed group can be deleted.
         let reservations_min = config.disk_free_min;
         let confirms_min = config.disk_free_confirm_min.min(reservations_min / 2);
         let groups_min = config.disk_free_remedy_min.min(confirms_min / 2);
@@ -119,6 +120,7 @@ mod tests {
 
     #[test]
     fn less_free_space_allows_fewer_kinds_of_requests() {
+        // By default, the three levels require 16, 64 and 256 MiB.
         let log = Config::load(&ConfigArgs::default()).unwrap().log;
         let disk_space = DiskSpace::new(Path::new("."), &log);
         let free_bytes =

@@ -29,9 +29,9 @@ pub(super) struct EventWorkers {
 /// The running threads. The node joins them when it stops.
 #[derive(Debug)]
 pub(super) struct EventThreads {
-    /// Ends when the node stops.
+    /// The thread that fetches missing events. It ends when the node stops.
     pub(super) gap_filler: JoinHandle<()>,
-    /// End when their queues are stopped.
+    /// The threads that write and read event files. They end when their queues are stopped.
     pub(super) file_workers: [JoinHandle<()>; 2],
 }
 
@@ -87,8 +87,8 @@ fn gap_filler_loop(shared: &NodeShared, cluster: ClusterId, rate: u64) {
     }
 }
 
-/// Runs [`fetch_from_members`] on this thread. Its runtime exists only for this time, so no
-/// connection to another node stays open afterwards.
+/// Runs [`fetch_from_members`] on this thread. The tokio runtime exists only during this call, so
+/// no connection to another node stays open afterwards.
 fn run_fetch(shared: &NodeShared, cluster: ClusterId, rate: u64, wanted: EventsToFetch) -> bool {
     match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime.block_on(fetch_from_members(shared, cluster, rate, wanted)),
@@ -101,8 +101,8 @@ fn run_fetch(shared: &NodeShared, cluster: ClusterId, rate: u64, wanted: EventsT
 
 /// Which of the wanted events a member has.
 enum MemberEvents {
-    /// It had some of them, and they are now in the files of this node. Or its retention has
-    /// deleted them, and they are marked as lost.
+    /// Some of the wanted events are no longer missing. Either the member has sent them, or its
+    /// retention has deleted them and this node has marked them as lost.
     Progress,
     /// It has none of the wanted events before this sequence.
     NoneBefore(u64),
@@ -121,8 +121,8 @@ async fn fetch_from_members(
     let members = shared.metrics.members.get().members;
     let own = shared.published.node().0;
     // No member has any of the wanted events before this sequence. `None` if this is not certain,
-    // because a member has not answered, or because this node is not in its own list of members.
-    // Then the list is not up to date.
+    // because a member has not answered, or because the list of members is outdated: it does not
+    // contain this node.
     let mut none_before =
         members.iter().any(|member| member.node == own).then_some(wanted.range().to + 1);
     for member in members.iter().filter(|member| member.node != own) {
@@ -161,8 +161,8 @@ fn unreadable(wanted: EventsToFetch, to: u64) -> EventGap {
     EventGap { from, to: if matches!(wanted, EventsToFetch::Damaged(_)) { from } else { to } }
 }
 
-/// Marks events as lost, so that readers are notified. If no group needs events up to this point,
-/// they count as dropped by retention.
+/// Marks events as lost, so that readers are notified. If all groups have acknowledged the events
+/// up to the end of `lost`, these events also count as dropped by retention.
 fn mark_lost(shared: &NodeShared, lost: EventGap) {
     if !shared.published.stream.groups().iter().any(|group| group.min_cursor() < lost.to) {
         shared.event_writer.mark_dropped(lost.to);

@@ -15,7 +15,8 @@ use sluice_storage::wal::{LogStore, SYNC_MARK_LAG_MAX, merge_steps};
 use super::disk_space::DiskSpace;
 use crate::shared::{NodeShared, StorageReport, abort_untrusted};
 
-/// The longest write that counts as fast.
+/// The longest write that counts as fast. A net thread writes the log itself only if the previous
+/// write was fast.
 const FAST_WRITE_MAX: Duration = Duration::from_millis(2);
 
 /// The log store, and the steps that wait for it. The log thread calls [`Self::run_turn`] until the
@@ -89,7 +90,8 @@ impl LogWriter {
         self.log.as_deref_mut().expect("the log is closed after its last step")
     }
 
-    /// Writes a step together with those that continue it. Returns whether the write was fast.
+    /// Merges a step with the following steps in the queue, as far as possible, and writes the
+    /// result. Returns whether the write was fast.
     fn write(&mut self, shared: &NodeShared, (number, step): (u64, LogStep)) -> bool {
         let (number, step, next) = merge_steps(number, step, || shared.log_steps.pop());
         self.next_step = next;

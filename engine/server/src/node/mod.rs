@@ -11,10 +11,12 @@
 //! - `snapshot_worker`: the thread for snapshot files
 //! - `event_threads`: the threads for the files of the event stream
 //! - `disk_space`: which requests the free disk space allows
+//! - `readiness`, `capacity`, `clock_monitor`: what the node reports about its condition
+//! - `upgrade`: a process that cannot read its data waits for a newer version
 //!
 //! A node has N net threads, one thread each for the replica, the log, snapshots, peers and the ops
-//! port, and three for events. The log store has additional threads of its own. Requests flow in
-//! one direction, and only their results return.
+//! port, and three for events. The log store has additional threads of its own. A request goes from
+//! a net thread to the replica and then to the log. Only results travel in the other direction.
 
 mod bootstrap;
 mod capacity;
@@ -409,8 +411,8 @@ fn advertised_address(setting: &str, listen_address: SocketAddr) -> String {
     if setting == "auto" { listen_address.to_string() } else { setting.to_owned() }
 }
 
-/// Creates the empty published state. Its filters start with capacity for all existing records, so
-/// that a lookup searches only one layer.
+/// Creates the empty published state. A full filter grows by adding a layer, and each layer makes
+/// lookups slower. So the filters start with capacity for all existing records.
 fn new_published(config: &Config, opened: &RecoveredNode) -> PublishedState {
     let records = opened.recovered.ledger.totals().records as usize;
     let keys = config.limits.records_expected.max(records + records / 4);

@@ -53,7 +53,8 @@ struct RejectionLog {
 /// Minimum interval between log messages about rejected peer messages.
 const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long an unreadable entry is reported. The leader sends it again much more often.
+/// How long an unreadable entry is reported. The leader repeats the entry at much shorter
+/// intervals, so the report lasts as long as the problem.
 const UNREADABLE_REPORT_TIME: Duration = Duration::from_secs(5);
 
 impl RejectionLog {
@@ -70,8 +71,10 @@ impl RejectionLog {
         tracing::warn!(node, unlogged, "peer message rejected: {rejection}");
     }
 
-    /// An unreadable snapshot is reported until the node has reached its index in another way. A
-    /// time limit would not work, because the transfer of the next snapshot can take minutes.
+    /// Describes the entry or snapshot that this version cannot read, if there is one. An
+    /// unreadable snapshot is reported until the node has applied the index of this snapshot, for
+    /// example from log entries. A time limit would not work, because the transfer of the next
+    /// snapshot can take minutes.
     fn upgrade_reason(&self, applied_index: u64) -> Option<String> {
         let entry = self.unreadable.filter(|(time, _)| time.elapsed() < UNREADABLE_REPORT_TIME);
         entry.map(|(_, rejection)| rejection.to_string()).or_else(|| {

@@ -178,8 +178,9 @@ impl ReplicaLoop {
         Some(Duration::from_millis(self.next_turn_ms.saturating_sub(now.mono_ms)))
     }
 
-    /// Runs a turn on another thread. Ticks, metrics and the shutdown are left to the replica
-    /// thread. Returns whether there are new log steps.
+    /// Runs a turn on a net thread or on the log thread, which *borrows* the replica for this time.
+    /// Ticks, metrics and the shutdown are left to the replica thread. Returns whether there are
+    /// new log steps.
     pub(super) fn run_borrowed_turn(&mut self, log_wake: LogWake) -> bool {
         self.process_inputs();
         let now = self.shared.clock.now();
@@ -195,8 +196,8 @@ impl ReplicaLoop {
         has_log_steps
     }
 
-    /// Whether this node leads and sells. Other turns can take long, for example those that install
-    /// a snapshot, so only the replica thread runs them.
+    /// Whether this node leads and sells. If it does not, a turn can take long, for example to
+    /// install a snapshot. Then only the replica thread may run turns.
     pub(super) fn is_serving(&self) -> bool {
         self.replica.is_gate_open()
     }
@@ -215,14 +216,16 @@ impl ReplicaLoop {
         self.shared.nets.iter().for_each(|net| net.waker.wake());
     }
 
-    /// When the replica has work without any input, in milliseconds of the node's clock.
+    /// The next time at which the replica has work even if no input arrives, in milliseconds of the
+    /// node's clock.
     fn next_work_ms(&self, now: Moment) -> u64 {
         let poll_ms =
             if self.peer_driver.is_rate_limited() { RATE_LIMIT_POLL_MS } else { u64::MAX };
         (now.mono_ms + self.replica.next_action_in_ms(now).min(poll_ms)).min(self.next_tick_ms)
     }
 
-    /// Sends the current state to callers that have requested it.
+    /// Freezes the ledger for each thread that has requested its current state, and sends the image
+    /// to this thread.
     fn answer_freeze_requests(&mut self) {
         while let Some(requester) = self.shared.freeze_requests.pop() {
             // The caller may have disconnected. Then it no longer needs the state.
@@ -441,8 +444,8 @@ impl ReplicaLoop {
         self.shared.metrics.groups.set(self.groups.update(&groups, stream.recent.last(), now_ms));
     }
 
-    /// Logs the leadership if it has changed, and samples the metrics. So an operator who sees that
-    /// the node is ready does not see figures from before.
+    /// If the leadership has changed, logs it and samples the metrics at once. So when the node
+    /// reports that it is ready, its metrics are up to date too.
     fn report_leadership(&mut self) {
         let (is_gate_open, leader) = (self.replica.is_gate_open(), self.shared.published.leader());
         if self.reported_leadership != (is_gate_open, leader) {

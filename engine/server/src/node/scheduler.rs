@@ -1,9 +1,10 @@
 //! Decides which thread runs the replica, and which thread writes the log.
 //!
-//! To wake a thread costs more than to decide a few requests. So under a light load, the thread
-//! that has an input for the replica runs it itself: a net thread proposes its requests, and the
-//! log thread applies the entry that it has synced. Under a heavy load, they wake the replica
-//! thread, which then works in parallel with them. Decision 034 has the figures.
+//! Waking a thread takes longer than deciding a few requests. So under a light load, the thread
+//! that has an input for the replica runs the replica itself: a net thread proposes its requests,
+//! and the log thread applies the entry that it has synced. Under a heavy load, these threads wake
+//! the replica thread, which then works in parallel with them. Decision 034 in `docs/decisions` has
+//! the measurements.
 //!
 //! Deliberately not here: the work of the replica (`replica_loop`) and of the log (`log_writer`).
 
@@ -17,10 +18,11 @@ use super::log_writer::{LogTurn, LogWriter};
 use super::replica_loop::{LogWake, ReplicaLoop};
 use crate::shared::{NodeShared, ReplicaScheduler};
 
-/// The load is light while at most this many items are at the replica.
+/// The load is light while the replica has at most this many unanswered items.
 const LIGHT_LOAD_ITEMS_MAX: u64 = 512;
 
-/// A net thread writes the log itself only while at most this many items are at the replica.
+/// A net thread writes the log itself only while the replica has at most this many unanswered
+/// items.
 const OWN_WRITE_ITEMS_MAX: u64 = 16;
 
 /// How many turns of the replica another thread runs in a row before it wakes the replica thread.
@@ -32,8 +34,9 @@ pub(super) struct NodeScheduler {
     shared: Arc<NodeShared>,
     /// `None` after the replica thread has ended.
     replica: Mutex<Option<ReplicaLoop>>,
-    /// Set by a thread that has an input and may not get the lock. The thread that has the lock
-    /// reads it after it has released the lock. So no input is left in its queue.
+    /// A thread that has an input for the replica sets this flag before it tries to lock the
+    /// replica. If another thread holds the lock, that thread reads the flag after it has released
+    /// the lock, and makes sure that the replica runs again. So no input is forgotten in a queue.
     has_input: AtomicBool,
     log: Mutex<LogWriter>,
     /// Whether the last write of the log was fast enough for a net thread to wait for it.
@@ -110,8 +113,9 @@ impl NodeScheduler {
             let Some(replica) = guard.as_mut().filter(|replica| replica.is_serving()) else {
                 break;
             };
-            // In a cluster, the other voters can commit an entry without this disk. So its
-            // clients must not wait for this disk.
+            // In a cluster, the other voters can commit an entry without this disk. So the net
+            // thread does not write the log itself, because its clients would then wait for this
+            // disk.
             if !replica.is_alone() {
                 log_wake = LogWake::Now;
             }
@@ -126,7 +130,8 @@ impl NodeScheduler {
         must_write
     }
 
-    /// Whether another thread has left an input. Call this after the lock was released.
+    /// Whether another thread has queued an input while this thread held the lock. Call this after
+    /// the lock was released.
     fn has_new_input(&self) -> bool {
         fence(Ordering::SeqCst);
         self.has_input.load(Ordering::SeqCst)

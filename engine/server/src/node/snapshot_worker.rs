@@ -26,8 +26,8 @@ use crate::shared::{NodeShared, SnapshotPartResult, StorageReport, abort_untrust
 /// Further writes are dropped, and the peer sends these parts again.
 pub(super) const PARTS_IN_PROGRESS_MAX: usize = 16;
 
-/// Capacity of the job queue: the parts above, one snapshot, one digest, and two jobs for each log
-/// step that may reset the log. So the replica thread never waits.
+/// Capacity of the job queue: `PARTS_IN_PROGRESS_MAX` parts, one snapshot, one digest, and two jobs
+/// for each log step that may reset the log. So the replica thread never waits.
 pub(super) const JOB_QUEUE_LEN: usize = PARTS_IN_PROGRESS_MAX + 2 + 2 * LOG_STEPS_MAX;
 
 /// A job for the snapshot thread.
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_is_transferred_and_an_invalid_one_is_restarted() {
+    fn a_snapshot_is_transferred_and_the_transfer_of_an_invalid_one_starts_again() {
         let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let [mut from, mut to] = dirs.each_ref().map(files);
         let mut ledger = Ledger::new(LedgerSettings::default(), HashKey::new(3));

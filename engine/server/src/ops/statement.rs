@@ -167,11 +167,11 @@ fn make_digest(
     pieces: &PieceSender,
 ) -> DigestResult {
     let source = builder.prepare(request, &|| pieces.is_closed())?;
-    let heading = source.header;
+    let statement_header = source.header;
     let check_connected = |_: &_| if pieces.is_closed() { Err(ReaderDisconnected) } else { Ok(()) };
     match source.write_entries(check_connected)? {
         WriteOutcome::Completed(sums) => {
-            Ok(Some(Box::new(StatementDigest::new(&heading, &sums, product))))
+            Ok(Some(Box::new(StatementDigest::new(&statement_header, &sums, product))))
         }
         // The client does not receive this error, because it has disconnected.
         WriteOutcome::Disconnected => Err(StatementError::Stopping),

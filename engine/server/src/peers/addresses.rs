@@ -21,7 +21,8 @@ use sluice_storage::names::{PEERS_FILE, PEERS_TEMP_FILE};
 /// The file format that this build writes.
 const FORMAT: u32 = 1;
 
-/// The maximum number of nodes. It is far larger than a cluster, and small enough for one frame.
+/// The maximum number of nodes. It is far more than a cluster has, and their addresses still fit
+/// into one frame.
 const ENTRIES_MAX: usize = 128;
 
 /// The addresses of one node.
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_of_the_later_boot_win() {
+    fn addresses_with_a_higher_boot_count_replace_older_ones() {
         let mut addresses = PeerAddresses::default();
         assert!(addresses.update(2, node_addresses(4, "b:1")));
         assert!(!addresses.update(2, node_addresses(3, "old:1")));

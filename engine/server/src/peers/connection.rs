@@ -116,9 +116,10 @@ async fn receive(
                         )
                         .into());
                     }
-                    // A refusal ends this process, so it must come from the real peer. It is
-                    // accepted only on a connection that this node opened to the known address of
-                    // the peer. On other connections, the sender could claim to be any node.
+                    // `Refused` says that the cluster does not accept this node, and it ends this
+                    // process. So it must come from the real peer. It is accepted only on a
+                    // connection that this node opened to the known address of the peer. On other
+                    // connections, the sender could claim to be any node.
                     if opener == ConnectionOpener::Peer
                         && matches!(envelope.body, PeerMessage::Refused { .. })
                     {

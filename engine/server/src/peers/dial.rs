@@ -29,8 +29,8 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(20);
 const RETRY_DELAY_MAX: Duration = Duration::from_millis(640);
 
-/// Maintains the connection to the peer of `queue` until the replica thread drops the queue. Then
-/// this task holds the only reference to it.
+/// Maintains the connection to the peer of `queue` until the replica thread drops the queue. The
+/// task detects this when it holds the only reference to the queue.
 pub(super) async fn dial_loop(inbox: Arc<PeerInbox>, queue: Arc<PeerQueue>) {
     let mut retry_delay = RETRY_DELAY_MIN;
     let mut last_error = String::new();

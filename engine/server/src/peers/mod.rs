@@ -13,8 +13,8 @@
 //! Each node sends its messages over connections that it opened itself. So two nodes have two
 //! connections, one for each direction. Only replies to a particular process
 //! ([`PeerMessage::Welcome`] and similar messages) are sent over the connection on which the
-//! request arrived. If two processes use the same node id, each of them receives only its own
-//! replies.
+//! request arrived. So if two processes use the same node id, for example after a disk was copied,
+//! each of them receives only its own replies.
 //!
 //! This module has its own thread, listener and file descriptors, so clients cannot use up its
 //! resources. Every queue is bounded. If a message is dropped, its receiver is reported to Raft as
@@ -73,7 +73,7 @@ const OPERATOR_REQUESTS_MAX: usize = CONNECTIONS_MAX / 4;
 
 /// The time from the end of the last connection to a removed peer until its queue and addresses are
 /// deleted.
-const REMOVED_PEER_KEPT: Duration = Duration::from_secs(60);
+const REMOVED_PEER_RETENTION: Duration = Duration::from_secs(60);
 
 /// How long the peer thread waits for disk operations and name resolution before it ends.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -104,7 +104,7 @@ pub(crate) struct PeerInbox {
     addresses: watch::Sender<PeerAddresses>,
     /// Nodes whose addresses are not taken from other nodes: this node, which knows its own
     /// addresses, and removed nodes that have disconnected.
-    not_learned: Mutex<BTreeSet<u64>>,
+    nodes_to_ignore: Mutex<BTreeSet<u64>>,
     replica: Arc<ThreadWaker>,
 }
 
@@ -146,7 +146,7 @@ impl PeerInbox {
 
     /// Stores addresses that another node has sent.
     fn learn_addresses(&self, other: &PeerAddresses) {
-        let ignored = self.not_learned.lock();
+        let ignored = self.nodes_to_ignore.lock();
         self.change_addresses(|addresses| addresses.merge(other, &ignored));
     }
 
@@ -211,8 +211,9 @@ impl PeerOutbox {
         self.queues.values().filter(|queue| queue.take_failed()).map(|queue| queue.node())
     }
 
-    /// Connects to every node whose addresses have become known. So each of them learns the
-    /// addresses of this node, and an election does not have to wait for new connections.
+    /// Connects to every node whose addresses have become known. In this way, each of these nodes
+    /// learns the addresses of this node, and an election does not have to wait for new
+    /// connections.
     pub(crate) fn connect_new_peers(&mut self) {
         if !self.addresses.has_changed().unwrap_or(false) {
             return;
@@ -234,11 +235,11 @@ impl PeerOutbox {
         for node in removed {
             let has_left = |queue: &Arc<PeerQueue>| {
                 let status = queue.status();
-                !status.is_connected && status.since.elapsed() >= REMOVED_PEER_KEPT
+                !status.is_connected && status.since.elapsed() >= REMOVED_PEER_RETENTION
             };
             if self.queues.get(node).is_some_and(has_left) {
                 self.queues.remove(node);
-                self.inbox.not_learned.lock().insert(*node);
+                self.inbox.nodes_to_ignore.lock().insert(*node);
                 self.inbox.change_addresses(|addresses| addresses.remove(*node));
             }
         }
@@ -327,7 +328,7 @@ pub(crate) fn start(
         operator_slots: Semaphore::new(OPERATOR_REQUESTS_MAX),
         reply_queues: Mutex::new(BTreeMap::new()),
         addresses: watch::Sender::new(addresses),
-        not_learned: Mutex::new(BTreeSet::from([own_identity.node])),
+        nodes_to_ignore: Mutex::new(BTreeSet::from([own_identity.node])),
         replica,
     });
     inbox.addresses().save(&inbox.data_dir)?;

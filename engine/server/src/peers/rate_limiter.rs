@@ -49,6 +49,7 @@ mod tests {
 
     #[test]
     fn the_rate_is_never_exceeded() {
+        // The rate allows one part in each millisecond, and the bucket holds four parts.
         let mut limiter = RateLimiter::new(1_000_000, 1000);
         let start = limiter.refilled_at;
         let sent = |limiter: &mut RateLimiter, at| {

@@ -127,8 +127,8 @@ fn replies_return_to_the_requesting_process() {
     [one, two, copy].into_iter().for_each(TestPeer::stop);
 }
 
-/// A node that accepts a refusal message stops. Any process can connect and claim to be any node,
-/// so a node must ignore refusals on incoming connections.
+/// If a node accepts the message `Refused`, its process ends. Any process can connect and claim to
+/// be any node, so a node must ignore refusals on incoming connections.
 #[test]
 fn a_refusal_is_accepted_only_on_a_connection_that_this_node_opened() {
     let mut two = start_peer(identity(2), &[]);

@@ -184,8 +184,8 @@ impl StatementBuilder {
     /// Requests the current state from the replica thread.
     fn request_current_state(&self) -> Result<Image, StatementError> {
         let (sender, receiver) = sync_channel(1);
-        // Only one statement is built at a time. So if there is another request in the queue, its
-        // caller no longer waits for it, and it is replaced.
+        // Only one statement is built at a time. So if the queue contains another request, the
+        // caller of that request no longer waits, and this request can replace it.
         self.shared.freeze_requests.force_push(sender);
         self.shared.replica.wake();
         loop {

@@ -2,9 +2,10 @@
 //! after a given event. The node can create it while it still stores the necessary data. Auditors
 //! request statements on the ops port.
 //!
-//! The statement builder starts from an older or the current state, the base state. It reads this
-//! state row by row and applies the events after it ([`sluice_client::statement`]). So a statement
-//! includes exactly the events up to the requested one, and every node returns the same content.
+//! The statement builder starts from a *base state*: the current state of the ledger, or an older
+//! one. It reads this state row by row and applies the events after it
+//! ([`sluice_client::statement`]). So a statement includes exactly the events up to the requested
+//! one, and every node returns the same content.
 //!
 //! The sale continues while a statement is created. The replica thread freezes its state within
 //! microseconds. Later it copies a chunk of rows only if it must change the chunk before the

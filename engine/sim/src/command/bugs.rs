@@ -36,8 +36,9 @@ const UNDETECTABLE: &[(&str, &str)] = &[
     ),
 ];
 
-/// Bugs that need a stale leader at the right moment. Small runs have many more stale leaders for
-/// the same work, so only these runs search for them, unless the user has chosen a kind of run.
+/// Bugs that show only if an old leader still believes that it leads. Small runs create this
+/// situation much more often for the same processor time. So the command searches for these bugs
+/// only with small runs, unless the user has chosen a kind of run.
 const FOUND_IN_SMALL_RUNS: &[&str] = &["read_index_reused"];
 
 /// The arguments of `bugs`.

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand};
 use sluice_core::fault;
-use sluice_sim::plan::{Omissions, RunMode};
+use sluice_sim::plan::{RunMode, RunScope};
 
 /// Simulates Sluice clusters with faults
 #[derive(Debug, Parser)]
@@ -68,7 +68,7 @@ fn parse_mutant(text: &str) -> Result<&'static str, String> {
 
 /// Options that omit parts of a run.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct OmissionArgs {
+pub(crate) struct RunScopeArgs {
     /// Execute only these fault steps, separated by commas, or `none`
     #[arg(long)]
     steps: Option<String>,
@@ -83,8 +83,8 @@ pub(crate) struct OmissionArgs {
     no_digests: bool,
 }
 
-impl OmissionArgs {
-    pub(crate) fn omissions(&self) -> Result<Omissions, String> {
+impl RunScopeArgs {
+    pub(crate) fn scope(&self) -> Result<RunScope, String> {
         let parse_step =
             |text: &str| text.trim().parse().map_err(|_| format!("{text:?} is not a step number"));
         let steps = match self.steps.as_deref() {
@@ -94,7 +94,7 @@ impl OmissionArgs {
                 Some(list.split(',').map(parse_step).collect::<Result<Vec<usize>, String>>()?)
             }
         };
-        Ok(Omissions {
+        Ok(RunScope {
             steps,
             jobs: self.jobs,
             no_operator: self.no_operator,
@@ -104,7 +104,7 @@ impl OmissionArgs {
 }
 
 /// Returns the command line options that reproduce a run.
-pub(crate) fn options(mode: RunMode, run_options: &RunOptions, omissions: &Omissions) -> String {
+pub(crate) fn options(mode: RunMode, run_options: &RunOptions, scope: &RunScope) -> String {
     let mut options = format!("--mode {mode}");
     if let Some(minutes) = run_options.span_minutes {
         options += &format!(" --span-minutes {minutes}");
@@ -112,20 +112,20 @@ pub(crate) fn options(mode: RunMode, run_options: &RunOptions, omissions: &Omiss
     if let Some(mutant) = &run_options.mutant {
         options += &format!(" --mutant {mutant}");
     }
-    if let Some(steps) = &omissions.steps {
+    if let Some(steps) = &scope.steps {
         let list: Vec<String> = steps.iter().map(ToString::to_string).collect();
         options += &format!(
             " --steps {}",
             if list.is_empty() { "none".to_owned() } else { list.join(",") }
         );
     }
-    if let Some(jobs) = omissions.jobs {
+    if let Some(jobs) = scope.jobs {
         options += &format!(" --jobs {jobs}");
     }
-    if omissions.no_operator {
+    if scope.no_operator {
         options += " --no-operator";
     }
-    if omissions.no_digests {
+    if scope.no_digests {
         options += " --no-digests";
     }
     options

@@ -7,7 +7,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Map, Value, json};
 use sluice_sim::campaign::{Campaign, CampaignReport};
-use sluice_sim::plan::Omissions;
+use sluice_sim::plan::RunScope;
 use sluice_sim::world::RunOutcome;
 
 use super::{RunOptions, commit, options};
@@ -92,7 +92,7 @@ fn print_report(args: &RunArgs, report: &CampaignReport, elapsed: Duration) {
     let replay = |seed: u64, mode| {
         format!(
             "sluice-sim replay {seed} {}",
-            options(mode, &args.run_options, &Omissions::default())
+            options(mode, &args.run_options, &RunScope::default())
         )
     };
     if args.json {

@@ -2,11 +2,11 @@
 
 use clap::Args;
 use sluice_sim::campaign;
-use sluice_sim::plan::{Omissions, RunMode};
+use sluice_sim::plan::{RunMode, RunScope};
 use sluice_sim::shrink::Shrinker;
 use sluice_sim::world::RunOutcome;
 
-use super::{OmissionArgs, RunOptions, commit, options};
+use super::{RunOptions, RunScopeArgs, commit, options};
 
 /// The arguments of `replay`.
 #[derive(Debug, Args)]
@@ -16,7 +16,7 @@ pub(crate) struct ReplayArgs {
     #[command(flatten)]
     run_options: RunOptions,
     #[command(flatten)]
-    omissions: OmissionArgs,
+    scope: RunScopeArgs,
     /// Print the events of the run
     #[arg(long)]
     events: bool,
@@ -37,12 +37,12 @@ pub(crate) struct ShrinkArgs {
 /// Repeats a run. Returns whether it succeeded.
 pub(crate) fn replay(args: &ReplayArgs) -> Result<bool, String> {
     args.run_options.switch_on_mutant();
-    let omissions = args.omissions.omissions()?;
+    let scope = args.scope.scope()?;
     let outcome = campaign::run(
         args.seed,
         args.run_options.mode,
         args.run_options.span_us(),
-        &omissions,
+        &scope,
         args.events,
     );
     for line in &outcome.lines {
@@ -79,17 +79,17 @@ fn print_steps(outcome: &RunOutcome) {
 /// Searches for the shortest run that still fails. Returns true if the original run does not fail.
 pub(crate) fn shrink(args: &ShrinkArgs) -> Result<bool, String> {
     args.run_options.switch_on_mutant();
-    let find_failure = |omissions: &Omissions| {
+    let find_failure = |scope: &RunScope| {
         let outcome = campaign::run(
             args.seed,
             args.run_options.mode,
             args.run_options.span_us(),
-            omissions,
+            scope,
             false,
         );
         outcome.failure.map(|failure| (failure.checker, outcome.plan.mode))
     };
-    let Some((checker, mode)) = find_failure(&Omissions::default()) else {
+    let Some((checker, mode)) = find_failure(&RunScope::default()) else {
         println!("seed {} does not fail", args.seed);
         return Ok(true);
     };
@@ -97,25 +97,20 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<bool, String> {
         args.seed,
         args.run_options.mode,
         args.run_options.span_us(),
-        &Omissions::default(),
+        &RunScope::default(),
         false,
     );
     let mut shrinker = Shrinker::new(outcome.steps.len(), outcome.plan.jobs, args.tries);
-    let omissions = shrinker.shrink(|omissions| {
-        find_failure(omissions).is_some_and(|(other_checker, _)| other_checker == checker)
+    let scope = shrinker.shrink(|scope| {
+        find_failure(scope).is_some_and(|(other_checker, _)| other_checker == checker)
     });
-    print_shrunk(args, mode, &omissions, shrinker.tries());
+    print_shrunk(args, mode, &scope, shrinker.tries());
     Ok(false)
 }
 
-fn print_shrunk(args: &ShrinkArgs, mode: RunMode, omissions: &Omissions, tries: usize) {
-    let outcome = campaign::run(
-        args.seed,
-        args.run_options.mode,
-        args.run_options.span_us(),
-        omissions,
-        false,
-    );
+fn print_shrunk(args: &ShrinkArgs, mode: RunMode, scope: &RunScope, tries: usize) {
+    let outcome =
+        campaign::run(args.seed, args.run_options.mode, args.run_options.span_us(), scope, false);
     print_steps(&outcome);
     if let Some(failure) = &outcome.failure {
         println!("after {tries} tries, at commit {}: {failure}", commit());
@@ -123,6 +118,6 @@ fn print_shrunk(args: &ShrinkArgs, mode: RunMode, omissions: &Omissions, tries: 
     println!(
         "  sluice-sim replay {} {} --events",
         args.seed,
-        options(mode, &args.run_options, omissions)
+        options(mode, &args.run_options, scope)
     );
 }

@@ -2,7 +2,8 @@
 //! between any two operations.
 //!
 //! The simulator cannot stop a store in the middle of a call. Instead, all changes after the moment
-//! of the crash fail and have no effect. The world then discards the result and the process.
+//! of the crash fail and have no effect. The simulator then discards the result of the call, and
+//! ends the process.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};

@@ -69,12 +69,14 @@ pub struct SimDisk {
     pub identity: DataDirIdentity,
     /// The boot count of the last process that has started. The next one must be higher.
     pub boot_count: u64,
-    /// All events up to this sequence were dropped, and the disk must remember this.
+    /// Retention has deleted all events up to this sequence. After a restart, the event store must
+    /// report at least this sequence as dropped.
     pub dropped_up_to: u64,
     /// Whether the disk may have lost synced data, because it was damaged or ignored syncs. Then it
     /// may be rejected at the next start.
     pub has_lost_synced_data: bool,
-    /// Whether a bit of a snapshot or of the sync mark was flipped.
+    /// Whether a bit of the newest snapshot or of the sync mark was flipped before. A node must
+    /// tolerate only the first of these faults.
     was_corrupted: bool,
     /// The membership and the settings in the first snapshot.
     initial_state: (Membership, LedgerSettings),

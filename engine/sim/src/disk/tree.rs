@@ -113,8 +113,9 @@ impl SimTree {
     pub(super) fn lose_unsynced(&mut self, random: &mut SimRng) -> bool {
         let mut has_lost = false;
         for file in self.files.values_mut() {
-            // The lock file contains the id of the real process. Each file has its own generator,
-            // so that the length of this id does not affect the run.
+            // Each file gets its own generator. The lock file contains the id of the real process,
+            // so its length differs between executions. With a shared generator, this length would
+            // change the random numbers for the other files.
             has_lost |= file.lose_unsynced(&mut SimRng::new(random.next_u64()));
         }
         for dir in self.dirs.values_mut() {
@@ -127,7 +128,8 @@ impl SimTree {
         has_lost
     }
 
-    /// Frees the files that are not `open`, have no name, and cannot get one by a power loss.
+    /// Frees the files that are not `open`, have no name, and cannot get an old name back after a
+    /// power loss.
     pub(super) fn free_unused(&mut self, open: &[Inode]) {
         let named = self.dirs.values().flat_map(|dir| {
             dir.durable.values().chain(dir.unsynced.iter().map(|change| &change.inode))

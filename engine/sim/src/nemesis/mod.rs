@@ -78,7 +78,7 @@ pub enum InjectedFault {
     /// The leader transfers the leadership to another voter.
     TransferLeadership,
     /// The process crashes, and a file on its disk is damaged. The number from 0 to 7 selects the
-    /// file. The process is restarted at the end of the step.
+    /// kind of file. The process is restarted at the end of the step.
     CorruptDisk(FaultTarget, u64),
     /// The process crashes and its disk is replaced by an empty one. The process is restarted at
     /// the end of the step.
@@ -104,17 +104,18 @@ pub struct FaultStep {
     pub fault: InjectedFault,
 }
 
-/// How likely each fault is, relative to the others, in the different kinds of runs. The order is:
-/// crash, crash many, stop, rolling restart, pause, skipped ticks, partition, one-way partition,
-/// flapping partition, peer network, link, client network, slow disk, disk error, full disk,
-/// snapshot error, clock jump, clock drift, snapshot, leadership transfer, corrupted disk, wiped
-/// disk, rolled-back disk, cloned node, ignored syncs, stale leader, crash in a store.
+/// The weights of the faults: how likely each is, relative to the others. There is one array for
+/// each kind of run. The order is: crash, crash many, stop, rolling restart, pause, skipped ticks,
+/// partition, one-way partition, flapping partition, peer network, link, client network, slow disk,
+/// disk error, full disk, snapshot error, clock jump, clock drift, snapshot, leadership transfer,
+/// corrupted disk, wiped disk, rolled-back disk, cloned node, ignored syncs, stale leader, crash in
+/// a store.
 const LIVENESS: [u64; 27] =
     [10, 3, 4, 1, 6, 2, 8, 6, 4, 6, 3, 5, 5, 2, 2, 2, 3, 2, 4, 4, 1, 1, 0, 0, 0, 4, 6];
 const SAFETY: [u64; 27] =
     [8, 3, 3, 1, 4, 1, 6, 4, 3, 4, 2, 4, 3, 2, 1, 1, 2, 1, 4, 3, 4, 3, 0, 0, 0, 3, 6];
 /// For runs in which even a majority of the disks can lose synced data.
-const BEYOND_QUORUM: [u64; 27] =
+const UNRELIABLE_DISKS: [u64; 27] =
     [8, 3, 3, 1, 4, 1, 6, 4, 3, 4, 2, 4, 3, 2, 1, 1, 2, 1, 4, 3, 2, 2, 5, 4, 5, 2, 6];
 /// For runs with few calls on few products ([`RunMode::Small`]).
 const SMALL: [u64; 27] =
@@ -128,7 +129,7 @@ pub fn schedule(plan: &RunPlan) -> Vec<FaultStep> {
     let weights = match (plan.mode, plan.disks_are_reliable) {
         (RunMode::Small, _) => &SMALL,
         (RunMode::Safety, true) => &SAFETY,
-        (RunMode::Safety, false) => &BEYOND_QUORUM,
+        (RunMode::Safety, false) => &UNRELIABLE_DISKS,
         _ => &LIVENESS,
     };
     let mut steps: Vec<FaultStep> = (0..plan.steps)
@@ -149,7 +150,7 @@ pub fn schedule(plan: &RunPlan) -> Vec<FaultStep> {
         })
         .collect();
     steps.sort_by_key(|step| step.at_us);
-    if let Some(included) = &plan.omissions.steps {
+    if let Some(included) = &plan.scope.steps {
         for (number, step) in steps.iter_mut().enumerate() {
             if !included.contains(&number) {
                 // This step never begins.

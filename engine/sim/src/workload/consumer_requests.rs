@@ -20,7 +20,7 @@ impl SimConsumers {
     ) -> Result<(Vec<GroupOperation>, Option<FetchItem>), u64> {
         let group = &mut self.groups[self.consumers[index].group];
         let put_operation = |group: &SimGroup, kept_settings| {
-            vec![GroupOperation::Put(group.name, group.start_after, group.terms, kept_settings)]
+            vec![GroupOperation::Put(group.name, group.start_after, group.settings, kept_settings)]
         };
         let Some(id) = group.id else { return Ok((put_operation(group, 0), None)) };
         if self.is_healed {
@@ -30,15 +30,16 @@ impl SimConsumers {
         let operations = match random.weighted(&[60, 6, 6, 2, 12, 12]) {
             0 => return Err(random.log_uniform(200, 8000) * US_PER_MS),
             1 => {
-                group.terms.attempts_max = random.below(4) as u32;
-                group.terms.backlog_max = random.below(2) * random.between(5, 120);
-                // Each bit of the mask keeps one setting. Clear the bits of the two changed ones.
+                group.settings.attempts_max = random.below(4) as u32;
+                group.settings.backlog_max = random.below(2) * random.between(5, 120);
+                // Each bit of the mask keeps one setting. Clear the bits of the two changed
+                // settings: 2 for `attempts_max`, and 7 for `backlog_max`.
                 put_operation(group, GROUP_KEEP_SETTINGS & !(1 << 2 | 1 << 7))
             }
             2 => {
                 let after = random.between(group.last.saturating_sub(60), group.last);
                 // The seek may be executed much later, and may then skip events. So the checker
-                // must accept that events up to its target have no effect.
+                // must accept that events up to `after` are missing in the table of the group.
                 let skippable_upto = &mut group.stores.entry(id).or_default().table.skippable_upto;
                 *skippable_upto = after.max(*skippable_upto);
                 vec![GroupOperation::Seek(group.name, after)]
@@ -69,7 +70,7 @@ impl SimConsumers {
         coverage: &mut Coverage,
     ) -> Result<(Vec<GroupOperation>, Option<FetchItem>), u64> {
         let group = &self.groups[self.consumers[index].group];
-        let session_timeout_us = u64::from(group.terms.session_timeout_ms) * US_PER_MS;
+        let session_timeout_us = u64::from(group.settings.session_timeout_ms) * US_PER_MS;
         if !self.is_healed {
             match self.random.weighted(&[300, 2, 2, 1]) {
                 1 => {
@@ -134,8 +135,8 @@ impl SimConsumers {
         ))
     }
 
-    /// Crashes a member. Only the durable table remains. After half of the crashes, the member
-    /// returns with a new id.
+    /// Crashes a member. It forgets everything except the durable table of its group. After half of
+    /// the crashes, the member returns with a new id.
     fn crash(&mut self, index: usize) {
         let new_id = self.random.next_u64() | 1;
         let consumer = &mut self.consumers[index];

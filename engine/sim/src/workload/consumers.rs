@@ -1,9 +1,10 @@
 //! Simulated consumers. Each group has an administrator, and members that join, fetch, process,
 //! acknowledge, fail, pause, crash and leave.
 //!
-//! The members of a group store their effects in one durable table, like an order system. They
-//! write an effect and the cursor in one step, and a member with an old epoch cannot write. So an
-//! event that is delivered twice has its effect only once.
+//! The members of a group record each processed event in one durable table, like an order system.
+//! This record is the *effect* of the event. The members write an effect and the cursor in one
+//! step, and a member with an old epoch cannot write. So an event that is delivered twice has its
+//! effect only once.
 //!
 //! Deliberately not here: which request a consumer sends next (`consumer_requests`), how members
 //! process events (`deliveries`), and other clients.
@@ -57,12 +58,13 @@ pub(super) struct EffectStore {
 #[derive(Debug)]
 pub(super) struct SimGroup {
     pub(super) name: GroupName,
-    pub(super) terms: GroupSettings,
+    pub(super) settings: GroupSettings,
     /// The sequence after which a new group starts. With `u64::MAX`, the group receives only events
     /// after its creation.
     pub(super) start_after: u64,
     /// The current id of the group, if the administrator knows it.
     pub(super) id: Option<u32>,
+    /// The effects of the group, for each id that the group has had.
     pub(super) stores: BTreeMap<u32, EffectStore>,
     /// Sequences of dead letters that were reported to members.
     pub(super) dead_letters: Vec<u64>,
@@ -125,8 +127,10 @@ pub(crate) struct SimConsumers {
     pub(super) consumers: Vec<SimConsumer>,
     frames: BTreeMap<u64, ConsumerFrame>,
     correlation: u64,
+    /// Whether all faults have ended.
     pub(super) is_healed: bool,
-    /// The first frame after the end of all faults. From this one on, each frame must be answered.
+    /// The correlation number of the first frame after the end of all faults. This frame and all
+    /// later ones must be answered.
     healed_from: u64,
 }
 
@@ -180,7 +184,7 @@ impl SimConsumers {
             let settings = random_settings(plan, group, &mut random);
             this.groups.push(SimGroup {
                 name,
-                terms: settings,
+                settings,
                 start_after,
                 id: None,
                 stores: BTreeMap::new(),
@@ -351,7 +355,8 @@ impl SimConsumers {
         if let Some(RecordedReply::Delivery(delivery)) = replies.first() {
             if !self.is_healed && !delivery.events.is_empty() && self.random.chance(1, 50) {
                 self.consumers[index].paused_delivery = Some(delivery.clone());
-                let timeout_ms = self.groups[self.consumers[index].group].terms.session_timeout_ms;
+                let timeout_ms =
+                    self.groups[self.consumers[index].group].settings.session_timeout_ms;
                 return Some((index, (u64::from(timeout_ms) + 2000) * US_PER_MS));
             }
             let delay_us = self.handle_delivery(index, delivery, nodes, coverage);

@@ -70,7 +70,7 @@ impl SimConsumers {
             return US_PER_MS;
         }
         let Some(membership) = self.apply_effects(index, membership, delivery) else {
-            coverage.hit(Path::Fenced);
+            coverage.hit(Path::ConsumerFenced);
             self.consumers[index].membership = None;
             self.consumers[index].outbox.clear();
             return US_PER_MS;
@@ -102,6 +102,7 @@ impl SimConsumers {
                 continue;
             }
             if fails {
+                // The cause is an arbitrary number.
                 let cause = 9;
                 let nak = NakItem::new(member, epoch, *event, cause);
                 let nak = if random.chance(1, 5) { nak.without_retry() } else { nak };

@@ -74,7 +74,7 @@ impl SimWorkload {
         let batched = std::mem::take(&mut self.jobs[job].batched_jobs);
         let jobs: Vec<usize> = std::iter::once(job).chain(batched).collect();
         let requests: Vec<RecordedRequest> =
-            jobs.iter().map_while(|job| self.current(*job)).collect();
+            jobs.iter().map_while(|job| self.current_request(*job)).collect();
         if requests.is_empty() || requests.len() < jobs.len() {
             return Ok(None);
         }
@@ -127,7 +127,7 @@ impl SimWorkload {
     }
 
     /// The current request of a job, with its attempt number.
-    fn current(&self, job: usize) -> Option<RecordedRequest> {
+    fn current_request(&self, job: usize) -> Option<RecordedRequest> {
         let job = &self.jobs[job];
         let mut request = job.requests.front()?.request;
         match &mut request {
@@ -255,9 +255,9 @@ impl SimWorkload {
 
     /// Removes the current request, because it was answered. Returns the delay of the next one in
     /// microseconds, or `None` if the job is complete.
-    fn advance(&mut self, number: usize, is_refused: bool) -> Option<u64> {
+    fn advance(&mut self, job_index: usize, is_refused: bool) -> Option<u64> {
         let gives_up = is_refused && self.random.chance(9, 10);
-        let job = &mut self.jobs[number];
+        let job = &mut self.jobs[job_index];
         job.requests.pop_front();
         // The remaining requests use the same id. The server may know it, so they are not first
         // attempts.
@@ -270,14 +270,14 @@ impl SimWorkload {
 
     /// Returns the delay before the request is repeated, in microseconds. Returns `None` if the
     /// client gives up, because it has repeated the request too often.
-    fn retry_job(&mut self, number: usize, after_us: u64) -> Option<u64> {
+    fn retry_job(&mut self, job_index: usize, after_us: u64) -> Option<u64> {
         let backoff_us = self.random.log_uniform(1, 4) * after_us;
-        self.probe_retries += usize::from(number >= self.probes_from);
-        let job = &mut self.jobs[number];
+        self.probe_retries += usize::from(job_index >= self.probes_from);
+        let job = &mut self.jobs[job_index];
         job.attempt = job.attempt.saturating_add(1);
         job.retries += 1;
         if job.retries > self.retries_max && !self.is_healed {
-            return self.abandon_job(number);
+            return self.abandon_job(job_index);
         }
         let extra_us = u64::from(job.retries.min(20)) * 10 * US_PER_MS;
         Some(backoff_us + extra_us)
@@ -286,17 +286,21 @@ impl SimWorkload {
     /// Chooses what the client does if the outcome of its request is unknown: it repeats the
     /// request, resolves the id, or gives up. Returns the delay before its next request in
     /// microseconds.
-    fn mark_in_doubt(&mut self, number: usize, context: &mut WorkloadContext<'_>) -> Option<u64> {
+    fn mark_in_doubt(
+        &mut self,
+        job_index: usize,
+        context: &mut WorkloadContext<'_>,
+    ) -> Option<u64> {
         let wait_us = self.random.log_uniform(1, 500) * US_PER_MS;
         let choice = self.random.below(10);
-        let current = self.jobs[number].requests.front().copied()?;
+        let current = self.jobs[job_index].requests.front().copied()?;
         if let Some(id) = current.request.id().filter(|_| current.request.command_kind().is_some())
         {
             self.ids_with_unknown_outcome.insert(id);
         }
         match choice {
-            _ if self.is_healed => self.retry_job(number, wait_us),
-            0 => self.abandon_job(number),
+            _ if self.is_healed => self.retry_job(job_index, wait_us),
+            0 => self.abandon_job(job_index),
             1..4 if matches!(
                 current.request,
                 RecordedRequest::Reserve(_)
@@ -304,23 +308,23 @@ impl SimWorkload {
                     | RecordedRequest::WriteOff(_)
             ) =>
             {
-                if self.frames.values().any(|frame| frame.jobs.contains(&number)) {
+                if self.frames.values().any(|frame| frame.jobs.contains(&job_index)) {
                     context.coverage.hit(Path::ResolvedInFlight);
                 }
                 let id = current.request.id().expect("these requests have an id");
                 let request = RecordedRequest::Resolve(ReservationIdItem::new(ReservationId(id)));
-                let job = &mut self.jobs[number];
+                let job = &mut self.jobs[job_index];
                 job.requests[0] = JobRequest { after_us: 0, request };
                 Some(wait_us)
             }
-            _ => self.retry_job(number, wait_us),
+            _ => self.retry_job(job_index, wait_us),
         }
     }
 
     /// The client gives up without a final answer. After all faults have ended, [`Self::heal`]
     /// decides whether the job continues.
-    fn abandon_job(&mut self, number: usize) -> Option<u64> {
-        self.jobs[number].outcome_is_unknown = true;
+    fn abandon_job(&mut self, job_index: usize) -> Option<u64> {
+        self.jobs[job_index].outcome_is_unknown = true;
         None
     }
 
@@ -355,15 +359,15 @@ impl SimWorkload {
         self.ids_with_unknown_outcome.clear();
     }
 
-    /// Called when all faults have ended. Every id that ever had an unknown outcome is resolved. If
-    /// a client gave up a request without an id, it continues with this request. Returns the jobs
-    /// that send a request, each with its delay in microseconds.
+    /// Called when all faults have ended. Every id that ever had an unknown outcome is resolved. A
+    /// request without an id cannot be resolved, so a client that gave up such a request sends it
+    /// again. Returns the jobs that send a request, each with its delay in microseconds.
     pub(crate) fn heal(&mut self) -> Vec<(usize, u64)> {
         self.is_healed = true;
         let mut next_jobs = Vec::new();
-        for number in 0..self.jobs.len() {
+        for job_index in 0..self.jobs.len() {
             let wait_us = self.random.between(1, 2000) * US_PER_MS;
-            let job = &mut self.jobs[number];
+            let job = &mut self.jobs[job_index];
             if !std::mem::take(&mut job.outcome_is_unknown) {
                 continue;
             }
@@ -371,7 +375,7 @@ impl SimWorkload {
                 job.requests.clear();
             }
             (job.attempt, job.retries) = (job.attempt.saturating_add(1), 0);
-            next_jobs.push((number, wait_us));
+            next_jobs.push((job_index, wait_us));
         }
         for id in std::mem::take(&mut self.ids_with_unknown_outcome) {
             let request = RecordedRequest::Resolve(ReservationIdItem::new(ReservationId(id)));

@@ -71,7 +71,7 @@ pub(super) fn draw_jobs(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob
         })
         .collect();
     let mut reservations: Vec<ReserveItem> = Vec::new();
-    let count = plan.omissions.jobs.unwrap_or(plan.jobs).min(plan.jobs);
+    let count = plan.scope.jobs.unwrap_or(plan.jobs).min(plan.jobs);
     for number in 0..count {
         let mut random = plan.random("job", number as u64);
         let begins_us = draw_start(&mut random, plan, fault_times_us);
@@ -123,18 +123,18 @@ fn draw_reservation(plan: &RunPlan, random: &mut SimRng, id: ReservationId) -> R
     ReserveItem::new(id, ProductId(product), UserId(user), quantity)
 }
 
-/// Chooses the requests of one job. If `buys` is true, the job starts with a reservation.
+/// Chooses the requests of one job. If `must_reserve` is true, the job starts with a reservation.
 /// `reservations` contains the reservations of all earlier jobs.
 fn draw_requests(
     plan: &RunPlan,
     random: &mut SimRng,
     reservations: &mut Vec<ReserveItem>,
-    buys: bool,
+    must_reserve: bool,
     begins_us: u64,
 ) -> VecDeque<JobRequest> {
     let short_delay_us = |random: &mut SimRng| random.log_uniform(1000, SECOND_US);
     let small = plan.mode == RunMode::Small;
-    let kind = if buys { 0 } else { random.weighted(&[70, 4, 3, 6, 5, 1, 3, 2, 6, 2]) };
+    let kind = if must_reserve { 0 } else { random.weighted(&[70, 4, 3, 6, 5, 1, 3, 2, 6, 2]) };
     let known_id = |random: &mut SimRng, reservations: &[ReserveItem]| match reservations.is_empty()
     {
         true => ReservationId(random.next_u64().into()),

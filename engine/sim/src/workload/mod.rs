@@ -85,8 +85,8 @@ struct ClientFrame {
     has_timed_out: bool,
 }
 
-/// All clients of a run. `world` owns it, sends the frames that it returns, and passes the replies
-/// to it.
+/// All clients of a run. `World` owns the workload, sends the frames that the workload returns, and
+/// passes the replies back.
 #[derive(Debug)]
 pub(crate) struct SimWorkload {
     random: SimRng,
@@ -97,6 +97,7 @@ pub(crate) struct SimWorkload {
     correlation: u64,
     /// Ids for which a client did not know the outcome of a request at some time.
     ids_with_unknown_outcome: BTreeSet<u128>,
+    /// Whether all faults have ended.
     is_healed: bool,
     /// The index of the first probe in `jobs`, and the number of retries of all probes. A probe is
     /// a job that reserves free units after all faults have ended.

@@ -9,28 +9,29 @@ use crate::coverage::Path;
 
 impl World {
     /// Checks the changes since the last call: the applied entries, the leadership and the gate.
-    pub(super) fn check_process(&mut self, number: usize) {
-        self.check_applied(number);
-        self.check_true_time(number);
-        self.check_leadership(number);
-        self.check_gate(number);
+    pub(super) fn check_process(&mut self, host_index: usize) {
+        self.check_applied(host_index);
+        self.check_true_time(host_index);
+        self.check_leadership(host_index);
+        self.check_gate(host_index);
     }
 
     /// Reports each newly applied entry, or a newly installed snapshot.
-    fn check_applied(&mut self, number: usize) {
-        let clients_wait = self.has_open_frames(number);
+    fn check_applied(&mut self, host_index: usize) {
+        let clients_wait = self.has_open_frames(host_index);
         let now_us = self.now_us();
-        let (alias, node) = (self.hosts[number].alias, self.hosts[number].node);
-        let Some(process) = &mut self.hosts[number].process else { return };
+        let (checker_id, node) = (self.hosts[host_index].checker_id, self.hosts[host_index].node);
+        let Some(process) = &mut self.hosts[host_index].process else { return };
         if std::mem::take(&mut process.truncated) {
-            self.coverage.hit(Path::Truncated);
+            self.coverage.hit(Path::LogTruncated);
         }
         if process.last_checked_index >= process.replica.ledger().index() {
             return;
         }
-        // The process only has its newest membership. So this membership is reported together with
-        // the last applied entry that changed it.
-        let change_index = process.last_change();
+        // Several new entries may have changed the membership, but the replica keeps only the
+        // newest membership. So only this one is reported, with the index of the last of these
+        // entries.
+        let change_index = process.last_membership_change_index();
         let members = process.replica.membership().clone();
         let term = process.replica.status().term;
         while let Some(entry) = process.next_applied() {
@@ -38,7 +39,7 @@ impl World {
                 self.coverage.hit(Path::LateCommit);
             }
             if let Err(violation) =
-                self.checkers.on_entry_applied(alias, &entry, term, process.replica.ledger())
+                self.checkers.on_entry_applied(checker_id, &entry, term, process.replica.ledger())
             {
                 return self.fail(violation.checker, violation.what);
             }
@@ -52,14 +53,14 @@ impl World {
         let index = process.replica.ledger().index();
         if process.last_checked_index < index {
             process.last_checked_index = index;
-            self.coverage.hit(Path::Installed);
+            self.coverage.hit(Path::SnapshotInstalled);
             if clients_wait || self.workload.has_open_frames() {
-                self.coverage.hit(Path::InstalledUnderLoad);
+                self.coverage.hit(Path::SnapshotInstalledUnderLoad);
             }
             self.trace
                 .add_line(now_us, || format!("node {node} installs a snapshot at index {index}"));
             if let Err(violation) =
-                self.checkers.on_snapshot_installed(alias, index, process.replica.ledger())
+                self.checkers.on_snapshot_installed(checker_id, index, process.replica.ledger())
             {
                 return self.fail(violation.checker, violation.what);
             }
@@ -73,17 +74,17 @@ impl World {
     }
 
     /// Reports a new leader, and counts how leaderships end and how reads are answered.
-    fn check_leadership(&mut self, number: usize) {
-        let clients_wait = self.has_open_frames(number);
+    fn check_leadership(&mut self, host_index: usize) {
+        let clients_wait = self.has_open_frames(host_index);
         let now_us = self.now_us();
-        let (alias, node) = (self.hosts[number].alias, self.hosts[number].node);
-        let Some(process) = &mut self.hosts[number].process else { return };
+        let (checker_id, node) = (self.hosts[host_index].checker_id, self.hosts[host_index].node);
+        let Some(process) = &mut self.hosts[host_index].process else { return };
         let status = process.replica.status();
         let leads = status.leader == node;
         let has_deferred = process.has_deferred();
         if status.digests.compared > process.digests_compared {
             process.digests_compared = status.digests.compared;
-            self.coverage.hit(Path::Compared);
+            self.coverage.hit(Path::DigestsCompared);
         }
         let before = std::mem::replace(&mut process.follower_read_counts, status.follower_reads);
         for (occurred, path) in [
@@ -97,10 +98,10 @@ impl World {
         }
         if leads && process.terms_led.last() != Some(&status.term) {
             process.terms_led.push(status.term);
-            self.coverage.hit(Path::Elected);
+            self.coverage.hit(Path::LeaderElected);
             self.trace
                 .add_line(now_us, || format!("node {node} becomes leader of term {}", status.term));
-            if let Err(violation) = self.checkers.on_leader(alias, status.term) {
+            if let Err(violation) = self.checkers.on_leader(checker_id, status.term) {
                 return self.fail(violation.checker, violation.what);
             }
         }
@@ -109,7 +110,7 @@ impl World {
                 format!("node {node} is no longer the leader, in term {}", status.term)
             });
             if clients_wait {
-                self.coverage.hit(Path::DeposedInFlight);
+                self.coverage.hit(Path::LeadershipLostUnderLoad);
             }
             if has_deferred || process.had_deferred {
                 self.coverage.hit(Path::ReadIndexAcrossTerms);
@@ -121,22 +122,22 @@ impl World {
 
     /// Handles a digest mismatch that a replica has reported. This is a failure unless the disks of
     /// the run are unreliable.
-    pub(super) fn handle_divergence(&mut self, number: usize, divergence: &Divergence) {
+    pub(super) fn handle_divergence(&mut self, host_index: usize, divergence: &Divergence) {
         if self.plan.disks_are_reliable {
             self.fail(
                 "digests",
                 format!(
                     "node {} reports a digest mismatch: {divergence:x?}",
-                    self.hosts[number].node
+                    self.hosts[host_index].node
                 ),
             );
         }
     }
 
     /// Compares the tokens of the gate with the free units of the ledger.
-    fn check_gate(&mut self, number: usize) {
-        let Some(process) = &self.hosts[number].process else { return };
-        let alias = self.hosts[number].alias;
+    fn check_gate(&mut self, host_index: usize) {
+        let Some(process) = &self.hosts[host_index].process else { return };
+        let checker_id = self.hosts[host_index].checker_id;
         let Some(gate) = process.published.gate() else { return };
         let nothing_in_flight = process.awaits_only_events()
             && process.has_nothing_in_flight()
@@ -150,7 +151,9 @@ impl World {
                 continue;
             }
             let tokens = product_gate.tokens.available();
-            if let Err(violation) = self.checkers.check_gate(alias, product, tokens, state.free) {
+            if let Err(violation) =
+                self.checkers.check_gate(checker_id, product, tokens, state.free)
+            {
                 return self.fail(violation.checker, violation.what);
             }
             // If nothing is in flight, the gate must have one token for each free unit. This check
@@ -158,8 +161,8 @@ impl World {
             if nothing_in_flight && tokens != state.free {
                 let (free, debt) = (state.free, product_gate.tokens.debt());
                 let what = format!(
-                    "node {alias} has no requests in flight, but {tokens} tokens and a debt of \
-                     {debt} for {free} free units of product {product}"
+                    "node {checker_id} has no requests in flight, but {tokens} tokens and a \
+                     debt of {debt} for {free} free units of product {product}"
                 );
                 return self.fail("gate", what);
             }

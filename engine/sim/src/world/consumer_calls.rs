@@ -48,9 +48,9 @@ pub(super) fn submit(
     let mut submit =
         |items: session::RequestItems<'_>| frontend.submit(target, items, budget_ms, now);
     match first {
-        GroupOperation::Put(name, after, terms, unchanged_mask) => {
+        GroupOperation::Put(name, after, settings, unchanged_mask) => {
             submit(session::RequestItems::PutGroup(
-                &PutGroupItem::new(*name, *after, terms).keeping(*unchanged_mask),
+                &PutGroupItem::new(*name, *after, settings).keeping(*unchanged_mask),
             ));
         }
         GroupOperation::Remove(name) => {
@@ -86,17 +86,17 @@ pub(super) fn submit(
 
 impl World {
     /// Performs the next action of a consumer: it sends a frame, waits for a reply, or sleeps.
-    pub(super) fn continue_consumer(&mut self, actor: usize) {
+    pub(super) fn continue_consumer(&mut self, consumer: usize) {
         let now_us = self.now_us();
-        let running = self.running();
+        let running = self.running_nodes();
         let frame = match self.workload.consumers.next_action(
-            actor,
+            consumer,
             &self.contact_nodes,
             &running,
             &mut self.coverage,
         ) {
             ConsumerAction::Sleep(delay_us) => {
-                return self.schedule.after(delay_us, WorldEvent::Consumer(actor));
+                return self.schedule.after(delay_us, WorldEvent::Consumer(consumer));
             }
             ConsumerAction::AwaitReply => return,
             ConsumerAction::Send(frame) => frame,
@@ -115,7 +115,7 @@ impl World {
         self.workload.consumers.set_calls(correlation, calls);
         self.trace.event(now_us, CONSUMER_FRAME, correlation);
         self.trace.add_line(now_us, || {
-            format!("consumer {actor} to node {node} #{correlation}: {requests:?} {fetch:?}")
+            format!("consumer {consumer} to node {node} #{correlation}: {requests:?} {fetch:?}")
         });
         self.schedule.after(frame.timeout_us, WorldEvent::ClientTimeout { correlation });
         let receiver = (0..self.hosts.len()).find(|host| {
@@ -151,8 +151,8 @@ impl World {
             &self.contact_nodes,
             &mut self.coverage,
         );
-        if let Some((actor, delay_us)) = next_action {
-            self.schedule.after(delay_us, WorldEvent::Consumer(actor));
+        if let Some((consumer, delay_us)) = next_action {
+            self.schedule.after(delay_us, WorldEvent::Consumer(consumer));
         }
     }
 
@@ -161,15 +161,15 @@ impl World {
         for reply in replies {
             let RecordedReply::Delivery(delivery) = reply else { continue };
             if delivery.events.iter().any(|event| event.is_redriven()) {
-                self.coverage.hit(Path::Redelivered);
+                self.coverage.hit(Path::DeadLetterRedriven);
             }
             if delivery.events.iter().any(|event| event.attempts() > 0) {
-                self.coverage.hit(Path::Retried);
+                self.coverage.hit(Path::DeliveryRetried);
             }
             if delivery.head.answer.status() == Some(Status::Done) && !delivery.events.is_empty() {
-                self.coverage.hit(Path::Delivered);
+                self.coverage.hit(Path::EventsDelivered);
             }
-            let result = self.checkers.check_delivery(self.hosts[host].alias, delivery);
+            let result = self.checkers.check_delivery(self.hosts[host].checker_id, delivery);
             self.record_check(result);
         }
     }

@@ -26,9 +26,9 @@ impl World {
         self.heal_faults();
         self.set_clocks();
         let until_us = healed_us + CONVERGENCE_US_MAX;
-        // Wait for the recovery before the end of the faults is reported to the checkers. After
-        // that report, they require an answer to each request, and a node that is about to be
-        // removed would not give one.
+        // Wait for the recovery first, and only then report to the checkers that the faults have
+        // ended. After this report, the checkers require an answer to each request. A node that is
+        // about to be removed would not answer.
         self.wait_until(until_us, Self::why_not_recovered);
         let now_us = self.now_us();
         if self.plan.fills_up {
@@ -103,8 +103,9 @@ impl World {
         }
     }
 
-    /// Sets all clocks to the same correct time. The ledger time may be ahead of it and never goes
-    /// back, so the correct time is at least the ledger time.
+    /// Sets all clocks to the same time. Normally this is the true time. But a clock fault may have
+    /// moved ledger time ahead, and ledger time never goes back. In this case the clocks are set to
+    /// ledger time.
     fn set_clocks(&mut self) {
         let now_us = self.now_us();
         let correct_ms = (crate::clock::START_MS + now_us / 1000).max(self.ledger_ms);
@@ -116,7 +117,7 @@ impl World {
     /// operator has finished, removed nodes have stopped, and all members are running.
     fn why_not_recovered(&self) -> Option<String> {
         let Some(leader) = self.leader() else { return Some("there is no leader".to_owned()) };
-        if !self.operator.is_idle() && !self.plan.omissions.no_operator {
+        if !self.operator.is_idle() && !self.plan.scope.no_operator {
             return Some(format!("the operator has not finished: {}", self.operator.describe()));
         }
         let members = self.hosts[leader].process.as_ref()?.replica.membership();
@@ -137,10 +138,10 @@ impl World {
             return Some(format!("node {} was removed but is still running", host.node));
         }
         let is_member =
-            |host: &&super::Host| members.contains(host.node) && host.alias == host.node;
+            |host: &&super::Host| members.contains(host.node) && host.checker_id == host.node;
         let down = self.hosts.iter().filter(is_member).find(|host| host.process.is_none());
         // Without an operator, a node whose disk was lost is never replaced.
-        let must_run = |host: &&super::Host| !self.plan.omissions.no_operator || host.can_run();
+        let must_run = |host: &&super::Host| !self.plan.scope.no_operator || host.can_run();
         down.filter(must_run).map(|host| format!("member {} is down: {:?}", host.node, host.down))
     }
 
@@ -165,7 +166,7 @@ impl World {
         let (index, members) =
             (leader_process.replica.ledger().index(), leader_process.replica.membership());
         let is_member =
-            |host: &&super::Host| members.contains(host.node) && host.alias == host.node;
+            |host: &&super::Host| members.contains(host.node) && host.checker_id == host.node;
         for host in self.hosts.iter().filter(is_member) {
             let Some(process) = &host.process else { continue };
             if !process.has_nothing_in_flight() {
@@ -192,7 +193,7 @@ impl World {
         let now_us = self.schedule.now_us();
         let members = leader_process.replica.membership().clone();
         let is_member =
-            |host: &&super::Host| members.contains(host.node) && host.alias == host.node;
+            |host: &&super::Host| members.contains(host.node) && host.checker_id == host.node;
         let ledgers: Vec<(u64, &Ledger)> = self
             .hosts
             .iter()

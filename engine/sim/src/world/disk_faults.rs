@@ -25,7 +25,7 @@ impl World {
                 Path::SlowDisk
             }
             InjectedFault::SlowDisk(_, factor) => {
-                disk_faults.slow = factor;
+                disk_faults.slowdown_factor = factor;
                 Path::SlowDisk
             }
             InjectedFault::CrashInStore(_, countdown) => {
@@ -70,8 +70,8 @@ impl World {
             return;
         }
         let path = match *fault {
-            InjectedFault::CorruptDisk(_, file_number) => {
-                let target = match file_number {
+            InjectedFault::CorruptDisk(_, file_kind) => {
+                let target = match file_kind {
                     0..3 => CorruptionTarget::Log,
                     3 | 4 => CorruptionTarget::Snapshot,
                     5 => CorruptionTarget::AllSnapshots,
@@ -82,7 +82,7 @@ impl World {
                 let mut random = self.hosts[host].random.fork("rot", active.step as u64);
                 self.hosts[host].disk.corrupt(target, &mut random);
                 if target == CorruptionTarget::Events {
-                    self.checkers.on_events_lost(self.hosts[host].alias);
+                    self.checkers.on_events_lost(self.hosts[host].checker_id);
                 }
                 Path::BitRot
             }
@@ -92,28 +92,28 @@ impl World {
                 disk.identity.incarnation ^= 1 + active.step as u64;
                 self.hosts[host].disk = disk;
                 self.hosts[host].peers_may_refuse = true;
-                self.checkers.on_events_lost(self.hosts[host].alias);
-                Path::Wipe
+                self.checkers.on_events_lost(self.hosts[host].checker_id);
+                Path::DiskWiped
             }
             InjectedFault::RollBackDisk(_) => {
                 self.apply_process_fault(&InjectedFault::Crash(FaultTarget::Leader), host, active);
                 let index = self.random.below(self.hosts[host].copies.len() as u64) as usize;
                 let Some(copy) = self.hosts[host].copies.get(index).cloned() else { return };
                 self.hosts[host].disk = copy;
-                self.checkers.on_events_lost(self.hosts[host].alias);
+                self.checkers.on_events_lost(self.hosts[host].checker_id);
                 self.hosts[host].peers_may_refuse = true;
-                Path::Rollback
+                Path::DiskRolledBack
             }
             // `InjectedFault::CloneNode`
             _ => {
                 let node = self.hosts[host].node;
                 let new_host = self.add_host(node, Membership::default());
                 self.hosts[new_host].disk = self.hosts[host].disk.clone();
-                self.hosts[new_host].alias = node + 1000 * (new_host as u64 + 1);
+                self.hosts[new_host].checker_id = node + 1000 * (new_host as u64 + 1);
                 self.hosts[new_host].peers_may_refuse = true;
                 self.hosts[host].peers_may_refuse = true;
                 self.schedule.after(1000, WorldEvent::Start { host: new_host });
-                Path::Clone
+                Path::DiskCloned
             }
         };
         self.coverage.hit(path);
@@ -130,7 +130,7 @@ impl World {
             self.hosts
                 .iter()
                 .filter(has_usable_disk)
-                .any(|host| host.alias == **node && host.can_run())
+                .any(|host| host.checker_id == **node && host.can_run())
         };
         self.newest_membership.1.voters.iter().filter(is_usable).count()
     }

@@ -23,9 +23,8 @@ pub(crate) enum ProcessInput {
     LogWritten,
     /// The current write to the event files is complete.
     EventsWritten,
-    /// A frontend's read of the event files is complete. *Cold* means that the events are read from
-    /// files and not from memory. The number identifies the frontend.
-    ColdRead(usize, EventFileRead),
+    /// A frontend's read of the event files is complete. The number is the index of the frontend.
+    EventFilesRead(usize, EventFileRead),
     /// Missing or damaged events have arrived from another node.
     EventsFetched(EventsToFetch, Vec<EventRecord>),
     /// The current job of the snapshot store ends.
@@ -36,11 +35,12 @@ pub(crate) enum ProcessInput {
     Unreachable(u64),
 }
 
-/// An event of the simulation. The field `host` is the number of a machine in `World::hosts`.
+/// An event of the simulation. The field `host` is the index of a machine in `World::hosts`.
 #[derive(Debug)]
 pub(crate) enum WorldEvent {
-    /// An input for a process. `life` identifies the process among all that have run on the host.
-    Process { host: usize, life: u64, input: ProcessInput },
+    /// An input for a process. `process_number` identifies this process among all that have run on
+    /// the host.
+    Process { host: usize, process_number: u64, input: ProcessInput },
     /// A message from a peer arrives.
     Peer { host: usize, bytes: Bytes },
     /// A frame from a client arrives.

@@ -12,27 +12,27 @@ use crate::coverage::Path;
 
 impl World {
     /// Starts to fetch the events that the store wants, if there are any.
-    pub(super) fn fetch_events(&mut self, number: usize) {
-        let stores = self.stores(number).filter(|stores| !stores.is_fetching_events);
+    pub(super) fn fetch_events(&mut self, host_index: usize) {
+        let stores = self.stores(host_index).filter(|stores| !stores.is_fetching_events);
         let Some(wanted) = stores.and_then(|stores| stores.events.wanted()) else { return };
         let EventGap { from, to } = wanted.range();
         let Some(events) = self.read_from_any_host(from, (to - from + 1) as usize) else {
-            return self.give_up_events(number, wanted);
+            return self.give_up_events(host_index, wanted);
         };
         let delay_us_max = if self.is_healed { 100_000 } else { 20_000_000 };
-        let delay_us = self.hosts[number].random.log_uniform(10_000, delay_us_max);
-        self.call_stores(number, |stores| stores.is_fetching_events = true);
-        self.schedule_input(number, delay_us, ProcessInput::EventsFetched(wanted, events));
+        let delay_us = self.hosts[host_index].random.log_uniform(10_000, delay_us_max);
+        self.call_stores(host_index, |stores| stores.is_fetching_events = true);
+        self.schedule_input(host_index, delay_us, ProcessInput::EventsFetched(wanted, events));
     }
 
     /// Passes fetched events to the store.
     pub(super) fn store_fetched_events(
         &mut self,
-        number: usize,
+        host_index: usize,
         wanted: EventsToFetch,
         events: &[EventRecord],
     ) {
-        let result = self.call_stores_or_stop(number, |stores| {
+        let result = self.call_stores_or_stop(host_index, |stores| {
             stores.is_fetching_events = false;
             match wanted {
                 EventsToFetch::Missing(_) => stores.events.store_missing(events),
@@ -41,16 +41,16 @@ impl World {
         });
         if result.is_some() {
             self.coverage.hit(Path::EventsFetched);
-            self.report_durable_events(number, events.iter().map(EventRecord::sequence));
+            self.report_durable_events(host_index, events.iter().map(EventRecord::sequence));
         }
     }
 
-    /// Marks the wanted events as lost, until the first one that a running process has. While there
-    /// are faults, events that a consumer group needs are not marked, because a stopped node may
-    /// have them.
-    fn give_up_events(&mut self, number: usize, wanted: EventsToFetch) {
+    /// Marks the wanted events as lost. It stops before the first event that a running process has.
+    /// While there are faults, events that a consumer group needs are not marked, because a stopped
+    /// node may have them.
+    fn give_up_events(&mut self, host_index: usize, wanted: EventsToFetch) {
         let EventGap { from, to } = wanted.range();
-        let Some(process) = &self.hosts[number].process else { return };
+        let Some(process) = &self.hosts[host_index].process else { return };
         let first_needed = process.published.stream.first_needed();
         if !self.is_healed && from >= first_needed {
             return;
@@ -58,12 +58,12 @@ impl World {
         let to = if self.is_healed { to } else { to.min(first_needed - 1) };
         let to =
             (from..to).find(|last| self.read_from_any_host(last + 1, 1).is_some()).unwrap_or(to);
-        self.checkers.on_events_unavailable(self.hosts[number].alias, to);
-        self.call_stores_or_stop(number, |stores| {
+        self.checkers.on_events_unavailable(self.hosts[host_index].checker_id, to);
+        self.call_stores_or_stop(host_index, |stores| {
             stores.events.mark_lost(EventGap { from, to });
             if to < first_needed { stores.events.mark_dropped(to) } else { Ok(()) }
         });
-        self.publish_stored_range(number);
+        self.publish_stored_range(host_index);
     }
 
     fn read_from_any_host(&mut self, from: u64, max: usize) -> Option<Vec<EventRecord>> {

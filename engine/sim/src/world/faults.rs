@@ -27,7 +27,7 @@ impl World {
     pub(super) fn hosts_from_target(&self, target: FaultTarget) -> Vec<usize> {
         let is_member = |host: &usize| {
             let host = &self.hosts[*host];
-            host.alias == host.node && self.contact_nodes.contains(&host.node)
+            host.checker_id == host.node && self.contact_nodes.contains(&host.node)
         };
         let mut hosts: Vec<usize> = (0..self.hosts.len()).filter(is_member).collect();
         if hosts.is_empty() {
@@ -37,31 +37,31 @@ impl World {
             FaultTarget::Leader => {
                 self.leader().and_then(|leader| hosts.iter().position(|host| *host == leader))
             }
-            FaultTarget::Voter(number) => Some(number as usize % hosts.len()),
+            FaultTarget::Voter(voter) => Some(voter as usize % hosts.len()),
         };
         hosts.rotate_left(position.unwrap_or(0));
         hosts
     }
 
-    pub(super) fn begin_fault(&mut self, number: usize) {
+    pub(super) fn begin_fault(&mut self, step_index: usize) {
         if self.is_healed {
             return;
         }
         let now_us = self.now_us();
-        let step = self.steps[number].clone();
-        self.trace.event(now_us, crate::trace::FAULT_BEGAN, number as u64);
+        let step = self.steps[step_index].clone();
+        self.trace.event(now_us, crate::trace::FAULT_BEGAN, step_index as u64);
         self.trace.add_line(now_us, || {
-            format!("step {number}: {:?} for {} ms", step.fault, step.for_us / 1000)
+            format!("step {step_index}: {:?} for {} ms", step.fault, step.for_us / 1000)
         });
         let mut active = ActiveFault {
-            step: number,
+            step: step_index,
             hosts: Vec::new(),
             changed_links: Vec::new(),
             has_paused_hosts: false,
         };
         self.apply_fault(&step.fault, step.for_us, &mut active);
         self.active_faults.push(active);
-        self.schedule.after(step.for_us, WorldEvent::EndFault(number));
+        self.schedule.after(step.for_us, WorldEvent::EndFault(step_index));
     }
 
     fn apply_fault(&mut self, fault: &InjectedFault, for_us: u64, active: &mut ActiveFault) {
@@ -74,7 +74,7 @@ impl World {
                 self.apply_process_fault(fault, host, active);
             }
             InjectedFault::CrashMany(count) => {
-                self.coverage.hit(Path::CrashAll);
+                self.coverage.hit(Path::SeveralCrashed);
                 for host in
                     self.hosts_from_target(FaultTarget::Leader).into_iter().take(count as usize)
                 {
@@ -87,7 +87,7 @@ impl World {
             }
             InjectedFault::RollingRestart | InjectedFault::Flap(..) => {
                 self.coverage.hit(if *fault == InjectedFault::RollingRestart {
-                    Path::Rolling
+                    Path::RollingRestart
                 } else {
                     Path::Flapping
                 });
@@ -176,11 +176,11 @@ impl World {
         }
     }
 
-    /// Delays each message from other nodes to the leader by the duration of the step. The leader
-    /// is suspended, and resumes before these messages arrive.
+    /// Creates a stale leader: delays each message from other nodes to the leader by the duration
+    /// of the step. The leader is suspended, and resumes before these messages arrive.
     fn delay_leader(&mut self, for_us: u64, active: &mut ActiveFault) {
         let Some(leader) = self.leader() else { return };
-        self.coverage.hit(Path::Stale);
+        self.coverage.hit(Path::StaleLeader);
         let delayed = LinkCondition { delay_us: (for_us, for_us), ..LinkCondition::HEALTHY };
         let hosts = self.hosts_from_target(FaultTarget::Leader);
         for other in hosts.into_iter().filter(|other| *other != leader) {
@@ -214,18 +214,18 @@ impl World {
         let has_begun =
             self.catch_panic(leader, |process| process.replica.transfer_leadership(to).is_ok());
         if has_begun == Some(true) {
-            self.coverage.hit(Path::Transferred);
+            self.coverage.hit(Path::LeadershipTransferred);
         }
         self.schedule_run(leader);
     }
 
-    pub(super) fn continue_fault(&mut self, number: usize, round: u64) {
-        let Some(position) = self.active_faults.iter().position(|active| active.step == number)
+    pub(super) fn continue_fault(&mut self, step_index: usize, round: u64) {
+        let Some(position) = self.active_faults.iter().position(|active| active.step == step_index)
         else {
             return;
         };
         let mut active = self.active_faults.swap_remove(position);
-        match self.steps[number].fault {
+        match self.steps[step_index].fault {
             InjectedFault::Flap(target, period_ms) => {
                 if round.is_multiple_of(2) {
                     let hosts = self.hosts_from_target(target);
@@ -238,7 +238,7 @@ impl World {
                 }
                 self.schedule.after(
                     period_ms * 1000,
-                    WorldEvent::ContinueFault { step: number, round: round + 1 },
+                    WorldEvent::ContinueFault { step: step_index, round: round + 1 },
                 );
             }
             InjectedFault::StaleLeader if round == 0 => {
@@ -255,10 +255,10 @@ impl World {
                         hosts[0],
                         &mut active,
                     );
-                    let next_us = (self.steps[number].for_us / 4).max(500_000);
+                    let next_us = (self.steps[step_index].for_us / 4).max(500_000);
                     self.schedule.after(
                         next_us,
-                        WorldEvent::ContinueFault { step: number, round: round + 1 },
+                        WorldEvent::ContinueFault { step: step_index, round: round + 1 },
                     );
                 }
             }
@@ -290,16 +290,16 @@ impl World {
         }
     }
 
-    pub(super) fn end_fault(&mut self, number: usize) {
-        let Some(position) = self.active_faults.iter().position(|active| active.step == number)
+    pub(super) fn end_fault(&mut self, step_index: usize) {
+        let Some(position) = self.active_faults.iter().position(|active| active.step == step_index)
         else {
             return;
         };
         let mut active = self.active_faults.swap_remove(position);
         let now_us = self.now_us();
-        self.trace.event(now_us, crate::trace::FAULT_ENDED, number as u64);
-        self.trace.add_line(now_us, || format!("step {number} has ended"));
-        match self.steps[number].fault.clone() {
+        self.trace.event(now_us, crate::trace::FAULT_ENDED, step_index as u64);
+        self.trace.add_line(now_us, || format!("step {step_index} has ended"));
+        match self.steps[step_index].fault.clone() {
             InjectedFault::Crash(_)
             | InjectedFault::Stop(_)
             | InjectedFault::CrashMany(_)

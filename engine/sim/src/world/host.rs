@@ -26,11 +26,11 @@ pub(crate) enum DownReason {
     Retired,
 }
 
-/// How slow and how full a disk is. The file system of the disk has all other faults.
+/// How slow and how full a disk is. All other disk faults are in `FileFaults`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DiskFaults {
     /// Operations take this many times as long. 0 and 1 mean the normal speed.
-    pub(crate) slow: u64,
+    pub(crate) slowdown_factor: u64,
     /// No operation completes before this time.
     pub(crate) stalled_until_us: u64,
     /// How full the disk is: the number of steps by which its [`WriteLevel`] is below the highest
@@ -39,7 +39,7 @@ pub(crate) struct DiskFaults {
 }
 
 impl DiskFaults {
-    /// Returns the level of free disk space.
+    /// Returns which kinds of requests the free disk space allows.
     pub(crate) fn write_level(&self) -> WriteLevel {
         WriteLevel::ALL[WriteLevel::ALL.len() - 1 - self.fullness]
     }
@@ -48,9 +48,10 @@ impl DiskFaults {
 /// A simulated machine. The world owns all hosts, and starts and stops their processes.
 pub(crate) struct Host {
     pub(crate) node: u64,
-    /// The number under which the checkers know the process. It differs from the node id if the
-    /// disk is a copy of another disk of this node.
-    pub(crate) alias: u64,
+    /// The id by which the checkers identify this host. Normally it is the node id. A host that
+    /// runs on a copy of the disk of another host has the same node id as that host, so it gets a
+    /// different `checker_id`.
+    pub(crate) checker_id: u64,
     pub(crate) disk: SimDisk,
     pub(crate) clock: SimClock,
     pub(crate) process: Option<SimProcess>,
@@ -67,7 +68,8 @@ pub(crate) struct Host {
     pub(crate) disk_faults: DiskFaults,
     /// The number of failed file operations before the last start.
     pub(crate) failed_operations_at_start: u64,
-    /// The log step that the last process was writing when it ended. The disk may have it.
+    /// The log step that the last process was writing when it ended. The step may or may not be on
+    /// the disk.
     pub(crate) interrupted_step: Option<LogStep>,
     /// Whether the disk has lost synced data or was copied. Then the other nodes may refuse the
     /// process.
@@ -81,7 +83,7 @@ impl Host {
     pub(crate) fn new(node: u64, disk: SimDisk, clock: SimClock, random: SimRng) -> Self {
         Self {
             node,
-            alias: node,
+            checker_id: node,
             disk,
             clock,
             process: None,
@@ -121,7 +123,7 @@ impl Host {
     /// Returns how long the disk needs for a log step of this size.
     pub(crate) fn write_us(&mut self, now_us: u64, bytes: usize) -> u64 {
         let normal_us = self.random.log_uniform(60, 900) + bytes as u64 / 500;
-        let slow_us = normal_us * self.disk_faults.slow.max(1);
+        let slow_us = normal_us * self.disk_faults.slowdown_factor.max(1);
         slow_us.max(self.disk_faults.stalled_until_us.saturating_sub(now_us))
     }
 }

@@ -26,7 +26,7 @@ impl World {
     fn count_send(&mut self, result: &SendResult) {
         for (occurred, path) in [
             (result.lost, Path::MessageLost),
-            (result.duplicate_at_us.is_some(), Path::MessageTwice),
+            (result.duplicate_at_us.is_some(), Path::MessageDuplicated),
             (result.had_delay_spike && result.at_us.is_some(), Path::MessageReordered),
         ] {
             if occurred {
@@ -63,8 +63,8 @@ impl World {
         }
     }
 
-    /// Reports actions to the checkers that only a correct member may perform: votes and the
-    /// messages of a leader.
+    /// If the message is a vote or a message of a leader, reports it to the checkers. Only a member
+    /// whose disk is intact may send such a message.
     fn check_member_action(&mut self, from: usize, body: &PeerMessage) {
         use raft::prelude::MessageType::{
             MsgAppend, MsgHeartbeat, MsgRequestVote, MsgRequestVoteResponse, MsgSnapshot,
@@ -78,7 +78,8 @@ impl World {
             _ => return,
         };
         let host = &self.hosts[from];
-        // The other nodes ignore a message from a disk that is not the known disk of this node.
+        // If the disk of the sender has another incarnation than the membership says, the other
+        // nodes ignore the message. So it needs no check.
         if self
             .newest_membership
             .1
@@ -87,7 +88,7 @@ impl World {
         {
             return;
         }
-        let result = self.checkers.on_member_action(host.alias, action);
+        let result = self.checkers.on_member_action(host.checker_id, action);
         self.record_check(result);
     }
 
@@ -139,7 +140,7 @@ impl World {
 
     /// Handles a process that rejects a message. This is a failure unless a disk has lost synced
     /// data.
-    fn rejected(&mut self, host: usize, rejection: Rejection) {
+    fn handle_rejected_message(&mut self, host: usize, rejection: Rejection) {
         let (now_us, node) = (self.now_us(), self.hosts[host].node);
         self.trace.add_line(now_us, || format!("node {node} rejects a message: {rejection}"));
         let disks_are_intact =
@@ -170,12 +171,12 @@ impl World {
                     if is_vote_request
                         && now_us < process.started_us + QUARANTINE_TICKS * TICK_MS * 1000
                     {
-                        self.coverage.hit(Path::Quarantine);
+                        self.coverage.hit(Path::VoteRequestInQuarantine);
                     }
                 }
                 let received = self.catch_panic(host, |process| process.replica.receive(envelope));
                 if let Some(Err(rejection)) = received {
-                    self.rejected(host, rejection);
+                    self.handle_rejected_message(host, rejection);
                 }
                 self.schedule_run(host);
             }
@@ -186,7 +187,7 @@ impl World {
     }
 
     /// Returns the nodes with a running process.
-    pub(super) fn running(&self) -> Vec<u64> {
+    pub(super) fn running_nodes(&self) -> Vec<u64> {
         self.hosts.iter().filter(|host| host.process.is_some()).map(|host| host.node).collect()
     }
 
@@ -248,8 +249,9 @@ impl World {
             // Some answers, such as `NotLeader`, say nothing about the ledger. Any node may send
             // them. The other answers may only come from a member.
             if !replies.iter().all(RecordedReply::claims_nothing) {
-                let result =
-                    self.checkers.on_member_action(self.hosts[host].alias, MemberAction::Serve);
+                let result = self
+                    .checkers
+                    .on_member_action(self.hosts[host].checker_id, MemberAction::Serve);
                 self.record_check(result);
             }
             let node = self.hosts[host].node;

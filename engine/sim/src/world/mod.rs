@@ -130,6 +130,7 @@ pub struct World {
     contact_nodes: Vec<u64>,
     /// The newest membership that any node has applied, and its log index.
     newest_membership: (u64, Membership),
+    /// Whether all faults have ended.
     is_healed: bool,
     /// The latest ledger time of any node.
     ledger_ms: u64,
@@ -158,7 +159,7 @@ impl World {
             ..CheckerSetup::new(&voters)
         };
         let setup = CheckerSetup {
-            digest_every: if plan.omissions.no_digests { 0 } else { setup.digest_every },
+            digest_every: if plan.scope.no_digests { 0 } else { setup.digest_every },
             ..setup
         };
         let mut world = Self {
@@ -190,10 +191,10 @@ impl World {
         world
     }
 
-    /// Adds a machine with an empty disk.
+    /// Adds a machine with an empty disk, and returns its index in `hosts`.
     fn add_host(&mut self, node: u64, members: Membership) -> usize {
-        let number = self.hosts.len();
-        let mut random = self.plan.random("host", number as u64);
+        let host_index = self.hosts.len();
+        let mut random = self.plan.random("host", host_index as u64);
         let disk = self.new_disk(node, members);
         let skew_ms = random.between(0, 400) as i64 - 200;
         let drift_ppm = random.between(0, 200) as i64 - 100;
@@ -202,7 +203,7 @@ impl World {
             clock.set(self.now_us(), START_MS + self.now_us() / 1000 + self.clocks_ahead_ms);
         }
         self.hosts.push(Host::new(node, disk, clock, random));
-        number
+        host_index
     }
 
     fn new_disk(&self, node: u64, members: Membership) -> SimDisk {
@@ -293,12 +294,16 @@ impl World {
 
     fn handle(&mut self, event: WorldEvent) {
         match event {
-            WorldEvent::Process { host, life, input } => {
-                if self.hosts[host].process_number != life {
+            WorldEvent::Process { host, process_number, input } => {
+                if self.hosts[host].process_number != process_number {
                     return;
                 }
                 if self.hosts[host].is_paused() {
-                    self.hosts[host].backlog.push(WorldEvent::Process { host, life, input });
+                    self.hosts[host].backlog.push(WorldEvent::Process {
+                        host,
+                        process_number,
+                        input,
+                    });
                     return;
                 }
                 self.trace.event(self.schedule.now_us(), crate::trace::PROCESS_INPUT, host as u64);
@@ -341,16 +346,17 @@ impl World {
     }
 
     fn schedule_input(&mut self, host: usize, delay_us: u64, input: ProcessInput) {
-        let life = self.hosts[host].process_number;
-        self.schedule.after(delay_us, WorldEvent::Process { host, life, input });
+        let process_number = self.hosts[host].process_number;
+        self.schedule.after(delay_us, WorldEvent::Process { host, process_number, input });
     }
 
-    /// Calls a method of the simulated clients, with the information that real clients have too.
+    /// Calls a method of the simulated clients, and passes to it only information that real clients
+    /// have too.
     fn with_workload<T>(
         &mut self,
         action: impl FnOnce(&mut SimWorkload, &mut WorkloadContext<'_>) -> T,
     ) -> T {
-        let running = self.running();
+        let running = self.running_nodes();
         let readers: Vec<u64> = self.newest_membership.1.nodes().collect();
         let mut context = WorkloadContext {
             now_us: self.schedule.now_us(),

@@ -25,11 +25,11 @@ impl World {
                 }
             }
             InjectedFault::PeerNetwork(condition) => {
-                self.coverage.hit(Path::BadNet);
+                self.coverage.hit(Path::BadPeerNetwork);
                 self.net.set_between_hosts(condition);
             }
             InjectedFault::ClientNetwork(condition) => {
-                self.coverage.hit(Path::BadClients);
+                self.coverage.hit(Path::BadClientNetwork);
                 self.net.set_with_clients(condition);
             }
             InjectedFault::Link(target, condition) => {
@@ -42,7 +42,7 @@ impl World {
 
     fn partition(&mut self, target: FaultTarget, count: u64, active: &mut ActiveFault) {
         self.coverage.hit(if target == FaultTarget::Leader {
-            Path::LeaderAlone
+            Path::LeaderSeparated
         } else {
             Path::Partition
         });

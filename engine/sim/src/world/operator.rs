@@ -74,7 +74,7 @@ impl World {
     pub(super) fn operate(&mut self) {
         self.schedule.after(CHECK_INTERVAL_US, WorldEvent::Operator);
         let now_us = self.now_us();
-        if self.plan.omissions.no_operator {
+        if self.plan.scope.no_operator {
             return;
         }
         if self.operator.pending_change.is_some_and(|(.., since_us)| now_us < since_us + WAIT_US) {
@@ -106,7 +106,7 @@ impl World {
     /// other change. Returns `None` if nothing has to be changed now.
     fn new_goal(&mut self, members: &Membership) -> Option<OperatorGoal> {
         let is_lost = |node: &&u64| {
-            let mut hosts = self.hosts.iter().filter(|host| host.alias == **node);
+            let mut hosts = self.hosts.iter().filter(|host| host.checker_id == **node);
             hosts.all(|host| host.process.is_none() && host.start_blocks == 0 && !host.can_run())
         };
         if let Some(old) = members.voters.iter().find(is_lost).copied() {
@@ -170,7 +170,7 @@ impl World {
             OperatorGoal::Shrink { old } | OperatorGoal::Replace { old, .. }
                 if is_voter(old) && self.hosts[leader].node == old =>
             {
-                let running = self.running();
+                let running = self.running_nodes();
                 let is_candidate = |node: &&u64| **node != old && running.contains(node);
                 let others: Vec<u64> =
                     members.voters.iter().filter(is_candidate).copied().collect();
@@ -223,13 +223,15 @@ impl World {
         self.trace.add_line(now_us, || format!("result of {change:?}: {result:?}"));
         let path = match (result, change) {
             (Err(_), _) => Path::ChangeRefused,
-            (Ok(_), MembershipChange::AddLearner { .. }) => Path::Added,
-            (Ok(_), MembershipChange::Promote { .. }) => Path::Promoted,
-            (Ok(_), MembershipChange::Remove { .. }) => Path::Removed,
-            (Ok(_), MembershipChange::Replace { .. }) => Path::Replaced,
+            (Ok(_), MembershipChange::AddLearner { .. }) => Path::LearnerAdded,
+            (Ok(_), MembershipChange::Promote { .. }) => Path::LearnerPromoted,
+            (Ok(_), MembershipChange::Remove { .. }) => Path::NodeRemoved,
+            (Ok(_), MembershipChange::Replace { .. }) => Path::VoterReplaced,
         };
         self.coverage.hit(path);
-        if matches!(path, Path::Promoted | Path::Replaced) && self.workload.has_open_frames() {
+        if matches!(path, Path::LearnerPromoted | Path::VoterReplaced)
+            && self.workload.has_open_frames()
+        {
             self.coverage.hit(Path::PromotedUnderLoad);
         }
     }

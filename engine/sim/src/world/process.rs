@@ -59,10 +59,11 @@ pub(crate) struct SimProcess {
     pub(crate) replica: Replica,
     pub(crate) actions: ReplicaActions,
     pub(crate) stores: SimStores,
-    /// Indexes of received snapshots to which the log will be reset. The world must pin their
-    /// files, so that the snapshot store does not delete them.
-    pub(crate) new_resets: Vec<u64>,
-    /// The index and term of the log entries that were appended since the last check.
+    /// Indexes of received snapshots to which the log will be reset. The world must *pin* their
+    /// files: it tells the snapshot store not to delete them.
+    pub(crate) snapshots_to_pin: Vec<u64>,
+    /// The index and term of the log entries that were appended since the last check. A *check* is
+    /// a call of `World::check_process`.
     pub(crate) appended: Vec<(u64, u64)>,
     /// New events that were not reported to the checkers yet.
     pub(crate) unreported_events: Vec<EventLogStep>,
@@ -156,7 +157,7 @@ impl SimProcess {
             replica,
             actions: ReplicaActions::default(),
             stores,
-            new_resets: Vec::new(),
+            snapshots_to_pin: Vec::new(),
             appended: Vec::new(),
             unreported_events: Vec::new(),
             log,
@@ -275,7 +276,7 @@ impl SimProcess {
         for (_, step) in &self.actions.log_steps {
             if let Some((index, _)) = step.reset {
                 self.log.retain(|entry| entry.index > index);
-                self.new_resets.push(index);
+                self.snapshots_to_pin.push(index);
             }
             if let Some(first) = step.entries.first() {
                 while let Some(last) = self.log.pop_back_if(|last| last.index >= first.index) {
@@ -330,7 +331,7 @@ impl SimProcess {
 
     /// Returns the index of the last membership change among the applied entries that were not
     /// reported to the checkers. Returns 0 if there is none.
-    pub(crate) fn last_change(&self) -> u64 {
+    pub(crate) fn last_membership_change_index(&self) -> u64 {
         let applied = self.replica.ledger().index();
         let changes = self.log.iter().filter(|entry| entry.kind == EntryKind::Membership);
         changes
@@ -355,13 +356,13 @@ impl SimProcess {
         self.frontends.iter().all(Frontend::is_drained)
     }
 
-    /// Returns the reads of event files that the frontends need, each with the number of its
+    /// Returns the reads of event files that the frontends need, each with the index of its
     /// frontend.
-    pub(crate) fn cold_reads(&mut self) -> Vec<(usize, EventFileRead)> {
+    pub(crate) fn take_file_reads(&mut self) -> Vec<(usize, EventFileRead)> {
         let frontends = self.frontends.iter_mut().enumerate();
         frontends
-            .flat_map(|(number, frontend)| {
-                frontend.drain_file_reads().map(move |read| (number, read))
+            .flat_map(|(index, frontend)| {
+                frontend.drain_file_reads().map(move |read| (index, read))
             })
             .collect()
     }

@@ -28,27 +28,27 @@ pub(super) enum SimSnapshotJob {
 }
 
 impl World {
-    pub(super) fn enqueue_snapshot_job(&mut self, number: usize, job: SimSnapshotJob) {
-        let Some(stores) = self.stores(number) else { return };
+    pub(super) fn enqueue_snapshot_job(&mut self, host_index: usize, job: SimSnapshotJob) {
+        let Some(stores) = self.stores(host_index) else { return };
         stores.snapshot_jobs.push_back(job);
         if stores.snapshot_jobs.len() == 1 {
-            self.schedule_snapshot_job(number);
+            self.schedule_snapshot_job(host_index);
         }
     }
 
     /// Handles the end of the first job, and starts the next one.
-    pub(super) fn finish_snapshot_job(&mut self, number: usize) {
-        self.run_snapshot_job(number);
-        self.schedule_snapshot_job(number);
-        self.run_replica(number);
+    pub(super) fn finish_snapshot_job(&mut self, host_index: usize) {
+        self.run_snapshot_job(host_index);
+        self.schedule_snapshot_job(host_index);
+        self.run_replica(host_index);
     }
 
     /// Runs the first job. Returns `None` if the process has ended.
-    pub(super) fn run_snapshot_job(&mut self, number: usize) -> Option<()> {
-        match self.stores(number)?.snapshot_jobs.pop_front()? {
-            SimSnapshotJob::Save(meta, image) => self.save_snapshot(number, &meta, *image),
+    pub(super) fn run_snapshot_job(&mut self, host_index: usize) -> Option<()> {
+        match self.stores(host_index)?.snapshot_jobs.pop_front()? {
+            SimSnapshotJob::Save(meta, image) => self.save_snapshot(host_index, &meta, *image),
             SimSnapshotJob::ReadPart(request) => {
-                let chunk = self.call_stores(number, |stores| {
+                let chunk = self.call_stores(host_index, |stores| {
                     stores.snapshots.read_chunk(request.index, request.offset, CHUNK_LEN).ok()
                 })?;
                 self.coverage.hit(if chunk.is_some() {
@@ -56,23 +56,22 @@ impl World {
                 } else {
                     Path::ChunkMissing
                 });
-                self.catch_panic(number, |process| {
+                self.catch_panic(host_index, |process| {
                     process.replica.complete_chunk_read(request, chunk);
                 })
             }
-            SimSnapshotJob::WritePart(chunk) => self.write_snapshot_part(number, &chunk),
+            SimSnapshotJob::WritePart(chunk) => self.write_snapshot_part(host_index, &chunk),
             SimSnapshotJob::PinReceived(index) => {
-                self.call_stores(number, |stores| stores.snapshots.pin_received(index))
+                self.call_stores(host_index, |stores| stores.snapshots.pin_received(index))
             }
-            SimSnapshotJob::PromoteReceived(index) => {
-                self.call_stores_or_stop(number, |stores| stores.snapshots.promote_received(index))
-            }
+            SimSnapshotJob::PromoteReceived(index) => self
+                .call_stores_or_stop(host_index, |stores| stores.snapshots.promote_received(index)),
         }
     }
 
-    fn schedule_snapshot_job(&mut self, number: usize) {
+    fn schedule_snapshot_job(&mut self, host_index: usize) {
         let (min_us, max_us) = match self
-            .stores(number)
+            .stores(host_index)
             .and_then(|stores| stores.snapshot_jobs.front())
         {
             None => return,
@@ -80,34 +79,40 @@ impl World {
             Some(SimSnapshotJob::WritePart(_) | SimSnapshotJob::PromoteReceived(_)) => (50, 50_000),
             Some(SimSnapshotJob::ReadPart(_) | SimSnapshotJob::PinReceived(_)) => (50, 5000),
         };
-        let host = &mut self.hosts[number];
-        let delay_us = host.random.log_uniform(min_us, max_us) * host.disk_faults.slow.clamp(1, 20);
-        self.schedule_input(number, delay_us, ProcessInput::SnapshotJobDone);
+        let host = &mut self.hosts[host_index];
+        let delay_us =
+            host.random.log_uniform(min_us, max_us) * host.disk_faults.slowdown_factor.clamp(1, 20);
+        self.schedule_input(host_index, delay_us, ProcessInput::SnapshotJobDone);
     }
 
-    fn save_snapshot(&mut self, number: usize, meta: &SnapshotMeta, image: Image) -> Option<()> {
-        self.sync_events(number)?;
-        match self
-            .call_stores(number, |stores| stores.snapshots.save(meta, image.sections(), |_| {}))?
-        {
+    fn save_snapshot(
+        &mut self,
+        host_index: usize,
+        meta: &SnapshotMeta,
+        image: Image,
+    ) -> Option<()> {
+        self.sync_events(host_index)?;
+        match self.call_stores(host_index, |stores| {
+            stores.snapshots.save(meta, image.sections(), |_| {})
+        })? {
             Ok(_) => {
                 self.coverage.hit(Path::SnapshotSaved);
-                self.catch_panic(number, |process| process.replica.snapshot_saved())
+                self.catch_panic(host_index, |process| process.replica.snapshot_saved())
             }
             Err(error) => {
-                self.check_store_error(number, &error);
-                self.catch_panic(number, |process| process.replica.snapshot_failed())
+                self.check_store_error(host_index, &error);
+                self.catch_panic(host_index, |process| process.replica.snapshot_failed())
             }
         }
     }
 
-    fn write_snapshot_part(&mut self, number: usize, chunk: &SnapshotChunk) -> Option<()> {
-        let result = self.call_stores(number, |stores| stores.snapshots.receive(chunk))?;
+    fn write_snapshot_part(&mut self, host_index: usize, chunk: &SnapshotChunk) -> Option<()> {
+        let result = self.call_stores(host_index, |stores| stores.snapshots.receive(chunk))?;
         if let Err(error) = &result {
-            self.check_store_error(number, error);
+            self.check_store_error(host_index, error);
         }
         let hash_key = HashKey::new(self.plan.seed.into());
-        self.catch_panic(number, |process| match result {
+        self.catch_panic(host_index, |process| match result {
             Ok(ReceiveProgress::Partial(len)) => {
                 process.replica.complete_chunk_write(chunk.file, len);
             }

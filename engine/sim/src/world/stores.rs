@@ -73,44 +73,44 @@ impl SimStores {
 
 impl World {
     /// Returns the stores of a host, if its process is running.
-    pub(super) fn stores(&mut self, number: usize) -> Option<&mut SimStores> {
-        self.hosts[number].process.as_mut().map(|process| &mut process.stores)
+    pub(super) fn stores(&mut self, host_index: usize) -> Option<&mut SimStores> {
+        self.hosts[host_index].process.as_mut().map(|process| &mut process.stores)
     }
 
     /// Calls the stores of a process. Returns `None` if the process has crashed during the call.
     pub(super) fn call_stores<T>(
         &mut self,
-        number: usize,
+        host_index: usize,
         call: impl FnOnce(&mut SimStores) -> T,
     ) -> Option<T> {
         self.store_clock_us.store(self.now_us(), Ordering::Relaxed);
-        let result = self.catch_panic(number, |process| call(&mut process.stores));
-        if !self.hosts[number].disk.files.has_crashed() {
+        let result = self.catch_panic(host_index, |process| call(&mut process.stores));
+        if !self.hosts[host_index].disk.files.has_crashed() {
             return result;
         }
         self.coverage.hit(Path::CrashInStore);
-        self.kill(number);
-        self.restart_soon(number);
+        self.kill(host_index);
+        self.restart_soon(host_index);
         None
     }
 
     /// Like [`Self::call_stores`], for a call whose failure ends the process.
     pub(super) fn call_stores_or_stop<T, E: Display>(
         &mut self,
-        number: usize,
+        host_index: usize,
         call: impl FnOnce(&mut SimStores) -> Result<T, E>,
     ) -> Option<T> {
-        let result = self.call_stores(number, call)?;
+        let result = self.call_stores(host_index, call)?;
         if let Err(error) = &result {
-            self.check_store_error(number, error);
-            self.handle_self_stop(number, StopReason::DiskFailed);
+            self.check_store_error(host_index, error);
+            self.handle_self_stop(host_index, StopReason::DiskFailed);
         }
         result.ok()
     }
 
     /// Fails the run if a store reports an error although no operation of this process has failed.
-    pub(super) fn check_store_error(&mut self, number: usize, error: &dyn Display) {
-        let (now_us, host) = (self.now_us(), &self.hosts[number]);
+    pub(super) fn check_store_error(&mut self, host_index: usize, error: &dyn Display) {
+        let (now_us, host) = (self.now_us(), &self.hosts[host_index]);
         let what = format!("node {}: {error}", host.node);
         self.trace.add_line(now_us, || what.clone());
         if !host.has_had_disk_error() && self.plan.disks_are_reliable {
@@ -119,24 +119,24 @@ impl World {
     }
 
     /// Crashes a process in the middle of one of its writes, if it has any in progress.
-    pub(super) fn crash(&mut self, number: usize) {
-        let host = &mut self.hosts[number];
+    pub(super) fn crash(&mut self, host_index: usize) {
+        let host = &mut self.hosts[host_index];
         let Some(process) = &host.process else { return };
         let remaining = host.random.log_uniform(1, 8);
         host.disk.files.faults().crash_at = Some(Countdown { dir: "/", remaining });
         if process.stores.writing.is_some() {
-            self.append_log_step(number);
+            self.append_log_step(host_index);
         } else if process.stores.snapshot_jobs.is_empty() {
-            self.write_events(number);
+            self.write_events(host_index);
         } else {
-            self.run_snapshot_job(number);
+            self.run_snapshot_job(host_index);
         }
-        self.kill(number);
+        self.kill(host_index);
     }
 
     /// Starts a process again after a random delay, as a service manager would.
-    pub(super) fn restart_soon(&mut self, number: usize) {
-        let delay_us = self.hosts[number].random.log_uniform(10_000, 1_000_000);
-        self.schedule.after(delay_us, WorldEvent::Start { host: number });
+    pub(super) fn restart_soon(&mut self, host_index: usize) {
+        let delay_us = self.hosts[host_index].random.log_uniform(10_000, 1_000_000);
+        self.schedule.after(delay_us, WorldEvent::Start { host: host_index });
     }
 }

@@ -1,8 +1,8 @@
 //! Compares ledger time, holds and opening times with the true time of the simulation.
 //!
 //! No cluster can know the time if most of its clocks are wrong. So the permitted error starts
-//! small, and grows only in the situations that decision 005 names. If only a minority of the
-//! system clocks is wrong, the permitted error does not grow as time passes.
+//! small, and grows only in the situations that decision 005 in `docs/decisions` names. If only a
+//! minority of the system clocks is wrong, the permitted error does not grow as time passes.
 
 use std::collections::BTreeMap;
 
@@ -17,8 +17,8 @@ use crate::coverage::Path;
 
 /// The error that is always permitted, in milliseconds. Clocks that agree still differ a little.
 const BASE_ERROR_MS: u64 = 2 * CLOCK_TOLERANCE_MS;
-/// The error that a change of the leader can add, in milliseconds: the delay of the anchor, and the
-/// drift of a monotonic clock since the anchor.
+/// The error that a change of the leader can add, in milliseconds: the time that the anchor needed
+/// to reach the new leader, and the drift of the monotonic clock of this leader since then.
 const ELECTION_ERROR_MS: u64 = 2_000;
 /// Corrections of the ledger clock and drift together change ledger time by less than 1 ms in every
 /// `DRIFT_ONE_IN` ms.
@@ -36,8 +36,9 @@ pub(super) struct TrueTimeChecker {
     checked_index: u64,
     /// The error that is permitted in addition to [`BASE_ERROR_MS`]. It never shrinks.
     extra_error_ms: u64,
-    /// When the clocks were last inspected, and the latest term of a leader until then.
+    /// The time of the last call of `inspect_clocks`.
     inspected_ms: u64,
+    /// The latest term of a leader that `inspect_clocks` has seen.
     term: u64,
     /// When a majority of the clocks was last wrong.
     wrong_majority_ms: u64,
@@ -51,14 +52,14 @@ pub(super) struct TrueTimeChecker {
 
 impl World {
     /// Records what a process has proposed, and checks the newly committed entries.
-    pub(super) fn check_true_time(&mut self, number: usize) {
+    pub(super) fn check_true_time(&mut self, host_index: usize) {
         let true_ms = START_MS + self.now_us() / 1000;
-        let Some(process) = &mut self.hosts[number].process else { return };
+        let Some(process) = &mut self.hosts[host_index].process else { return };
         for entry in process.appended.drain(..) {
             self.true_time.proposed_ms.entry(entry).or_insert(true_ms);
         }
         if process.published.leader() == process.published.node().0 {
-            self.inspect_clocks(number, true_ms);
+            self.inspect_clocks(host_index, true_ms);
         }
         let grace_ms = self.plan.outage_rules.grace_ms.into();
         while self.plan.disks_are_reliable
@@ -99,7 +100,11 @@ impl World {
         }
         let Some(jump) = process.actions.time_jump else { return };
         if jump.follows_outage {
-            self.coverage.hit(if jump.is_agreed { Path::AgreedJump } else { Path::LoneJump });
+            self.coverage.hit(if jump.is_agreed {
+                Path::TimeJumpToVoters
+            } else {
+                Path::TimeJumpToLeaderClock
+            });
         }
         if is_majority_wrong || !jump.is_agreed {
             checker.extra_error_ms = checker.extra_error_ms.max(jump.to_ms.abs_diff(true_ms));

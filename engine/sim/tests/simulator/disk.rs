@@ -51,6 +51,7 @@ fn only_a_sync_prevents_a_torn_write() {
         file.write_durably_at(&new, 0)
     });
     assert_eq!(with_ignored_sync, torn);
+    // The write succeeds and its sync fails. A second sync does not restore the lost bytes.
     let with_repeated_sync = outcomes(|files, file| {
         files.faults().error_at = Some(Countdown { dir: "/", remaining: 1 });
         file.write_durably_at(&new, 0).unwrap_err();
@@ -60,7 +61,7 @@ fn only_a_sync_prevents_a_torn_write() {
 }
 
 #[test]
-fn an_unsynced_append_can_be_lost_short_zero_or_garbage() {
+fn an_unsynced_append_can_be_lost_or_cut_short_or_contain_zeros_or_garbage() {
     let outcomes = outcomes(|_, file| file.write_all_at(&[2; 2], 2 * SECTOR as u64));
     let ends: Vec<&[u8]> =
         outcomes.iter().map(|bytes| bytes.strip_prefix(&[1; 2 * SECTOR]).unwrap()).collect();
@@ -82,7 +83,7 @@ fn a_rename_is_atomic_and_needs_a_sync_of_the_directory() {
 }
 
 #[test]
-fn a_crashed_process_changes_nothing_and_leaves_its_page_cache() {
+fn operations_after_a_crash_fail_and_earlier_writes_stay_in_the_page_cache() {
     let (files, file) = with_file(1);
     files.faults().crash_at = Some(Countdown { dir: "/", remaining: 1 });
     file.write_all_at(&[2; SECTOR], 0).unwrap();
@@ -99,12 +100,14 @@ fn a_full_disk_allows_overwrites_but_no_new_blocks() {
     files.faults().is_full = true;
     file.write_durably_at(&[2; SECTOR], 0).unwrap();
     assert_eq!(file.write_all_at(&[2; 5000], 0).unwrap_err().kind(), ErrorKind::StorageFull);
+    // The write has filled the one block that the file already had.
     assert_eq!(file.size().unwrap(), 4096);
 }
 
 #[test]
 fn a_data_directory_is_durable_after_a_crash_at_any_operation_of_its_creation() {
     for remaining in 0.. {
+        // The incarnation is also the seed that determines which unsynced data is lost.
         for incarnation in 0..16 {
             let identity = DataDirIdentity { cluster: ClusterId(1), node: NodeId(1), incarnation };
             let disk = SimDisk::new(identity, Membership::default(), LedgerSettings::default());

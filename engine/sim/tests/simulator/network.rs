@@ -14,14 +14,14 @@ fn net() -> SimNet {
 fn a_network_without_faults_delivers_each_message_once() {
     let mut net = net();
     for _ in 0..1000 {
-        let carried = net.send(A, B, 100, 7_000);
-        let at_us = carried.at_us.expect("no message is lost");
-        assert!((7_020..=7_400).contains(&at_us) && carried.duplicate_at_us.is_none());
+        let result = net.send(A, B, 100, 7_000);
+        let at_us = result.at_us.expect("no message is lost");
+        assert!((7_020..=7_400).contains(&at_us) && result.duplicate_at_us.is_none());
     }
 }
 
 #[test]
-fn a_cut_has_one_direction_and_each_cut_must_be_mended() {
+fn a_cut_blocks_one_direction_until_all_its_cuts_are_removed() {
     let mut net = net();
     net.cut(A, B);
     net.cut(A, B);
@@ -43,15 +43,17 @@ fn messages_are_lost_repeated_and_reordered_as_often_as_configured() {
         ..LinkCondition::HEALTHY
     };
     net.set_between_hosts(bad);
-    let carried: Vec<_> = (0..10_000).map(|now_us| net.send(A, B, 1, now_us)).collect();
-    let lost = carried.iter().filter(|carried| carried.lost).count();
-    let twice = carried.iter().filter(|carried| carried.duplicate_at_us.is_some()).count();
-    let strayed = carried.iter().filter(|carried| carried.had_delay_spike).count();
+    let results: Vec<_> = (0..10_000).map(|now_us| net.send(A, B, 1, now_us)).collect();
+    let lost = results.iter().filter(|result| result.lost).count();
+    let twice = results.iter().filter(|result| result.duplicate_at_us.is_some()).count();
+    let delayed = results.iter().filter(|result| result.had_delay_spike).count();
+    // About 2,500 messages are lost. Of the other 7,500, a quarter is duplicated and a tenth is
+    // delayed.
     assert!((2300..2700).contains(&lost), "{lost}");
     assert!((1700..2050).contains(&twice), "{twice}");
-    assert!((600..900).contains(&strayed), "{strayed}");
+    assert!((600..900).contains(&delayed), "{delayed}");
     assert!(
-        carried.windows(2).any(|pair| pair[0].at_us > pair[1].at_us),
+        results.windows(2).any(|pair| pair[0].at_us > pair[1].at_us),
         "some messages overtake others"
     );
     // Links to clients have separate conditions.

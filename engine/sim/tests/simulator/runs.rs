@@ -1,17 +1,17 @@
 //! Tests complete runs: a seed always gives the same run, and a few seeds of each kind succeed.
 
 use sluice_sim::campaign::{Campaign, run};
-use sluice_sim::plan::{Omissions, RunMode};
+use sluice_sim::plan::{RunMode, RunScope};
 
 /// The virtual duration of a run in these tests.
 const SPAN_US: u64 = 20_000_000;
 
 fn hash(seed: u64, mode: RunMode) -> u64 {
-    run(seed, mode, Some(SPAN_US), &Omissions::default(), false).hash
+    run(seed, mode, Some(SPAN_US), &RunScope::default(), false).hash
 }
 
 #[test]
-fn equal_seeds_give_equal_runs_and_other_seeds_give_others() {
+fn the_same_seed_gives_the_same_run_and_another_seed_a_different_one() {
     for mode in [RunMode::Liveness, RunMode::Safety, RunMode::Small] {
         assert_eq!(hash(7, mode), hash(7, mode), "{mode}");
         assert_ne!(hash(7, mode), hash(8, mode), "{mode}");
@@ -20,14 +20,14 @@ fn equal_seeds_give_equal_runs_and_other_seeds_give_others() {
 
 #[test]
 fn recording_the_events_does_not_change_a_run() {
-    let recorded = run(3, RunMode::Liveness, Some(SPAN_US), &Omissions::default(), true);
+    let recorded = run(3, RunMode::Liveness, Some(SPAN_US), &RunScope::default(), true);
     assert_eq!(recorded.hash, hash(3, RunMode::Liveness));
     assert!(recorded.lines.len() > 100, "a run prints many lines");
 }
 
 #[test]
-fn leaving_out_all_steps_leaves_a_run_without_faults() {
-    let no_steps = Omissions { steps: Some(Vec::new()), no_operator: true, ..Omissions::default() };
+fn a_run_without_fault_steps_has_no_faults() {
+    let no_steps = RunScope { steps: Some(Vec::new()), no_operator: true, ..RunScope::default() };
     let outcome = run(5, RunMode::Liveness, Some(SPAN_US), &no_steps, false);
     assert_eq!(outcome.failure, None);
     let faults: Vec<_> = outcome

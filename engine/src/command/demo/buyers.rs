@@ -24,7 +24,9 @@ pub(super) const PRODUCT: ProductId = ProductId(1);
 /// Maximum number of buyers that wait for an answer at the same time.
 const BUYERS_IN_FLIGHT: u64 = 1024;
 
-/// Maximum number of buyers from the waiting queue that send a request at the same time.
+/// Maximum number of buyers from the waiting queue that send a request at the same time. The
+/// *waiting queue* consists of new buyers. They buy the units that are left after the planned
+/// attempts.
 const QUEUED_BUYERS_IN_FLIGHT: u64 = 256;
 
 /// Interval at which the waiting queue checks for free units.
@@ -173,7 +175,8 @@ impl DemoBuyers {
     /// Makes one attempt and returns after its answer. If units are held, a separate task pays or
     /// cancels later.
     async fn run_attempt(self: &Rc<Self>, attempt: BuyerAttempt) {
-        // If a call had no effect, the buyer tries again with a new id, as the audit requires.
+        // If a call had no effect, the buyer tries again. It uses a new id, because the audit
+        // checks that the old id never takes units.
         let (request, claim) = loop {
             let request = self.waiting_client.new_reservation(PRODUCT, UserId(attempt.user), 1);
             let claim = self.send_reservation(request, attempt.send_pattern).await;

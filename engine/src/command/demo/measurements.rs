@@ -1,7 +1,7 @@
 //! What the demo measures: the number of answers, their latencies, and the length of the outage.
 //!
 //! Calls that were in flight between the kill and the first answer after it are counted separately.
-//! Their latency belongs to the outage and not to the engine.
+//! Their latency shows the length of the outage, and not the speed of the engine.
 //!
 //! Deliberately not here: whether the answers are true.
 
@@ -49,8 +49,8 @@ struct DemoTimestamps {
     opened: Option<Instant>,
     /// When a buyer was first refused because no unit was free.
     first_shortage: Option<Instant>,
-    /// When the last planned attempt was answered. After this, buyers from the waiting queue buy
-    /// the remaining units.
+    /// The end of the *rush*: when the last planned attempt was answered. After this, buyers from
+    /// the waiting queue buy the remaining units.
     rush_ended: Option<Instant>,
     killed_at: Option<Instant>,
     /// When the first answer arrived to a request that was sent after the kill.
@@ -111,7 +111,8 @@ impl DemoMeasurements {
         self.update_timestamps(|timestamps| timestamps.opened = Some(Instant::now()));
     }
 
-    /// Records that the server will be killed now. No request is sent until it is dead.
+    /// Records that the server will be killed now. The buyers run on the thread that kills it, so
+    /// they send no request until it is dead.
     pub(super) fn record_kill(&self) {
         self.update_timestamps(|timestamps| timestamps.killed_at = Some(Instant::now()));
     }

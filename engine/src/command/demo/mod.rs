@@ -60,8 +60,8 @@ const RECONNECT_INTERVAL: Duration = Duration::from_millis(2);
 const DEMO_TIMEOUT: Duration = Duration::from_secs(120);
 const TIME_PER_ATTEMPT: Duration = Duration::from_micros(200);
 
-/// Initial capacity of the audit log, in percent of the attempts. It covers the answers of the
-/// attempts and of the calls after a granted reservation.
+/// Initial capacity of the audit log, in percent of the attempts. The log stores one answer for
+/// each attempt, and the additional answers to confirms, cancels and retries.
 const ANSWERS_PER_ATTEMPT_PERCENT: u64 = 110;
 
 /// Connections of the client whose buyers wait for their answers.

@@ -9,14 +9,14 @@ use std::time::Duration;
 /// Attempts by users who have tried before, per thousand attempts.
 const REPEATED_PER_MILLE: u64 = 120;
 /// Attempts that are sent again under the same id after their answer, per thousand attempts.
-const DOUBLED_PER_MILLE: u64 = 20;
+const SEND_TWICE_PER_MILLE: u64 = 20;
 /// Attempts that the buyer abandons before the answer, per thousand attempts.
 const IMPATIENT_PER_MILLE: u64 = 20;
 /// Buyers who cancel, who never pay, and who pay after the hold has ended, per thousand buyers who
 /// got units.
 const CANCEL_PER_MILLE: u64 = 140;
-const NEVER_PER_MILLE: u64 = 120;
-const LATE_PER_MILLE: u64 = 40;
+const NEVER_PAY_PER_MILLE: u64 = 120;
+const PAY_LATE_PER_MILLE: u64 = 40;
 
 /// Maximum time that an impatient buyer waits before it abandons the request, in microseconds.
 const IMPATIENCE_US_MAX: u64 = 8_000;
@@ -93,11 +93,11 @@ impl DemoWorkload {
         let draw = rng.per_mille();
         // Buyers who act in time do so within the first two thirds of the hold.
         let soon = Duration::from_millis(rng.below(hold_ms * 2 / 3 + 1));
-        let (cancel, never) = (CANCEL_PER_MILLE, CANCEL_PER_MILLE + NEVER_PER_MILLE);
+        let (cancel, never) = (CANCEL_PER_MILLE, CANCEL_PER_MILLE + NEVER_PAY_PER_MILLE);
         match draw {
             draw if draw < cancel => BuyerDecision::Cancel(soon),
             draw if draw < never => BuyerDecision::LetExpire,
-            draw if draw < never + LATE_PER_MILLE => {
+            draw if draw < never + PAY_LATE_PER_MILLE => {
                 BuyerDecision::PayLate(Duration::from_millis(rng.below(hold_ms / 2 + 1)))
             }
             _ => BuyerDecision::Pay(soon),
@@ -108,11 +108,11 @@ impl DemoWorkload {
 fn send_pattern(rng: &mut AttemptRng) -> SendPattern {
     let (draw, wait) = (rng.per_mille(), Duration::from_micros(rng.below(IMPATIENCE_US_MAX)));
     match draw {
-        draw if draw < DOUBLED_PER_MILLE => SendPattern::SendTwice,
-        draw if draw < DOUBLED_PER_MILLE + IMPATIENT_PER_MILLE / 2 => {
+        draw if draw < SEND_TWICE_PER_MILLE => SendPattern::SendTwice,
+        draw if draw < SEND_TWICE_PER_MILLE + IMPATIENT_PER_MILLE / 2 => {
             SendPattern::AbandonThenResolve(wait)
         }
-        draw if draw < DOUBLED_PER_MILLE + IMPATIENT_PER_MILLE => {
+        draw if draw < SEND_TWICE_PER_MILLE + IMPATIENT_PER_MILLE => {
             SendPattern::AbandonThenRetry(wait)
         }
         _ => SendPattern::WaitForAnswer,
@@ -186,14 +186,17 @@ mod tests {
             share(|attempt| matches!(attempt.decision, BuyerDecision::Cancel(_))),
             CANCEL_PER_MILLE,
         );
-        assert_near(share(|attempt| attempt.decision == BuyerDecision::LetExpire), NEVER_PER_MILLE);
+        assert_near(
+            share(|attempt| attempt.decision == BuyerDecision::LetExpire),
+            NEVER_PAY_PER_MILLE,
+        );
         assert_near(
             share(|attempt| matches!(attempt.decision, BuyerDecision::PayLate(_))),
-            LATE_PER_MILLE,
+            PAY_LATE_PER_MILLE,
         );
         assert_near(
             share(|attempt| attempt.send_pattern == SendPattern::SendTwice),
-            DOUBLED_PER_MILLE,
+            SEND_TWICE_PER_MILLE,
         );
         assert_near(
             share(|attempt| matches!(attempt.send_pattern, SendPattern::AbandonThenResolve(_))),

@@ -1,7 +1,7 @@
 //! The boot count: how many times a node was started on a data directory.
 //!
 //! Peers remember the highest boot count of each node. A lower count means that the directory is an
-//! older copy. The same count from another process means that a second process runs on a copy.
+//! older copy. If two processes send the same count, one of them runs on a copy of the directory.
 //! Therefore the count must be durable before the process sends a message.
 //!
 //! Deliberately not here: how peers check the count.

@@ -81,7 +81,7 @@ pub enum DataDirError {
         /// The id of the other process, or `?` if it is unknown.
         pid: String,
     },
-    /// The directory contains other files.
+    /// The directory has no identity, and contains files that do not belong to Sluice.
     #[error("{} is neither empty nor a data directory (it contains {found:?}): choose another directory", .dir.display())]
     NotADataDir {
         /// The directory.
@@ -89,7 +89,8 @@ pub enum DataDirError {
         /// The first unexpected name.
         found: String,
     },
-    /// The identity file is missing or damaged.
+    /// A small file of the directory, such as `IDENTITY` or `BOOT`, is damaged, or `IDENTITY` was
+    /// lost.
     #[error("{} is damaged: {what}. Restore the whole data directory from a copy taken after a clean \
         stop. In a cluster, you can instead start with an empty directory under a new node id", .file.display())]
     Damaged {
@@ -148,14 +149,15 @@ impl DataDir {
         }
         if !path.join(LOCK_FILE).exists() && read_identity(path)?.is_none() {
             // The directory may belong to another program, so nothing is written before this check,
-            // not even a lock file. If the identity is valid, the directory belongs to a node: it
-            // was copied without its lock file.
+            // not even a lock file. A directory with a valid identity needs no check: it is a
+            // node's directory that was copied without its lock file.
             check_only_creation_names(path)?;
         }
         let lock = lock_dir(path)?;
         // The directory and its files may exist only in the page cache. An earlier process may have
-        // been killed before it synced them, or the operator may have copied them a moment ago. No
-        // answer may depend on data that a power loss would remove.
+        // been killed before it synced them, or the operator may have copied them a moment ago. So
+        // everything is synced now, because no answer to a client may depend on data that a power
+        // loss would remove.
         let skips_parents = !is_new && failpoint::is_on(Mutant::PathSyncedOnlyAtCreation);
         files::sync_tree(path)
             .and_then(|()| if skips_parents { Ok(()) } else { files::sync_path(path) })

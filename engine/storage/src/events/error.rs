@@ -107,8 +107,8 @@ impl EventReadError {
             Self::Missing(missing) => EventFileReadFailure::Absent { next: missing.to + 1 },
             Self::Damaged { sequence, .. } => EventFileReadFailure::Absent { next: sequence + 1 },
             Self::Lost(lost) => EventFileReadFailure::Lost { next: lost.to + 1 },
-            // The client tries again later. If the events were deleted, the frontend then finds
-            // that the stream starts after them.
+            // After `Busy`, the client repeats its read. If retention has deleted the events, the
+            // frontend then sees that the stream starts after them.
             Self::Dropped { .. } | Self::Io { .. } => EventFileReadFailure::Busy,
         }
     }

@@ -3,12 +3,12 @@
 //!
 //! All replicas apply the same log, so they create the same events. Each node stores its own copy.
 //! A node can create the events after its newest snapshot again from the log. So it need not sync
-//! them each time it writes some. But all events must be synced before it saves a snapshot.
-//! docs/STORAGE.md specifies the format.
+//! them each time it writes some. But it must sync all events before it saves a snapshot, because
+//! it does not replay the log before a snapshot. docs/STORAGE.md specifies the format.
 //!
 //! - `format`: the header of a segment, and the names of files
-//! - `sequence_index`: which events are stored, missing or dropped; shared by the writer and the
-//!   readers
+//! - `sequence_index`: which events are stored, missing, or dropped (deleted by retention); shared
+//!   by the writer and the readers
 //! - `retention_mark`: the small file that separates dropped events from missing ones
 //! - `open`: builds the index from the files, and removes events that the log will create again
 //! - [`store`]: writes the files
@@ -45,8 +45,8 @@ pub const SEGMENT_LEN_MAX: u64 = 64 << 20;
 /// Minimum length of a segment, in bytes: one page.
 const SEGMENT_LEN_MIN: u64 = 4096;
 
-/// The retained bytes are divided into at least this many segments. Retention deletes whole
-/// segments, so a small limit needs small segments.
+/// A segment is at most `max_bytes / SEGMENTS_MIN` long, unless this is below the minimum length.
+/// Retention deletes whole segments, so a small `max_bytes` needs small segments.
 const SEGMENTS_MIN: u64 = 16;
 
 /// Maximum events returned by one read, a little more than 1 MiB.
@@ -65,7 +65,7 @@ pub struct EventRetention {
 
 impl EventRetention {
     /// Returns the number of events in a full segment.
-    fn segment_records(&self) -> u64 {
+    fn events_per_segment(&self) -> u64 {
         let len = (self.max_bytes / SEGMENTS_MIN).clamp(SEGMENT_LEN_MIN, SEGMENT_LEN_MAX);
         (len - format::HEADER_LEN) / format::EVENT_LEN
     }

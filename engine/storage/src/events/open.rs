@@ -91,8 +91,8 @@ pub(super) fn open(
     Ok(stored)
 }
 
-/// Returns the sequence after the last event that a segment keeps. `file_end` is the sequence after
-/// the last event in its file.
+/// Returns the sequence after the last event that a segment keeps. Events after `last_sequence` are
+/// not kept. `file_end` is the sequence after the last event in its file.
 fn kept_end(file_end: u64, last_sequence: u64) -> u64 {
     if failpoint::is_on(Mutant::EventsNotTruncated) {
         return file_end;
@@ -143,8 +143,8 @@ fn check_header(dir: &DiskPath, first: u64, cluster: ClusterId) -> Result<bool, 
 }
 
 /// Truncates a segment so that it ends before the sequence `next`. If the length changes, the new
-/// length is durable on return. Otherwise a crash could restore the old length after the events
-/// were written to a new file.
+/// length is durable on return. Otherwise the removed events could reappear after a crash, when the
+/// node has already written them again to a new file.
 fn truncate(file: &FileHandle, first: u64, next: u64) -> io::Result<()> {
     let len = format::offset_of(first, next);
     if file.size()? != len {

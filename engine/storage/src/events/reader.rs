@@ -21,7 +21,8 @@ use crate::file_system::{DiskPath, FileHandle, OpenMode};
 const OPEN_FILES_MAX: usize = 8;
 
 /// Length of the part of an event that its checksum covers, in bytes. The fields between this part
-/// and the checksum describe a delivery. They are zero in a stored event.
+/// and the checksum are set only when the event is delivered to a consumer. They are zero in a
+/// stored event.
 const CHECKED_LEN: usize = 73;
 
 /// Position of the checksum in an event.
@@ -112,13 +113,13 @@ impl EventReader {
     /// returns the sequence after the last event. Ledger time never decreases, so this is a binary
     /// search.
     ///
-    /// The time of a damaged event is unknown. If such an event may be the first one, its sequence
-    /// is returned.
+    /// The time of a damaged event is unknown. If a damaged event could be the one that is searched
+    /// for, its sequence is returned.
     ///
     /// # Errors
     ///
-    /// [`EventReadError::Missing`] if the first event may be in a gap. This is the case if the gap
-    /// ends directly before the event that was found. [`EventReadError::Io`].
+    /// [`EventReadError::Missing`] if a gap ends directly before the event that was found, because
+    /// the correct event may then be in this gap. [`EventReadError::Io`] if a file cannot be read.
     pub fn find_time(&mut self, time_ms: u64) -> Result<u64, EventReadError> {
         loop {
             match self.search(time_ms) {
@@ -131,8 +132,8 @@ impl EventReader {
 
     fn search(&mut self, time_ms: u64) -> Result<u64, EventReadError> {
         let stored = self.index.snapshot();
-        // The search uses positions: the stored events are numbered from 0, without gaps. This is
-        // the position of the first event of each segment.
+        // The search uses positions: the stored events are numbered from 0, without gaps.
+        // `first_positions` contains the position of the first event of each segment.
         let first_positions: Vec<u64> = stored
             .segments
             .iter()

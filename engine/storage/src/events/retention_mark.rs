@@ -1,8 +1,9 @@
-//! The file `DROPPED`. It contains the last event sequence that retention has removed. Without it,
-//! the node could not distinguish a removed event from one that it has lost or never had.
+//! The retention mark, which is the file `DROPPED`. It contains the last event sequence that
+//! retention has removed. Without it, the node could not distinguish a removed event from one that
+//! it has lost or never had.
 //!
-//! The node writes this file before it removes a segment. If the segment exists again after a
-//! crash, the file shows that retention has removed it.
+//! The node writes this file before it removes a segment. A crash can undo the removal. Then this
+//! file shows that the segment must be removed again.
 //!
 //! No guarantee depends on this file. If it is damaged or cannot be written, removed events count
 //! as missing after a restart. Then the node only requests them from other members, which does no

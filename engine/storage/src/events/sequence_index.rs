@@ -172,7 +172,8 @@ impl SequenceIndex {
         self.stored.lock().clone()
     }
 
-    /// Adds `count` events to the segment that starts with `first`.
+    /// Adds `count` events to the segment that starts with `first`. This is the last segment or a
+    /// new one.
     pub(super) fn extend(&self, first: u64, count: u64) {
         let mut stored = self.stored.lock();
         let next = stored.next_sequence + count;

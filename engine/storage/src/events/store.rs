@@ -1,7 +1,7 @@
 //! Writes the files of the event stream: appends events, syncs on request, and deletes old events.
 //!
-//! A write returns before the data is durable. The files are synced after every few megabytes, so
-//! that a snapshot waits only for a short sync.
+//! A write returns before the data is durable. All events must be synced before a snapshot is
+//! saved. To keep that sync short, the files are also synced after every few megabytes.
 //!
 //! The caller must hold the lock of the data directory. It must end the process after any error,
 //! because then it is unknown what the disk contains. A failed sync is never repeated.
@@ -93,8 +93,8 @@ struct OpenSegment {
 
 impl EventStore {
     /// Opens the event files in `data_dir`. `last_event` is the last event of the recovered ledger.
-    /// Later events are removed, because the log will create them again. Earlier events that are
-    /// not stored are missing. If there are no files, these are all earlier events.
+    /// Later events are removed, because the log will create them again. Events up to `last_event`
+    /// that are neither stored nor dropped by retention count as missing.
     ///
     /// # Errors
     ///
@@ -362,7 +362,8 @@ impl EventStore {
         let removable = self.removable_segments(floor, ledger_ms);
         let Some(last) = removable.last() else { return 0 };
         // After a restart, the replica may have created already deleted events again from the log.
-        // Their sequences are below the retention mark, which must not decrease.
+        // Such a segment can end below the retention mark. Then the mark is not written, because it
+        // must not decrease.
         let raises_mark = last.next_sequence - 1 > self.index.snapshot().dropped_up_to;
         if (raises_mark || failpoint::is_on(Mutant::RetentionMarkLowered))
             && let Err(error) = retention_mark::write(&self.dir, last.next_sequence - 1)
@@ -411,7 +412,7 @@ impl EventStore {
     /// Returns how many more events fit into the open segment, in addition to the events in the
     /// buffer. If the open segment is full, creates the next one.
     fn remaining_capacity(&mut self) -> Result<usize, StreamError> {
-        let len_max = HEADER_LEN + self.retention.segment_records() * EVENT_LEN;
+        let len_max = HEADER_LEN + self.retention.events_per_segment() * EVENT_LEN;
         let used = |current: &OpenSegment| current.len + self.buffer.len() as u64;
         if self.open_segment.as_ref().is_none_or(|current| used(current) >= len_max) {
             self.write()?;

@@ -18,9 +18,10 @@ use sluice_core::fault::Mutant;
 
 /// When the process reaches a point.
 ///
-/// A phase with a number N occurs repeatedly. A *hit* is one time that the process reaches the
-/// point. Under load, there are at least N hits within one or two seconds. Tests inject a failure
-/// at one of the first N hits, because they would have to wait too long for a later one.
+/// A *hit* is one time that the process reaches the point. In a phase with a number N, such as
+/// `Serving(600)`, the point is hit repeatedly: under load, at least N times within one or two
+/// seconds. Tests inject a failure at one of the first N hits, because they would have to wait too
+/// long for a later one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PointPhase {
     /// While the node serves clients.
@@ -234,10 +235,10 @@ points! {
 }
 
 #[cfg(feature = "failpoints")]
-pub use plan::VARIABLE;
+pub use plan::PLAN_VARIABLE;
 
-/// Reads the fail point plan and installs the hook for the points in the core. The node calls this
-/// first.
+/// Reads the fail point plan and installs the hook through which `sluice_core` reaches its fail
+/// points. The node calls this first when it starts.
 #[inline(always)]
 pub fn load_plan() {
     #[cfg(feature = "failpoints")]

@@ -27,7 +27,7 @@ use sluice_core::fault::{self, ApplyStage};
 use super::{ErrorEffect, POINTS, Point, PointInfo};
 
 /// The environment variable that contains the plan.
-pub const VARIABLE: &str = "SLUICE_FAILPOINTS";
+pub const PLAN_VARIABLE: &str = "SLUICE_FAILPOINTS";
 
 /// The environment variable that contains the names of mutants.
 const MUTANTS_VARIABLE: &str = "SLUICE_MUTANTS";
@@ -75,7 +75,8 @@ static PLAN: LazyLock<Vec<ArmedPoint>> = LazyLock::new(|| {
             exit_usage(&format!("{MUTANTS_VARIABLE}: there is no mutant {name:?}"));
         }
     }
-    parse(&variable(VARIABLE)).unwrap_or_else(|error| exit_usage(&format!("{VARIABLE}: {error}")))
+    parse(&variable(PLAN_VARIABLE))
+        .unwrap_or_else(|error| exit_usage(&format!("{PLAN_VARIABLE}: {error}")))
 });
 
 pub(super) fn load() {

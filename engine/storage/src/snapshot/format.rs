@@ -77,8 +77,8 @@ struct SnapshotTrailer {
 const _: () = assert!(size_of::<SnapshotHeader>() == 80 && size_of::<SnapshotTrailer>() == 28);
 
 /// Length of the largest possible header, including its lists, in bytes. There are four lists of
-/// members and one of removed nodes, with one number for each node. The list of incarnations has
-/// two numbers for each member.
+/// members and one of removed nodes, with one number of 8 bytes for each node. The list of
+/// incarnations has two numbers for each member, so the factor is 4 + 2 = 6.
 pub(super) const HEADER_LEN_MAX: usize = size_of::<SnapshotHeader>()
     + 8 * (6 * MEMBERS_OF_KIND_MAX as usize + REMOVED_MAX as usize)
     + CRC_LEN;

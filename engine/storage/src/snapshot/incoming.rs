@@ -38,8 +38,8 @@ pub(super) struct IncomingSnapshots {
     dir: DiskPath,
     cluster: ClusterId,
     partial: Option<PartialSnapshot>,
-    /// Indexes of snapshots to which the log is being reset. Their files are kept, even if newer
-    /// snapshots arrive.
+    /// Indexes of received snapshots that are about to replace the log (a *reset* of the log).
+    /// Their files are kept, even if newer snapshots arrive.
     pinned: Vec<u64>,
 }
 

@@ -90,8 +90,8 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Parses the bytes of a snapshot. Also returns the id of its cluster. Only the fuzz targets
-    /// use this function, and they do not need the error.
+    /// Parses the bytes of a snapshot. Also returns the id of its cluster. Only fuzz targets and
+    /// tests use this function, and they do not need the error.
     #[doc(hidden)]
     pub fn read(bytes: Vec<u8>) -> Option<(ClusterId, Self)> {
         let ParsedSnapshot { cluster, meta, sections, .. } = format::parse(&bytes).ok()?;
@@ -296,10 +296,11 @@ impl SnapshotStore {
         self.incoming_files.pin(index);
     }
 
-    /// Promotes a received snapshot to one of this node's own snapshots. Before this, the log must
-    /// have been reset to the snapshot, and this reset must be durable. Older snapshots are
-    /// deleted, because the log no longer contains the entries after them. The change is durable
-    /// when this function returns.
+    /// Renames a received snapshot, so that it becomes one of this node's own snapshots. Before
+    /// this, the log must have been *reset* to the snapshot: it has discarded all its entries and
+    /// continues after `index`. This reset must be durable. Older snapshots are deleted, because
+    /// the log no longer contains the entries after them. The change is durable when this function
+    /// returns.
     ///
     /// # Errors
     ///

@@ -1,9 +1,11 @@
 //! Divides an append into steps that are small enough for one sync, and tracks which keys are
 //! stored.
 //!
-//! An *append* is one call of [`LogStore::append`](super::LogStore::append) with its [`LogStep`]. A
-//! *step* is an atomic part of it, which is one batch in sled. The segment store uses only the
-//! rules for the state of the log ([`state_before_entries`] and [`advance_state`]).
+//! An *append* is one call of [`LogStore::append`](super::LogStore::append) with its [`LogStep`].
+//! In this file, a *step* is an atomic part of an append, which is one batch in sled. So one
+//! `LogStep` can need several steps. A *key* is the log index of a stored entry. A *reset* discards
+//! the whole log, because a received snapshot replaces it. The segment store uses only the rules
+//! for the state of the log ([`state_before_entries`] and [`advance_state`]).
 //!
 //! [`StoredKeys`] changes before the disk does. So one append must be complete before the next one
 //! starts, and after a failed append the store must not be used again.
@@ -18,8 +20,9 @@ use sluice_core::replica::disk::{LogEntry, LogStep};
 use super::ENTRY_DATA_MAX;
 use super::record::{HEADER_LEN, LogState};
 
-/// The maximum number of record bytes in one step. Together with the leaves that sled rewrites, a
-/// step stays below one segment of 8 MiB. So sled starts at most one new segment between two syncs.
+/// The maximum number of record bytes in one step. sled also rewrites each leaf of its tree that a
+/// step changes. Including these leaves, a step writes less than one of sled's segments of 8 MiB.
+/// So sled starts at most one new segment between two syncs.
 pub const STEP_BYTES_MAX: usize = 512 * 1024;
 
 /// The maximum number of records in one step. With more records, a step would change more leaves,
@@ -401,8 +404,8 @@ mod tests {
             assert_eq!(checked.recovered.hard_state.commit, commit);
             ends.push(end);
         });
-        // The end moves from 100 to 52 in steps of 16. The first 32 new entries then replace the
-        // rest, and the last step writes the other 8.
+        // The first two steps each remove 16 old entries. The third removes 16 more, and replaces
+        // the entries 21 to 52 with the first 32 new ones. The last step writes the other 8.
         assert_eq!(ends, [84, 68, 52, 60]);
     }
 
@@ -411,7 +414,7 @@ mod tests {
     /// - the old log or a prefix of it, at least up to the snapshot, with the old commit index
     /// - the new log and nothing of the old one
     #[test]
-    fn entries_beyond_a_reset_are_removed_before_it() {
+    fn entries_after_the_reset_index_are_removed_before_the_reset_takes_effect() {
         for (old_end, index, count) in [
             (0, 30, 0),
             (20, 30, 0),

@@ -40,8 +40,8 @@ pub enum GuardError {
     NoThread(String),
 }
 
-/// Makes every panic end the process, except in guarded code. Call this once, at the start of
-/// `main`.
+/// Makes every panic end the process, except in *guarded* code, which is code that [`run`]
+/// executes. Call this once, at the start of `main`.
 pub fn install_abort_hook() {
     let previous_hook = panic::take_hook();
     panic::set_hook(Box::new(move |info| {

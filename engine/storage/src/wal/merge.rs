@@ -20,8 +20,9 @@ pub fn merge_steps(
             (Some(last), Some(first)) => first.index == last.index + 1,
             _ => true,
         };
-        // A reset replaces the log. Steps before it belong to the old log, and steps after it,
-        // including compactions, belong to the new one. So they must not be merged.
+        // A reset replaces the whole log with a received snapshot. Steps before it belong to the
+        // old log, and steps after it, including compactions, belong to the new one. So they must
+        // not be merged.
         let has_reset = step.reset.is_some() || next.reset.is_some();
         if !is_consecutive || has_reset || bytes + next_bytes > MERGED_STEP_BYTES_MAX {
             return (number, step, Some((next_number, next)));

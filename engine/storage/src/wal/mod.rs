@@ -43,9 +43,9 @@ pub use merge::merge_steps;
 pub use segments::{SegmentOptions, SegmentStore};
 pub use sled::SledStore;
 
-/// The maximum length of an entry's data, in bytes. sled stores up to 20 entries in a leaf. If a
-/// leaf is larger than 2 MiB, sled writes it to a separate file that it never syncs. With this
-/// limit, no leaf is that large.
+/// The maximum length of an entry's data, in bytes. sled stores up to 20 entries in a leaf of its
+/// tree. If a leaf is larger than 2 MiB, sled writes it to a separate file that it never syncs.
+/// With this limit, no leaf is that large.
 pub const ENTRY_DATA_MAX: usize = 64 * 1024;
 
 /// How long the sync mark may lag behind the log.
@@ -69,9 +69,10 @@ pub trait LogStore: Send {
     /// - The first part contains the term and the vote.
     /// - The commit index never exceeds the stored entries.
     /// - An old suffix is removed before new entries replace it.
-    /// - A reset takes effect in one of the parts. If a crash happens before this part is durable,
-    ///   a restart finds the old log. Entries after the index of the snapshot may be missing, but
-    ///   none up to this index. If a crash happens later, a restart finds nothing of the old log.
+    /// - A reset, which replaces the whole log with a received snapshot, takes effect in exactly
+    ///   one part. If a crash happens before this part is durable, a restart finds the old log. It
+    ///   may lack entries after the index of the snapshot, but none up to this index. If a crash
+    ///   happens later, a restart finds nothing of the old log.
     ///
     /// # Errors
     /// [`StoreError`]. After an error, the store rejects all further calls. It never repeats a
@@ -136,9 +137,9 @@ pub struct RecoveredLog {
     pub reset_index: u64,
 }
 
-/// Runs the checks that the sled store makes when it is opened, but without files. It is for
-/// fuzzing. `records` contains pairs of a key and a record, in the order of the keys. Returns the
-/// log that the store would find, and the sync mark that describes it.
+/// Runs the checks that the sled store makes when it is opened, but without files. Only the fuzz
+/// targets use this function. `records` contains pairs of a key and a record, in the order of the
+/// keys. Returns the log that the store would find, and the sync mark that describes it.
 ///
 /// # Errors
 /// Why the records are rejected, as text.

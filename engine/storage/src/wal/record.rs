@@ -121,7 +121,8 @@ impl From<&LogStateBytes> for LogState {
 }
 
 impl LogState {
-    /// Whether a step could have written this state. A valid checksum does not prove this.
+    /// Whether the numbers of this state are consistent, so that a correct store could have written
+    /// them. A valid checksum does not prove this.
     pub(super) fn is_plausible(&self) -> bool {
         let counters = [self.end_index, self.step, self.hard.term];
         self.step != 0
@@ -359,7 +360,7 @@ mod tests {
             assert_implausible(encode_entry(&entry, &state).0);
             assert_implausible(encode_state(&state));
         }
-        // No entry of this log is at or before the reset index.
+        // The reset index is 2, so an entry with index 2 cannot belong to this log.
         assert_implausible(encode_entry(&LogEntry { index: 2, ..entry }, &state_after_reset()).0);
     }
 

@@ -137,9 +137,10 @@ fn read_record(key: &[u8], value: &[u8]) -> Result<(LogState, Option<StoredEntry
     }
 }
 
-/// Returns the live entries. These are the contiguous entries up to the end of the log. There may
-/// be gaps before the compaction index, because compacted entries are removed a few at a time.
-/// Entries up to the reset index belong to the old log, and later steps remove them.
+/// Returns the live entries. These are the contiguous entries up to the end of the log. Gaps are
+/// allowed before the compaction index: if a snapshot is newer than the whole log, new entries
+/// follow the snapshot while the old ones are still being removed, a few in each step. Entries up
+/// to the reset index belong to the old log, and later steps remove them.
 fn live_entries<'a>(
     stored: &'a [StoredEntry],
     state: &LogState,

@@ -3,7 +3,7 @@
 //! Without these rules, acknowledged entries could be lost, because sled has these problems:
 //!
 //! - Its flush does not sync. On Linux it calls sync_file_range.
-//! - It never syncs its blob files.
+//! - It never syncs its blob files, the separate files in which it stores large leaves of its tree.
 //! - It treats written data as durable. So it may overwrite the old copy of a record before the new
 //!   one is synced.
 //! - It truncates its log silently at a damaged record.
@@ -112,8 +112,8 @@ impl SledStore {
     /// # Errors
     ///
     /// [`StoreError`] if an acknowledged entry is missing or damaged. Nothing is deleted or
-    /// repaired, except for incomplete snapshots of sled (`*.generating`), with which sled would
-    /// not open.
+    /// repaired, except for sled's own incomplete snapshot files (`*.generating`). sled would
+    /// refuse to open if they remained.
     pub fn open(data_dir: &Path, options: LogOptions) -> Result<(Self, RecoveredLog), StoreError> {
         let dir = data_dir.join(STORE_DIR);
         let db_file = dir.join("db");
@@ -163,7 +163,7 @@ impl SledStore {
             }
         }
         // sled truncates its log silently at a damaged record. Only the sync mark shows that the
-        // record was acknowledged.
+        // record was acknowledged. So this store writes the mark after every append.
         self.common.write_mark()?;
         self.bytes_since_check += result.bytes;
         if self.bytes_since_check >= SEGMENT_LEN as u64 {

@@ -1,9 +1,10 @@
 //! The sync mark: a small file outside the log that records how much of the log was acknowledged.
 //!
-//! sled silently truncates its log at a record with a wrong checksum. The sync mark shows this: if
-//! the log ends before the position in the sync mark, acknowledged data is missing. The mark is
-//! written only after the log is durable, so it may lag. Before the sled store removes the end of
-//! the log, it moves the mark back.
+//! A log that has lost its end can still look valid. For example, sled silently truncates its log
+//! at a record with a wrong checksum. Both stores detect such a loss with the sync mark: if the log
+//! ends before the position in the sync mark, acknowledged data is missing. The mark is written
+//! only after the log is durable, so it may lag. Before the sled store removes the end of the log,
+//! it moves the mark back.
 //!
 //! The file has two slots of 4 KiB, which are written alternately. If a crash damages one, the
 //! other is still valid.

@@ -1,5 +1,6 @@
-//! Opens logs with damaged files. The store must either recover everything that was acknowledged,
-//! or refuse to open, name the damaged file, and say what to do. It must never silently lose data.
+//! Opens logs of the sled store with damaged files. The store must either recover everything that
+//! was acknowledged, or refuse to open, name the damaged file, and say what to do. It must never
+//! silently lose data.
 //!
 //! The log was opened several times before it is damaged, so it includes sled's own snapshot file.
 
@@ -17,18 +18,21 @@ use crate::log_support::{close, create_store, entries, log_step, open};
 /// Timeout for opening a log. It is sufficient for these small logs, and ends a test that hangs.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// The undamaged files of a log, and the log that opening them must return.
 struct StoreImage {
     dir: TempDir,
     expected: RecoveredLog,
 }
 
+/// How many damaged copies were opened with the complete log, and how many were refused.
 #[derive(Default, Debug)]
 struct DamageCounts {
-    found: usize,
+    recovered: usize,
     refused: usize,
 }
 
-/// Creates a log with entries of many sizes, a compacted front, a replaced suffix and a vote.
+/// Creates a log with entries of many sizes. Its first entries are compacted, some entries were
+/// replaced in a later term, and the last step is a vote without entries.
 fn image() -> StoreImage {
     let dir = sluice_testkit::memory_dir();
     let mut store = create_store(dir.path(), Backend::Sled);
@@ -68,7 +72,7 @@ impl StoreImage {
                     "{what}: the store was opened, but data is missing"
                 );
                 close(Box::new(store));
-                counts.found += 1;
+                counts.recovered += 1;
             }
             Err(error) => {
                 let text = error.to_string();
@@ -135,7 +139,7 @@ fn a_flipped_bit_in_the_data_file_is_harmless_or_refused() {
         });
     }
     assert!(
-        counts.found > 0 && counts.refused > 0,
+        counts.recovered > 0 && counts.refused > 0,
         "these offsets do not cover both results: {counts:?}"
     );
 }
@@ -218,8 +222,9 @@ fn a_flipped_bit_in_the_small_files_is_harmless_or_refused() {
                 flip(&dir.join(&name), at as u64, 3);
             });
         }
-        // Sled does not read some bytes of its snapshot. It reads all bytes of its settings.
-        assert!(counts.refused > counts.found * 10, "{name}: {counts:?}");
+        // Nearly all flips must be refused. A few are harmless, because sled does not read all
+        // bytes of its snapshot file.
+        assert!(counts.refused > counts.recovered * 10, "{name}: {counts:?}");
     }
 }
 
@@ -227,6 +232,7 @@ fn a_flipped_bit_in_the_small_files_is_harmless_or_refused() {
 fn the_sync_mark_tolerates_one_damaged_slot_but_not_two() {
     let image = image();
     let (mut one, mut two) = (DamageCounts::default(), DamageCounts::default());
+    // Each slot uses its first 56 bytes. The second slot starts at byte 4096.
     for at in 0..56 {
         image.check_damage(&format!("mark byte {at}"), &mut one, |dir| {
             flip(&dir.join("wal.mark"), at, 1);
@@ -240,7 +246,7 @@ fn the_sync_mark_tolerates_one_damaged_slot_but_not_two() {
             flip(&dir.join("wal.mark"), other, 1);
         });
     }
-    assert_eq!((one.refused, two.found), (0, 0));
+    assert_eq!((one.refused, two.recovered), (0, 0));
 }
 
 #[test]
@@ -267,7 +273,7 @@ fn missing_empty_and_older_files_are_refused() {
         fs::remove_dir_all(dir.join("wal")).unwrap();
         copy_dir(&empty.path().join("wal"), &dir.join("wal"));
     });
-    assert_eq!(counts.found, 0);
+    assert_eq!(counts.recovered, 0);
 }
 
 #[test]
@@ -294,8 +300,8 @@ fn an_older_log_with_a_newer_sync_mark_is_refused() {
     store.flush_sync_mark().unwrap();
     let old = sluice_testkit::memory_dir();
     copy_dir(dir.path(), old.path());
-    // The newer log has one more vote, or other entries at the same indexes. Its length is the
-    // same.
+    // The newer log has the same last index as the older one. It differs by one more vote, and then
+    // also by another entry at that index.
     for step in [log_step(vec![], 2, 5), log_step(entries(20, 20, 2, 100), 2, 5)] {
         store.append(&step).unwrap();
         store.flush_sync_mark().unwrap();

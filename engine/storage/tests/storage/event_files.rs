@@ -1,5 +1,8 @@
-//! Tests of the event files: written events can be read, damaged events are never returned, and all
-//! other events are reported as missing.
+//! Tests of the event files: written events can be read, damaged events are never returned, and
+//! events that are not stored are reported as missing or dropped.
+//!
+//! An event and the header of a segment have 80 bytes each. In these tests, a segment contains 50
+//! events, so the segments start at the sequences 1, 51, 101, ….
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -141,7 +144,7 @@ fn a_changed_byte_damages_only_its_own_event() {
     assert_eq!(store.reader().read(20, 100).unwrap(), events(20..30), "up to the damaged event");
     assert_eq!(read_one(&store, 30), "damaged 30");
     assert_eq!(store.reader().find_time(time_ms(60)).unwrap(), 60);
-    // A valid event at the position of another one.
+    // A valid event at the position of another one also counts as damaged.
     let file = OpenOptions::new().write(true).open(segment(data.path(), 1)).unwrap();
     file.write_all_at(zerocopy::IntoBytes::as_bytes(&event(40)), 80 * 41).unwrap();
     assert_eq!(read_one(&store, 41), "damaged 41");
@@ -222,7 +225,7 @@ fn files_of_another_cluster_or_a_newer_format_are_refused_unchanged() {
 }
 
 #[test]
-fn a_replaced_ledger_leaves_a_gap() {
+fn a_reset_to_a_newer_snapshot_leaves_a_gap() {
     let data = create_events(70);
     let mut store = open(data.path(), 70).unwrap();
     store.reset(70).unwrap();
@@ -332,7 +335,7 @@ fn a_restored_file_with_dropped_events_is_deleted_again() {
 }
 
 #[test]
-fn the_first_event_of_a_time_is_found() {
+fn the_first_event_at_or_after_a_time_is_found() {
     let data = create_events(220);
     let store = open(data.path(), 220).unwrap();
     let mut reader = store.reader();

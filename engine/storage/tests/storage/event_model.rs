@@ -209,8 +209,9 @@ fn compare(ops: &[Op]) {
     }
 }
 
-/// Regression test. The second `Retain` drops events below the boundary that the first one has set.
-/// An earlier version then lowered the boundary, so that dropped events counted as missing after a
+/// Regression test. The first `Retain` sets the retention mark, the last dropped sequence. After
+/// the restart, events below the mark are written again, and the second `Retain` drops them. An
+/// earlier version then lowered the mark, so that dropped events counted as missing after a
 /// restart.
 #[test]
 fn the_boundary_of_dropped_events_never_decreases() {

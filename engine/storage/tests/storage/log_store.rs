@@ -132,7 +132,7 @@ fn compaction_removes_a_limited_number_of_entries_in_each_step() {
 }
 
 #[test]
-fn a_log_that_a_snapshot_covers_completely_continues_after_it() {
+fn a_completely_compacted_log_continues_after_the_snapshot() {
     let dir = temp();
     let mut store = create_store(dir.path(), Backend::Sled);
     store.append(&log_step(entries(1, 10, 1, 10), 1, 10)).unwrap();
@@ -209,14 +209,14 @@ fn a_reset_to_a_received_snapshot_replaces_the_whole_log() {
             close(store);
             let (mut store, found) = open(dir.path()).unwrap();
             assert_eq!(found, expected, "{what}");
-            // The result must not change while the log grows and its old entries are removed.
+            // No entry of the old log may reappear while the log grows and the store removes them.
             let mut all = expected.entries.clone();
             for next in last + 1..=last + 20 {
                 all.push(entry(next, 3, 10));
                 store.append(&log_step(vec![entry(next, 3, 10)], 3, index)).unwrap();
             }
             assert_eq!(after_kill(dir.path()).entries, all, "{what}");
-            // It must also not change with the next reset.
+            // A second reset replaces the whole log again.
             let next_reset = last + 30;
             store.append(&reset(next_reset, next_reset)).unwrap();
             let found = after_kill(dir.path());
@@ -281,7 +281,8 @@ fn steps_that_violate_the_rules_of_raft_panic() {
 fn the_sync_mark_lags_by_at_most_its_limit() {
     for backend in Backend::ALL {
         // sled does not detect damage to its newest records, so its sync mark is written with every
-        // append.
+        // append and has the index `newest`. The mark of the segment store lags, and has the index
+        // `index`.
         let expected_mark =
             |index: u64, newest: u64| if backend == Backend::Sled { newest } else { index };
         let dir = temp();

@@ -49,8 +49,9 @@ pub(crate) fn close(store: Box<dyn LogStore>) {
     store.close().unwrap();
 }
 
-/// The append with this number, from 0, in a fixed sequence with growth, conflicts and compaction.
-/// Each append is one atomic step.
+/// Returns one append of a fixed workload that adds, replaces and compacts entries. `number` counts
+/// the appends from 0. The data of each entry is shorter than `len_max` bytes. Each append is one
+/// atomic step.
 pub(crate) fn workload_step(number: u64, len_max: u64) -> LogStep {
     // Each append adds three entries. Each seventh append starts a new term and first replaces two
     // old entries.

@@ -2,9 +2,9 @@
 //! directory around them. Acknowledged data is found again after each crash, and damaged data is
 //! never used.
 //!
-//! These tests use nothing of the server. They also start no process: for a moment, a new process
-//! holds copies of all locks, and another test could not open its directory again. Tests that need
-//! a process are in `storage_processes`.
+//! These tests use nothing of the server. They also start no process. Between fork and exec, a
+//! child process holds the file locks of all running tests, so one of them could fail to reopen its
+//! directory. Tests that need a process are in `storage_processes`.
 
 #![allow(
     clippy::unwrap_used,

@@ -60,13 +60,13 @@ fn parts(index: u64) -> Vec<SnapshotChunk> {
     let mut parts = Vec::new();
     let mut offset = 0;
     loop {
-        let (image, meta, bytes) = store.read_chunk(index, offset, PART_LEN).unwrap();
+        let (file_id, meta, bytes) = store.read_chunk(index, offset, PART_LEN).unwrap();
         if bytes.is_empty() {
-            assert_eq!(offset, image.len);
+            assert_eq!(offset, file_id.len);
             return parts;
         }
         let next = offset + bytes.len() as u64;
-        parts.push(SnapshotChunk { file: image, meta, offset, bytes });
+        parts.push(SnapshotChunk { file: file_id, meta, offset, bytes });
         offset = next;
     }
 }
@@ -76,9 +76,9 @@ fn parts(index: u64) -> Vec<SnapshotChunk> {
 fn receive(store: &mut SnapshotStore, chunk: &SnapshotChunk) -> Option<u64> {
     match store.receive(chunk).unwrap() {
         ReceiveProgress::Partial(received_len) => Some(received_len),
-        ReceiveProgress::Complete(image, snapshot) => {
-            assert_eq!((image, &snapshot.meta), (chunk.file, &chunk.meta));
-            assert!(snapshot.sections().eq(sections(image.index).iter().map(Vec::as_slice)));
+        ReceiveProgress::Complete(file_id, snapshot) => {
+            assert_eq!((file_id, &snapshot.meta), (chunk.file, &chunk.meta));
+            assert!(snapshot.sections().eq(sections(file_id.index).iter().map(Vec::as_slice)));
             None
         }
     }
@@ -116,19 +116,19 @@ fn copy_of(dir: &Path) -> TempDir {
 fn a_stored_snapshot_is_read_in_parts() {
     let (dir, mut store) = sender(&[10, 20]);
     let bytes = fs::read(snapshot_path(dir.path(), 20)).unwrap();
-    let (image, found, part) = store.read_chunk(20, 5, 100).unwrap();
+    let (file_id, found, part) = store.read_chunk(20, 5, 100).unwrap();
     assert_eq!((found, part.as_ref()), (meta(20), &bytes[5..105]));
-    // The digest is the checksum at the end of the file. The checksum over the whole file including
-    // this value would be the same for every valid file.
+    // The digest is the checksum of the file without its last four bytes, which store this
+    // checksum. A CRC that included these bytes would be the same for every valid file.
     let digest = crc32fast::hash(&bytes[..bytes.len() - 4]);
-    assert_eq!(image, SnapshotFileId { index: 20, term: 3, len: bytes.len() as u64, digest });
+    assert_eq!(file_id, SnapshotFileId { index: 20, term: 3, len: bytes.len() as u64, digest });
     let whole = parts(20).iter().flat_map(|chunk| chunk.bytes.to_vec()).collect::<Vec<_>>();
     assert_eq!(whole, bytes);
     assert!(store.read_chunk(20, u64::MAX, 100).unwrap().2.is_empty());
     // Both stored snapshots can be read alternately, but not a deleted one.
     assert_ne!(store.read_chunk(10, 0, 1).unwrap().0.digest, digest);
     save(&mut store, 30);
-    assert_eq!(store.read_chunk(20, 0, 1).unwrap().0, image);
+    assert_eq!(store.read_chunk(20, 0, 1).unwrap().0, file_id);
     assert!(matches!(store.read_chunk(10, 0, 1), Err(SnapshotError::Io { .. })));
     assert!(matches!(store.read_chunk(11, 0, 1), Err(SnapshotError::Io { .. })));
     // A damaged file is not sent.
@@ -207,8 +207,8 @@ fn a_part_of_another_file_restarts_the_transfer() {
     assert_eq!(received(dir.path()).len(), 1, "the older file has been deleted");
     assert_eq!(receive(&mut store, &old[2]), Some(0));
     // A file with the same index and term that another build wrote.
-    let image = SnapshotFileId { digest: 1, ..old[0].file };
-    assert_eq!(receive(&mut store, &SnapshotChunk { file: image, ..old[2].clone() }), Some(0));
+    let file_id = SnapshotFileId { digest: 1, ..old[0].file };
+    assert_eq!(receive(&mut store, &SnapshotChunk { file: file_id, ..old[2].clone() }), Some(0));
     receive_all(&mut store, &old);
     // A file to which the log is being reset is kept, even if newer ones arrive.
     store.pin_received(40);

@@ -50,9 +50,9 @@ fn copy_of(dir: &Path) -> TempDir {
     copy
 }
 
-/// A log with a few frames after a kill. Its sync mark is as old as possible, so it does not cover
-/// the last append. `before` and `after` are the recovered log without and with the last frame.
-/// `frame` is the position of this frame in the segment.
+/// The files of a short log as a kill leaves them. The sync mark does not cover the last append.
+/// `before` and `after` are the recovered log without and with the last frame. `frame` is the
+/// position of this frame in the segment.
 struct UnmarkedTail {
     dir: TempDir,
     before: RecoveredLog,
@@ -155,14 +155,15 @@ fn a_flipped_bit_anywhere_in_the_written_part_is_refused() {
         file.write_all_at(&bytes[at..=at], at as u64).unwrap();
     }
     assert_eq!(open(copy.path()).unwrap().1, tail.after);
-    // Changes in unused space lose no data. But a change that cannot result from an interrupted
-    // write is an error.
+    // Changes in unused space lose no data. But the store accepts only changes that an interrupted
+    // write could have caused. Of the next three changes, this is only the last one: it looks like
+    // a frame whose first sector is missing.
     let changed_end = tail.copy_with(|bytes| bytes[FIRST_LEN - 1] = 1);
     assert_refused(changed_end.path(), "the end of the segment");
     let next = tail.copy_with(|bytes| bytes[tail.frame.end + 9] = 1);
     assert_refused(next.path(), "at the position of the next frame header");
-    let changed_padding = tail.copy_with(|bytes| bytes[tail.frame.end + SECTOR_LEN] = 1);
-    assert_eq!(open(changed_padding.path()).unwrap().1, tail.after);
+    let changed_unused_sector = tail.copy_with(|bytes| bytes[tail.frame.end + SECTOR_LEN] = 1);
+    assert_eq!(open(changed_unused_sector.path()).unwrap().1, tail.after);
 }
 
 #[test]
@@ -325,8 +326,8 @@ fn a_crash_between_the_frames_of_a_large_append_keeps_the_first_ones() {
     // Replaces most of the log. The append needs three frames.
     store.append(&log_step(entries(11, 50, 2, ENTRY_DATA_MAX), 2, 50)).unwrap();
     drop(store);
-    // The second frame starts after the entries of the first one. Each frame contains as many
-    // complete entries as fit.
+    // Computes where the second frame starts. A frame has at most 1 MiB: a header of 112 bytes, and
+    // as many complete entries as fit, each with a header of 16 bytes.
     let per_frame = ((1 << 20) - 112) / (ENTRY_DATA_MAX + 16);
     let first_len = (112 + per_frame * (ENTRY_DATA_MAX + 16)).next_multiple_of(PAGE_LEN);
     let bytes = fs::read(segment(dir.path(), 1)).unwrap();
@@ -399,8 +400,8 @@ fn a_reset_deletes_the_old_segments_at_once() {
     let dir = temp();
     let mut store = create_store(dir.path(), Backend::Segments);
     let end = fill_segments(&mut *store, dir.path(), 1, 3);
-    // Only the first entry of the last append is committed. The log can be reset to this entry,
-    // because this removes no committed entry after it.
+    // The last append has 15 entries, and its first one is at the commit index. This is the lowest
+    // index to which the log may be reset.
     let index = end - 14;
     store.append(&LogStep { reset: Some((index, 2)), ..log_step(vec![], 2, index) }).unwrap();
     let killed = copy_of(dir.path());

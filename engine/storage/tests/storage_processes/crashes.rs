@@ -150,6 +150,8 @@ fn a_killed_process_loses_no_acknowledged_append() {
         read_until(&mut lines, |line| line.ends_with(&target));
         child.kill().unwrap();
         child.wait().unwrap();
+        // Appends count from 0, so `last + 1` appends were acknowledged. One more may have become
+        // durable before the child could print its number.
         let last = read_until(&mut lines, |_| false).unwrap_or(kill_after).max(kill_after);
         let (store, found) = open(dir.path()).unwrap();
         assert!(
@@ -163,8 +165,9 @@ fn a_killed_process_loses_no_acknowledged_append() {
     }
 }
 
-/// Runs the appending child through a shell script that ends with `"$@"`, until the disk is full.
-/// Returns the last append that was acknowledged.
+/// Runs `child_appends` until the disk is full. `script` limits the disk space, and then runs the
+/// child's command line, which it receives as `"$@"`. Returns the last append that was
+/// acknowledged.
 fn run_until_full(
     script: &str,
     data_dir: &Path,
@@ -214,7 +217,7 @@ fn a_file_size_limit_stops_the_store_without_a_loss() {
 fn a_full_file_system_stops_the_store_without_a_loss() {
     for backend in Backend::ALL {
         let dir = tempfile::tempdir().unwrap();
-        // The workload truncates old entries, and the log then deletes the unused segments. So the
+        // The workload compacts old entries, and the log then deletes the unused segments. So the
         // file system becomes full only if it is smaller than two segments.
         let size = match backend {
             Backend::Sled => "20m",

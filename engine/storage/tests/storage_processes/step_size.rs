@@ -1,5 +1,5 @@
-//! One step must write less than a segment, so that at most one new segment starts between two
-//! syncs.
+//! One step of the sled store must write less than one of sled's segments of 8 MiB, so that sled
+//! starts at most one new segment between two syncs.
 //!
 //! The kernel counts the bytes that a whole process has written. So a child process measures them.
 
@@ -73,6 +73,6 @@ fn a_step_writes_less_than_a_segment() {
     let output = child.args(&command[1..]).env(DIR_VARIABLE, dir.path()).output().unwrap();
     let text = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&text);
-    // The child also succeeds if it finds no test of this name.
+    // The exit code is also 0 if no test has this name, so the output is checked too.
     assert!(output.status.success() && text.contains("1 passed"), "{text}");
 }

@@ -30,8 +30,8 @@ pub struct ClusterLaunch {
     pub dir: PathBuf,
     /// The number of nodes. All of them become voters.
     pub nodes: usize,
-    /// Further flags for each node. `sluice serve` gets them, and before it `sluice init` or
-    /// `sluice join`.
+    /// Further flags for each node. They are passed to `sluice init` or `sluice join`, and to
+    /// `sluice serve`.
     pub flags: Vec<String>,
     /// Further environment variables of `sluice serve`, for each node.
     pub variables: Vec<(String, String)>,
@@ -243,8 +243,8 @@ impl LocalCluster {
         1..=self.nodes.len() as u64
     }
 
-    /// The URL for clients. It contains the addresses on which the nodes listen for clients, also
-    /// if they advertise others.
+    /// The URL for clients. It contains the addresses on which the nodes listen for clients, even
+    /// if they advertise other addresses.
     pub fn url(&self) -> String {
         let addresses: Vec<String> =
             self.nodes.iter().map(|node| node.launch.listen.to_string()).collect();
@@ -305,7 +305,7 @@ impl LocalCluster {
         request: OperatorRequest,
     ) -> Result<OperatorResponse, LaunchError> {
         let (peers, deadline) = (self.peer_addresses(), Instant::now() + self.step_timeout);
-        // The call blocks until the leader answers, and during an election no leader does. So it
+        // The call blocks until the leader answers, which can take as long as an election. So it
         // runs on another thread.
         let response = spawn_blocking(move || {
             operator::send_to_leader(&peers, &request, deadline, RETRY_INTERVAL)

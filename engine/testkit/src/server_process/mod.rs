@@ -27,8 +27,8 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 
 /// The ports for servers. They lie below the range from which operating systems choose the local
-/// port of an outgoing connection. Therefore no client can occupy the port of a dead server by
-/// trying to connect to it.
+/// port of an outgoing connection. Otherwise an outgoing connection could get the port of a killed
+/// server, and the server could not restart on it.
 const PORTS: std::ops::Range<u16> = 15_000..32_000;
 
 /// How many ports are tried before [`LaunchError::NoPort`].
@@ -156,9 +156,9 @@ impl ServerProcess {
             .args(["serve", "--json", "--ops-listen", "127.0.0.1:0", "--data"])
             .arg(&launch.data);
         command.arg("--listen").arg(launch.listen.to_string()).args(&launch.flags);
-        // Both settings are 0 unless the caller sets them. Otherwise a stalled machine could start
-        // a grace period, but the audit expects holds to end at their deadline. And a restart could
-        // wait for NTP.
+        // Both settings are 0 unless the caller sets them. With `--outage-grace`, a stalled machine
+        // could start a grace period, but the audit expects holds to end at their deadline. With
+        // `--clock-sync-wait`, a restart could wait for NTP.
         for flag in ["--outage-grace", "--clock-sync-wait"] {
             if !launch.flags.iter().any(|given| given == flag) {
                 command.args([flag, "0s"]);

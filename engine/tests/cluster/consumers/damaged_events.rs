@@ -48,8 +48,10 @@ fn a_leader_replaces_damaged_events_with_those_of_other_nodes() {
         let audit_log = harness.wait("all requests to be answered", load.finish()).await;
         let client = harness.client().await;
         let (stock, last) = harness.stock_after_short_holds(&client, &audit_log).await;
+        // One of the two followers.
         let node = 1 + harness.leader().await % 3;
-        // After a restart, events before the snapshot can only be read from files.
+        // A clean stop saves a snapshot. After the restart, the node does not create the earlier
+        // events again from the log, so it must read them from the damaged files.
         harness.stop(node).await;
         let data = harness.cluster.node(node).launch().data.clone();
         damage(&data);

@@ -33,7 +33,8 @@ use crate::harness::{ClusterHarness, SeededRng, run, seed};
 const KILLS: u64 = 100;
 const KILLS_VARIABLE: &str = "SLUICE_TEST_KILLS";
 
-/// The minimum, so that some kills happen while a snapshot is written.
+/// The smallest allowed interval between snapshots, so that some kills happen while a snapshot is
+/// written.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
 
 /// Number of concurrent clients, and the maximum number of answers between two kills.
@@ -53,6 +54,7 @@ const SESSION_MS: u32 = 1_000;
 const PRODUCTS: [(u64, u32, u32); 3] = [(300, 3, 400), (40, 0, 200), (10_000_000, 0, 600_000)];
 const USERS: u64 = 500;
 
+/// The reason code of cancellations. Its value does not matter.
 const REASON: u32 = 7;
 
 /// Interval between checks of a condition.
@@ -286,6 +288,7 @@ fn kills_leave_one_order_for_each_reservation_and_one_message_for_each_event() {
             eprintln!("kill {} of {kills}: {victim:?}, {last} events so far", nth + 1);
         }
         let last_answers = buyers.finish().await;
+        // Waits until all short holds have expired, so that no further events are created.
         let short_holds_ms =
             PRODUCTS.map(|(_, _, hold_ms)| u64::from(hold_ms)).into_iter().filter(|ms| *ms < 1_000);
         tokio::time::sleep(Duration::from_millis(2 * short_holds_ms.max().unwrap())).await;

@@ -16,7 +16,7 @@ const CYCLES: u64 = 12;
 /// Maximum number of answers before a kill.
 const ANSWERS_MAX: u64 = 6_000;
 
-/// The smallest allowed value, so that kills happen during snapshots.
+/// The smallest allowed interval between snapshots, so that kills happen during snapshots.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
 
 /// The products on sale: stock, limit, hold time.
@@ -91,7 +91,8 @@ fn a_leader_with_missing_events_does_not_skip_them() {
         let old_commit =
             harness.wait_for_status(1, "the commit index of node 1", |_| true).await.commit;
         let data = harness.cluster.node(1).launch().data.clone();
-        // The log reaches back to the older of two snapshots, so wait until both are newer.
+        // The leader keeps its log back to the older of its two snapshots. When both are newer than
+        // `old_commit`, the stopped node can catch up only with a snapshot.
         while snapshots_in(&data).into_iter().min().unwrap() <= old_commit {
             let answers = load.callers.wait_for_answers(ANSWERS_MAX as usize);
             harness.wait("answers of two nodes", answers).await;

@@ -1,5 +1,5 @@
-//! Tests members of one group that join, leave and crash during a sale. Also tests that buyers must
-//! queue if a required group lags.
+//! Tests members of one group that join, leave and crash during a sale. Also tests that buyers get
+//! the answer `Queueing` while a group lags by its `admission_lag_max`.
 //!
 //! Each member has its own thread and runtime, so that it can end as a crashed process does: at
 //! once and without a message. Each run uses a new seed. SLUICE_TEST_SEED repeats a run, as far as
@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 use crate::harness::consumer::{RecordingConsumer, last_sequence};
 use crate::harness::{ServerHarness, TIMEOUT, run, seed};
 
-/// Number of membership changes.
+/// How often a member joins, leaves or crashes.
 const CHANGES: u64 = 14;
 
 /// Maximum number of members at the same time.
@@ -34,7 +34,7 @@ const PRODUCTS: usize = 24;
 const SESSION_MS: u32 = 1_000;
 
 /// Lag in events at which the server answers `Queueing` to new reservations.
-const REQUIRED_LAG: u64 = 200;
+const LAG_MAX: u64 = 200;
 
 /// A delivery: the member, the event, and whether the member could acknowledge it.
 #[derive(Clone, Copy, Debug)]
@@ -169,9 +169,9 @@ fn changes_of_members_lose_no_event_and_keep_the_order_of_each_product() {
     });
 }
 
-/// Checks that each event was acknowledged. Also checks that a consumer which stores the last
-/// sequence of each product executes each effect once and in order. Returns the number of events
-/// and of repeated deliveries.
+/// Checks that each event was acknowledged. Also simulates a consumer that stores the last
+/// processed sequence of each product, and skips events up to it. This consumer must process each
+/// event once and in order. Returns the number of events and of repeated deliveries.
 fn check_deliveries(deliveries: &[MemberDelivery], last: u64) -> (usize, usize) {
     let acknowledged: BTreeSet<u64> = deliveries
         .iter()
@@ -216,8 +216,7 @@ fn buyers_get_queueing_until_a_required_group_has_caught_up() {
         let client = harness.client().await;
         let initial_terms = InitialTerms { stock: 1_000_000, per_user_limit: 0, hold_ms: 600_000 };
         harness.open_sale(&client, &[initial_terms]).await;
-        let settings =
-            GroupSettings { admission_lag_max: REQUIRED_LAG, ..GroupSettings::default() };
+        let settings = GroupSettings { admission_lag_max: LAG_MAX, ..GroupSettings::default() };
         let builder = || client.consume("orders").settings(settings);
         builder().open().await.unwrap().close().await.unwrap();
 
@@ -230,13 +229,13 @@ fn buyers_get_queueing_until_a_required_group_has_caught_up() {
                 other => panic!("{other:?}"),
             }
             assert!(
-                bought <= REQUIRED_LAG + 1,
+                bought <= LAG_MAX + 1,
                 "reservations are still admitted although the group lags"
             );
         };
         let group = client.group("orders").await.unwrap().unwrap();
         let lag = last_sequence(&client).await - group.cursor;
-        assert!(lag >= REQUIRED_LAG, "buyers had to queue at a lag of only {lag}");
+        assert!(lag >= LAG_MAX, "buyers had to queue at a lag of only {lag}");
 
         let consumer = RecordingConsumer::start(builder()).await;
         harness

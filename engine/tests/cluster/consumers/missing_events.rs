@@ -1,5 +1,5 @@
-//! A node that was down until it needed a snapshot lacks the events of that time. It fetches them
-//! from its peers. Until it has them, it must not report them as lost.
+//! A node that catches up with a snapshot lacks the events of the log entries that the snapshot has
+//! replaced. It fetches them from its peers. Until it has them, it must not report them as lost.
 //!
 //! Each run uses a new seed; SLUICE_TEST_SEED repeats the random choices of a run, but not its
 //! timing.
@@ -15,8 +15,8 @@ use crate::harness::{ClusterHarness, SaleHarness, run, seed, snapshots_in};
 /// contains the entries that the node needs.
 const ANSWERS_WHILE_DOWN: usize = 5_000;
 
-/// Small snapshots, so that the log is soon compacted, and a low transfer rate, so that the node is
-/// killed while it fetches events.
+/// Snapshots are frequent, so that the log is soon compacted. The transfer rate is low, so that the
+/// node is still fetching events when it is killed.
 const FLAGS: [&str; 4] = ["--snapshot-every-bytes", "1MiB", "--peer-snapshot-rate", "4MiB"];
 
 /// The products on sale: stock, limit, hold time.
@@ -48,8 +48,8 @@ fn a_node_fetches_missing_events_and_its_consumers_receive_all() {
         // The log of the killed node ends at about this index.
         let old_commit = harness.cluster.cluster_status(leader).unwrap().commit;
         let data = harness.cluster.node(leader).launch().data.clone();
-        // The leader keeps its log back to the older of its two snapshots. Wait until both are
-        // newer.
+        // The leader keeps its log back to the older of its two snapshots. When both are newer than
+        // `old_commit`, the stopped node can catch up only with a snapshot.
         while snapshots_in(&data).into_iter().min().unwrap() <= old_commit {
             harness
                 .wait("answers of two nodes", load.callers.wait_for_answers(ANSWERS_WHILE_DOWN))

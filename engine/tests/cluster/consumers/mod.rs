@@ -4,7 +4,8 @@
 //! - `members`: several members of a group that join, leave and crash
 //! - `missing_events`, `damaged_events`: nodes that lack events and get them from other nodes
 //! - `relay`: the relay to NATS
-//! - `kill_anywhere`: PostgreSQL and NATS as well, where everything is killed in turns
+//! - `kill_anywhere`: servers, the PostgreSQL sink, the relay, PostgreSQL and NATS are killed one
+//!   after the other
 
 mod damaged_events;
 mod kill_anywhere;

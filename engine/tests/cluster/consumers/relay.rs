@@ -220,15 +220,15 @@ fn a_paused_relay_that_was_replaced_does_not_change_the_stream() {
             [RelayProcess::start(&harness, &nats), RelayProcess::start(&harness, &nats)];
         let load = harness.start_sale(&PRODUCTS).await;
         for _ in 0..6 {
-            // Callers are faster than a relay. Without a pause, each round would have a larger
-            // backlog than the one before.
+            // The clients create events faster than a relay publishes them. If they did not pause,
+            // each round would have a larger backlog than the one before.
             load.callers.pause_after(2 * ANSWERS_MAX as usize);
             let answers =
                 load.callers.wait_for_answers(1_000 + harness.rng.below(ANSWERS_MAX) as usize);
             harness.wait("answers", answers).await;
             relays[0].signal(Signal::STOP);
-            // The other relay may have been the standby. When all current events are acknowledged,
-            // the test knows that it has taken over.
+            // The paused relay may have had the lease. When all current events are acknowledged,
+            // the other relay must have it.
             let now = last_sequence(&client).await;
             harness
                 .wait("the other relay to take over", wait_until_acknowledged(&client, now))

@@ -19,8 +19,8 @@ const CYCLES: u64 = 20;
 /// Maximum number of answers before a kill.
 const ANSWERS_MAX: u64 = 20_000;
 
-/// The smallest allowed value, so that kills happen during snapshots, and consumers read events
-/// that are older than the log.
+/// The smallest allowed interval between snapshots, so that kills happen during snapshots, and
+/// consumers read events that are older than the log.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
 
 /// The products on sale: stock, limit, hold time.

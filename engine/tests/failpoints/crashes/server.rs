@@ -11,14 +11,14 @@ use std::time::Duration;
 use sluice_checker::audit::AuditLog;
 use sluice_server::http_client;
 use sluice_server::metrics::stats::{EventStats, Stats};
-use sluice_storage::failpoint::{PointPhase, VARIABLE};
+use sluice_storage::failpoint::{PLAN_VARIABLE, PointPhase};
 use sluice_testkit::event_reader::{Events, read_complete};
 
 use super::{ANSWERS, PRODUCTS, max_hit, points_in};
 use crate::harness::{RunningSale, ServerHarness, TIMEOUT};
 
-/// How long after the fail point the process ends in a late crash, in milliseconds. In this time,
-/// an answer that was sent too early can reach a client, and the audit finds it.
+/// In `crash_late_at`, the process ends this many milliseconds after it has hit the fail point. In
+/// this time, an answer that was sent too early can reach a client, and the audit finds it.
 const LATE_MS: u64 = 40;
 
 /// The signal that ends the process.
@@ -42,16 +42,16 @@ impl CrashHarness {
         Self { harness, audit_logs: Vec::new(), events: Events::new(), crash_count: 0 }
     }
 
-    /// Starts the server so that it fails at `point@hit`. Returns the offset at which its log
-    /// output begins.
+    /// Starts the server so that it performs `action` at `point`, which has the form `name@hit`.
+    /// Returns the offset in the log file at which the output of this process begins.
     pub(crate) fn start_failing(&mut self, point: &str, action: &str) -> usize {
         let (name, hit) = point.split_once('@').unwrap();
         let output_start = self.harness.log_output().len();
-        self.harness.restart_with(&[(VARIABLE, &format!("{name}={action}@{hit}"))]);
+        self.harness.restart_with(&[(PLAN_VARIABLE, &format!("{name}={action}@{hit}"))]);
         output_start
     }
 
-    /// Starts the server and waits until it has killed itself at `point@hit`.
+    /// Starts the server and waits until it has killed itself at `point` (`name@hit`).
     pub(crate) async fn crash_at(&mut self, point: &str) {
         let output_start = self.start_failing(point, "kill");
         self.wait_for_crash(point, output_start).await;
@@ -80,8 +80,9 @@ impl CrashHarness {
         self.check_events();
     }
 
-    /// Checks the event files of the dead server. They must have no gaps, must reach at least as
-    /// far as the snapshots, and must not change an event that was there before.
+    /// Checks the event files of the dead server. They must have no gaps, and must contain all
+    /// events up to the newest snapshot. An event that was there after an earlier crash must be
+    /// unchanged.
     pub(crate) fn check_events(&mut self) {
         let data = &self.harness.launch.data;
         if !data.join("events").exists() {
@@ -126,7 +127,7 @@ impl CrashHarness {
         self.audit_logs.push(audit_log);
     }
 
-    /// Draws a fail point that is hit under load, with a hit number.
+    /// Returns a random fail point that is hit under load, in the form `name@hit`.
     pub(crate) fn random_point_under_load(&self) -> String {
         let points = points_in(|phase| {
             matches!(

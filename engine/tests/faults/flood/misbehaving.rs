@@ -13,8 +13,8 @@ use zerocopy::IntoBytes;
 
 use super::PRODUCT;
 
-/// Connections that are opened before their Welcome frames are read. It is less than the server's
-/// accept backlog.
+/// `connect_many` opens this many connections, and then reads their Welcome frames. The number is
+/// less than the server's accept backlog.
 const GREETED_AT_ONCE: usize = 250;
 
 /// Opens `count` connections and completes the handshake on each.
@@ -120,8 +120,8 @@ fn write_available(stream: &mut TcpStream, bytes: &[u8]) -> usize {
     })
 }
 
-/// Frames that violate the protocol in every possible way, each with the expected fault. `true`
-/// means that the frame follows a valid handshake.
+/// Frames that violate the protocol in every possible way, each with the expected fault. The
+/// boolean says whether the client completes a valid handshake before it sends the frame.
 pub(crate) fn malformed_frames() -> Vec<(bool, Vec<u8>, FaultCode)> {
     let good = reserve_frame(1, &[reserve_item(1, PRODUCT, 1, 1)]);
     let changed = |at: usize, bytes: &[u8]| {

@@ -90,9 +90,10 @@ impl ServerObserver {
         });
     }
 
-    /// Waits until the server has no more open files than at the start.
+    /// Waits until the server has at most `files` open files.
     pub(crate) fn wait_until_files_closed(&self, files: usize) {
-        // The connection to the ops port may be open in either reading.
+        // One more file is allowed, because the test's own connection to the ops port may still be
+        // open.
         self.wait_until("file descriptors are closed", |_| self.open_files() <= files + 1);
     }
 

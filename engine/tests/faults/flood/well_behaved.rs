@@ -19,8 +19,8 @@ const SINGLE_CLIENTS: u64 = 4;
 /// Clients that send frames of [`BATCH`] requests, with two frames in flight.
 const BATCH_CLIENTS: u64 = 2;
 const BATCH: u64 = 64;
-/// One in `CONFIRMED_PART` reservations is confirmed.
-const CONFIRMED_PART: u64 = 8;
+/// One in `CONFIRM_EVERY` reservations is confirmed.
+const CONFIRM_EVERY: u64 = 8;
 
 /// Interval between two checks of the shared counter.
 const POLL: Duration = Duration::from_millis(1);
@@ -104,7 +104,7 @@ fn run_single_client(
             "{name}: request {nth}"
         );
         bought.held += 1;
-        if nth.is_multiple_of(CONFIRMED_PART) {
+        if nth.is_multiple_of(CONFIRM_EVERY) {
             raw.send(&frame(
                 FrameKind::Confirm,
                 1,

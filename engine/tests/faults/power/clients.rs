@@ -24,7 +24,7 @@ pub const HOLD_MS: u32 = 86_400_000;
 
 const CLIENTS: u64 = 5;
 
-/// The parameters of one run.
+/// What the clients do in one run of the server.
 #[derive(Clone, Debug)]
 pub struct ClientScript {
     pub seed: u64,
@@ -36,7 +36,8 @@ pub struct ClientScript {
     pub puts: usize,
     /// The hold time of the first product change.
     pub hold_ms_from: u32,
-    /// Ids to read at the start, because answers to reads must be correct too.
+    /// Ids that the clients query at the start. A state that a query has reported must also survive
+    /// a power loss.
     pub ids_to_read: Vec<ReservationId>,
 }
 

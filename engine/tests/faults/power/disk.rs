@@ -45,11 +45,12 @@ impl DiskOp {
         }
     }
 
-    /// Whether a journal keeps the order of this operation.
+    /// Whether the journal model keeps this operation in order. Only writes of bytes are unordered.
     fn in_journal(&self) -> bool {
         !matches!(self, Self::Write { .. })
     }
 
+    /// Whether a sync of the file or directory `synced` makes this operation durable.
     fn is_covered_by(&self, synced: Ino) -> bool {
         match self {
             Self::Write { ino, .. } | Self::SetLen { ino, .. } => *ino == synced,
@@ -76,7 +77,8 @@ impl DiskOp {
 /// The effect of one system call.
 #[derive(Clone, Debug)]
 pub enum DiskCall {
-    /// Creates files or directories without a name, and changes existing ones.
+    /// `created` lists new inodes, each with whether it is a directory. They have no name until one
+    /// of the `ops` links them.
     Change {
         created: Vec<(Ino, bool)>,
         ops: Vec<DiskOp>,
@@ -123,7 +125,7 @@ pub enum LossPattern {
     Pages,
     /// Each sector at random.
     Sectors,
-    /// Everything except the last call, of which each sector survives at random.
+    /// All calls, but of the last call on each file, each sector survives at random.
     LastTorn,
 }
 
@@ -149,7 +151,7 @@ pub struct IgnoredSyncs {
 }
 
 impl IgnoredSyncs {
-    fn sync(&self, path: &str, is_dir: bool) -> bool {
+    fn ignores(&self, path: &str, is_dir: bool) -> bool {
         if is_dir {
             self.directory_syncs
         } else {
@@ -197,7 +199,8 @@ impl fmt::Debug for CrashDisk {
 }
 
 impl CrashDisk {
-    /// Creates a disk on which everything in `tree` is durable.
+    /// Creates a disk on which everything in `tree` is durable. `journal` selects the journal
+    /// model.
     pub fn new(tree: Tree, journal: bool, ignored_syncs: IgnoredSyncs) -> Self {
         Self { journal, durable: tree, pending: Vec::new(), syncs: BTreeMap::new(), ignored_syncs }
     }
@@ -214,7 +217,7 @@ impl CrashDisk {
                     ended: false,
                 }));
             }
-            DiskCall::Sync { path, is_dir, .. } if self.ignored_syncs.sync(path, *is_dir) => {}
+            DiskCall::Sync { path, is_dir, .. } if self.ignored_syncs.ignores(path, *is_dir) => {}
             DiskCall::Sync { ino, .. } => {
                 let covered = |p: &&PendingOp| {
                     p.ended && (p.op.is_covered_by(*ino) || self.journal && p.op.in_journal())
@@ -389,8 +392,7 @@ impl DiskLoss<'_> {
             let part = to.saturating_sub(*at).min(bytes.len() as u64) as usize;
             file.write(*at, &bytes[..part]);
         }
-        // Removes bytes beyond the end of the file. They were restored with the sector of a
-        // surviving call.
+        // `write_part` above may have written bytes beyond the end of the file. This removes them.
         file.set_len(file.len());
     }
 

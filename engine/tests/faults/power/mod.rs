@@ -2,10 +2,10 @@
 //! failure at any moment may leave it.
 //!
 //! The modules, in the order of their use: `clients` puts load on a server. `trace` parses the
-//! output of `strace`. `record` converts the calls to changes of a `tree`, and `traffic` decodes
-//! what was sent on the sockets. `recorded_run` is one complete run. `plan` selects the moments of
-//! failure. `disk` computes which data survives. `recovery` starts the real server on the result,
-//! and `oracle` defines the expected state.
+//! output of `strace`. `record` converts the calls to changes of a directory tree in memory
+//! (`tree`), and `traffic` decodes what was sent on the sockets. `recorded_run` is one complete
+//! run. `plan` selects the moments of failure. `disk` computes which data survives. `recovery`
+//! starts the real server on the result, and `oracle` defines the expected state.
 
 pub mod clients;
 pub mod disk;

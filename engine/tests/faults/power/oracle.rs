@@ -1,8 +1,9 @@
 //! The expected state of a recovered server, given the requests and the answers of a run.
 //!
 //! For each id, the oracle keeps the set of allowed states. An answer reduces the set to one state.
-//! A request without an answer adds the states to which it may lead. Together, the ids must account
-//! for every unit. Deliberately not here: reading the state of the server (see `recovery`).
+//! A request without an answer adds the states to which it may lead. The counters of each product
+//! must match the reservations, restocks and write-offs that the server has. Deliberately not here:
+//! reading the state of the server (see `recovery`).
 
 use std::collections::BTreeMap;
 
@@ -51,7 +52,8 @@ struct ExpectedOrder {
     possible: PossibleStates,
 }
 
-/// A product. The test uses a higher hold time in each put, so the hold time identifies the put.
+/// The expected state of a product. A *put* is a request that creates the product or changes its
+/// terms. The test uses a higher hold time in each put, so the hold time identifies the put.
 #[derive(Clone, Debug, Default)]
 struct ExpectedProduct {
     stock: u64,
@@ -213,7 +215,7 @@ impl Oracle {
     }
 
     /// The ids whose outcome is not known.
-    pub fn open_ids(&self) -> impl Iterator<Item = ReservationId> {
+    pub fn uncertain_ids(&self) -> impl Iterator<Item = ReservationId> {
         self.orders
             .iter()
             .filter(|(_, order)| !order.possible.is_certain())
@@ -229,7 +231,8 @@ impl Oracle {
         self.products.values().map(|product_state| product_state.hold_ms_max).max().unwrap_or(0)
     }
 
-    /// The newest ids with a known and final outcome.
+    /// Returns up to `limit` ids, the highest first, whose state is certain and is held, confirmed,
+    /// cancelled or applied. A retry with such an id must report this state.
     pub fn final_outcomes(&self, limit: usize) -> Vec<(ReservationId, FirstUse, ReservationState)> {
         let states = [
             ReservationState::Held,

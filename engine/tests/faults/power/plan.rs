@@ -1,9 +1,10 @@
 //! Selects the moments at which power fails, builds the disk images, and summarizes the results.
 //!
-//! The moments are drawn so that each kind gets a fixed share, even if it is rare. Images are
-//! numbered in the order in which they are built. The order depends only on the seed and on the
-//! recordings. Deliberately not here: the contents of an image, and the checks of the recovered
-//! server.
+//! An *image* is the content of the disk after a power failure. There are several kinds of moments
+//! (`CutPoint`). Each kind gets a fixed share of the images, even if it is rare in the recordings.
+//! Images are numbered in the order in which they are built. The order depends only on the seed and
+//! on the recordings. Deliberately not here: the contents of an image, and the checks of the
+//! recovered server.
 
 use std::collections::{BTreeMap, HashSet};
 use std::env;
@@ -25,7 +26,8 @@ use super::rng::ImageRng;
 use super::traffic::CompletedFrame;
 use super::tree::{Ino, Tree};
 
-/// Checks only the image with this number, and keeps a copy of it.
+/// If this environment variable contains the number of an image, only this image is checked, and a
+/// copy of it is kept.
 const ONLY: &str = "SLUICE_POWER_IMAGE";
 
 /// Number of failures that are printed immediately.
@@ -34,19 +36,21 @@ const FAILURES_SHOWN: usize = 3;
 /// Images that are checked at the same time.
 const WORKERS: usize = 2;
 
-/// This file contains only the process id, for people. It is ignored when images are compared.
+/// This file contains only the process id, which differs between runs. So its content is ignored
+/// when images are compared.
 const LOCK: &str = "data/LOCK";
 
 /// The plan stops with an error if it has not found enough different images after this many rounds.
 const ROUNDS_MAX: usize = 400;
 
-/// A file counts as rarely written if fewer than one in `RARE_PART` events concern it.
-const RARE_PART: usize = 25;
+/// A file counts as rarely written if fewer than one in `RARE_RATIO` events concern it.
+const RARE_RATIO: usize = 25;
 
-/// An event up to this many positions away counts as near.
+/// A moment counts as `CutPoint::Rare` if a rare event is at most this many trace events away.
 const NEAR: usize = 3;
 
-/// Images that are tried for one moment until one is new.
+/// Maximum number of images that are built for one moment, to find one that differs from all
+/// earlier images.
 const TRIES: usize = 4;
 
 /// The activity of the server at the moment of the power failure.
@@ -108,7 +112,8 @@ struct DiskImage {
 pub struct ImageSummary {
     pub images: BTreeMap<(CutPoint, DurabilityModel), usize>,
     pub distinct: usize,
-    /// Images with the same bytes as an earlier one, but after more answers.
+    /// Images with the same bytes as an earlier one. They are checked again, because the server had
+    /// sent another number of answers, so the expected state differs.
     pub repeated: usize,
     pub recovered: usize,
     pub refused: Vec<String>,
@@ -135,7 +140,7 @@ impl fmt::Display for ImageSummary {
     }
 }
 
-/// Determines the kind of each event in a run.
+/// Returns, for each trace event of a run, the kind of moment at which it occurred.
 fn cut_points(run: &RecordedRun) -> Vec<CutPoint> {
     let (mut served, mut is_stopping) = (false, false);
     let start_kind =
@@ -162,7 +167,7 @@ fn cut_points(run: &RecordedRun) -> Vec<CutPoint> {
     run.events.iter().enumerate().map(cut).collect()
 }
 
-/// Marks the events that concern names or rarely written files.
+/// Returns for each event whether it concerns a directory or a rarely written file.
 fn rare_events(events: &[TraceEvent]) -> Vec<bool> {
     let file = |event: &TraceEvent| match event {
         TraceEvent::Started(_, step) | TraceEvent::Ended(_, step) => step.file(),
@@ -172,7 +177,7 @@ fn rare_events(events: &[TraceEvent]) -> Vec<bool> {
     events.iter().filter_map(file).for_each(|ino| *counts.entry(ino).or_default() += 1);
     let is_rare = |event: &TraceEvent| match event {
         TraceEvent::Started(..) | TraceEvent::Ended(..) => {
-            file(event).is_none_or(|ino| counts[&ino] * RARE_PART < events.len())
+            file(event).is_none_or(|ino| counts[&ino] * RARE_RATIO < events.len())
         }
         TraceEvent::Traffic(_) | TraceEvent::StopSignal => false,
     };

@@ -16,7 +16,8 @@ use super::tree::{Ino, Tree};
 /// The recorded events, in order.
 #[derive(Clone)]
 pub enum TraceEvent {
-    /// A disk operation has started.
+    /// A disk operation has started. The number identifies the system call, and appears again in
+    /// `Ended`.
     Started(usize, DiskCall),
     Ended(usize, DiskCall),
     /// Bytes were received from a client or sent to it, and completed these frames.
@@ -107,8 +108,8 @@ impl TraceInterpreter {
         self.push_frames(frames);
     }
 
-    /// The descriptor is valid only after the call has ended. Before that, its number may belong to
-    /// a file that is being closed.
+    /// Records a new file descriptor. This is done at the end of the call, because before that, its
+    /// number may belong to a file that is being closed.
     fn record_open(&mut self, call: &SystemCall) {
         if let ("openat", Some(fd)) = (call.name.as_str(), call.returned) {
             self.offsets.insert(fd, 0);
@@ -144,8 +145,8 @@ impl TraceInterpreter {
         }
     }
 
-    /// Returns the disk operation of a call. The visible file tree changes at the start of the
-    /// call. This is correct because no two threads change the same name or the same bytes.
+    /// Returns the disk operation of a call, and applies it to `self.tree` already at the start of
+    /// the call. This is correct because no two threads change the same name or the same bytes.
     fn step(&mut self, call: &SystemCall) -> Option<DiskCall> {
         let step = match call.name.as_str() {
             "open" | "openat" | "openat2" | "creat" | "close" | "lseek" | "read" | "mmap" => {
@@ -165,7 +166,7 @@ impl TraceInterpreter {
             "io_uring_setup" | "sync" | "syncfs" | "copy_file_range" => {
                 panic!("{} is not supported", call.name)
             }
-            _ => self.rename(call),
+            _ => self.change_name(call),
         };
         if let Some(DiskCall::Change { created, ops }) = &step {
             for (ino, is_dir) in created {
@@ -298,7 +299,8 @@ impl TraceInterpreter {
         Some(DiskCall::Change { created: Vec::new(), ops: vec![op] })
     }
 
-    fn rename(&mut self, call: &SystemCall) -> Option<DiskCall> {
+    /// Handles all calls that create, move or remove a name.
+    fn change_name(&mut self, call: &SystemCall) -> Option<DiskCall> {
         let (from, to) = match call.name.as_str() {
             "mkdir" => return self.relative_path(call.text(0)).map(|path| self.make(&path, true)),
             "mkdirat" => return self.at(call, 0, 1).map(|path| self.make(&path, true)),

@@ -23,7 +23,7 @@ use super::rng::ImageRng;
 use super::trace;
 use super::tree::Tree;
 
-/// If this variable contains a directory, its recordings are used instead of new ones.
+/// If this environment variable names a directory, its recordings are used instead of new ones.
 const RECORDINGS: &str = "SLUICE_POWER_RECORDINGS";
 
 /// The recordings of a test. They are deleted if it passes and kept if it fails, so that the
@@ -103,7 +103,7 @@ impl Recordings {
             orders: script.orders,
             puts: script.puts,
             hold_ms_from: HOLD_MS.max(before.hold_ms_max() + 1),
-            ids_to_read: before.open_ids().collect(),
+            ids_to_read: before.uncertain_ids().collect(),
         };
         let (trace, root) =
             (self.dir.join(format!("{name}.trace")), self.dir.join(format!("{name}.root")));
@@ -130,13 +130,15 @@ impl Recordings {
     }
 }
 
-/// Offset for the call numbers of a second process.
+/// `resume` adds this to the call numbers of the second process, so that they differ from those of
+/// the first.
 const SECOND_PROCESS: usize = 1 << 32;
 
 impl Recordings {
-    /// Runs a script after the process of another run was killed between two calls, at `event` or
-    /// later. Data that this process did not sync is still in the page cache. The new process sees
-    /// it, but a later power loss may remove it.
+    /// Simulates a kill of the run `killed`, at the first moment from `event` on at which no call
+    /// is in progress. Then runs a script in a new process, and returns both parts as one run. Data
+    /// that the killed process did not sync is still in the page cache. The new process sees it,
+    /// but a later power loss may remove it.
     pub fn resume(
         &self,
         script: &RunScript,
@@ -163,7 +165,7 @@ impl Recordings {
 }
 
 impl RecordedRun {
-    /// Returns the number of events up to the creation of the first directory.
+    /// Returns the number of events up to and including the creation of the first directory.
     pub fn first_directory(&self) -> usize {
         let creates_directory = |event: &TraceEvent| match event {
             TraceEvent::Ended(_, DiskCall::Change { created, .. }) => {

@@ -1,8 +1,8 @@
 //! Starts the real server on a disk image and compares its state with the expected one.
 //!
-//! A recovered server must return an allowed state for every id, account for every unit, repeat the
-//! earlier outcome to a client that retries, and continue to sell. Deliberately not here: how the
-//! images are made.
+//! A recovered server must return an allowed state for every id, and product counters that match
+//! these states. It must repeat the earlier outcome to a client that retries, and must continue to
+//! sell. Deliberately not here: how the images are made.
 
 use std::env;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -43,7 +43,8 @@ const REFUSED: i32 = 4;
 pub const FLAGS: &[&str] = &[
     "--disk-free-min",
     "0",
-    // strace shows the bytes of requests and answers only if each has its own system call.
+    // With io_uring, the bytes of requests and answers pass through no system call, so strace could
+    // not show them.
     "--io",
     "epoll",
     "--net-threads",
@@ -61,7 +62,8 @@ pub fn backend() -> Backend {
     env::var("SLUICE_TEST_BACKEND").map_or(Backend::DEFAULT, |name| name.parse().unwrap())
 }
 
-/// The file with the newest log entries. Only tests with mutants and with bit flips need it.
+/// The file with the newest log entries. The tests that damage the log or ignore its syncs need
+/// this name.
 pub fn log_file() -> &'static str {
     match backend() {
         Backend::Sled => "wal/db",
@@ -98,7 +100,8 @@ pub fn serve(mut command: Command, tree: &Path) -> Command {
         ])
         .arg(tree.join(DATA))
         .args(FLAGS)
-        // A disk image can be minutes old when the server starts on it.
+        // A disk image can be minutes old, so the server sees an outage when it starts. With these
+        // flags, it neither waits for its clock nor starts a grace period.
         .args(["--clock-sync-wait", "0s", "--outage-grace", "0s"])
         .args(["--log-backend", backend().name()])
         .stdin(Stdio::null())
@@ -138,7 +141,11 @@ pub fn check_recovery(path: &Path, oracle: &Oracle, more_flags: &[&str]) -> Reco
     };
     let _ = server.kill();
     let _ = server.wait();
-    if timeout.ended() { result } else { RecoveryResult::Failed("the server hangs".to_owned()) }
+    if timeout.ended_in_time() {
+        result
+    } else {
+        RecoveryResult::Failed("the server hangs".to_owned())
+    }
 }
 
 /// Waits until the server serves and returns its address, or `None` if it ends before.
@@ -172,7 +179,7 @@ impl ProcessTimeout {
         Self(sender, guard)
     }
 
-    fn ended(self) -> bool {
+    fn ended_in_time(self) -> bool {
         drop(self.0);
         self.1.join().unwrap()
     }

@@ -41,7 +41,8 @@ pub struct SystemCall {
     /// The return value. Errors are negative. `None` if the call never returned, or its value is
     /// unknown.
     pub returned: Option<i64>,
-    /// The return value may belong to another call, so the number of transferred bytes is unknown.
+    /// Whether the printed return value may belong to another call (see `mark_in_doubt`). Then the
+    /// number of transferred bytes is unknown.
     pub is_doubtful: bool,
 }
 
@@ -190,9 +191,10 @@ fn mark_in_doubt(calls: &mut [SystemCall], mut latest: Vec<LatestLine>, lines_of
 
 /// Whether the call in the last line of a killed thread belongs to another thread.
 ///
-/// Such a line repeats the call that `strace` read before. Or it is a mixture: the return value of
-/// that call appears as the call number, and its error flag as the first argument. The first
-/// argument is then 0 or 1. In this test, neither is a file or a connection of the server.
+/// Such a line has one of two forms. Either it repeats the call that `strace` read before. Or
+/// `strace` has misread the result of that call as a new call: the return value appears as the
+/// number of the system call, and the error flag as its first argument. This argument is then 0 or
+/// 1, and the descriptors 0 and 1 are never a data file or a connection of the server.
 fn belongs_to_another_thread(calls: &[SystemCall], number: usize) -> bool {
     let call = &calls[number];
     let before = number.checked_sub(1).map(|number| &calls[number]);

@@ -1,8 +1,8 @@
 //! Decodes the requests and answers in the bytes that passed through the server's sockets.
 //!
-//! The test uses the traffic instead of the clients' memory. An answer counts as soon as its bytes
-//! have left the server, even if the client never read them. Deliberately not here: what the
-//! answers imply for the state of the server (see `oracle`).
+//! The test uses this traffic, and not the results that the clients have seen. An answer counts as
+//! soon as its bytes have left the server, even if the client never read them. Deliberately not
+//! here: what the answers imply for the state of the server (see `oracle`).
 
 use std::collections::HashMap;
 
@@ -44,6 +44,7 @@ impl CompletedFrame {
 struct RecordedConnection {
     incoming: Vec<u8>,
     outgoing: Vec<u8>,
+    /// The items of each unanswered request, by correlation id.
     open: HashMap<u64, Vec<RequestItem>>,
 }
 

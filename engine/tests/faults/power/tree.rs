@@ -1,5 +1,5 @@
-//! A directory tree in memory. It is cheap to copy, changes page by page, and can be written to a
-//! folder as a disk image.
+//! A directory tree in memory. Copies share all pages that they have not changed, so they are
+//! cheap. A tree can be written to a folder as a disk image.
 //!
 //! Names and contents are separate, as on a real disk: a directory maps names to inode numbers. A
 //! file can therefore have data without a name, or a new name with old data. Pages of zeros are not

@@ -39,7 +39,7 @@ fn later(index: u64) -> LedgerPosition {
     LedgerPosition { index, time_ms: NOON + u64::from(DELAY_MS) + index }
 }
 
-fn group_terms() -> GroupSettings {
+fn settings() -> GroupSettings {
     let mut products = [ProductId(0); GROUP_PRODUCTS_MAX];
     products[0] = SHOES;
     let kinds = [EventKind::Reserved, EventKind::Confirmed, EventKind::Cancelled];
@@ -96,7 +96,7 @@ fn group_view() -> GroupView {
     GroupView {
         id: GROUP,
         name: orders(),
-        settings: group_terms(),
+        settings: settings(),
         cursor: 5,
         epoch: EPOCH,
         members: 1,
@@ -120,7 +120,7 @@ fn member_reply() -> MemberReply {
 /// the next one, and remove everything.
 pub(super) fn example_frames() -> Vec<(&'static str, Vec<u8>)> {
     let mut frames = reading();
-    frames.extend(keeping());
+    frames.extend(managing());
     frames
 }
 
@@ -130,7 +130,7 @@ fn reading() -> Vec<(&'static str, Vec<u8>)> {
     vec![
         (
             "put-group",
-            encode(FrameKind::PutGroup, 14, &[PutGroupItem::new(orders(), 4, &group_terms())]),
+            encode(FrameKind::PutGroup, 14, &[PutGroupItem::new(orders(), 4, &settings())]),
         ),
         (
             "put-group-reply",
@@ -184,7 +184,7 @@ fn retried() -> Answer {
     Answer::retried(at(14), 1, at(14).time_ms + u64::from(DELAY_MS))
 }
 
-fn keeping() -> Vec<(&'static str, Vec<u8>)> {
+fn managing() -> Vec<(&'static str, Vec<u8>)> {
     let fetch = FetchItem::new(member_item(), EPOCH)
         .starting_after(9, 0)
         .with_events_max(100)
@@ -423,7 +423,7 @@ fn one<T: request::RequestItem + Copy>(name: &str) -> T {
 #[test]
 fn consumer_requests_decode_to_their_values() {
     let item: PutGroupItem = one("put-group");
-    assert_eq!((item.name(), item.start_after(), item.settings()), (orders(), 4, group_terms()));
+    assert_eq!((item.name(), item.start_after(), item.settings()), (orders(), 4, settings()));
     assert_eq!(one::<QueryStreamItem>("query-stream").time_ms(), NOON + 5);
     let item: JoinOrSeekItem = one("join");
     assert_eq!((item.name(), item.member_or_sequence()), (orders(), MEMBER));

@@ -19,8 +19,8 @@ use zerocopy::FromBytes;
 
 use super::assert_truncated_is_rejected;
 
-/// Reads the body according to the kind of the frame, and calls the accessors of the items. All
-/// kinds that do not concern consumers have replies of [`Answer`]s.
+/// Reads the body according to the kind of the frame, and calls the accessors of the items. The
+/// body of any other kind is read as a list of [`Answer`]s.
 pub(super) fn read(kind: FrameKind, body: &[u8]) -> Result<(), DecodeError> {
     match kind {
         FrameKind::PutGroup => {

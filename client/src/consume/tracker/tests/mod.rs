@@ -221,7 +221,7 @@ fn a_failed_delivery_blocks_only_its_partition() {
 }
 
 #[test]
-fn an_event_to_redeliver_waits_if_an_earlier_event_fails() {
+fn a_redelivery_is_postponed_if_an_earlier_event_of_its_partition_fails() {
     let mut fixture = TrackerFixture::new();
     fixture.add_events(&[A, A]);
     fixture.fetch();

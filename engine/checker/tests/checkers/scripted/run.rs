@@ -85,6 +85,7 @@ impl ScriptedRun {
         self.log.now_ms += ms;
     }
 
+    /// The log step that appends this entry.
     pub(crate) fn append(entry: &LogEntry) -> LogStep {
         let hard_state = HardState { term: entry.term, vote: 1, commit: entry.index - 1 };
         LogStep {
@@ -95,6 +96,7 @@ impl ScriptedRun {
         }
     }
 
+    /// Reports that the disk of this node has synced the entry.
     pub(crate) fn durable(&mut self, node: u64, entry: &LogEntry) -> CheckResult {
         self.checkers.on_log_synced(node, &Self::append(entry))
     }
@@ -216,6 +218,7 @@ impl ScriptedRun {
             .shortage_answer(self.at())
     }
 
+    /// The tokens that a correct gate has for each product while no request is in flight.
     pub(crate) fn tokens(&self) -> Vec<(u64, u64)> {
         let products = self.log.ledger.products_from(ProductId(0));
         products
@@ -260,6 +263,7 @@ pub(crate) fn reserve(id: u128, product: u64, user: u64, quantity: u32) -> Recor
     ))
 }
 
+/// A reserve request with attempt 1, which only the log may decide.
 pub(crate) fn retry(id: u128, product: u64, user: u64, quantity: u32) -> RecordedRequest {
     let mut item = ReserveItem::new(ReservationId(id), ProductId(product), UserId(user), quantity);
     item.attempt = 1;

@@ -105,7 +105,8 @@ pub struct AckCommand {
     pub member_id: u64,
     /// The epoch in which the member learned its partitions.
     pub epoch: u64,
-    /// Mask of partitions. 0 = acknowledge the redriven dead letter with the sequence `upto`.
+    /// Bit mask of the acknowledged partitions. 0 = acknowledge the redriven dead letter with the
+    /// sequence `upto`.
     pub partitions: u64,
     /// The sequence of the last acknowledged event, or of the dead letter.
     pub upto: u64,

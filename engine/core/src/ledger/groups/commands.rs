@@ -4,12 +4,13 @@
 //! its id, which a put or a join returns. If a group is removed and created again, the new group
 //! has another id.
 //!
-//! Clients may repeat a command whose answer was lost. This has three visible effects: a failed
-//! delivery is counted twice, a redriven event moves to the end of the redrive queue, and a seek
-//! raises the epoch again.
+//! Clients may repeat a command whose answer was lost. Only three repetitions have a visible
+//! effect: a second nak counts the failed delivery twice, a second redrive moves the event to the
+//! end of the redrive queue, and a second seek raises the epoch again. A *seek* sets all cursors of
+//! a group.
 //!
-//! Deliberately not here: permissions, and the detection of silent members. The leader removes a
-//! silent member with the same command that the member itself would use.
+//! Deliberately not here: permissions, and session timeouts. When the session of a member times
+//! out, the leader proposes the same leave command that the member itself would send.
 
 use sluice_protocol::event::{EventKind, EventRecord, EventView, partition_of};
 use sluice_protocol::group::{GROUP_MUST_EXIST, GroupName, GroupSettings, GroupSettingsChange};
@@ -85,7 +86,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Some((id, old_settings)) => {
                 if old_settings != settings {
                     groups.get_mut(id).settings = settings;
-                    groups.update_limits_admission();
+                    groups.update_has_lag_limit();
                 }
                 id
             }
@@ -220,7 +221,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return Answer::done(self.at, 0);
         }
         // If the event is already parked, or is a removed dead letter, the nak changes nothing.
-        if group.is_dead_letter(sequence) {
+        if group.skips_as_dead_letter(sequence) {
             return dead_letter.map_or(Answer::done(self.at, 0), |dead_letter| {
                 Answer::parked(self.at, dead_letter.attempts)
             });

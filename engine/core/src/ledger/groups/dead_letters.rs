@@ -2,9 +2,9 @@
 //!
 //! A dead letter is parked until an operator redrives or drops it. Each redrive gets the next
 //! redrive number. A dead letter can be removed before the cursor of its partition has passed it.
-//! In this case the group remembers its sequence, because otherwise the event would be delivered
-//! again as a normal one. The group forgets the sequence when the cursors of all partitions have
-//! passed it, or after a seek.
+//! In this case the group remembers its sequence, because the event would otherwise look
+//! unacknowledged and be delivered again. The group forgets the sequence when the cursors of all
+//! partitions have passed it, or after a seek.
 //!
 //! Deliberately not here: when a delivery becomes a dead letter (`commands`).
 
@@ -105,7 +105,7 @@ impl DeadLetterQueue {
     }
 
     /// Whether the event is a dead letter, or a removed one whose sequence is still remembered.
-    pub(super) fn is_dead_letter(&self, sequence: u64) -> bool {
+    pub(super) fn skips_as_dead_letter(&self, sequence: u64) -> bool {
         self.dead_letters.contains_key(&sequence) || self.removed.contains(&sequence)
     }
 

@@ -1,9 +1,9 @@
 //! One consumer group: its partitions and members, its cursors, and its failed deliveries.
 //!
-//! Only acknowledgements and seeks move a cursor. Each partition remembers only its earliest event
-//! whose delivery failed. When this event is delivered again, the later events of the partition are
-//! delivered again too. A dead letter does not block its partition: a later acknowledgement moves
-//! the cursor past it.
+//! Only acknowledgements and seeks move a cursor. With a *seek*, an operator sets all cursors of
+//! the group. Each partition remembers only its earliest event whose delivery failed. When this
+//! event is delivered again, the later events of the partition are delivered again too. A dead
+//! letter does not block its partition: a later acknowledgement moves the cursor past it.
 //!
 //! Deliberately not here: the decision which requests are refused (`commands`), and the log.
 
@@ -178,7 +178,7 @@ impl ConsumerGroup {
     pub fn needs_event(&self, event: &EventRecord) -> bool {
         event.sequence() > self.cursor(partition_of(event.product()))
             && self.wants(event)
-            && !self.is_dead_letter(event.sequence())
+            && !self.skips_as_dead_letter(event.sequence())
     }
 
     /// Whether the group's settings select this event.
@@ -194,9 +194,10 @@ impl ConsumerGroup {
     }
 
     /// Whether the event is a dead letter, or a removed one that the group still remembers. The
-    /// group gets a dead letter again only after a redrive, and a removed one only after a seek.
-    pub fn is_dead_letter(&self, sequence: u64) -> bool {
-        self.dead_letters.is_dead_letter(sequence)
+    /// normal delivery skips such an event. The group receives a dead letter again only after a
+    /// redrive, and a removed one only after a seek.
+    pub fn skips_as_dead_letter(&self, sequence: u64) -> bool {
+        self.dead_letters.skips_as_dead_letter(sequence)
     }
 
     /// The first failed delivery of the partition, if there is one.
@@ -253,8 +254,8 @@ impl ConsumerGroup {
         lag_max != 0 && lag >= lag_max && self.wants_product(product)
     }
 
-    /// Mask of the partitions that the member has had without interruption since this epoch. Its
-    /// acknowledgements count only for these.
+    /// Bit mask of the partitions that the member has had without interruption since this epoch.
+    /// Its acknowledgements count only for these.
     pub(super) fn partitions_owned_since(&self, member: u64, epoch: u64) -> u64 {
         let was_received_later =
             |partition: &u32| self.partitions[*partition as usize].owned_since > epoch;

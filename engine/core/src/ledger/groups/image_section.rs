@@ -75,7 +75,7 @@ struct StoredDeadLetter {
     redrive: u64,
 }
 
-/// The upper limits for values in a group, from the image header.
+/// Values from the image header that limit the sequences and times in a group.
 #[derive(Clone, Copy)]
 pub(in crate::ledger) struct ImageBounds {
     /// The sequence of the last event.
@@ -131,7 +131,7 @@ impl ConsumerGroups {
             }
             self.rows.push(Arc::new(group));
         }
-        self.update_limits_admission();
+        self.update_has_lag_limit();
         Ok(())
     }
 }
@@ -256,7 +256,7 @@ impl ArchivedStoredGroup {
             let is_next = group.failing.last_key_value().is_none_or(|(last, _)| *last < partition);
             let is_unacknowledged = (partition as usize) < PARTITION_COUNT
                 && (group.cursor(partition) + 1..=bounds.sequence).contains(&failing.sequence)
-                && !group.is_dead_letter(failing.sequence);
+                && !group.skips_as_dead_letter(failing.sequence);
             if !is_next
                 || !is_unacknowledged
                 || failing.attempts == 0
@@ -291,7 +291,8 @@ impl ArchivedStoredDeadLetter {
 }
 
 impl ConsumerGroup {
-    /// Whether members that joined and left could have led to this assignment of the partitions.
+    /// Whether a sequence of joins and leaves can produce these members and this assignment of the
+    /// partitions.
     fn has_valid_assignment(&self) -> bool {
         let members = &self.members;
         let partition_counts =

@@ -37,7 +37,8 @@ pub use group::{ConsumerGroup, FailingDelivery, GroupMemberView};
 pub(super) use image_section::{ArchivedGroupSection, ImageBounds};
 
 /// Maximum number of dead letters in a group, including the removed ones that it still remembers.
-/// If a group has this many, further failed deliveries are retried instead.
+/// While a group has this many, no further event becomes a dead letter. A failing event is then
+/// retried even after its last attempt.
 pub const DEAD_LETTERS_MAX: usize = 10_000;
 
 /// All groups, in the order of their ids.
@@ -47,8 +48,9 @@ pub struct ConsumerGroups {
     /// The last assigned id. No id is assigned twice.
     last_id: u32,
     version: u64,
-    /// Whether any group can make new reservations wait.
-    limits_admission: bool,
+    /// Whether any group has a lag limit (`admission_lag_max`). If none has, a reservation need not
+    /// check the groups.
+    has_lag_limit: bool,
 }
 
 impl ConsumerGroups {
@@ -82,7 +84,7 @@ impl ConsumerGroups {
     /// `sequence` is the sequence of the last event in the stream.
     #[inline]
     pub(super) fn any_exceeds_lag_limit(&self, product: ProductId, sequence: u64) -> bool {
-        self.limits_admission && self.iter().any(|group| group.exceeds_lag_limit(product, sequence))
+        self.has_lag_limit && self.iter().any(|group| group.exceeds_lag_limit(product, sequence))
     }
 
     /// The sequence up to which no group needs the events. `last` is the sequence of the last event
@@ -95,7 +97,8 @@ impl ConsumerGroups {
         last_processed.min().unwrap_or(last)
     }
 
-    /// The id of the first group that selects the product, and has not acknowledged this event.
+    /// The id of the first group that selects the product, and has not acknowledged the product's
+    /// event with this sequence.
     pub(super) fn first_without_ack(&self, product: ProductId, sequence: u64) -> Option<u32> {
         let mut groups = self.iter().filter(|group| group.wants_product(product));
         groups.find(|group| group.cursor(partition_of(product)) < sequence).map(|group| group.id())
@@ -122,18 +125,17 @@ impl ConsumerGroups {
         self.version += 1;
         self.last_id = group.id();
         self.rows.push(Arc::new(group));
-        self.update_limits_admission();
+        self.update_has_lag_limit();
     }
 
     fn remove(&mut self, id: u32) {
         self.version += 1;
         self.rows.retain(|group| group.id() != id);
-        self.update_limits_admission();
+        self.update_has_lag_limit();
     }
 
     /// Call it after the settings of any group have changed, or a group was added or removed.
-    fn update_limits_admission(&mut self) {
-        self.limits_admission =
-            self.rows.iter().any(|group| group.settings().admission_lag_max != 0);
+    fn update_has_lag_limit(&mut self) {
+        self.has_lag_limit = self.rows.iter().any(|group| group.settings().admission_lag_max != 0);
     }
 }

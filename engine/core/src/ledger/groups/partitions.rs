@@ -26,7 +26,7 @@ pub(super) struct GroupPartition {
     /// The member that owns the partition, or [`NO_OWNER`].
     pub(super) owner: u64,
     /// The epoch at which the owner received the partition. Acknowledgements with an earlier epoch
-    /// are refused, because their sender does not know about later reassignments.
+    /// are refused, because the member sent them before it received the partition this time.
     pub(super) owned_since: u64,
 }
 

@@ -54,7 +54,7 @@ impl MessageParts {
         }
     }
 
-    /// Overwrites small values that are located before all large ones.
+    /// Overwrites bytes at this offset of the message. They must come before the first large value.
     pub(super) fn replace(&mut self, offset: usize, bytes: &[u8]) {
         self.small[offset..offset + bytes.len()].copy_from_slice(bytes);
     }

@@ -35,11 +35,11 @@ pub struct PeerIdentity {
     pub cluster: ClusterId,
     /// The node id, never 0.
     pub node: u64,
-    /// A random number that is drawn when the data directory is created. It reveals that a disk was
-    /// wiped.
+    /// A random number that is drawn when the data directory is created. If it changes, the peers
+    /// know that the disk was wiped.
     pub incarnation: u64,
-    /// How often the data directory was opened. It is stored before the first message is sent, and
-    /// reveals older copies of a disk.
+    /// How often the data directory was opened. It is stored before the first message is sent. If a
+    /// peer has seen a higher number before, it knows that this disk is an older copy.
     pub boot: u64,
     /// A random number that is drawn when the process starts. It distinguishes two processes with
     /// copies of the same directory.
@@ -70,8 +70,8 @@ pub enum PeerMessage {
         /// The nonce of the receiver's process.
         nonce: u64,
     },
-    /// The sender does not know the receiver's process, from which it has received a message. The
-    /// receiver should answer with a hello.
+    /// Answers a message from a process that the sender does not know. This process should now send
+    /// its hello.
     IdentityRequest {
         /// The nonce of the receiver's process.
         nonce: u64,
@@ -139,14 +139,14 @@ pub enum PeerMessage {
 /// What a node knows about the time. All numbers are milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockReport {
-    /// The value from the request. The receiver uses it to measure the round trip.
+    /// A copy of `asked_ms` of the request. The node that asked uses it to measure the round trip.
     pub asked_ms: u64,
     /// The system clock of the sender.
     pub system_ms: u64,
     /// The latest value of the ledger clock at which the cluster could commit. 0 if the sender
     /// knows none.
     pub anchor_ms: u64,
-    /// The time that has passed since then, by monotonic clocks.
+    /// The time that has passed since `anchor_ms`, measured with monotonic clocks.
     pub anchor_age_ms: u64,
     /// Whether the sender has the disk space to accept reservations as the leader.
     pub can_sell: bool,

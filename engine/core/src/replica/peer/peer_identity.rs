@@ -3,8 +3,8 @@
 //!
 //! For each peer, this node remembers the latest process, the highest term in its messages, the
 //! time of its last message, and the highest index that it has acknowledged. This node keeps this
-//! information in memory only. Together with the incarnations in the membership, it detects removed
-//! nodes, wiped disks, older copies of a disk, and two processes with copies of the same disk.
+//! information in memory only. With this information and the membership, it detects removed nodes,
+//! wiped disks, older copies of a disk, and two processes with copies of the same disk.
 //!
 //! A restarted node no longer has this information. So if all other nodes have restarted, they
 //! accept a peer whose disk was restored from an older copy. Entries that this peer had
@@ -22,6 +22,7 @@ use crate::replica::ticks::ELECTION_TICKS;
 /// What this node knows about a peer.
 #[derive(Clone, Copy, Debug, Default)]
 struct KnownPeer {
+    /// The number of starts and the nonce of its latest process. 0 if no process is known.
     boot: u64,
     nonce: u64,
     /// The highest term in its messages. The peer has stored this term.

@@ -5,8 +5,8 @@
 //! and entries that could not be applied. Raft panics on some of these, and others would be written
 //! to the log and make it unreadable.
 //!
-//! Deliberately not here: checks that depend on the receiver's own log (`receive`). A possible
-//! value can still be wrong, and no check here detects this.
+//! Deliberately not here: checks that depend on the receiver's own log (`receive`). A value that
+//! passes these checks can still be false, and no check here detects this.
 
 use raft::prelude::{Entry, EntryType, Message, MessageType};
 use thiserror::Error;
@@ -61,8 +61,8 @@ pub enum Rejection {
         /// What is wrong with its data.
         error: EntryError,
     },
-    /// The term is too far ahead of the receiver's term. Terms rise by one with each election, so
-    /// this is impossible.
+    /// The term is too far ahead of the receiver's term. Terms rise only by one with each election,
+    /// so a correct replica cannot have reached this term.
     #[error("term {term} is impossible: this node is in term {own}")]
     TermLeap {
         /// The term of the message.
@@ -245,8 +245,8 @@ fn check_raft(message: &Message) -> Result<(), Rejection> {
     }
 }
 
-/// Checks that the entries follow the one that the message names, that their terms do not decrease,
-/// and that each entry can be applied.
+/// Checks that the entries directly follow `message.index`, that their terms do not decrease, and
+/// that each entry can be applied.
 fn check_entries(message: &Message) -> Result<(), Rejection> {
     let (mut index, mut term) = (message.index, message.log_term);
     for entry in &message.entries {

@@ -42,7 +42,7 @@ const HEADER_LEN: usize = 64;
 
 /// The encoded size of an entry without its data.
 const ENTRY_LEN_MIN: usize = 8 + 8 + 1 + 4;
-/// The smallest size that Raft assumes for an entry: two tags, a term and an index.
+/// The smallest size that Raft counts for an entry: term and index, each with a protobuf tag.
 const ENTRY_COUNTED_MIN: usize = 4;
 
 /// The size of a Raft message without its entries, rounded up.
@@ -189,7 +189,7 @@ impl Envelope {
 }
 
 impl PeerMessage {
-    /// The capacity for all small values, rounded up.
+    /// The size of all values that are copied into the message's own buffer, rounded up.
     fn small_len(&self) -> usize {
         let small = |bytes: &Bytes| if bytes.len() < SHARED_BYTES_MIN { bytes.len() } else { 0 };
         match self {

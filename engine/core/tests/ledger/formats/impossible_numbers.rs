@@ -1,4 +1,5 @@
-//! Tests images of consumer groups whose checksum is correct, but whose numbers no command writes.
+//! Tests images of consumer groups whose checksum is correct, but that contain numbers that no
+//! sequence of commands can produce.
 
 use sluice_core::ledger::ImageError;
 use sluice_protocol::ProductId;
@@ -7,7 +8,7 @@ use sluice_protocol::event::partition_of;
 use super::ledger_with_groups;
 use crate::ledger_support::{fix_checksum, group_name, load, sections};
 
-/// The bytes of `numbers` as an archive contains them.
+/// The bytes of `numbers` as they are stored in an image.
 fn bytes(numbers: &[u64]) -> Vec<u8> {
     numbers.iter().flat_map(|number| number.to_le_bytes()).collect()
 }
@@ -32,10 +33,12 @@ fn numbers_that_no_command_writes_are_refused() {
     }
 }
 
-/// Bytes of the group's section, and replacements for them that no command writes.
+/// A list of cases. Each has bytes that occur in the group's section of the image, and impossible
+/// values with which the test overwrites them.
 type ImpossibleNumbers = Vec<(Vec<u8>, Vec<Vec<u8>>)>;
 
-/// Members 5 and 7 joined at epochs 1 and 4.
+/// Impossible partitions, members, names and settings. In the valid image, members 5 and 7 have
+/// joined at epochs 1 and 4, and the last event has sequence 10.
 fn impossible_memberships() -> ImpossibleNumbers {
     let partition = |cursor, owner, since| bytes(&[cursor, owner, since]);
     let settings = |retry_ms: u32, retry_ms_max: u32, session_ms: u32| {
@@ -83,6 +86,9 @@ fn impossible_memberships() -> ImpossibleNumbers {
     ]
 }
 
+/// Impossible failed deliveries and dead letters. In the valid image, ledger time is 1004. The
+/// delivery of event 7 has failed once, and is retried at 2004. Event 1 is acknowledged, and events
+/// 3, 4 and 5 were parked.
 fn impossible_failed_deliveries() -> ImpossibleNumbers {
     let failing = |partition: u32, sequence: u64, attempts: u32, retry_ms: u64| {
         [

@@ -12,6 +12,16 @@
 //! ```
 //!
 //! Partitions are written as `all`, as `none`, or as products whose partitions are meant: `p1,p2`.
+//! An ack with `none` acknowledges a redriven dead letter. Answers show partitions as a hexadecimal
+//! bit mask.
+//!
+//! In `group`, `after` is the sequence after which the group starts, and `kinds` is a bit mask of
+//! event kinds. `retry` and `longest` are the first and the longest retry delay. `cancel` is the
+//! reason with which a dead letter cancels its reservation. `required` is the lag at which reserve
+//! requests get `Queueing`. With `keep`, settings that are not named stay as they are.
+//!
+//! In `nak`, `dead` marks the failure as permanent. `Retried 1 at 5100` gives the number of failed
+//! attempts and the time of the next one. `Parked 2` gives the number of failed attempts.
 
 use sluice_core::ledger::command::{
     AckCommand, CommandBatch, ConsumerGroupCommand, GroupById, GroupByName, NakCommand,
@@ -214,7 +224,7 @@ fn read_group(observed: &ObservedLedger, group: &ConsumerGroup, words: &[&str]) 
         }),
         "dead-letters" => sequences(group.dead_letters_from(0)),
         "redrives" => sequences(group.redriven_after(at(2), u64::MAX)),
-        "is-dead-letter" => group.is_dead_letter(at(2)).to_string(),
+        "is-dead-letter" => group.skips_as_dead_letter(at(2)).to_string(),
         _ => {
             let event: &EventRecord = &observed.events[at(2) as usize - 1];
             group.wants(event).to_string()

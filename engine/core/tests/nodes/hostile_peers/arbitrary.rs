@@ -28,7 +28,8 @@ use crate::support::{START_MS, TestDisk, TestNode, to_file};
 /// Log stores reject larger terms and indexes as damaged.
 const STORED_MAX: u64 = u64::MAX / 2;
 
-/// A number in a message. It is either absolute, or an offset from a value that the receiver uses.
+/// A number in a message. It is either absolute, or an offset from the receiver's current term,
+/// last index or commit index.
 #[derive(Clone, Copy, Debug)]
 enum Number {
     Plain(u64),
@@ -37,12 +38,17 @@ enum Number {
     Commit(i64),
 }
 
+/// The data of a log entry.
 #[derive(Clone, Copy, Debug)]
 enum Data {
     Nothing,
+    /// A time entry with this time.
     Time(u64),
+    /// Creates this product, and reserves this quantity.
     Sale(u64, u32),
+    /// A membership change for this node: 0 adds a voter, 1 removes it, 2 adds a learner.
     Change(u64, u8),
+    /// A membership change that adds the first node and removes the second one.
     Joint(u64, u64),
     Garbage,
 }

@@ -1,7 +1,7 @@
 //! Tests fetches of events that are no longer in memory, and must be read from the event files.
 //!
-//! The tests replace the event files: they keep the events that a node has delivered, and answer
-//! reads from them.
+//! The tests use no real files. They keep the events that a node has delivered, and use them to
+//! answer the node's file reads.
 
 use std::sync::Arc;
 

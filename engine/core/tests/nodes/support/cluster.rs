@@ -58,6 +58,9 @@ impl TestCluster {
         (cluster, leader, slow, disk)
     }
 
+    /// Starts the voters 1 to `size`. Node `n` has the incarnation `n + 100`, which a test must
+    /// pass again when it restarts the node. With `u64::MAX` as `snapshot_every_bytes`, the size of
+    /// the log never causes a snapshot.
     pub(crate) fn new(size: u64, snapshot_every_bytes: u64) -> Self {
         let voters: Vec<u64> = (1..=size).collect();
         let incarnations = voters.iter().map(|node| (*node, node + 100)).collect();
@@ -151,7 +154,9 @@ impl TestCluster {
         }
     }
 
-    /// Returns an old chunk that must arrive directly after this message.
+    /// Remembers the first chunk of each transfer. If `injects_stray_chunks` is set and this is
+    /// Raft's snapshot message, returns a chunk of an older snapshot, to be delivered directly
+    /// after it.
     fn next_stray_chunk(&mut self, message: &Envelope) -> Option<Envelope> {
         match &message.body {
             PeerMessage::SnapshotChunk(chunk) if chunk.offset == 0 => {

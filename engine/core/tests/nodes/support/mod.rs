@@ -37,9 +37,9 @@ pub(crate) struct TestDisk {
     pub(crate) hard_state: HardState,
     pub(crate) entries: Vec<LogEntry>,
     pub(crate) snapshot: Option<(SnapshotMeta, Vec<Vec<u8>>)>,
-    /// A snapshot received from a peer, in the same form as `snapshot`. `log_reset_index` is the
-    /// index to which the log was last reset.
+    /// A snapshot received from a peer. It replaces `snapshot` when the log is reset.
     pub(crate) received_snapshot: Option<(SnapshotMeta, Vec<Vec<u8>>)>,
+    /// The index to which the log was last reset, or 0.
     pub(crate) log_reset_index: u64,
     pub(crate) boots: u64,
 }
@@ -72,6 +72,7 @@ pub(crate) struct TestNode {
     pub(crate) pending_log_steps: Vec<(u64, LogStep)>,
     pub(crate) replies: Vec<FrameReply>,
     pub(crate) now: Moment,
+    /// For each proposed entry: the number of its commands, and its size in bytes.
     pub(crate) proposed_sizes: Vec<(usize, usize)>,
     /// Whether saving a snapshot fails, and how many snapshots the replica has requested.
     pub(crate) snapshots_fail: bool,
@@ -369,7 +370,7 @@ impl TestNode {
         }
     }
 
-    /// Lets time pass while the node is suspended.
+    /// Moves both clocks forward without running the node.
     pub(crate) fn pass_ms(&mut self, ms: u64) {
         self.now.mono_ms += ms;
         self.now.system_ms += ms;

@@ -1,5 +1,6 @@
-//! The driver that uses epoll. It is level-triggered: a socket is reported until it is empty. So
-//! the net thread reads once in each turn, and no client can keep it from the others.
+//! The driver that uses epoll. It is level-triggered: each wait reports a socket again until all
+//! its input is read. So the net thread needs to read each socket only once in a turn, and one
+//! client cannot prevent it from serving the others.
 
 use std::collections::{HashSet, VecDeque};
 use std::io;
@@ -22,7 +23,8 @@ const EVENTS_MAX: usize = 256;
 /// The id of the descriptor for wake signals.
 const WAKE: u64 = u64::MAX;
 
-/// The driver of one net thread. It never takes input itself.
+/// The driver of one net thread. It only reports that a socket is readable, and never reads from
+/// the socket itself.
 #[derive(Debug)]
 pub(super) struct EpollDriver {
     epoll: OwnedFd,
@@ -68,7 +70,8 @@ impl SocketDriver for EpollDriver {
     }
 
     fn close(&mut self, id: u64, socket: ClientSocket) {
-        // Closing alone is not enough, because a child process may have a copy of the descriptor.
+        // A child process may have a copy of the descriptor. Then closing the socket would not
+        // remove it from epoll, so it is removed explicitly.
         if self.added.remove(&id) {
             epoll::delete(&self.epoll, &socket.stream).expect("the socket was added");
         }

@@ -34,7 +34,8 @@ pub(super) enum InputMode {
     /// The input stays in the kernel.
     #[default]
     Paused,
-    /// The driver only reports [`SocketEvent::Readable`]. So the caller decides how much it takes.
+    /// The driver only reports [`SocketEvent::Readable`]. The net thread then reads or accepts
+    /// itself, so it controls the amount.
     Notify,
     /// The driver may take the input itself, and report it as [`SocketEvent::Received`] or
     /// [`SocketEvent::Accepted`]. Such events can still follow after the mode has changed.
@@ -64,7 +65,8 @@ pub(super) enum SocketEvent<'a> {
     Failed(u64),
 }
 
-/// The socket of a client. It counts as open until it is dropped, because it needs a descriptor.
+/// The socket of a client. The connection counts as open until this value is dropped, because the
+/// socket occupies a file descriptor until then.
 #[derive(Debug)]
 pub(super) struct ClientSocket {
     pub(super) stream: TcpStream,
@@ -106,7 +108,8 @@ pub(super) trait SocketDriver: Send {
     /// Closes a socket. Some events for its id may still follow.
     fn close(&mut self, id: u64, socket: ClientSocket);
 
-    /// Sends as many bytes as each socket accepts now. Appends one result for each item.
+    /// Sends as many bytes as each socket accepts now. Appends one result to `results` for each
+    /// element of `sends`.
     fn send_all(&mut self, sends: &[OutgoingBytes<'_>], results: &mut Vec<io::Result<usize>>);
 
     /// Sleeps until there is an event or a wake signal, or until the timeout has passed.

@@ -35,9 +35,11 @@ const BUFFERS: usize = 256;
 const BUFFER_LEN: usize = 8192;
 const BUFFER_GROUP: u16 = 0;
 
-/// The low bits of the user data of an operation say what it is. The high bits are the id of its
-/// socket, or the position of a send.
+/// Each operation has 64 bits of user data, which the kernel returns with its completion. This many
+/// low bits contain the kind of the operation. The high bits contain the id of its socket or, for a
+/// send, its position in the list of results.
 const KIND_BITS: u32 = 3;
+/// The kind of a send. The kinds 0 to 3 are those of `RingOperation`.
 const SEND: u64 = 4;
 /// The user data of wake signals and cancellations. Their completions only end a wait.
 const IGNORED: u64 = 5;
@@ -87,7 +89,8 @@ struct BufferEntry {
     tail: AtomicU16,
 }
 
-/// The circular list of free buffers. It must start at a page, and pages have up to 64 KiB.
+/// The circular list of free buffers. It must be aligned to a memory page, and a page has up to 64
+/// KiB.
 #[repr(C, align(65536))]
 struct BufferList([BufferEntry; BUFFERS]);
 
@@ -95,7 +98,7 @@ struct BufferList([BufferEntry; BUFFERS]);
 /// calling thread may use it.
 pub(super) struct Ring {
     uring: IoUring,
-    /// These two are freed only after the kernel has released them.
+    /// `free_list` and `buffers` are freed only after the kernel has stopped using them.
     free_list: ManuallyDrop<Box<BufferList>>,
     buffers: ManuallyDrop<Box<[UnsafeCell<[u8; BUFFER_LEN]>]>>,
     completions: VecDeque<RingCompletion>,
@@ -139,7 +142,8 @@ impl Ring {
         self.uring.submitter().register_enable_rings().expect("the ring is enabled only once");
     }
 
-    /// Returns a function that ends [`Self::wait`], with a message from a second ring.
+    /// Returns a function that ends [`Self::wait`]. The function has its own small ring, from which
+    /// it sends a message to this ring.
     pub(super) fn wake_signal(&self) -> io::Result<WakeSignal> {
         // SAFETY: `self` keeps the descriptor open while it is borrowed.
         let target = unsafe { BorrowedFd::borrow_raw(self.uring.as_raw_fd()) };
@@ -176,7 +180,7 @@ impl Ring {
     }
 
     /// Sends as many bytes as each socket accepts now, with one system call for each full
-    /// submission queue. Appends one result for each item.
+    /// submission queue. Appends one result to `results` for each element of `sends`.
     pub(super) fn send_all(
         &mut self,
         sends: &[OutgoingBytes<'_>],
@@ -197,7 +201,8 @@ impl Ring {
                 // panic cannot end the borrow earlier, because of `abort_guard`.
                 unsafe { self.push(&entry.user_data(position << KIND_BITS | SEND)) };
             }
-            // The sends do not wait for their sockets, so they complete within the first call.
+            // The sends do not wait for their sockets, so they complete during the system call that
+            // submits them. So this first call waits for no completion.
             let mut wanted = 0;
             while pending > 0 {
                 check_enter(self.uring.submit_and_wait(std::mem::replace(&mut wanted, 1)));
@@ -256,7 +261,8 @@ impl Ring {
         entries[0].tail.store(tail.wrapping_add(1), Ordering::Release);
     }
 
-    /// Passes all queued operations to the kernel. No send may be among them.
+    /// Passes all queued operations to the kernel. None of them may be a send, because this
+    /// function would discard its result.
     fn submit(&mut self) {
         submit_queued(&mut self.uring, |entry| self.completions.extend(to_completion(entry)));
     }
@@ -283,7 +289,8 @@ impl Drop for Ring {
     }
 }
 
-/// Ends the process if it is dropped. Its owner forgets it unless there is a panic.
+/// Ends the process if it is dropped. Its owner normally passes it to `mem::forget`, so only a
+/// panic drops it.
 struct AbortOnUnwind;
 
 impl Drop for AbortOnUnwind {

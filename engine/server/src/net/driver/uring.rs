@@ -2,7 +2,7 @@
 //! another one sends all replies.
 //!
 //! A socket has at most one operation for its input. The next one starts only after the last
-//! completion of the previous one. So its bytes stay in order when the input mode changes.
+//! completion of the previous one. So the received bytes stay in order when the input mode changes.
 //!
 //! Deliberately not here: the memory that is shared with the kernel (`ring`).
 
@@ -29,7 +29,8 @@ pub(super) struct UringDriver {
     sockets: HashMap<u64, WatchedSocket>,
     /// The sockets whose operations may not match their interest. The next wait corrects this.
     outdated: Vec<u64>,
-    /// The sockets that become outdated at a later time, in the order of these times.
+    /// Half-closed sockets whose next poll is delayed. Each has the time at which it moves to
+    /// `outdated`, and the earliest is first.
     delayed: VecDeque<(Instant, u64)>,
 }
 
@@ -124,7 +125,8 @@ impl SocketDriver for UringDriver {
         while let Some((_, id)) = self.delayed.pop_front_if(|(time, _)| *time <= now) {
             self.outdated.push(id);
         }
-        // Sockets that have found no free buffer are served in the order in which they failed.
+        // A receive fails if no buffer is free. Such receives are started again in the order in
+        // which they failed.
         let mut outdated = std::mem::take(&mut self.outdated);
         outdated.drain(..).for_each(|id| self.update_operations(id));
         self.outdated = outdated;
@@ -160,7 +162,8 @@ impl SocketDriver for UringDriver {
 }
 
 impl Drop for UringDriver {
-    /// Ends all operations. The kernel would do this only later, and keep the sockets open so long.
+    /// Ends all operations. Otherwise the kernel would end them some time after the ring is closed,
+    /// and the sockets would stay open until then.
     fn drop(&mut self) {
         for (id, socket) in &mut self.sockets {
             socket.interest = SocketInterest::default();

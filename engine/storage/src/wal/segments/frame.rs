@@ -2,9 +2,9 @@
 //!
 //! A frame starts at a page boundary and does not share its pages with other frames. So an
 //! acknowledged page is never written again, not even with the same bytes. The pages of a segment
-//! are zero until a frame is written to them. If a power failure interrupts a write, at least one
-//! sector is still zero that would not be zero in the complete frame. This distinguishes an
-//! interrupted write from a bit flip in a complete frame.
+//! are zero until a frame is written to them. The header records how many sectors of the complete
+//! frame contain only zeros. If a power failure interrupts the write, more sectors are zero. This
+//! distinguishes an interrupted (*torn*) write from a bit flip in a complete frame.
 //!
 //! Deliberately not here: how the store handles an incomplete frame (`replay`).
 
@@ -77,7 +77,8 @@ const _: () = assert!(ENTRY_HEADER_LEN == 16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FramePosition {
     /// The salt of the log: a random number that was chosen when the log was created. The checksum
-    /// covers it, so a client cannot send data that looks like a valid frame.
+    /// of the header covers it. Clients do not know the salt, so data that they send cannot look
+    /// like a valid frame.
     pub salt: u64,
     /// The number of the segment.
     pub segment: u64,
@@ -432,8 +433,9 @@ mod tests {
         let (mut valid, _) = frame(&entries);
         update_checksums(&mut valid);
         assert!(matches!(decode(&valid, &POSITION), DecodedFrame::Complete(_)));
-        // The number of zero sectors, a reserved byte of the header, a reserved byte of an entry,
-        // and a commit index beyond the end.
+        // The changed bytes are, in this order: the number of zero sectors, a reserved byte of the
+        // header, a reserved byte of an entry, and the highest byte of the commit index, which is
+        // then beyond the end of the log.
         for at in [24, 5, HEADER_LEN + 13, 96 + 7] {
             let mut bytes = valid.clone();
             bytes[at] ^= 1;

@@ -43,13 +43,14 @@ pub const FRAME_LEN_MAX: usize = 1 << 20;
 pub(super) const STORE_DIR: &str = "segments";
 const STORE_DIR_TEMP: &str = "segments.tmp";
 
-/// The settings of a [`SegmentStore`]. Servers always use [`Self::DEFAULT`]. The simulator uses
-/// short segments, so that a run creates and deletes many of them, and no thread.
+/// The settings of a [`SegmentStore`]. Servers always use [`Self::DEFAULT`]. The simulator uses no
+/// separate thread. It also uses short segments, so that a run creates and deletes many of them.
 #[derive(Clone, Copy, Debug)]
 pub struct SegmentOptions {
-    /// Length of the first segment, in bytes. It is a power of two, and holds the longest entry.
-    /// Each further segment is twice as long as the previous one, if there is enough disk space. So
-    /// a test installation needs little space, and a busy server has few files.
+    /// Length of the first segment, in bytes. It is a power of two, and large enough for a frame
+    /// with the longest entry. Each further segment is twice as long as the previous one, if there
+    /// is enough disk space. So a test installation needs little space, and a busy server has few
+    /// files.
     pub len_min: u64,
     /// Maximum length of a segment, in bytes. It is a power of two.
     pub len_max: u64,
@@ -269,8 +270,9 @@ impl SegmentStore {
             .measure(|| write_durably(&current.file, buffer, *offset, points, buffer.len() / 2))
             .map_err(|e| StoreError::from_io(&current.path, "writing and syncing the log", e))?;
         self.offset += self.buffer.len() as u64;
+        // Three quarters of the segment are used, so the next one will soon be needed.
         if self.offset > self.current.len / 4 * 3 {
-            self.allocator.hurry();
+            self.allocator.mark_urgent();
         }
         self.segments.back_mut().expect("the list contains the current segment").add(entries);
         let last_term = entries.last().map_or(self.common.mark.term, |entry| entry.term);

@@ -49,15 +49,17 @@ impl UsedSegment {
 pub(super) struct Replay {
     salt: u64,
     sync_mark: SyncMark,
-    /// Whether the frame that the sync mark describes was found, or was deleted with its segment.
+    /// True if the frame that the sync mark describes was found. Also true if that frame cannot be
+    /// compared, because it is older than the first existing segment.
     sync_mark_found: bool,
     /// The state of the log after the last frame.
     state: LogState,
     /// The checksum of the last frame.
     last_crc: u32,
     entries: Vec<LogEntry>,
-    /// The last index in the segments that were already deleted. It is set only as long as no frame
-    /// with entries was found. [`Replay::finish`] checks that a snapshot replaces these entries.
+    /// The last index in the segments that were already deleted. It is needed only if the first
+    /// existing segment starts with frames without entries, such as votes. The first frame with
+    /// entries clears it. [`Replay::finish`] checks that a snapshot covers the deleted entries.
     removed_up_to: Option<u64>,
     segments: Vec<UsedSegment>,
     /// The segment and the offset for the next frame.
@@ -294,8 +296,8 @@ fn torn_len(bytes: &[u8], position: &FramePosition) -> Result<usize, LogCheckErr
             position.offset
         ));
     }
-    // A later frame proves that the missing one was durable, because each frame is synced before
-    // the next one is written.
+    // Each frame is synced before the next one is written. So if the header of a later frame
+    // exists, the frame at `position` was once complete, and the disk has lost it.
     for at in (PAGE_LEN..changed_len).step_by(PAGE_LEN) {
         let later_position = FramePosition { offset: position.offset + at as u64, ..*position };
         if let Some(step) = frame::peek_step(&bytes[at..], &later_position) {

@@ -2,8 +2,8 @@
 //! the log needs it, and removes segments whose entries are all in a snapshot. Both operations take
 //! a long time, and the log must not wait for them.
 //!
-//! The zeros and the log share the disk. So the thread pauses between its syncs, until the log is
-//! about to need the segment.
+//! Writing the zeros can delay the syncs of the log, because both use the same disk. So the thread
+//! pauses after each of its syncs. It stops pausing when the log is about to need the segment.
 //!
 //! Deliberately not here: the decision which segments are created or removed.
 
@@ -103,8 +103,8 @@ impl SegmentAllocator {
         self.send(AllocatorJob::Allocate(number))
     }
 
-    /// Ends the pauses in the creation of the requested segment.
-    pub(super) fn hurry(&self) {
+    /// Tells the thread to finish the requested segment without further pauses.
+    pub(super) fn mark_urgent(&self) {
         self.is_urgent.store(true, Ordering::Relaxed);
     }
 
@@ -126,7 +126,7 @@ impl SegmentAllocator {
     }
 
     fn next_allocated(&self) -> Result<LogSegment, StoreError> {
-        self.hurry();
+        self.mark_urgent();
         self.allocated.recv().unwrap_or_else(|_| Err(self.thread_ended()))
     }
 
@@ -153,7 +153,7 @@ impl Drop for SegmentAllocator {
         // The thread must have ended before this function returns. After the store is dropped,
         // nothing may write to its directory.
         self.jobs = None;
-        self.hurry();
+        self.mark_urgent();
         if let Some(thread) = self.thread.take() {
             let _: Result<(), _> = thread.join();
         }

@@ -23,9 +23,9 @@ use crate::files::sync_dir;
 /// The format version that this build writes.
 pub(super) const FORMAT: u16 = 1;
 
-/// How many bytes of zeros one call writes while a segment is created. The page cache keeps the
-/// bytes of one write together. The larger such a unit is, the more processor time each later sync
-/// of one of its pages needs.
+/// How many bytes of zeros one call writes while a segment is created. The kernel's page cache
+/// manages the pages of one write as a unit. The larger this unit is, the more processor time a
+/// later sync of a frame in it needs. So the writes are small.
 const ZERO_WRITE_BYTES: usize = 32 * 1024;
 
 /// How many bytes of zeros are written between two syncs. A sync of the log may have to wait for
@@ -65,8 +65,9 @@ pub(super) struct LogSegment {
 }
 
 /// Returns the length of a segment, given its number and the free bytes on the disk. A segment that
-/// is longer than the minimum uses at most a quarter of the free space. Otherwise the log could use
-/// up the space that is kept free for confirms and cancels.
+/// is longer than the minimum uses at most a quarter of the free space. When the disk is nearly
+/// full, the node stops new reservations so that space remains for confirms and cancels. A long
+/// segment could use up this space.
 fn segment_len(number: u64, free: u64, options: SegmentOptions) -> u64 {
     let doublings = u32::try_from(number - 1)
         .unwrap_or(u32::MAX)
@@ -245,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn segments_are_shorter_where_little_is_free() {
+    fn segments_are_shorter_if_little_disk_space_is_free() {
         let mib = |free_mib: u64| segment_len(9, free_mib << 20, OPTIONS) >> 20;
         assert_eq!([256, 255, 64, 63, 16, 15, 0].map(mib), [64, 32, 16, 8, 4, 4, 4]);
     }
