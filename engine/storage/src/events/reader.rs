@@ -4,7 +4,6 @@
 //! A reader looks up the location of an event in the index, and then reads the file without a lock.
 //! So it does not delay the writer. Deliberately not here: threads and access rights.
 
-use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
@@ -14,11 +13,7 @@ use zerocopy::{FromZeros, IntoBytes};
 use super::format;
 use super::sequence_index::{EventSegment, SequenceIndex, SequenceLocation, StoredSequences};
 use super::{EventGap, EventReadError, READ_EVENTS_MAX};
-use crate::file_system::{DiskPath, FileHandle, OpenMode};
-
-/// Maximum open files of one reader. Usually, old events are read at only a few positions at the
-/// same time.
-const OPEN_FILES_MAX: usize = 8;
+use crate::file_system::{DiskPath, OpenMode};
 
 /// Length of the part of an event that its checksum covers, in bytes. The fields between this part
 /// and the checksum are set only when the event is delivered to a consumer. They are zero in a
@@ -28,18 +23,17 @@ const CHECKED_LEN: usize = 73;
 /// Position of the checksum in an event.
 const CHECKSUM_AT: usize = 76;
 
-/// Reads events from files. Each thread has its own reader, because it caches open files.
+/// Reads events from files. It opens a file again for each read, because a file that stayed open
+/// would still use disk space after retention has deleted it.
 #[derive(Debug)]
 pub struct EventReader {
     dir: DiskPath,
     index: Arc<SequenceIndex>,
-    /// Open files by the first sequence of their segment. The most recently used one is last.
-    open_files: VecDeque<(u64, FileHandle)>,
 }
 
 impl EventReader {
     pub(super) fn new(dir: DiskPath, index: Arc<SequenceIndex>) -> Self {
-        Self { dir, index, open_files: VecDeque::new() }
+        Self { dir, index }
     }
 
     /// Returns the last written sequence.
@@ -207,7 +201,7 @@ impl EventReader {
         let damaged = |sequence| EventReadError::Damaged { sequence, file: path.as_path().into() };
         let mut records =
             EventRecord::new_vec_zeroed(count).expect("the size of a read is limited");
-        let result = self.file(segment.first_sequence).and_then(|file| {
+        let result = path.open(OpenMode::Read).and_then(|file| {
             file.read_exact_at(
                 records.as_mut_bytes(),
                 format::offset_of(segment.first_sequence, from),
@@ -234,25 +228,6 @@ impl EventReader {
             .count();
         events.extend_from_slice(&records[..valid]);
         if valid < count { Err(damaged(from + valid as u64)) } else { Ok(()) }
-    }
-
-    /// Returns the file of the segment that starts with `first`. Opens it if it is not open yet.
-    fn file(&mut self, first: u64) -> io::Result<&FileHandle> {
-        match self.open_files.iter().position(|(open, _)| *open == first) {
-            Some(position) => {
-                let entry =
-                    self.open_files.remove(position).expect("the file was found in the list");
-                self.open_files.push_back(entry);
-            }
-            None => {
-                let file = format::path_of(&self.dir, first).open(OpenMode::Read)?;
-                if self.open_files.len() == OPEN_FILES_MAX {
-                    self.open_files.pop_front();
-                }
-                self.open_files.push_back((first, file));
-            }
-        }
-        Ok(&self.open_files.back().expect("the file was added to the list").1)
     }
 }
 

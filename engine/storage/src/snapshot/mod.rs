@@ -257,7 +257,6 @@ impl SnapshotStore {
         offset: u64,
         len: usize,
     ) -> Result<(SnapshotFileId, SnapshotMeta, Bytes), SnapshotError> {
-        self.outgoing_files.retain(|file| self.indexes.contains(&file.id.index));
         let path = self.path(index);
         let position = self.outgoing_files.iter().position(|file| file.id.index == index);
         let position = match position {
@@ -342,6 +341,8 @@ impl SnapshotStore {
     /// only uses disk space.
     fn remove_oldest(&mut self, surplus: usize) {
         for index in self.indexes.drain(..surplus).collect::<Vec<_>>() {
+            // A deleted file uses disk space until it is closed.
+            self.outgoing_files.retain(|file| file.id.index != index);
             let path = self.path(index);
             if let Err(error) = path.remove_file() {
                 tracing::warn!(file = %path.display(), %error, "cannot delete an old snapshot");

@@ -322,6 +322,17 @@ fn old_and_excess_events_are_dropped_unless_they_are_needed() {
 }
 
 #[test]
+fn dropped_events_free_their_disk_space() {
+    let data = create_events(220);
+    let mut store = open(data.path(), 220).unwrap();
+    let mut reader = store.reader();
+    assert_eq!(reader.read(1, 220).unwrap().len(), 220);
+    assert_eq!(store.apply_retention(u64::MAX, u64::MAX), 4);
+    let still_open = crate::deleted_open_files(data.path());
+    assert!(still_open.is_empty(), "{still_open:?}");
+}
+
+#[test]
 fn a_restored_file_with_dropped_events_is_deleted_again() {
     let data = create_events(220);
     let content = fs::read(segment(data.path(), 51)).unwrap();

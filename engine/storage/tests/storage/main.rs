@@ -23,3 +23,11 @@ mod log_store;
 mod received_snapshots;
 mod segment_files;
 mod snapshots;
+
+/// The deleted files below `dir` that this process still has open. They still use disk space.
+fn deleted_open_files(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
+    let descriptors = std::fs::read_dir("/proc/self/fd").unwrap();
+    // Other tests close their files at any time, so some links cannot be read.
+    let files = descriptors.filter_map(|entry| std::fs::read_link(entry.unwrap().path()).ok());
+    files.filter(|file| file.starts_with(dir) && !file.exists()).collect()
+}

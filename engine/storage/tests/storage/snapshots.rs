@@ -128,6 +128,18 @@ fn the_two_newest_snapshots_are_kept() {
 }
 
 #[test]
+fn a_deleted_snapshot_frees_its_disk_space_after_a_peer_has_read_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut store = open(dir.path());
+    save(&mut store, 10);
+    store.read_chunk(10, 0, 16).unwrap();
+    save(&mut store, 20);
+    save(&mut store, 30);
+    let still_open = crate::deleted_open_files(dir.path());
+    assert!(still_open.is_empty(), "{still_open:?}");
+}
+
+#[test]
 fn a_crash_during_a_save_keeps_the_earlier_snapshots() {
     let (dir, _) = save_three();
     let next = fs::read(path(dir.path(), 300)).unwrap();
