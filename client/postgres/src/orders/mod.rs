@@ -74,8 +74,10 @@ impl OrdersTable {
              reason = CASE WHEN excluded.sequence > o.sequence THEN excluded.reason ELSE o.reason END, \
              updated_at = CASE WHEN excluded.sequence > o.sequence THEN excluded.updated_at ELSE o.updated_at END, \
              sequence = greatest(o.sequence, excluded.sequence), \
-             deadline = coalesce(o.deadline, excluded.deadline), \
-             reserved_at = coalesce(o.reserved_at, excluded.reserved_at) \
+             deadline = CASE WHEN excluded.sequence > o.sequence THEN coalesce(excluded.deadline, o.deadline) \
+             ELSE coalesce(o.deadline, excluded.deadline) END, \
+             reserved_at = CASE WHEN excluded.sequence > o.sequence THEN coalesce(excluded.reserved_at, o.reserved_at) \
+             ELSE coalesce(o.reserved_at, excluded.reserved_at) END \
              WHERE o.state <> 'sold' OR excluded.sequence <= o.sequence"
         )
     }

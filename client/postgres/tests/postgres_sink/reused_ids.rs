@@ -1,11 +1,26 @@
-//! Tests an id that contains no time and is used again after the servers have folded its sale. The
-//! new reservation must not overwrite the sold order in the database.
+//! Tests an id that contains no time and is used again after the servers have forgotten it. The new
+//! reservation replaces a cancelled order in the database, but must not overwrite a sold one.
 
 use sluice_postgres::EventHandler;
 use sluice_postgres::orders::OrdersTable;
 use sluice_postgres::tokio_postgres::{NoTls, connect};
 use sluice_protocol::event::{EventKind, EventView};
 use sluice_testkit::PostgresServer;
+
+/// An event of the id 1. Its user, its time and its deadline are all equal to its sequence.
+fn event(sequence: u64, kind: EventKind) -> EventView {
+    EventView {
+        sequence,
+        index: sequence,
+        time_ms: sequence,
+        kind,
+        product: 1.into(),
+        user: sequence.into(),
+        quantity: 1,
+        id: 1.into(),
+        detail: sequence,
+    }
+}
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
@@ -15,17 +30,6 @@ async fn a_later_reservation_does_not_overwrite_a_sold_order() {
     tokio::spawn(connection);
     let mut table = OrdersTable::default();
     table.prepare(&db).await.unwrap();
-    let event = |sequence, kind| EventView {
-        sequence,
-        index: sequence,
-        time_ms: 1,
-        kind,
-        product: 1.into(),
-        user: sequence.into(),
-        quantity: 1,
-        id: 1.into(),
-        detail: 1,
-    };
     let (sale, again) = (event(1, EventKind::Confirmed), event(2, EventKind::Reserved));
     for (events, is_accepted) in [(&[sale, again][..], false), (&[sale], true), (&[again], false)] {
         let transaction = db.transaction().await.unwrap();
@@ -34,4 +38,27 @@ async fn a_later_reservation_does_not_overwrite_a_sold_order() {
             transaction.commit().await.unwrap();
         }
     }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn a_later_reservation_replaces_the_times_of_a_cancelled_order() {
+    let postgres = PostgresServer::start();
+    let (mut db, connection) = connect(&postgres.url(), NoTls).await.unwrap();
+    tokio::spawn(connection);
+    let mut table = OrdersTable::default();
+    table.prepare(&db).await.unwrap();
+    let (first, second) = (event(1000, EventKind::Reserved), event(3000, EventKind::Reserved));
+    // The first event arrives again at the end, as a redriven dead letter would.
+    for event in [first, event(2000, EventKind::Cancelled), second, first] {
+        let transaction = db.transaction().await.unwrap();
+        table.apply(&transaction, &[event]).await.unwrap();
+        transaction.commit().await.unwrap();
+    }
+    let query = format!(
+        "SELECT extract(epoch FROM deadline)::int, extract(epoch FROM reserved_at)::int FROM {}",
+        table.table()
+    );
+    let row = db.query_one(&query, &[]).await.unwrap();
+    assert_eq!((row.get(0), row.get(1)), (3_i32, 3_i32));
 }
