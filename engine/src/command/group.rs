@@ -176,6 +176,12 @@ impl GroupCreateArgs {
             );
             return Err(CommandError::new(Exit::Usage, "usage", message));
         }
+        let mixes_kinds = self.kind.len() > 1 && self.kind.contains(&0);
+        if mixes_kinds || (self.product.len() > 1 && self.product.contains(&ProductId(0))) {
+            let flag = if mixes_kinds { "--kind" } else { "--product" };
+            let message = format!("{flag} takes either `{ALL}` or a list, but not both");
+            return Err(CommandError::new(Exit::Usage, "usage", message));
+        }
         products.iter_mut().zip(&self.product).for_each(|(slot, product)| *slot = *product);
         Ok(GroupSettingsChange {
             kinds: (!self.kind.is_empty())

@@ -6,7 +6,7 @@ use clap::Args;
 use sluice_client::LimitsOutcome;
 
 use super::arguments::parse_count;
-use super::command_output::FieldValue::{Span, Units};
+use super::command_output::FieldValue::{Number, Span};
 use super::command_output::{CommandOutput, invalid_output, unknown_outcome};
 use super::exit::Exit;
 use super::server_client::ServerArgs;
@@ -35,8 +35,8 @@ impl LimitsArgs {
             Ok(match client.raise_limits(records_max, retention.unwrap_or_default()).await? {
                 LimitsOutcome::Done { records, records_max, retention_ms, at } => {
                     CommandOutput::success("limits")
-                        .field("records", Units(records))
-                        .field("records_max", Units(records_max))
+                        .field("records", Number(records))
+                        .field("records_max", Number(records_max))
                         .field("outcome_retention", Span(retention_ms))
                         .at(at)
                 }

@@ -125,7 +125,9 @@ fn groups_can_be_created_shown_moved_and_removed() {
         cli.run("group create nobody --update --max-backlog 5").code_and_outcome(),
         (1, "unknown_group")
     );
-    assert_eq!(cli.run("group create Orders").code, 2);
+    for wrong in ["Orders", "mixed --kind all,confirmed", "mixed --product 7 --product all"] {
+        assert_eq!(cli.run(&format!("group create {wrong}")).code, 2, "{wrong}");
+    }
     assert_eq!(
         cli.run("group create others --session-timeout 1ms").code_and_outcome(),
         (1, "invalid")
