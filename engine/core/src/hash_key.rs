@@ -63,6 +63,10 @@ impl<K: Copy + Default + Eq + Hash> HashMemo<K> {
         Self { hash_key, slots: Box::new(std::array::from_fn(|_| Cell::new(initial))) }
     }
 
+    pub(crate) fn hash_key(&self) -> HashKey {
+        self.hash_key
+    }
+
     /// Returns the hash of a key. `slot_number`, modulo the number of slots, selects the slot that
     /// remembers the hash. Pass different slot numbers for different keys, because each slot
     /// remembers only its last key.

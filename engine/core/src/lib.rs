@@ -25,6 +25,7 @@
     reason = "a request passes through several queues before it returns to its frontend: each moves one pointer"
 )]
 
+mod bulk_load;
 pub mod fault;
 pub mod formats;
 pub mod frontend;

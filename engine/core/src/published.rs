@@ -23,7 +23,7 @@ use crate::gate::{AppliedCell, AppliedPosition, Gate, GrowingFilter};
 use crate::hash_key::HashKey;
 use crate::join::{Join, in_sequence};
 use crate::ledger::Ledger;
-use crate::ledger::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
+use crate::ledger::prefetch_batch::prefetch_all;
 use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
 
@@ -267,22 +267,8 @@ impl PublishedState {
         self.set_id_horizon(ledger.id_horizon_ms());
         let mut ids = ledger.known_ids().map(|id| self.id_hash(id));
         let mut buyers = ledger.buyers().map(|(product, user, _)| self.buyer_hash(product, user));
-        let mut fill_ids = || refill(&self.id_filter, &mut ids);
-        (self.join)(&mut fill_ids, &mut || refill(&self.buyer_filter, &mut buyers));
-    }
-}
-
-/// Empties a filter, and inserts these hashes in batches, so that the cache misses overlap.
-fn refill(filter: &GrowingFilter, mut hashes: impl Iterator<Item = u64>) {
-    filter.clear();
-    let mut batch = Vec::with_capacity(PREFETCH_BATCH);
-    loop {
-        batch.extend(hashes.by_ref().take(PREFETCH_BATCH));
-        if batch.is_empty() {
-            return;
-        }
-        prefetch_all(batch.iter().copied(), |hash| filter.prefetch(hash));
-        batch.drain(..).for_each(|hash| filter.insert(hash));
+        let mut fill_ids = || self.id_filter.refill(&mut ids);
+        (self.join)(&mut fill_ids, &mut || self.buyer_filter.refill(&mut buyers));
     }
 }
 

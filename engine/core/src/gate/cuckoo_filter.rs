@@ -127,6 +127,12 @@ impl CuckooFilter {
         prefetch_index(&self.buckets, odd);
     }
 
+    /// The [region](crate::bulk_load) that contains the buckets of a key.
+    pub(super) fn region_of(&self, hash: u64) -> u8 {
+        let bucket_bits = self.buckets.len().trailing_zeros();
+        (hash >> bucket_bits.saturating_sub(u8::BITS)) as u8
+    }
+
     /// Writes to one memory page of the filter, so that the operating system allocates the page
     /// now. Does nothing if the filter has fewer pages. Only the writer may call this.
     pub(super) fn prefault_page(&self, page: u64) {
@@ -210,7 +216,8 @@ impl CuckooFilter {
         // Fibonacci hashing (Knuth vol. 3, 6.4). The distance is odd, so each pair has an even and
         // an odd bucket.
         let distance = (fingerprint.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 24) | 1;
-        bucket ^ (distance as usize & (self.buckets.len() - 1))
+        // Both buckets are in the same memory page, so the processor looks up only one page.
+        bucket ^ ((distance % PAGE_BUCKETS) as usize & (self.buckets.len() - 1))
     }
 
     /// Copies one fingerprint of a full even bucket to its odd bucket, so that the caller can reuse

@@ -21,6 +21,7 @@ use std::sync::OnceLock;
 
 use super::cuckoo_filter::CuckooFilter;
 use super::sync::{AtomicU64, Ordering};
+use crate::bulk_load::insert_by_region;
 
 /// The largest number of layers, enough for a million times the expected keys. With more keys the
 /// number of false positives grows.
@@ -93,13 +94,7 @@ impl GrowingFilter {
 
     /// Adds a key. A key that is added twice must be removed twice. Only the writer may call this.
     pub fn insert(&self, hash: u64) {
-        let newest = self.newest_layer();
-        let layer = if newest.has_free_capacity() {
-            newest
-        } else {
-            let older = self.layers().find(|layer| layer.has_free_capacity());
-            older.unwrap_or_else(|| self.grow())
-        };
+        let (newest, layer) = (self.newest_layer(), self.layer_for_insert());
         layer.filter.insert(hash);
         let keys = layer.keys() + 1;
         layer.keys.store(keys, Ordering::Relaxed);
@@ -118,12 +113,32 @@ impl GrowingFilter {
         }
     }
 
-    /// Removes all keys but keeps the memory. Only the writer may call this. Concurrent readers may
-    /// miss any key.
-    pub fn clear(&self) {
+    /// Replaces all keys, and keeps the memory. Only the writer may call this. Concurrent readers
+    /// may miss any key.
+    pub fn refill(&self, hashes: impl Iterator<Item = u64>) {
         for layer in self.layers() {
             layer.filter.clear();
             layer.keys.store(0, Ordering::Relaxed);
+        }
+        let mut hashes = hashes.peekable();
+        // The hashes of a layer are chosen before they are ordered by region. Otherwise some
+        // regions of the layer would get too many.
+        while hashes.peek().is_some() {
+            let FilterLayer { filter, keys } = self.layer_for_insert();
+            let free = filter.capacity().saturating_sub(keys.load(Ordering::Relaxed)).max(1);
+            let share = hashes.by_ref().take(usize::try_from(free).unwrap_or(usize::MAX));
+            insert_by_region(
+                share,
+                |hash| filter.region_of(*hash),
+                |batch| {
+                    batch.iter().for_each(|hash| filter.prefetch(*hash));
+                    batch.iter().for_each(|hash| filter.insert(*hash));
+                    keys.store(
+                        keys.load(Ordering::Relaxed) + batch.len() as u64,
+                        Ordering::Relaxed,
+                    );
+                },
+            );
         }
     }
 
@@ -153,6 +168,16 @@ impl GrowingFilter {
     fn newest_layer(&self) -> &FilterLayer {
         let count = self.layer_count.load(Ordering::Acquire) as usize;
         self.layers[count - 1].get().expect("all counted layers are allocated")
+    }
+
+    /// The layer that gets the next key. If all layers are full, the filter grows.
+    #[inline]
+    fn layer_for_insert(&self) -> &FilterLayer {
+        let newest = self.newest_layer();
+        if newest.has_free_capacity() {
+            return newest;
+        }
+        self.layers().find(|layer| layer.has_free_capacity()).unwrap_or_else(|| self.grow())
     }
 
     /// The layer after the newest one, which readers do not use yet. It is allocated if necessary.

@@ -19,7 +19,6 @@ use super::image::{
     ArchivedImageHeader, ArchivedProductSection, ArchivedRecordSection, CHECKSUMMED_PREFIX_LEN,
     IMAGE_FORMAT, ImageError, ImageHeader, PREFIX_LEN, SectionKind, checksum,
 };
-use super::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
 use super::product::LedgerProduct;
 use super::product_commands::first_out_of_range;
 use super::record_list::RecordList;
@@ -194,14 +193,8 @@ impl Ledger {
         let (quotas, (rows, mut index_ids)) = (&mut self.quotas, self.records.rows_and_index_job());
         let (mut are_ids_unique, mut has_overflow) = (false, false);
         join(&mut || are_ids_unique = index_ids(), &mut || {
-            for batch in rows.slices().flat_map(|(_, rows)| rows.chunks(PREFETCH_BATCH)) {
-                let batch = batch.iter().filter(|row| row.user_units() > 0);
-                let hashes = batch.clone().map(|row| quotas.hash(row.user, row.product));
-                prefetch_all(hashes, |hash| quotas.prefetch(hash));
-                for row in batch {
-                    has_overflow |= quotas.add(row.user, row.product, row.user_units()).is_err();
-                }
-            }
+            let amounts = rows.iter().map(|row| (row.user, row.product, row.user_units()));
+            has_overflow = quotas.add_all(amounts.filter(|(.., units)| *units > 0)).is_err();
         });
         match (are_ids_unique, has_overflow) {
             (false, _) => Err(Damaged("two records have the same id")),

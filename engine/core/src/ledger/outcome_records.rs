@@ -12,14 +12,16 @@
 //!
 //! Deliberately not here: the effects of a state on products and users.
 
+use std::hash::BuildHasher;
+
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ReservationState;
 
 use super::chunked_table::{ChunkedTable, NO_ROW};
-use super::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
 use super::record_list::{RecordList, RecordRows};
 use super::record_row::OutcomeRecord;
-use super::sharded_table::{ShardedTable, TableEntry, position_hash};
+use super::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
+use crate::bulk_load::insert_by_region;
 use crate::fault::{self, Mutant};
 use crate::hash_key::{HashKey, HashMemo};
 
@@ -189,31 +191,37 @@ impl OutcomeRecords {
     /// read the rows during this job. The job returns `false` if two rows have the same id.
     pub(super) fn rows_and_index_job(&mut self) -> (&RecordRows, impl FnMut() -> bool + Send) {
         let (rows, ids, tombstones) = (&self.rows, &mut self.ids, &mut self.tombstones);
+        let hash_key = self.hashes.hash_key();
         let job = move || {
-            let mut hashes = Vec::with_capacity(PREFETCH_BATCH);
-            for first in (0..rows.len()).step_by(PREFETCH_BATCH) {
-                let slots = (first..rows.len()).take(PREFETCH_BATCH);
-                hashes.extend(slots.clone().map(|slot| ids.hash(rows.get(slot).id)));
-                prefetch_all(hashes.iter().copied(), |hash| ids.prefetch(hash));
-                for (slot, hash) in slots.zip(hashes.drain(..)) {
-                    let (row, hash_part) = (rows.get(slot), position_hash(hash));
-                    if row.has_state(ReservationState::None)
-                        || (fault::is_on(Mutant::IdsNotInSnapshot) && row.user_units() == 0)
-                    {
-                        continue;
+            let is_indexed = |row: &OutcomeRecord| {
+                !(row.has_state(ReservationState::None)
+                    || fault::is_on(Mutant::IdsNotInSnapshot) && row.user_units() == 0)
+            };
+            let slots = (0..).zip(rows.iter()).filter(|(_, row)| is_indexed(row));
+            let slots = slots.map(|(slot, row)| {
+                *tombstones += u32::from(row.counts_as_tombstone());
+                (hash_key.hash_one(row.id), slot)
+            });
+            let mut are_unique = true;
+            insert_by_region(
+                slots,
+                |(hash, _)| region_of(*hash),
+                |batch| {
+                    batch.iter().for_each(|(hash, _)| ids.prefetch(*hash));
+                    for (hash, slot) in batch.iter().copied() {
+                        let hash_part = position_hash(hash);
+                        let is_same = |entry: &RecordSlot| {
+                            let (row, other) = (rows.get(slot), rows.get(entry.slot));
+                            other.id == row.id && other.is_buyer_total() == row.is_buyer_total()
+                        };
+                        match ids.find(hash, |entry| entry.hash_part == hash_part, is_same) {
+                            Some(_) => are_unique = false,
+                            None => ids.insert(hash, RecordSlot { hash_part, slot }),
+                        }
                     }
-                    let is_same = |entry: &RecordSlot| {
-                        let other = rows.get(entry.slot);
-                        other.id == row.id && other.is_buyer_total() == row.is_buyer_total()
-                    };
-                    if ids.find(hash, |entry| entry.hash_part == hash_part, is_same).is_some() {
-                        return false;
-                    }
-                    ids.insert(hash, RecordSlot { hash_part, slot });
-                    *tombstones += u32::from(row.counts_as_tombstone());
-                }
-            }
-            true
+                },
+            );
+            are_unique
         };
         (rows, job)
     }

@@ -9,7 +9,8 @@
 use std::hash::BuildHasher;
 
 use super::settings::PRODUCTS_MAX;
-use super::sharded_table::{ShardedTable, TableEntry, position_hash};
+use super::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
+use crate::bulk_load::insert_by_region;
 use crate::hash_key::{HashKey, HashMemo};
 
 /// The table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With
@@ -129,11 +130,44 @@ impl Quotas {
         product: u32,
         units: u64,
     ) -> Result<bool, QuotaOverflow> {
+        self.add_with_hash(self.hash(user, product), user, product, units)
+    }
+
+    /// Calls [`Self::add`] for each user, product and number of units, but is faster for many.
+    pub(super) fn add_all(
+        &mut self,
+        amounts: impl Iterator<Item = (u64, u32, u64)>,
+    ) -> Result<(), QuotaOverflow> {
+        let hash_key = self.hashes.hash_key();
+        let amounts = amounts.map(|(user, product, units)| {
+            (hash_key.hash_one((user, product)), user, product, units)
+        });
+        let mut has_overflow = false;
+        insert_by_region(
+            amounts,
+            |(hash, ..)| region_of(*hash),
+            |batch| {
+                batch.iter().for_each(|(hash, ..)| self.prefetch(*hash));
+                for (hash, user, product, units) in batch.iter().copied() {
+                    has_overflow |= self.add_with_hash(hash, user, product, units).is_err();
+                }
+            },
+        );
+        if has_overflow { Err(QuotaOverflow) } else { Ok(()) }
+    }
+
+    #[inline]
+    fn add_with_hash(
+        &mut self,
+        hash: u64,
+        user: u64,
+        product: u32,
+        units: u64,
+    ) -> Result<bool, QuotaOverflow> {
         assert!(units > 0, "units of a quota must not be 0");
         if units > UNITS_MAX {
             return Err(QuotaOverflow);
         }
-        let hash = self.hash(user, product);
         let Some(quota) = self.table.find_mut(hash, |quota| quota.matches(user, product)) else {
             self.table.insert(hash, Quota::new(user, product, units));
             return Ok(true);

@@ -47,6 +47,11 @@ pub(super) fn position_hash(hash: u64) -> u32 {
     (hash >> 16) as u32
 }
 
+/// The [region](crate::bulk_load) of a hash. A region consists of neighbouring shards.
+pub(super) fn region_of(hash: u64) -> u8 {
+    (hash >> 56) as u8
+}
+
 /// One cache line of entries.
 #[derive(Clone, Copy)]
 #[repr(C, align(64))]

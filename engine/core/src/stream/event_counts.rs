@@ -8,8 +8,8 @@
 //! Deliberately not here: single events (`recent_events`), and counts for each product, because
 //! there are too many products.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwapOption;
 use sluice_protocol::event::{EventKind, EventRecord, PARTITIONS, partition_of};
@@ -27,8 +27,9 @@ const PAGES_MAX: u64 = 4096;
 /// use the totals to compute queue positions.
 #[derive(Debug)]
 pub(super) struct EventCounts {
-    /// A ring, indexed by page number.
-    pages: Box<[ArcSwapOption<CountPage>]>,
+    /// A ring, indexed by page number. A slot is created at its first use, because clearing or
+    /// dropping an `ArcSwapOption` has to visit all threads.
+    pages: Box<[OnceLock<ArcSwapOption<CountPage>>]>,
     /// The first counted sequence. All later events are counted too.
     first_counted: AtomicU64,
 }
@@ -76,7 +77,7 @@ pub(super) fn totals_read() -> u64 {
 impl Default for EventCounts {
     fn default() -> Self {
         Self {
-            pages: (0..PAGES_MAX).map(|_| ArcSwapOption::empty()).collect(),
+            pages: (0..PAGES_MAX).map(|_| OnceLock::new()).collect(),
             first_counted: AtomicU64::new(1),
         }
     }
@@ -103,7 +104,7 @@ impl EventCounts {
     /// Removes all totals. The next event to count has the sequence `first_counted`. Only the
     /// replica thread calls it.
     pub(super) fn clear(&self, first_counted: u64) {
-        self.pages.iter().for_each(|page| page.store(None));
+        self.pages.iter().filter_map(OnceLock::get).for_each(|page| page.store(None));
         self.first_counted.store(first_counted, Ordering::Release);
     }
 
@@ -143,15 +144,15 @@ impl EventCounts {
             .map(|position| AtomicU32::new(previous_total(position)))
             .collect();
         let page = Arc::new(CountPage { number, totals });
-        self.slot(number).store(Some(Arc::clone(&page)));
+        self.slot(number).get_or_init(ArcSwapOption::empty).store(Some(Arc::clone(&page)));
         page
     }
 
     fn page(&self, number: u64) -> Option<Arc<CountPage>> {
-        self.slot(number).load_full().filter(|page| page.number == number)
+        self.slot(number).get()?.load_full().filter(|page| page.number == number)
     }
 
-    fn slot(&self, number: u64) -> &ArcSwapOption<CountPage> {
+    fn slot(&self, number: u64) -> &OnceLock<ArcSwapOption<CountPage>> {
         &self.pages[(number % PAGES_MAX) as usize]
     }
 }

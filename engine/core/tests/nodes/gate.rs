@@ -196,7 +196,7 @@ proptest! {
             prop_assert!(counts.iter().all(|(hash, count)| *count == 0 || filters.maybe_contains(*hash)));
         }
         let depth = filters.layer_count();
-        filters.clear();
+        filters.refill(std::iter::empty());
         prop_assert_eq!((filters.layer_count(), filters.saturated_buckets()), (depth, 0));
         prop_assert!(counts.keys().all(|hash| !filters.maybe_contains(*hash)));
     }
@@ -281,6 +281,17 @@ fn a_filter_that_has_grown_thirtyfold_has_few_false_positives() {
     );
     let bytes = filters.memory_bytes() / (30 * expected);
     assert!(bytes <= 8, "{bytes} bytes per key");
+}
+
+#[test]
+fn a_refilled_filter_contains_only_the_new_keys_and_spreads_them_evenly() {
+    let filters = GrowingFilter::with_capacity(FULL_TABLE_KEYS as usize);
+    filters.insert(hash(2, 0));
+    let hashes = (0..4 * FULL_TABLE_KEYS).map(|user| hash(1, user));
+    filters.refill(hashes.clone());
+    assert_eq!((filters.layer_count(), filters.saturated_buckets()), (3, 0));
+    assert!(hashes.into_iter().all(|hash| filters.maybe_contains(hash)));
+    assert!(!filters.maybe_contains(hash(2, 0)));
 }
 
 #[test]

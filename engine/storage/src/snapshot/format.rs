@@ -254,6 +254,8 @@ pub(super) struct ParsedSnapshot {
 pub(super) fn parse(bytes: &[u8]) -> Result<ParsedSnapshot, SnapshotFormatError> {
     let (cluster, meta, mut at) = parse_header(bytes)?;
     let mut sections = Vec::new();
+    let mut file_crc = crc32fast::Hasher::new();
+    file_crc.update(&bytes[..at]);
     loop {
         let rest = &bytes[at..];
         let (len, _) = U32::read_from_prefix(rest)
@@ -273,12 +275,15 @@ pub(super) fn parse(bytes: &[u8]) -> Result<ParsedSnapshot, SnapshotFormatError>
         if section_crc(number, len.get(), data) != section_header.crc.get() {
             return Err(SnapshotFormatError::Damaged("the checksum of a section does not match"));
         }
+        // The section is still in the processor cache now.
+        file_crc.update(&bytes[at..end]);
         sections.push(start..end);
         at = end;
     }
     let trailer = SnapshotTrailer::read_from_bytes(&bytes[at..])
         .map_err(|_| SnapshotFormatError::Damaged("it does not end with its trailer"))?;
-    let crc = crc32fast::hash(&bytes[..bytes.len() - CRC_LEN]);
+    file_crc.update(&bytes[at..bytes.len() - CRC_LEN]);
+    let crc = file_crc.finalize();
     if trailer.crc.get() != crc
         || trailer.reserved != U32::ZERO
         || trailer.sections.get() != sections.len() as u64

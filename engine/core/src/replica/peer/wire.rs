@@ -163,11 +163,11 @@ impl Envelope {
         }
         let stored_checksum =
             u32::from_le_bytes(bytes[CHECKSUM_AT..PREFIX_LEN].try_into().expect("four bytes"));
-        if bytes[0] < Formats::OLDEST.messages
-            || bytes[2..4] != [0, 0]
-            || stored_checksum != checksum(once(&bytes[..]))
-        {
+        if stored_checksum != checksum(once(&bytes[..])) {
             return Err(PeerMessageError::Damaged("wrong checksum"));
+        }
+        if bytes[0] < Formats::OLDEST.messages || bytes[2..4] != [0, 0] {
+            return Err(PeerMessageError::Damaged("invalid header"));
         }
         let (format, kind) = (bytes[0], bytes[1]);
         let mut reader = MessageReader(bytes);
