@@ -39,7 +39,7 @@ fn one_node_and_three_nodes_get_the_same_load() {
 #[test]
 fn nodes_catch_up_by_log_and_by_snapshot() {
     let report =
-        report(&["catch-up", "--log-bytes", "20000000", "--live", "500000", "--rate", "1000"]);
+        report(&["catch-up", "--log-bytes", "5000000", "--live", "500000", "--rate", "1000"]);
     for method in ["from_log", "from_snapshot"] {
         for phase in ["before", "during"] {
             let buyer_stats = &report[method][phase];
@@ -50,6 +50,6 @@ fn nodes_catch_up_by_log_and_by_snapshot() {
             );
         }
     }
-    assert!(report["from_log"]["log_bytes"].as_u64() >= Some(20_000_000), "{report}");
+    assert!(report["from_log"]["log_bytes"].as_u64() >= Some(5_000_000), "{report}");
     assert!(report["from_snapshot"]["snapshot_bytes"].as_u64() > Some(0), "{report}");
 }

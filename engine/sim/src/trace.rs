@@ -24,6 +24,8 @@ pub(crate) const PROCESS_ENDED: u64 = 7;
 pub(crate) const FAULT_BEGAN: u64 = 8;
 /// A fault step ends. The subject is the step.
 pub(crate) const FAULT_ENDED: u64 = 9;
+/// A consumer has sent a frame.
+pub(crate) const CONSUMER_FRAME: u64 = 10;
 
 /// The trace of one run.
 #[derive(Debug)]

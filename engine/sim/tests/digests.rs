@@ -22,12 +22,16 @@ fn replicas_report_a_digest_mismatch_only_if_their_states_differ() {
         plan.settings.retention_ms > 10 * SPAN_US / 1000
     };
     let failures = || {
-        let runs = (1..)
-            .filter(forgets_no_ids)
-            .take(SEEDS)
-            .map(|seed| run(seed, RunMode::Liveness, Some(SPAN_US), &scope, false));
-        let failures = runs.filter_map(|outcome| outcome.failure.map(|failure| failure.checker));
-        failures.collect::<Vec<String>>()
+        let seeds: Vec<u64> = (1..).filter(forgets_no_ids).take(SEEDS).collect();
+        let failed_checker = |seed| {
+            let outcome = run(seed, RunMode::Liveness, Some(SPAN_US), &scope, false);
+            outcome.failure.map(|failure| failure.checker)
+        };
+        std::thread::scope(|threads| {
+            let runs = seeds.iter().map(|seed| threads.spawn(move || failed_checker(*seed)));
+            let runs: Vec<_> = runs.collect();
+            runs.into_iter().filter_map(|run| run.join().unwrap()).collect::<Vec<String>>()
+        })
     };
     assert_eq!(failures(), Vec::<String>::new());
     assert!(fault::switch_on("state_diverges"));

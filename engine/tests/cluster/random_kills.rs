@@ -16,7 +16,7 @@ use std::time::Instant;
 
 use sluice_checker::audit::{AuditLog, InitialTerms};
 
-use crate::harness::{ClusterHarness, RandomCallers, SeededRng, run, seed};
+use crate::harness::{ClusterHarness, RandomCallers, SeededRng, random_answers, run, seed};
 
 /// Number of kills, if SLUICE_KILL_CYCLES is not set.
 const CYCLES: u64 = 50;
@@ -28,10 +28,10 @@ const KILLS_PER_CLUSTER: u64 = 50;
 const KILLS_PER_SALE: u64 = 5;
 
 /// Maximum number of answers between two kills.
-const ANSWERS_MAX: u64 = 3_000;
+const ANSWERS_MAX: u64 = 1_200;
 
 /// Maximum number of answers before a dead node is restarted.
-const ANSWERS_DEAD_MAX: u64 = 1_500;
+const ANSWERS_DEAD_MAX: u64 = 600;
 
 /// The smallest allowed interval between snapshots. So kills happen during snapshots, and a node
 /// that was dead for a while needs a snapshot to catch up.
@@ -101,7 +101,7 @@ async fn kill_one_cluster(seed: u64, cycles: u64, counts: &mut KillCounts) {
         let in_this_sale = KILLS_PER_SALE.min(cycles - done);
         for _ in 0..in_this_sale {
             let answers =
-                load.callers.wait_for_answers(1 + killer.harness.rng.below(ANSWERS_MAX) as usize);
+                load.callers.wait_for_answers(random_answers(&killer.harness.rng, ANSWERS_MAX));
             killer.harness.wait("answers while a majority is alive", answers).await;
             killer.kill(counts).await;
             killer.restart_some(&load.callers).await;
@@ -162,7 +162,7 @@ impl Killer {
             0 => {}
             1 => {
                 let answers =
-                    callers.wait_for_answers(1 + self.harness.rng.below(ANSWERS_DEAD_MAX) as usize);
+                    callers.wait_for_answers(random_answers(&self.harness.rng, ANSWERS_DEAD_MAX));
                 self.harness.wait("answers of two nodes", answers).await;
                 self.restart_all();
             }

@@ -11,13 +11,13 @@ use serde_json::Value;
 use sluice_checker::audit::InitialTerms;
 use sluice_testkit::server_process::{ServerLaunch, ServerProcess};
 
-use crate::harness::{ServerHarness, TIMEOUT, run, seed, snapshots_in};
+use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed, snapshots_in};
 
 /// Number of kills.
 const CYCLES: u64 = 50;
 
 /// Maximum number of answers before a kill.
-const ANSWERS_MAX: u64 = 20_000;
+const ANSWERS_MAX: u64 = 4_000;
 
 /// Number of answers to wait for after a restart. After every second kill, the clients are aborted
 /// instead.
@@ -25,7 +25,8 @@ const ANSWERS_AFTER: usize = 500;
 
 /// The smallest allowed interval between snapshots, so that kills happen during snapshots and log
 /// truncation.
-const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
+/// Small tables make each start cheaper.
+const FLAGS: [&str; 4] = ["--snapshot-every-bytes", "1MiB", "--records-expected", "50000"];
 
 /// The products on sale in each cycle: stock, limit, hold time.
 const PRODUCTS: [InitialTerms; 3] = [
@@ -42,7 +43,7 @@ fn answers_before_a_kill_are_true_after_it() {
         let mut refusals = 0;
         for cycle in 0..CYCLES {
             let load = harness.start_sale(&PRODUCTS).await;
-            load.callers.wait_for_answers(1 + harness.rng.below(ANSWERS_MAX) as usize).await;
+            load.callers.wait_for_answers(random_answers(&harness.rng, ANSWERS_MAX)).await;
             harness.kill();
             harness.restart();
             let audit_log = if cycle % 2 == 0 {

@@ -150,7 +150,6 @@ fn a_data_directory_in_use_exits_with_4_and_a_port_in_use_with_2() {
 #[test]
 fn a_build_for_users_has_no_fail_points() {
     let is_for_tests = cfg!(feature = "failpoints");
-    let binary = std::fs::read(env!("CARGO_BIN_EXE_sluice")).unwrap();
     for name in [
         "SLUICE_FAILPOINTS",
         "SLUICE_MUTANTS",
@@ -158,8 +157,9 @@ fn a_build_for_users_has_no_fail_points() {
         "create.identity_rename",
         "token_not_returned",
     ] {
-        let is_contained = binary.windows(name.len()).any(|bytes| bytes == name.as_bytes());
-        assert_eq!(is_contained, is_for_tests, "{name}");
+        // grep exits with 0 if it finds the text, and with 1 if it does not.
+        let grep = Command::new("grep").args(["-qaF", name, env!("CARGO_BIN_EXE_sluice")]).status();
+        assert_eq!(grep.unwrap().code(), Some(i32::from(!is_for_tests)), "{name}");
     }
     let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));

@@ -121,10 +121,11 @@ fn a_log_that_cannot_grow_ends_the_process_without_a_loss() {
     let data = directory.path().join("data");
     // The data directory is created first, so that the limit takes effect while the log is in use.
     assert_eq!(ServingProcess::start(&data).stop(Signal::TERM), 0);
-    // Limits the size of files to 20 MiB. Writes beyond it fail as on a full disk.
+    // Limits the size of files to 6 MiB, so only the first log segment fits. Writes beyond the
+    // limit fail as on a full disk.
     let mut limited = Command::new("bash");
     limited
-        .args(["-c", "trap '' XFSZ; ulimit -f 20480; exec \"$0\" \"$@\""])
+        .args(["-c", "trap '' XFSZ; ulimit -f 6144; exec \"$0\" \"$@\""])
         .arg(env!("CARGO_BIN_EXE_sluice"));
     expect_failure(spawn_server_with(limited, &data, FREE_PORTS), &data, &["stops serving"]);
 }

@@ -48,6 +48,13 @@ pub fn seed() -> u64 {
     seed
 }
 
+/// A random number of answers to wait for between two kills. It is at most `answers_max`, multiplied
+/// by SLUICE_TEST_LOAD if this variable is set.
+pub fn random_answers(rng: &SeededRng, answers_max: u64) -> usize {
+    let factor = env::var("SLUICE_TEST_LOAD").map_or(1, |factor| factor.parse().unwrap());
+    1 + rng.below(answers_max * factor) as usize
+}
+
 /// The log backend under test: SLUICE_TEST_BACKEND, or the server's default.
 pub fn backend() -> Backend {
     env::var("SLUICE_TEST_BACKEND").map_or(Backend::DEFAULT, |name| name.parse().unwrap())

@@ -243,14 +243,11 @@ impl ComputedStatement {
 /// Requests the statement as of every sequence starting at `from`, and compares it with the
 /// expected one. The reservations in `forgotten` may be missing if they are neither held nor
 /// confirmed.
-fn check_statements(ops: &str, events: &[EventView], from: u64, forgotten: &[ReservationId]) {
+fn check_statements(ops: &str, events: &[EventView]) {
     let mut expected = ComputedStatement::default();
     for at in 0..=events.len() as u64 {
         if at > 0 {
             expected.apply(&events[at as usize - 1]);
-        }
-        if at < from {
-            continue;
         }
         let (header, totals, entries) = read_statement(ops, at);
         assert_eq!(header.sequence, at);
@@ -264,13 +261,7 @@ fn check_statements(ops: &str, events: &[EventView], from: u64, forgotten: &[Res
         };
         assert_eq!(live(&entries), live(&expected.entries), "as of {at}");
         for (id, entry) in &expected.entries {
-            let returned = entries.get(id);
-            let is_forgotten =
-                returned.is_none() && forgotten.contains(&entry.id) && !entry.is_live();
-            assert!(
-                returned == Some(entry) || is_forgotten,
-                "as of {at}: expected {entry:?}, the server returned {returned:?}"
-            );
+            assert_eq!(entries.get(id), Some(entry), "as of {at}");
         }
         let (status, digest) = get_json(ops, &format!("/digest?at={at}"));
         assert_eq!(
@@ -294,7 +285,7 @@ fn the_statement_as_of_any_sequence_equals_the_sum_of_the_events_before_it() {
         first.windows(2).any(|pair| pair[0].index == pair[1].index),
         "no log entry has created two events"
     );
-    check_statements(&ops_address(&node), &first, 0, &[]);
+    check_statements(&ops_address(&node), &first);
 
     // The restart writes a snapshot. Statements before it are computed from events only, and later
     // ones start from the snapshot.
@@ -310,7 +301,7 @@ fn the_statement_as_of_any_sequence_equals_the_sum_of_the_events_before_it() {
         all_events(&client).await
     });
     assert_eq!(all[..first.len()], first[..], "old events do not change");
-    check_statements(&ops_address(&node), &all, 0, &[]);
+    check_statements(&ops_address(&node), &all);
     node.stop();
 }
 

@@ -19,9 +19,6 @@ use crate::coverage::Path;
 use crate::net::Endpoint;
 use crate::workload::{ConsumerAction, FrameRequest};
 
-/// The kind of a sent consumer frame in [`Trace::event`](crate::trace::Trace::event).
-const CONSUMER_FRAME: u64 = 8;
-
 /// Passes a frame with requests about consumer groups to a frontend. All requests of the frame are
 /// of the same kind.
 pub(super) fn submit(
@@ -113,7 +110,7 @@ impl World {
         let calls =
             requests.iter().map(|request| self.checkers.on_request(call(request))).collect();
         self.workload.consumers.set_calls(correlation, calls);
-        self.trace.event(now_us, CONSUMER_FRAME, correlation);
+        self.trace.event(now_us, crate::trace::CONSUMER_FRAME, correlation);
         self.trace.add_line(now_us, || {
             format!("consumer {consumer} to node {node} #{correlation}: {requests:?} {fetch:?}")
         });

@@ -40,7 +40,7 @@ impl World {
             ProcessInput::LogWritten => self.finish_log_write(host_index),
             ProcessInput::EventsWritten => self.events_written(host_index),
             ProcessInput::EventFilesRead(frontend, read) => {
-                self.read_event_files(host_index, frontend, read)
+                self.read_event_files(host_index, frontend, read);
             }
             ProcessInput::EventsFetched(wanted, events) => {
                 self.store_fetched_events(host_index, wanted, &events);

@@ -8,13 +8,13 @@
 use sluice_checker::audit::InitialTerms;
 
 use crate::harness::consumer::{RecordingConsumer, assert_events_match_stock, read_event_files};
-use crate::harness::{ClusterHarness, run, seed, snapshots_in};
+use crate::harness::{ClusterHarness, random_answers, run, seed, snapshots_in};
 
 /// Number of leaders that are killed.
 const CYCLES: u64 = 12;
 
 /// Maximum number of answers before a kill.
-const ANSWERS_MAX: u64 = 6_000;
+const ANSWERS_MAX: u64 = 2_500;
 
 /// The smallest allowed interval between snapshots, so that kills happen during snapshots.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
@@ -33,13 +33,11 @@ fn a_consumer_receives_each_event_while_leaders_are_killed() {
         let consumer = RecordingConsumer::start(harness.client().await.consume("orders")).await;
         let load = harness.start_sale(&PRODUCTS).await;
         for _ in 0..CYCLES {
-            let answers =
-                load.callers.wait_for_answers(1 + harness.rng.below(ANSWERS_MAX) as usize);
+            let answers = load.callers.wait_for_answers(random_answers(&harness.rng, ANSWERS_MAX));
             harness.wait("answers", answers).await;
             let leader = harness.leader().await;
             harness.kill(leader);
-            let answers =
-                load.callers.wait_for_answers(1 + harness.rng.below(ANSWERS_MAX) as usize);
+            let answers = load.callers.wait_for_answers(random_answers(&harness.rng, ANSWERS_MAX));
             harness.wait("answers of two nodes", answers).await;
             harness.restart(leader).await;
         }

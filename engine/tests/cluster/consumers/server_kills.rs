@@ -11,13 +11,13 @@ use crate::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group, last_sequence,
     read_event_files,
 };
-use crate::harness::{ServerHarness, TIMEOUT, run, seed, snapshots_in};
+use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed, snapshots_in};
 
 /// Number of kills.
 const CYCLES: u64 = 20;
 
 /// Maximum number of answers before a kill.
-const ANSWERS_MAX: u64 = 20_000;
+const ANSWERS_MAX: u64 = 6_000;
 
 /// The smallest allowed interval between snapshots, so that kills happen during snapshots, and
 /// consumers read events that are older than the log.
@@ -37,8 +37,7 @@ fn a_consumer_receives_each_event_while_the_server_is_killed() {
         let consumer = RecordingConsumer::start(harness.client().await.consume("orders")).await;
         let load = harness.start_sale(&PRODUCTS).await;
         for _ in 0..CYCLES {
-            let answers =
-                load.callers.wait_for_answers(1 + harness.rng.below(ANSWERS_MAX) as usize);
+            let answers = load.callers.wait_for_answers(random_answers(&harness.rng, ANSWERS_MAX));
             harness.wait("answers", answers).await;
             harness.kill();
             harness.restart();

@@ -328,7 +328,17 @@ impl ModelRun {
     /// works.
     fn finish(&mut self) {
         self.fixture.group.leave(OTHER_MEMBER);
+        // The run continues for a few rounds after the last acknowledgement, so that the model
+        // would notice a late second delivery.
+        let mut idle_rounds = 0;
         for _ in 0..400 {
+            let group = &self.fixture.group;
+            let is_idle = group.cursor() == group.events.len() as u64
+                && group.dead_letters.values().all(|dead_letter| dead_letter.redrive == 0);
+            idle_rounds = if is_idle { idle_rounds + 1 } else { 0 };
+            if idle_rounds > 10 {
+                break;
+            }
             self.fetch(false);
             self.receive(usize::MAX, 1_000);
             while !self.application.deliveries.is_empty() {
