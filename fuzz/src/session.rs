@@ -17,7 +17,7 @@ use zerocopy::IntoBytes;
 
 use crate::reference::{self, ClientMessage};
 
-/// Maximum number of items in a generated request. Only random frames may contain more.
+/// Maximum number of items in a [`StreamPiece::Request`]. Other pieces have no such limit.
 const ITEMS_MAX: u8 = 5;
 
 /// What happens on one connection.
@@ -57,8 +57,8 @@ enum StreamPiece {
     AnyHello { body: Vec<u8> },
     /// A frame of any kind with any fields.
     AnyFrame { kind: u8, version: u8, count: u16, budget_ms: u32, correlation: u64, body: Vec<u8> },
-    /// A piece with one changed byte. If the length is changed, the frame may also contain the next
-    /// pieces.
+    /// A piece with one changed byte. If this byte is in the length field of the header, the frame
+    /// can become longer, so that the next pieces count as a part of its body.
     Damaged { piece: Box<StreamPiece>, at: u8, mask: u8 },
     /// Any bytes.
     AnyBytes(Vec<u8>),

@@ -239,7 +239,7 @@ impl ConsistencyCheck<'_> {
         // event that the sink had acknowledged when the cursors of the cluster were read.
         let done =
             self.stored_progress().await?.ok_or_else(|| self.cursors_deleted())?.done_through;
-        let unchecked = PartitionRanges { done, acknowledged: *acknowledged };
+        let unchecked = PartitionRanges { after: done, through: *acknowledged };
         if unchecked.is_empty() {
             return Ok(ConsistencyReport::default());
         }
@@ -351,18 +351,19 @@ struct SearchResult {
     gaps: Vec<(u64, u64)>,
 }
 
-/// A range of sequences for each partition: the events after the database's cursor, up to and
-/// including the cursor in the cluster.
+/// A range of sequences for each partition: the events between two cursors.
 pub(crate) struct PartitionRanges {
-    pub(crate) done: Cursors,
-    pub(crate) acknowledged: Cursors,
+    /// Each range starts after this sequence.
+    pub(crate) after: Cursors,
+    /// Each range ends with this sequence, and includes it.
+    pub(crate) through: Cursors,
 }
 
 impl PartitionRanges {
     /// Returns the two cursors of each partition whose range is not empty.
     fn ranges(&self) -> impl Iterator<Item = (u64, u64)> {
-        let ranges = self.done.iter().copied().zip(self.acknowledged);
-        ranges.filter(|(done, acknowledged)| done < acknowledged)
+        let ranges = self.after.iter().copied().zip(self.through);
+        ranges.filter(|(after, through)| after < through)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -371,18 +372,18 @@ impl PartitionRanges {
 
     /// Returns the smallest sequence of all ranges.
     pub(crate) fn first(&self) -> u64 {
-        self.ranges().map(|(done, _)| done + 1).min().unwrap_or(1)
+        self.ranges().map(|(after, _)| after + 1).min().unwrap_or(1)
     }
 
     /// Returns the largest sequence of all ranges.
     pub(crate) fn last(&self) -> u64 {
-        self.ranges().map(|(_, acknowledged)| acknowledged).max().unwrap_or(0)
+        self.ranges().map(|(_, through)| through).max().unwrap_or(0)
     }
 
     /// Returns whether the event is in the range of its partition.
     pub(crate) fn contains(&self, event: &EventView) -> bool {
         let partition = partition_index(event);
-        self.done[partition] < event.sequence && event.sequence <= self.acknowledged[partition]
+        self.after[partition] < event.sequence && event.sequence <= self.through[partition]
     }
 }
 

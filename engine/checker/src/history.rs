@@ -229,7 +229,7 @@ impl RecordedReply {
     /// Whether the reply contains no information about the state of the ledger. There are three
     /// cases: the request was not executed, its outcome is unknown, or the reply is an empty page,
     /// which does not say at which log index it is true.
-    pub fn claims_nothing(&self) -> bool {
+    pub fn says_nothing_about_ledger(&self) -> bool {
         let asserts_state = |answer: Answer| answer.status_byte() < Status::Busy as u8;
         !self.answer().is_some_and(asserts_state)
     }

@@ -2,9 +2,9 @@
 //! only a deposed leader, a lagging follower, or a blocked disk can cause. The tests contain no
 //! assertions about the answers; the checkers decide whether they are correct.
 //!
-//! `node_faults` runs similar scenarios under load, but there the load, the audit or the caller may
-//! find an error first. In builds with mutants, `bug_bank` runs these scenarios, and requires that
-//! the checkers themselves find the wrong answers.
+//! In builds with mutants, `bug_bank` runs these scenarios to show that the checkers find the wrong
+//! answers. The similar scenarios in `node_faults` cannot show this: they run under load and have
+//! their own assertions and an audit, which can fail the test before the checkers run.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ const PRODUCT: ProductId = ProductId(1);
 const TERMS: SaleTerms =
     SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 600_000, unlimited: false };
 
-/// Deadline of calls that may never be answered.
+/// Deadline for calls that possibly get no answer because of the fault.
 const SHORT_DEADLINE: Duration = Duration::from_secs(1);
 
 /// Enough reads to reach each node twice.
@@ -78,6 +78,7 @@ impl ProxiedCluster {
 
     /// Restores all connections, stops the nodes, and runs the checkers.
     async fn finish(mut self) {
+        // `false`: the proxies deliver the data that is waiting, and do not drop it.
         self.proxies.heal(false);
         self.harness.wait_until_caught_up().await;
         let evidence = self.harness.stop_for_evidence().await;

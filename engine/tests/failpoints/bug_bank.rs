@@ -250,7 +250,7 @@ const BANK: &[(&str, BugCheck)] = &[
     ),
     (
         "queueing_answer_remembered",
-        Test("ledger", "group_scripts::queueing::is_answered_while_a_required_group_lags"),
+        Test("ledger", "group_scripts::queueing::is_answered_while_a_group_lags_too_much"),
     ),
     ("queueing_before_stock", Test("ledger", "group_scripts::queueing::comes_after_all_refusals")),
     ("terms_reset", Test("ledger", "product_scripts::put::keeps_the_terms_that_it_does_not_name")),

@@ -1,5 +1,5 @@
 //! Callers that send all kinds of requests at random, until they are stopped or aborted. All
-//! answers are recorded.
+//! answers are recorded for the audit, except the answers to reads.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -140,8 +140,8 @@ impl RandomCallers {
         }
     }
 
-    /// Reads a product. The result is not recorded in the audit log, because only the checkers can
-    /// decide whether a read was correct.
+    /// Reads a product and ignores the result, because the audit does not check reads. If the test
+    /// uses a `TrafficRecorder`, the checkers find the read in the recorded traffic and check it.
     async fn read_product(&self) {
         let _ = self.client.client().product(self.random_product()).await;
     }

@@ -2,11 +2,12 @@
 //! the nodes announce only the addresses of these proxies.
 //!
 //! A request is recorded before it is forwarded, and an answer after it has arrived. One thread
-//! does both. If the record has an answer before a request, the server really gave this answer
-//! before it received the request. So if the answer to that request contradicts the earlier answer,
-//! the error is in the server, and not in the record. A lost message appears as a call without an
-//! answer. The proxies do not delay, change or create messages. Deliberately not here: traffic
-//! between nodes ([`super::proxies`]).
+//! does both. Suppose that the answer to request A is recorded before request B. Then the cluster
+//! really answered A before it received B. So if the answer to B contradicts the answer to A, the
+//! error is in the cluster, and not in the recording. A lost message appears as a call without an
+//! answer. The proxies do not delay, change or create messages.
+//!
+//! Deliberately not here: traffic between nodes ([`super::proxies`]).
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -126,7 +127,8 @@ async fn accept_connections(
             let connection = tokio::task::spawn_local(async move {
                 record_connection(node, stream, to, &connection_record).await
             });
-            // If one side closes the connection, the other side notices.
+            // Only a panic of the task makes the record incomplete. An I/O error is normal: it
+            // means that the connection has ended, or that the node could not be reached.
             if connection.await.is_err() {
                 record.lock().unwrap_or_else(PoisonError::into_inner).is_incomplete = true;
             }

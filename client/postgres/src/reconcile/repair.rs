@@ -39,8 +39,11 @@ pub struct TableRepair {
 pub struct RepairCounts {
     /// The number of rows that were written.
     pub written: u64,
-    /// The number of rows that were not written, because retention has deleted their last event,
-    /// or because an earlier sold order has the same id.
+    /// The number of rows that were not written. There are two possible reasons:
+    ///
+    /// - Retention has deleted the last event of the reservation.
+    /// - The table has an older sold row with this id, and the id is not a UUID of version 7. Such
+    ///   an id can be used again, so the row may belong to another order and is not overwritten.
     pub unavailable: u64,
 }
 
@@ -81,10 +84,10 @@ impl TableRepair {
         }
         // The events that the sink has received after the comparison. The ranges of partitions
         // without a row to write stay empty.
-        let mut since_comparison = PartitionRanges { done: *cursors, acknowledged: *cursors };
+        let mut since_comparison = PartitionRanges { after: *cursors, through: *cursors };
         for entry in &self.entries {
             let partition = partition_of(entry.product) as usize;
-            since_comparison.acknowledged[partition] = current_cursors[partition];
+            since_comparison.through[partition] = current_cursors[partition];
         }
         if has_events(reconcile, &since_comparison).await? {
             return Err(ReconcileError::TableChanged);

@@ -30,6 +30,7 @@ pub struct NatsDestination {
     /// The open connection. `None` before the first call of `resume` and after an error.
     connection: Option<NatsConnection>,
     /// The position in the stream of the last message that was sent, or that was found by `resume`.
+    /// JetStream calls this number a sequence, but it is not the sequence of a Sluice event.
     last_position: u64,
     /// The id of the last message that was sent. `None` if no message was sent since `resume`.
     last_message_id: Option<String>,
@@ -137,7 +138,8 @@ impl NatsDestination {
 }
 
 impl NatsDestination {
-    /// Connects if necessary, and reads the end of the stream. Returns the last stored sequence.
+    /// Connects if necessary, and reads the end of the JetStream stream. Returns the sequence of
+    /// the last Sluice event that is stored there, or `None` if there is none from this source.
     async fn read_stream_end(&mut self) -> Result<Option<u64>, NatsError> {
         let connection = match self.connection.take() {
             Some(connection) => connection,

@@ -53,7 +53,7 @@ impl LinearizabilityChecker {
                 );
             }
         };
-        if source == AnswerSource::NoClaim {
+        if source == AnswerSource::NoSource {
             return Ok(source);
         }
         // An empty page contains no index that could be compared below. The page is stale if a

@@ -92,7 +92,7 @@ impl LivenessChecker {
                     unknown.entry(id).or_insert(call);
                 }
                 Some(reply)
-                    if !reply.claims_nothing()
+                    if !reply.says_nothing_about_ledger()
                         && determines_outcome(reply)
                         && call.sent_us >= faults_ended_us =>
                 {

@@ -75,7 +75,7 @@ impl RunCheckers {
             }
         };
         self.finality.on_reply(id, source);
-        if source == AnswerSource::NoClaim {
+        if source == AnswerSource::NoSource {
             return violations;
         }
         violations.extend(self.existence.check_reply(call, reply, &self.timeline).err());

@@ -224,7 +224,7 @@ impl LogPositions {
         };
         // Omit answers that say nothing about the state. Also omit `Full`: whether the table of
         // records is full depends on the calls of all sets.
-        if reply.claims_nothing() || reply.answer()?.status() == Some(Status::Full) {
+        if reply.says_nothing_about_ledger() || reply.answer()?.status() == Some(Status::Full) {
             return None;
         }
         let at = reply.answer()?.as_of();

@@ -1,5 +1,5 @@
-//! Decides whether a reply is correct. It is compared with the log entry at the index that it
-//! contains, and with the state at this index.
+//! Decides whether a reply is correct. A reply contains a log index. The model compares the reply
+//! with the log entry at this index, and with the state at this index.
 
 use sluice_protocol::request::{ListProductsItem, ReserveItem};
 use sluice_protocol::response::{
@@ -11,7 +11,8 @@ use super::timeline::{AnswerSource, Timeline};
 use crate::history::{RecordedReply, RecordedRequest};
 
 impl Timeline {
-    /// Checks a reply. Returns the source of the answer.
+    /// Checks a reply. Returns where the server can have taken the answer from: the log entry at
+    /// the answer's index, or the state at this index.
     ///
     /// # Errors
     /// A description of the problem if the reply is wrong.
@@ -26,9 +27,9 @@ impl Timeline {
             return self.check_page(request, page);
         }
         let answer = reply.answer().ok_or("the reply contains no answer")?;
-        if reply.claims_nothing() {
+        if reply.says_nothing_about_ledger() {
             return if answer.as_of() == LedgerPosition::default() {
-                Ok(AnswerSource::NoClaim)
+                Ok(AnswerSource::NoSource)
             } else {
                 Err(format!("{answer:?} asserts nothing, but contains an index"))
             };
@@ -215,8 +216,8 @@ pub(crate) fn refusal(
         return (status == Status::UnknownProduct).then(|| Answer::status_only(at, status));
     };
     let terms = product.terms;
-    // The units of due holds count as free, even before the holds are swept. So they cannot justify
-    // a refusal.
+    // A hold is due if its deadline has passed and it was not swept yet. Sweeping it frees units.
+    // So while a hold is due, neither the free units nor the user's limit justify a refusal.
     let has_no_due_hold =
         product.earliest_return_ms == 0 || product.earliest_return_ms > at.time_ms;
     let units = u64::from(item.quantity());

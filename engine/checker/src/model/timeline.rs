@@ -59,7 +59,7 @@ pub enum AnswerSource {
     /// index from its state, too.
     LogOrState,
     /// No source, because the answer says nothing about the ledger. An example is `Busy`.
-    NoClaim,
+    NoSource,
 }
 
 /// The values of an object, each with the index from which it is valid.

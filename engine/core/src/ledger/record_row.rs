@@ -45,14 +45,19 @@ pub(super) struct IdPayload {
 pub(super) struct OutcomeRecord {
     pub(super) id: u128,
     pub(super) user: u64,
-    /// The sequence of the event that led to the current state. A refusal has no event, and stores
-    /// the requested product id here. It cannot use `product`, because the product may not exist
-    /// and then has no slot. A buyer total stores its units here.
+    /// The sequence of the event that led to the current state. Two kinds of rows have no event,
+    /// and use this field for another value:
+    ///
+    /// - A refusal stores the id of the requested product. The field `product` can only refer to a
+    ///   product that exists, but a refused request may name an unknown product.
+    /// - A buyer total stores its number of units.
     pub(super) sequence: u64,
-    /// The deadline of a held or expired reservation. In other states, the time at which the state
-    /// was reached, or the refusal was pinned. Ledger time, in milliseconds.
+    /// The deadline of a held or expired reservation. For a pinned refusal, the time at which it
+    /// was pinned. For other records, the time at which they reached their state. Ledger time, in
+    /// milliseconds.
     pub(super) time_ms: u64,
-    /// The product's slot. [`NO_ROW`] for refusals, tombstones and free rows.
+    /// The product's slot: the number of its row in the table of products. [`NO_ROW`] for refusals,
+    /// tombstones and free rows.
     pub(super) product: u32,
     pub(super) quantity: u32,
     pub(super) next: u32,

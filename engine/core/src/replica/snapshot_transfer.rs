@@ -141,7 +141,8 @@ impl SnapshotTransfers {
 
     /// Starts to send the snapshot that Raft's message announces.
     pub(super) fn start(&mut self, mut message: Message, outbox: &mut ReplicaOutbox) {
-        // The chunks contain the membership.
+        // Remove the membership (Raft's `ConfState`) from the message. The peer takes it from the
+        // snapshot file, and puts it back into the message before it passes the message to Raft.
         message.mut_snapshot().mut_metadata().clear_conf_state();
         let (to, index) = (message.to, message.get_snapshot().get_metadata().index);
         let transfer = OutgoingTransfer { message, file: None, offset: 0, unanswered_ticks: 0 };

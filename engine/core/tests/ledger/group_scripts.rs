@@ -421,7 +421,7 @@ mod queueing {
     use crate::ledger_support::script::scripts;
 
     scripts! {
-        is_answered_while_a_required_group_lags: "
+        is_answered_while_a_group_lags_too_much: "
             t 5000
             put p1 stock=10 = Done #2
             group orders required=3 = Group 1 from 0
@@ -440,7 +440,7 @@ mod queueing {
             join orders m1 = Joined 1 epoch 1 partitions ffffffffffffffff
             ack g1 m1 e1 p1 #2 = Done
             reserve r1 p1 u1 1 = Queueing"
-        is_answered_while_any_required_group_lags: "
+        is_answered_while_any_group_lags_too_much: "
             t 5000
             put p1 stock=10 = Done #2
             group mails required=1 after=1 = Group 1 from 1

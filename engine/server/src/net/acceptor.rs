@@ -103,9 +103,10 @@ impl Acceptor {
         now: Instant,
     ) -> Option<Instant> {
         self.paused_until.take_if(|until| *until <= now);
-        // Near the maximum number of connections, the acceptor accepts them itself, one by one. The
-        // driver accepts many at once, so it could exceed the maximum and use the file descriptors
-        // that are reserved for the log.
+        // In the mode `Deliver`, the driver may accept many connections at once. Near the maximum
+        // number of connections, it could exceed the maximum and use the file descriptors that are
+        // reserved for the log. So the mode is then `Notify`: the driver only reports that
+        // connections are waiting, and `accept_waiting` accepts them one by one.
         let input = match self.paused_until {
             Some(_) => InputMode::Paused,
             None if self.free_connections() > 2 * ACCEPTS_PER_WAIT_MAX => InputMode::Deliver,

@@ -113,9 +113,9 @@ impl NodeScheduler {
             let Some(replica) = guard.as_mut().filter(|replica| replica.is_serving()) else {
                 break;
             };
-            // In a cluster, the other voters can commit an entry without this disk. So the net
-            // thread does not write the log itself, because its clients would then wait for this
-            // disk.
+            // In a cluster, the net thread does not write the log itself. The other voters can
+            // commit an entry while this node's disk is slow, and a net thread that waited for the
+            // disk could not send the answers.
             if !replica.is_alone() {
                 log_wake = LogWake::Now;
             }

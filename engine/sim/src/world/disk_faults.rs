@@ -17,7 +17,7 @@ impl World {
     /// Makes a disk slow, full or faulty, or lets it ignore syncs.
     pub(super) fn apply_disk_fault(&mut self, fault: &InjectedFault, host: usize, for_us: u64) {
         let until_us = self.now_us() + for_us;
-        let Host { disk, disk_faults, peers_may_refuse, .. } = &mut self.hosts[host];
+        let Host { disk, disk_faults, peers_may_refuse_node, .. } = &mut self.hosts[host];
         let mut file_faults = disk.files.faults();
         let path = match *fault {
             InjectedFault::SlowDisk(_, 0) => {
@@ -50,7 +50,7 @@ impl World {
             _ => {
                 file_faults.ignores_syncs = true;
                 disk.has_lost_synced_data = true;
-                *peers_may_refuse = true;
+                *peers_may_refuse_node = true;
                 Path::IgnoredSync
             }
         };
@@ -58,8 +58,7 @@ impl World {
     }
 
     /// Applies a fault that loses or copies the data of a disk. If data is lost, the process of
-    /// `host` crashes first. `FaultTarget::Leader` in the calls below is only a placeholder:
-    /// `apply_process_fault` always crashes `host`.
+    /// `host` crashes first.
     pub(super) fn apply_disk_loss(
         &mut self,
         fault: &InjectedFault,
@@ -69,6 +68,8 @@ impl World {
         if !self.may_lose_data(host) {
             return;
         }
+        // `apply_process_fault` crashes `host`, even if it is not the leader. It ignores the
+        // `FaultTarget` that `InjectedFault::Crash` requires.
         let path = match *fault {
             InjectedFault::CorruptDisk(_, file_kind) => {
                 let target = match file_kind {
@@ -91,7 +92,7 @@ impl World {
                 let mut disk = self.new_disk(self.hosts[host].node, Membership::default());
                 disk.identity.incarnation ^= 1 + active.step as u64;
                 self.hosts[host].disk = disk;
-                self.hosts[host].peers_may_refuse = true;
+                self.hosts[host].peers_may_refuse_node = true;
                 self.checkers.on_events_lost(self.hosts[host].checker_id);
                 Path::DiskWiped
             }
@@ -101,7 +102,7 @@ impl World {
                 let Some(copy) = self.hosts[host].copies.get(index).cloned() else { return };
                 self.hosts[host].disk = copy;
                 self.checkers.on_events_lost(self.hosts[host].checker_id);
-                self.hosts[host].peers_may_refuse = true;
+                self.hosts[host].peers_may_refuse_node = true;
                 Path::DiskRolledBack
             }
             // `InjectedFault::CloneNode`
@@ -110,8 +111,8 @@ impl World {
                 let new_host = self.add_host(node, Membership::default());
                 self.hosts[new_host].disk = self.hosts[host].disk.clone();
                 self.hosts[new_host].checker_id = node + 1000 * (new_host as u64 + 1);
-                self.hosts[new_host].peers_may_refuse = true;
-                self.hosts[host].peers_may_refuse = true;
+                self.hosts[new_host].peers_may_refuse_node = true;
+                self.hosts[host].peers_may_refuse_node = true;
                 self.schedule.after(1000, WorldEvent::Start { host: new_host });
                 Path::DiskCloned
             }
@@ -124,7 +125,7 @@ impl World {
         let is_usable = |node: &&u64| {
             // A damaged disk may be rejected at the next start of the process.
             let has_usable_disk = |host: &&Host| {
-                !host.peers_may_refuse
+                !host.peers_may_refuse_node
                     && (!host.disk.has_lost_synced_data || host.process.is_some())
             };
             self.hosts
@@ -135,9 +136,11 @@ impl World {
         self.newest_membership.1.voters.iter().filter(is_usable).count()
     }
 
-    /// Returns whether a disk may lose its data. A majority of the voters must keep their data, and
-    /// the cluster must not be in a joint membership. If the disks of the run are unreliable, any
-    /// disk may lose its data.
+    /// Returns whether a fault may destroy data on the disk of `host`.
+    ///
+    /// If the plan of the run sets `disks_are_reliable`, a majority of the voters must keep their
+    /// data, the cluster must not be in a joint membership, and `host` must be able to run. Other
+    /// runs have no such conditions.
     fn may_lose_data(&self, host: usize) -> bool {
         let voters = self.newest_membership.1.voters.len();
         let spare_voters = self.usable_voter_count().saturating_sub(voters / 2 + 1);

@@ -73,7 +73,7 @@ pub(crate) struct Host {
     pub(crate) interrupted_step: Option<LogStep>,
     /// Whether the disk has lost synced data or was copied. Then the other nodes may refuse the
     /// process.
-    pub(crate) peers_may_refuse: bool,
+    pub(crate) peers_may_refuse_node: bool,
     /// Copies of the disk from its last starts, for rollbacks.
     pub(crate) copies: Vec<SimDisk>,
     pub(crate) random: SimRng,
@@ -95,7 +95,7 @@ impl Host {
             disk_faults: DiskFaults::default(),
             failed_operations_at_start: 0,
             interrupted_step: None,
-            peers_may_refuse: false,
+            peers_may_refuse_node: false,
             copies: Vec::new(),
             random,
         }

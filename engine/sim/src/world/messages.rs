@@ -143,8 +143,10 @@ impl World {
     fn handle_rejected_message(&mut self, host: usize, rejection: Rejection) {
         let (now_us, node) = (self.now_us(), self.hosts[host].node);
         self.trace.add_line(now_us, || format!("node {node} rejects a message: {rejection}"));
-        let disks_are_intact =
-            !self.hosts.iter().any(|host| host.peers_may_refuse || host.disk.has_lost_synced_data);
+        let disks_are_intact = !self
+            .hosts
+            .iter()
+            .any(|host| host.peers_may_refuse_node || host.disk.has_lost_synced_data);
         if self.plan.disks_are_reliable && disks_are_intact {
             self.fail(
                 "wire",
@@ -248,7 +250,7 @@ impl World {
         for (client, correlation, replies) in replies {
             // Some answers, such as `NotLeader`, say nothing about the ledger. Any node may send
             // them. The other answers may only come from a member.
-            if !replies.iter().all(RecordedReply::claims_nothing) {
+            if !replies.iter().all(RecordedReply::says_nothing_about_ledger) {
                 let result = self
                     .checkers
                     .on_member_action(self.hosts[host].checker_id, MemberAction::Serve);

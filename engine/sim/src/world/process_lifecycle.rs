@@ -229,8 +229,8 @@ impl World {
         let now_us = self.now_us();
         self.kill(host_index);
         let host = &mut self.hosts[host_index];
-        let (node, peers_may_refuse) =
-            (host.node, host.peers_may_refuse || host.disk.has_lost_synced_data);
+        let (node, peers_may_refuse_node) =
+            (host.node, host.peers_may_refuse_node || host.disk.has_lost_synced_data);
         host.down = DownReason::StoppedItself(reason);
         self.trace.add_line(now_us, || format!("node {node} stops itself: {reason}"));
         let was_removed = self.newest_membership.1.removed.contains(&node)
@@ -239,9 +239,9 @@ impl World {
             StopReason::RefusedByPeer { refusal, .. } => match refusal {
                 PeerRefusal::OtherCluster => (Path::RefusedOtherCluster, false),
                 PeerRefusal::Removed => (Path::StoppedAfterRemoval, was_removed),
-                PeerRefusal::OtherIncarnation => (Path::RefusedIncarnation, peers_may_refuse),
-                PeerRefusal::Superseded => (Path::RefusedSuperseded, peers_may_refuse),
-                PeerRefusal::LostState => (Path::RefusedLostState, peers_may_refuse),
+                PeerRefusal::OtherIncarnation => (Path::RefusedIncarnation, peers_may_refuse_node),
+                PeerRefusal::Superseded => (Path::RefusedSuperseded, peers_may_refuse_node),
+                PeerRefusal::LostState => (Path::RefusedLostState, peers_may_refuse_node),
             },
             StopReason::ClusterLostEntries => (Path::Contradicted, false),
             StopReason::Removed => (Path::StoppedAfterRemoval, was_removed),

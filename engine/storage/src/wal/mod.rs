@@ -7,8 +7,8 @@
 //! To understand the sled store, read the modules in this order:
 //!
 //! 1. [`record`]: the format of a record
-//! 2. `append_steps`: divides an append into small atomic steps
-//! 3. `sled`: makes the steps durable
+//! 2. `append_steps`: divides one append into small parts, each of which sled writes atomically
+//! 3. `sled`: makes these parts durable
 //! 4. [`sync_mark`]: records outside the log how much of it was acknowledged
 //! 5. `scan`: checks the records when the store is opened
 //! 6. [`guard`]: converts a panic or a hang of sled into an error
@@ -70,9 +70,10 @@ pub trait LogStore: Send {
     /// - The commit index never exceeds the stored entries.
     /// - An old suffix is removed before new entries replace it.
     /// - A reset, which replaces the whole log with a received snapshot, takes effect in exactly
-    ///   one part. If a crash happens before this part is durable, a restart finds the old log. It
-    ///   may lack entries after the index of the snapshot, but none up to this index. If a crash
-    ///   happens later, a restart finds nothing of the old log.
+    ///   one part. If a crash happens before this part is durable, a restart finds the old log.
+    ///   Its entries up to the index of the snapshot are still there. Its later entries may already
+    ///   be removed. If a crash happens after this part is durable, a restart finds nothing of the
+    ///   old log.
     ///
     /// # Errors
     /// [`StoreError`]. After an error, the store rejects all further calls. It never repeats a

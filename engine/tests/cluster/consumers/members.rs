@@ -188,7 +188,7 @@ fn check_deliveries(deliveries: &[MemberDelivery], last: u64) -> (usize, usize) 
         of_product.entry(entry.product).or_default().insert(entry.sequence);
     }
     let mut done: BTreeMap<ProductId, u64> = BTreeMap::new();
-    let mut effects = 0;
+    let mut processed = 0;
     for entry in deliveries.iter().filter(|entry| entry.is_acknowledged) {
         let before = done.entry(entry.product).or_default();
         if entry.sequence <= *before {
@@ -201,16 +201,16 @@ fn check_deliveries(deliveries: &[MemberDelivery], last: u64) -> (usize, usize) 
             "{entry:?} was delivered before an earlier event of the same product"
         );
         *before = entry.sequence;
-        effects += 1;
+        processed += 1;
     }
-    assert_eq!(effects as u64, last, "an effect is missing");
+    assert_eq!(processed as u64, last, "the simulated consumer did not process every event");
     let receivers: BTreeSet<usize> = deliveries.iter().map(|entry| entry.member).collect();
     assert!(receivers.len() > 1, "one member received all events");
-    (effects, deliveries.len() - effects)
+    (processed, deliveries.len() - processed)
 }
 
 #[test]
-fn buyers_get_queueing_until_a_required_group_has_caught_up() {
+fn buyers_get_queueing_until_a_group_with_a_lag_limit_has_caught_up() {
     run(async {
         let harness = ServerHarness::start(seed(), &[]).await;
         let client = harness.client().await;
