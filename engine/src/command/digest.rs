@@ -102,7 +102,8 @@ impl DigestArgs {
         let mut at = self.at;
         let mut digests = Vec::with_capacity(self.ops.len());
         for ops in &self.ops {
-            let digest = self.fetch(ops, at)?;
+            // The exit code 1 would say that the nodes disagree.
+            let digest = self.fetch(ops, at).map_err(|error| error.with_exit(Exit::Unavailable))?;
             at = Some(digest.sequence);
             digests.push(digest);
         }

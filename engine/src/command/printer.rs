@@ -36,6 +36,12 @@ impl CommandError {
         self
     }
 
+    /// Replaces the exit code.
+    #[must_use]
+    pub(super) fn with_exit(self, exit: Exit) -> Self {
+        Self { exit, ..self }
+    }
+
     /// Returns whether the error has this code.
     pub(super) fn is(&self, code: &str) -> bool {
         self.code == code

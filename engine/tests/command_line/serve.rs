@@ -1,11 +1,15 @@
 //! Tests the binary as a user runs it: start, sell with the command line, stop and restart. The
 //! tests also check the exit code of each command.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
 use std::os::unix::process::ExitStatusExt;
 use std::process::Command;
+use std::time::Duration;
 
 use rustix::process::Signal;
 use sluice_storage::wal::Backend;
+use sluice_testkit::server_process::free_address;
 
 use crate::process::{FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit};
 
@@ -142,6 +146,36 @@ fn a_data_directory_in_use_exits_with_4_and_a_port_in_use_with_2() {
         wait_for_exit(spawn_server(&data.path().join("two"), &["--listen", "0.0.0.0:0"]));
     assert_eq!(code, 2, "{stderr}");
     assert!(stderr.contains("--insecure-plaintext"), "{stderr}");
+}
+
+/// After a kill, the kernel needs a moment to close the ports of the previous process.
+#[test]
+fn a_node_waits_for_an_ops_port_that_is_still_in_use() {
+    let data = tempfile::tempdir().unwrap();
+    let address = free_address().unwrap().to_string();
+    let previous = TcpListener::bind(&address).unwrap();
+    let flags = ["--listen", "127.0.0.1:0", "--ops-listen", &address];
+    let child = spawn_server(&data.path().join("data"), &flags);
+    std::thread::sleep(Duration::from_millis(300));
+    drop(previous);
+    assert_eq!(ServingProcess::wait_until_ready(child).stop(Signal::TERM), 0);
+}
+
+/// The exit code 1 would tell a script that the nodes disagree.
+#[test]
+fn digest_exits_with_3_if_a_node_no_longer_has_the_events() {
+    let ops_port = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = ops_port.local_addr().unwrap().to_string();
+    std::thread::spawn(move || {
+        let (mut stream, _) = ops_port.accept().unwrap();
+        BufReader::new(&stream).lines().find(|line| line.as_ref().unwrap().is_empty());
+        let body = r#"{"error": "too long ago", "code": "not_retained"}"#;
+        write!(stream, "HTTP/1.0 410 Gone\r\n\r\n{body}").unwrap();
+    });
+    let mut digest = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let output = digest.args(["digest", "--json", "--ops", &address]).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("not_retained"), "{output:?}");
+    assert_eq!(output.status.code(), Some(3), "{output:?}");
 }
 
 /// A build without the feature `failpoints` must ignore the environment variables for fail points

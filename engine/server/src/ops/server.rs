@@ -83,8 +83,7 @@ impl OpsServer {
         health: Arc<NodeHealth>,
     ) -> Result<Self, OpsError> {
         let listen_error = |source| OpsError::Listen { address: config.listen, source };
-        let listener = std::net::TcpListener::bind(config.listen).map_err(listen_error)?;
-        listener.set_nonblocking(true).map_err(listen_error)?;
+        let listener = crate::listener::listen(config.listen).map_err(listen_error)?;
         let address = listener.local_addr().map_err(listen_error)?;
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
