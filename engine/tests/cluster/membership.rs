@@ -306,6 +306,10 @@ async fn check_replace(cluster: &ManualCluster, third: &ManualNode, process: Ser
     let fifth = cluster.node("n5");
     assert_eq!(fifth.join(&cluster.peer_address, "10s").json["node"], 5);
     assert_eq!(cluster.run_node_command("remove 5").code_and_outcome(), (0, "removed"));
+    // Node 5 has never run, so it must ask the others to learn that it was removed.
+    let status = fifth.start().wait_for_exit(TIMEOUT).await.unwrap();
+    assert_eq!(status.code(), Some(EXIT_REFUSED), "{}", fifth.log_output());
+    assert!(fifth.log_output().contains("removed from the cluster"), "{}", fifth.log_output());
     let ids: Vec<u64> = cluster.roles().into_iter().map(|(id, _)| id).collect();
     assert_eq!(ids, [1, 2, 4]);
     let sixth = cluster.node("n6");

@@ -160,4 +160,14 @@ impl Replica {
     pub fn report_unreachable(&mut self, node: u64) {
         self.node.report_unreachable(node);
     }
+
+    /// Sends a hello to these nodes if this node has not received a membership yet. Call it
+    /// regularly with the nodes whose addresses are known. If this node was removed before its
+    /// first start, no leader contacts it, and only the answers to these hellos inform it.
+    pub fn greet_until_joined(&mut self, nodes: impl Iterator<Item = u64>) {
+        if self.members.applied().is_empty() {
+            let others = nodes.filter(|node| *node != self.config.identity.node);
+            others.for_each(|node| self.hello_sender.send(node, &mut self.outbox));
+        }
+    }
 }

@@ -194,6 +194,7 @@ impl PeerDriver {
     /// the queues and addresses of removed members that have disconnected.
     pub(super) fn update_members(&mut self, replica: &mut Replica) {
         if let Some(inbox) = &self.shared.peer_inbox {
+            replica.greet_until_joined(inbox.addresses().nodes());
             // Each node announces its addresses when it first connects, and the other nodes store
             // them. So a node whose addresses are known has connected before.
             let has_connected = |node| inbox.node_addresses(node).is_some();
