@@ -14,8 +14,8 @@ use crate::schema::SchemaError;
 
 /// The reason why a sink ended before the application stopped it.
 ///
-/// No event is lost. The sink acknowledges only committed events, so all others are delivered again
-/// to the next member.
+/// No event is lost. The sink acknowledges an event only after its PostgreSQL transaction has
+/// committed. The server delivers all other events again to the next member.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PostgresSinkError {

@@ -37,11 +37,11 @@ pub enum NodeCommand {
     Add(Box<JoinArgs>),
     /// List the nodes, and show how far each of them lags
     List(ClusterArgs),
-    /// Make a learner a voter. The command waits as long as the learner makes progress
+    /// Make a learner a voter. Wait until it has caught up, unless it stops making progress
     Promote(NodeIdArgs),
     /// Remove a node permanently. Its id is never used again
     Remove(NodeIdArgs),
-    /// Replace a voter by a learner. The command waits as long as the learner makes progress
+    /// Replace a voter by a learner. Wait until the learner has caught up, as `promote` does
     Replace(NodeReplaceArgs),
     /// Transfer the leadership to another voter, and wait until it leads
     Transfer(NodeIdArgs),

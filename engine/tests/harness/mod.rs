@@ -1,6 +1,7 @@
-//! Test harness for real server processes, alone or as a cluster, with callers that put load on
-//! them and an audit of their answers. A *caller* is a task that sends requests through the client
-//! crate. It is made for tests in which servers are killed.
+//! Test harness for tests that start and kill real server processes, alone or as a cluster.
+//!
+//! Callers put load on the servers, and an audit checks the answers. A *caller* is a task that
+//! sends requests through the client crate.
 
 pub mod cluster;
 pub mod command;
@@ -48,8 +49,8 @@ pub fn seed() -> u64 {
     seed
 }
 
-/// A random number of answers to wait for between two kills. It is at most `answers_max`, multiplied
-/// by SLUICE_TEST_LOAD if this variable is set.
+/// A random number of answers to wait for between two kills. It is at most `answers_max`,
+/// multiplied by SLUICE_TEST_LOAD if this variable is set.
 pub fn random_answers(rng: &SeededRng, answers_max: u64) -> usize {
     let factor = env::var("SLUICE_TEST_LOAD").map_or(1, |factor| factor.parse().unwrap());
     1 + rng.below(answers_max * factor) as usize
@@ -66,8 +67,8 @@ fn with_common(flags: &[&str]) -> Vec<String> {
     common.iter().chain(flags).map(|flag| (*flag).to_owned()).collect()
 }
 
-/// A single server with its sale. It derefs to the sale, which has the functions for clients, load
-/// and audit.
+/// The harness for a single server process. It derefs to [`SaleHarness`], which creates clients,
+/// products and load, and audits the answers.
 pub struct ServerHarness {
     pub dir: tempfile::TempDir,
     pub sale: SaleHarness,

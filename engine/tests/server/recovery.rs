@@ -52,9 +52,10 @@ fn a_snapshot_whose_index_differs_from_its_ledger_is_refused() {
     );
 }
 
-/// A follower is killed after its log was reset, but before it adopted the received snapshot. The
-/// next start must continue from this snapshot. If the file is missing, the node must not start,
-/// and the error must tell the operator what to do.
+/// A follower has received a snapshot and has deleted its whole log (a *reset*). It is killed while
+/// the snapshot file still has its temporary name `received-…`. The next start must continue from
+/// this snapshot. If the file is missing, the node must not start, and the error must tell the
+/// operator what to do.
 #[test]
 fn a_log_that_was_reset_continues_after_the_received_snapshot() {
     for backend in Backend::ALL {
@@ -101,7 +102,8 @@ fn a_log_that_was_reset_continues_after_the_received_snapshot() {
             "{error}"
         );
 
-        // The first start adopts the snapshot, and later entries follow it.
+        // With the file, the node starts from the snapshot and writes new entries after index 500.
+        // The second and third start check that it can also restart from this state.
         for _ in 0..3 {
             Node::start(&config).unwrap().stop();
         }

@@ -71,8 +71,8 @@ impl Reconciliation {
         on_finding: impl FnMut(&Finding),
     ) -> Result<ReconcileReport, ReconcileError> {
         let sequence = statement.header.sequence;
-        // The group's cursor must be read before the table. Acknowledged events are committed, so
-        // the table that is read afterwards contains them.
+        // Read the group's cursor before the table. The sink acknowledges an event only after its
+        // PostgreSQL transaction has committed, so the table then has all events up to the cursor.
         let group_cursor = self.sink_cursor().await?;
         let snapshot = read_snapshot(db, &self.tables, &self.orders, &self.group).await?;
         let statement_cluster = statement.header.cluster;
@@ -84,6 +84,8 @@ impl Reconciliation {
                 client: client_cluster,
             });
         }
+        // For each partition, the sink has processed the events after the sequence `began_after`,
+        // up to and including the sequence `done_through`.
         let table_cursors = snapshot.done_through.map(|cursor| cursor.max(group_cursor));
         let sink_sequence = table_cursors.into_iter().min().unwrap_or(0);
         if sink_sequence < sequence {
@@ -114,7 +116,7 @@ impl Reconciliation {
     }
 
     /// Returns the sequence up to which the group has acknowledged all events. The sink
-    /// acknowledges only committed events.
+    /// acknowledges an event only after its PostgreSQL transaction has committed.
     async fn sink_cursor(&self) -> Result<u64, ReconcileError> {
         let group = self.client.group(&self.group).await?;
         group

@@ -410,8 +410,8 @@ fn a_reply_before_its_outcome_existed_is_found() {
     assert_found(check_held_reply(2, run.at()), "existence");
 }
 
-/// Two clients receive contradictory answers that both refer to a valid index. The contradiction
-/// can only be found in the answers themselves.
+/// The search ignores the log index in an answer, so all answers here have the same one. It must
+/// find a contradiction when no order of the calls explains their answers.
 #[test]
 fn contradictory_answers_are_found_without_the_log() {
     let mut run = ScriptedRun::new();
@@ -470,7 +470,7 @@ fn contradictory_answers_are_found_without_the_log() {
         ]),
         "search",
     );
-    // Two clients cannot both get the unit, and a client cannot keep a unit that was returned.
+    // Two clients cannot both get the unit, and a hold cannot be both confirmed and cancelled.
     let took_too = call(reserve(2, 1, 8, 1), 2, 10, Answer::reserved(at, 4, deadline_ms));
     assert_found(search(&[put.clone(), took.clone(), took_too]), "search");
     let sold = call(confirm(1), 11, 12, Answer::confirmed(at, 4));
@@ -485,7 +485,7 @@ fn contradictory_answers_are_found_without_the_log() {
 }
 
 #[test]
-fn a_command_committed_in_another_term_may_be_answered_as_not_done() {
+fn a_command_that_the_ledger_ignores_because_of_its_raft_term_may_be_answered_as_not_done() {
     let mut run = ScriptedRun::new();
     run.put(1, 1, TERMS);
     let call = run.send(reserve(1, 1, 7, 1));

@@ -41,7 +41,7 @@ mod put {
             put p1 opens=9500 keep = Invalid ClosesMs 9000 in 9501..max
             t 9000
             reserve r4 p1 u2 1 = Closed 9000"
-        with_keep_creates_a_product_with_default_terms: "
+        that_keeps_terms_gives_a_new_product_the_default_terms: "
             t 5000
             put p1 stock=10 keep = Done #2
             reserve r1 p1 u1 3 = Reserved #3 until 6000"
@@ -54,10 +54,10 @@ mod put {
             put p0 stock=1 = Invalid Product 0 in 1..max"
         with_a_hold_time_of_zero_is_invalid: "
             put p1 stock=1 hold=0 = Invalid HoldMs 0 in 1..604800000"
-        of_too_long_a_hold_time_is_invalid: "
+        with_a_hold_time_above_the_maximum_is_invalid: "
             put p1 stock=1 hold=604800001 = Invalid HoldMs 604800001 in 1..604800000
             put p1 stock=1 hold=604800000 = Done #2"
-        of_a_close_that_is_not_after_the_opening_is_invalid: "
+        with_a_closing_time_that_is_not_after_the_opening_time_is_invalid: "
             put p1 stock=1 opens=5 closes=5 = Invalid ClosesMs 5 in 6..max
             put p1 stock=1 opens=5 closes=6 = Done #2"
         of_too_much_stock_is_invalid: "
@@ -122,7 +122,7 @@ mod stock {
             restock r1 p1 6 ; writeoff r1 p1 5 = IdConflict ; IdConflict
             reserve r2 p1 u0 5 = Reserved #4 until 6000
             restock r2 p1 5 ; writeoff r2 p1 5 = IdConflict ; IdConflict"
-        of_an_unknown_product_is_refused_permanently: "
+        change_of_an_unknown_product_is_refused_permanently: "
             restock r1 p1 5 ; writeoff r2 p1 5 = UnknownProduct ; UnknownProduct
             put p1 stock=10 = Done #2
             restock r1 p1 5 ; writeoff r2 p1 5 = Already Refused UnknownProduct ; Already Refused UnknownProduct"

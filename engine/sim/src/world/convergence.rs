@@ -26,9 +26,9 @@ impl World {
         self.heal_faults();
         self.set_clocks();
         let until_us = healed_us + CONVERGENCE_US_MAX;
-        // Wait for the recovery first, and only then report to the checkers that the faults have
-        // ended. After this report, the checkers require an answer to each request. A node that is
-        // about to be removed would not answer.
+        // After `on_faults_ended`, the checkers require an answer to each request. But the operator
+        // may still be removing a node, and this node would not answer. So wait for the recovery
+        // first.
         self.wait_until(until_us, Self::why_not_recovered);
         let now_us = self.now_us();
         if self.plan.fills_up {
@@ -43,13 +43,13 @@ impl World {
         }
         self.wait_until(until_us, Self::why_not_finished);
         self.check_idle();
-        self.reserve_all_units(until_us);
+        self.check_free_units_can_be_reserved(until_us);
         self.check_idle();
     }
 
-    /// Reserves as many free units of each product as one user may have, with a single reservation.
-    /// This checks that the gate has tokens for these units.
-    fn reserve_all_units(&mut self, until_us: u64) {
+    /// Checks that the gate has tokens for the free units. For each product, a new user sends one
+    /// reservation for all free units, or for the per-user limit if this is lower.
+    fn check_free_units_can_be_reserved(&mut self, until_us: u64) {
         if self.failure.is_some() || self.plan.fills_up || !self.plan.disks_are_reliable {
             return;
         }
@@ -137,6 +137,7 @@ impl World {
         if let Some(host) = self.hosts.iter().find(must_stop) {
             return Some(format!("node {} was removed but is still running", host.node));
         }
+        // A host with a copy of another host's disk has its own `checker_id`, and is no member.
         let is_member =
             |host: &&super::Host| members.contains(host.node) && host.checker_id == host.node;
         let down = self.hosts.iter().filter(is_member).find(|host| host.process.is_none());
@@ -165,6 +166,7 @@ impl World {
         }
         let (index, members) =
             (leader_process.replica.ledger().index(), leader_process.replica.membership());
+        // A host with a copy of another host's disk has its own `checker_id`, and is no member.
         let is_member =
             |host: &&super::Host| members.contains(host.node) && host.checker_id == host.node;
         for host in self.hosts.iter().filter(is_member) {
@@ -192,6 +194,7 @@ impl World {
         let Some(leader_process) = &self.hosts[leader].process else { return };
         let now_us = self.schedule.now_us();
         let members = leader_process.replica.membership().clone();
+        // A host with a copy of another host's disk has its own `checker_id`, and is no member.
         let is_member =
             |host: &&super::Host| members.contains(host.node) && host.checker_id == host.node;
         let ledgers: Vec<(u64, &Ledger)> = self
