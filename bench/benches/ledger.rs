@@ -3,7 +3,7 @@
 //! 10000000 reservations, the result includes the cost of cache and TLB misses.
 //!
 //! Ids and users are scattered over their whole range, as in production. Deliberately not here:
-//! encoding of entries, because a follower never does it.
+//! the time to encode an entry. Every node applies entries, but only the leader encodes them.
 
 use std::time::{Duration, Instant};
 
@@ -146,8 +146,8 @@ fn ledger(criterion: &mut Criterion) {
     let (totals, records) = (fixture.ledger.totals(), fixture.next_number as f64);
     let memory = totals.memory;
     println!(
-        "ledger: {:.1} bytes for each of {} live reservations (records {:.1}, ids {:.1}, quotas {:.1}), \
-        in tables that never had to grow",
+        "ledger: {:.1} bytes for each of {} live reservations (records {:.1}, ids {:.1}, \
+        quotas {:.1}), in tables that never had to grow",
         memory.total() as f64 / records,
         totals.records,
         memory.records as f64 / records,

@@ -118,8 +118,9 @@ impl Builder {
         self
     }
 
-    /// Sets the additional time after the deadline in which a call with a lost reply may find out
-    /// its outcome.
+    /// Sets how long a call may continue after its deadline, 1 ms to 60 s. A call needs this time
+    /// if it does not know whether its request was executed, for example because the reply was
+    /// lost. It then asks the server for the outcome.
     pub fn resolve_budget(mut self, budget: Duration) -> Self {
         self.resolve_budget = budget;
         self

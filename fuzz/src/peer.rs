@@ -1,5 +1,5 @@
-//! Parses any bytes as a message from a peer. The parser must reject them, or return a message that
-//! has the same value after it is encoded and parsed again.
+//! Parses arbitrary bytes as a message from a peer. The parser must reject them, or return a
+//! message that has the same value after it is encoded and parsed again.
 //!
 //! If the first byte is odd, the other bytes are parsed unchanged. Otherwise they are a message
 //! without its version and checksum. The target adds both, so that the fuzzer reaches the code

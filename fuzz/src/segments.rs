@@ -1,10 +1,13 @@
-//! Parses any bytes as the log in segment files. If a frame is accepted, it must encode to the same
-//! bytes. This target also writes whole logs according to docs/STORAGE.md, and damages them. Such a
-//! log must be rejected, or recovered as it was after one of its log steps. This step must not be
-//! older than the step in the sync mark.
+//! Fuzzes the code that reads the log from segment files. The first byte of the input selects how
+//! the target uses the other bytes:
 //!
-//! The first byte selects the input: an unchanged frame, a frame with corrected checksums, or a
-//! log. Deliberately not here: files.
+//! - It parses them as one log frame. If the frame is accepted, it must encode to the same bytes.
+//! - It does the same, but first corrects the checksums, so that the parser reaches later checks.
+//! - It builds a whole log from them according to docs/STORAGE.md, and damages this log. Recovery
+//!   must either reject the log, or return it as it was after one of its log steps (one write and
+//!   sync). Recovery must not lose a step that the sync mark records as acknowledged.
+//!
+//! Deliberately not here: files.
 
 use arbitrary::{Arbitrary, Unstructured};
 use bytes::Bytes;

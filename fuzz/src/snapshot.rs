@@ -1,6 +1,6 @@
-//! Parses any bytes as a snapshot file, and the sections in it as the image of a ledger. If the
-//! file is accepted, it must encode to the same bytes. If the image is accepted, the invariants of
-//! the ledger must hold, also after further entries.
+//! Parses arbitrary bytes as a snapshot file, and the sections in it as the image of a ledger. If
+//! the file is accepted, it must encode to the same bytes. If the image is accepted, the invariants
+//! of the ledger must hold, also after further entries.
 //!
 //! The first byte selects the input:
 //!

@@ -1,5 +1,5 @@
-//! Parses any bytes as parts of the log in sled: records, slots of the sync mark, and whole logs.
-//! Accepted records and slots must encode to the same bytes. An accepted log must satisfy the
+//! Parses arbitrary bytes as parts of the log in sled: records, slots of the sync mark, and whole
+//! logs. Accepted records and slots must encode to the same bytes. An accepted log must satisfy the
 //! invariants of Raft.
 //!
 //! The first byte selects the input: a record, a slot of the sync mark, or a log. A record or a

@@ -22,7 +22,8 @@ const BUYERS: &str = "2147483647";
 /// the run did not measure reservations.
 const ACCEPTED_PERCENT_MIN: u64 = 99;
 
-/// The time that the script gets as an argument. Any time works, because the sale has no end.
+/// The current time, as an argument for the Lua script that makes a reservation in Redis. Any value
+/// works, because the sale has no end.
 const NOW_MS: &str = "1";
 
 /// Sends `requests` requests to a new server, and returns the number of outcomes a second.

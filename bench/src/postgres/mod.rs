@@ -49,11 +49,11 @@ struct PostgresReport<'a> {
     /// Number of events on the server.
     events: u64,
     batch: u64,
-    /// Events a second of the sink, in each round.
+    /// The rate of the sink in each round, in events a second.
     sink: Vec<f64>,
-    /// Events a second of single inserts with one transaction for each batch, in each round.
+    /// The same rates for row inserts, where the rows of a batch share one transaction.
     rows_in_batches: Vec<f64>,
-    /// Events a second of single inserts with one transaction for each event, in each round.
+    /// The same rates for row inserts, where each row is alone in its transaction.
     rows_alone: Vec<f64>,
     /// Median of `sink` ÷ median of `rows_in_batches`.
     ratio_to_batches: f64,

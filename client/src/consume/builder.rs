@@ -111,7 +111,7 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Returns the client whose servers have the events.
+    /// Returns the client on which [`Client::consume`] was called.
     pub fn client(&self) -> &Client {
         &self.client
     }

@@ -28,9 +28,9 @@
 //!   again with the same sequence. Store the last sequence and your own changes in one transaction.
 //!   Then each event takes effect exactly once.
 //! - **A failed delivery blocks later events** of its partition until it succeeds or becomes a dead
-//!   letter. The other partitions continue. Events that the application already has are not
-//!   withdrawn. If events must never overtake each other, process one event before you request the
-//!   next.
+//!   letter. The other partitions continue. But the application may have received later events
+//!   before the failure. These deliveries stay valid, so they can overtake the failed event. To
+//!   prevent this, process each event before you request the next.
 //! - **No event is skipped without a notice.** Events that retention has deleted are reported as
 //!   [`ConsumerMessage::Gap`], dead letters as [`ConsumerMessage::Parked`], and damaged events as
 //!   [`ConsumeError::Damaged`].

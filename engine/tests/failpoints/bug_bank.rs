@@ -144,7 +144,7 @@ const BANK: &[(&str, BugCheck)] = &[
         "own_clock_trusted",
         Test(
             "nodes",
-            "clocks::a_leader_with_a_wrong_clock_keeps_the_time_and_transfers_the_leadership",
+            "clocks::a_leader_with_a_wrong_clock_ignores_it_and_transfers_the_leadership",
         ),
     ),
     (

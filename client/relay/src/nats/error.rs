@@ -1,5 +1,8 @@
 //! Errors of a JetStream destination. Each message says what the operator can do.
 //!
+//! The *source* of a message is the Sluice cluster that its event comes from. The header
+//! `Sluice-Source` contains its name: the id of the cluster, or the value of `--source`.
+//!
 //! Deliberately not here: passwords. No error message contains one.
 
 use std::error::Error;
@@ -67,7 +70,7 @@ pub enum NatsError {
         mismatch: StreamMismatch,
     },
     /// The stream contains messages of other publishers, and its last messages do not come from
-    /// this source.
+    /// the source (the Sluice cluster) of this relay.
     #[error(
         "the last messages of the stream {stream} do not come from the source {source_wanted}{}: \
          each source needs a stream of its own. Choose another stream with --stream, or correct \
@@ -82,7 +85,7 @@ pub enum NatsError {
         /// The source of the messages that were found.
         other: Option<String>,
     },
-    /// A message has the header of this source, but no sequence header.
+    /// A message names the source of this relay in its headers, but has no sequence header.
     #[error(
         "message {position} of the stream belongs to this source but has no sequence: delete it"
     )]

@@ -69,7 +69,7 @@ fn assert_grace_period(node: &mut TestNode) {
 }
 
 #[test]
-fn a_leader_with_a_wrong_clock_keeps_the_time_and_transfers_the_leadership() {
+fn a_leader_with_a_wrong_clock_ignores_it_and_transfers_the_leadership() {
     for error_ms in [TEN_MINUTES_MS, -TEN_MINUTES_MS] {
         let (mut cluster, [first, wrong, _]) = cluster_with_hold();
         cluster.clock_errors_ms.insert(wrong, error_ms);

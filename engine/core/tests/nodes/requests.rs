@@ -297,7 +297,7 @@ fn a_write_off_that_overtakes_reservations_in_flight_oversells_nothing() {
 }
 
 #[test]
-fn a_node_asks_to_run_at_once_only_if_it_can_write_a_due_time_entry() {
+fn the_next_action_is_immediate_only_if_a_time_entry_is_needed_and_can_be_written() {
     let mut node = TestNode::new();
     node.put(1, 10, SaleTerms { hold_ms: 1000, ..TERMS });
     node.reserve(1, 1, 1, 1);
@@ -323,7 +323,7 @@ fn a_node_asks_to_run_at_once_only_if_it_can_write_a_due_time_entry() {
 }
 
 #[test]
-fn an_expired_frame_is_answered_unknown_and_resolve_returns_the_outcome() {
+fn a_frame_that_times_out_is_answered_unknown_and_resolve_returns_the_outcome() {
     let mut node = TestNode::new();
     node.put(1, 10, TERMS);
     let frame = node.send(FrameKind::Reserve, RequestItems::Reserve(&[reserve_item(1, 1, 1, 1)]));
@@ -332,7 +332,8 @@ fn an_expired_frame_is_answered_unknown_and_resolve_returns_the_outcome() {
     node.frontend.expire(node.now);
     node.drive();
     assert_eq!(status(node.answers(frame)[0]), Status::OutcomeUnknown);
-    // A new frame reuses the slot of the expired one. The late answer must not reach it.
+    // The frontend stores the next frame in the place of the frame that timed out. The replica's
+    // late answer to the old frame must not become the answer to the new one.
     let other = node.send(
         FrameKind::Reserve,
         RequestItems::Reserve(&[reserve_item(2, 1, 2, 1), reserve_item(3, 1, 3, 1)]),
@@ -348,7 +349,7 @@ fn an_expired_frame_is_answered_unknown_and_resolve_returns_the_outcome() {
 }
 
 #[test]
-fn a_partly_refused_ledger_check_is_answered_once() {
+fn a_frame_is_answered_once_if_the_replica_refuses_some_items_and_proposes_others() {
     let mut node = TestNode::new();
     node.put(1, 100, SaleTerms { per_user_limit: 2, ..TERMS });
     node.reserve(1, 1, 7, 2);
@@ -369,7 +370,7 @@ fn a_partly_refused_ledger_check_is_answered_once() {
 }
 
 #[test]
-fn a_filter_with_too_many_ids_does_not_turn_refusals_into_records() {
+fn refusals_are_not_written_to_the_log_even_if_the_id_filter_is_overfull() {
     let mut node = TestNode::new();
     node.put(1, 1, TERMS);
     node.reserve(1, 1, 1, 1);
@@ -400,8 +401,8 @@ fn a_filter_with_too_many_ids_does_not_turn_refusals_into_records() {
 fn a_retry_that_takes_a_unit_without_a_token_is_debited_at_the_gate() {
     let mut node = TestNode::new();
     node.put(1, 2, SaleTerms { per_user_limit: 1, ..TERMS });
-    // One user holds both tokens, but may have only one unit. So the retry of another user reaches
-    // the log without a token.
+    // Two requests of one user take both tokens, so the retry of another user is proposed without a
+    // token. The retry still gets a unit, because the first user may have only one.
     node.send(
         FrameKind::Reserve,
         RequestItems::Reserve(&[reserve_item(1, 1, 7, 1), reserve_item(2, 1, 7, 1)]),

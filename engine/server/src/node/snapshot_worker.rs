@@ -2,8 +2,8 @@
 //! that peers send. It also computes the digests that the replicas compare.
 //!
 //! Each job may take long, but no other thread waits for it. The jobs run one after the other in
-//! the order of their arrival, because a job for one file may depend on an earlier job for another
-//! file.
+//! the order of their arrival, because a job can delete the file of another job. For example, a
+//! received snapshot must be pinned before a newer one is written, or it may be deleted.
 //!
 //! Deliberately not here: the format of the files ([`sluice_storage::snapshot`]).
 
@@ -22,12 +22,13 @@ use sluice_storage::snapshot::{ReceiveProgress, SnapshotError, SnapshotStore};
 
 use crate::shared::{NodeShared, SnapshotPartResult, StorageReport, abort_untrusted};
 
-/// Maximum parts of snapshot files in progress, reads and writes together. Further reads wait.
-/// Further writes are dropped, and the peer sends these parts again.
+/// The maximum number of unfinished `ReadPart` and `WritePart` jobs together. At this limit, new
+/// reads wait. New writes are dropped, and the peer sends these parts again.
 pub(super) const PARTS_IN_PROGRESS_MAX: usize = 16;
 
-/// Capacity of the job queue: `PARTS_IN_PROGRESS_MAX` parts, one snapshot, one digest, and two jobs
-/// for each log step that may reset the log. So the replica thread never waits.
+/// Capacity of the job queue. All jobs that can exist at once fit, so the replica thread never
+/// waits: the jobs for parts, one `Save`, one `Digest`, and a `PinReceived` and a `PromoteReceived`
+/// for each log step in progress.
 pub(super) const JOB_QUEUE_LEN: usize = PARTS_IN_PROGRESS_MAX + 2 + 2 * LOG_STEPS_MAX;
 
 /// A job for the snapshot thread.
@@ -41,7 +42,8 @@ pub(super) enum SnapshotJob {
     ReadPart(SnapshotChunkRead),
     /// Write a part that a peer has sent.
     WritePart(SnapshotChunk),
-    /// Keep the received snapshot with this index, because the log is being reset to it.
+    /// Keep the received snapshot with this index, because the log is being *reset* to it: the log
+    /// discards all its entries and continues after this index.
     PinReceived(u64),
     /// Make the received snapshot with this index a snapshot of this node, because the log was
     /// durably reset to it.

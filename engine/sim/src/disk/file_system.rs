@@ -1,9 +1,10 @@
 //! The simulated file system, and its faults: errors, a full disk, ignored syncs, and a crash
 //! between any two operations.
 //!
-//! The simulator cannot stop a store in the middle of a call. Instead, all changes after the moment
-//! of the crash fail and have no effect. The simulator then discards the result of the call, and
-//! ends the process.
+//! The simulator runs the real *stores*: the code that writes the log, the snapshots and the event
+//! files. It cannot interrupt a function of a store to simulate a crash. So the function runs to
+//! its end, but all its changes to files after the moment of the crash fail and have no effect. The
+//! simulator then discards the result of the function, and ends the simulated process.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};
@@ -28,10 +29,10 @@ pub struct SimFileSystem(Arc<Mutex<FileSystemState>>);
 /// The current faults of a file system. They affect only changes and syncs, and never reads.
 #[derive(Clone, Debug, Default)]
 pub struct FileFaults {
-    /// The process crashes before this operation.
+    /// Selects a future operation. The process crashes just before it.
     pub crash_at: Option<Countdown>,
-    /// This operation fails. A failed write stores half of its bytes. A failed sync loses a part
-    /// of the unsynced bytes.
+    /// Selects a future operation that fails. A failed write stores half of its bytes. A failed
+    /// sync loses a part of the unsynced bytes.
     pub error_at: Option<Countdown>,
     /// All operations in this directory fail.
     pub failing_dir: Option<&'static str>,

@@ -241,9 +241,9 @@ impl EventStore {
         Ok(())
     }
 
-    /// Called when a snapshot has replaced the ledger. `upto` is the last event of the new ledger.
-    /// Events up to it that were not appended become missing. All appended events are durable when
-    /// this function returns.
+    /// Skips forward, so that the next event is `upto + 1`. Call this when a snapshot has replaced
+    /// the ledger. `upto` is the last event of the new ledger. The skipped events count as missing.
+    /// The stored events are kept, and are durable when this function returns.
     ///
     /// # Errors
     ///
@@ -334,15 +334,15 @@ impl EventStore {
         Ok(())
     }
 
-    /// Marks missing events up to this sequence as dropped, because no node has them and no group
-    /// needs them.
+    /// Treats the missing events up to `upto` as if retention had deleted them. Call this if no
+    /// node has them and no consumer group needs them.
     ///
     /// # Errors
     ///
     /// [`StreamError`].
     pub fn mark_dropped(&mut self, upto: u64) -> Result<(), StreamError> {
-        // The retention mark means that all events up to it were deleted, so it must be below the
-        // oldest stored event.
+        // The retention mark is a file with one sequence: all events up to this sequence were
+        // deleted. So the sequence must be below the oldest stored event.
         let oldest = self.stats().first;
         let upto = upto.min(oldest.saturating_sub(1));
         if upto > self.stats().dropped_up_to {
@@ -361,9 +361,9 @@ impl EventStore {
     pub fn apply_retention(&mut self, floor: u64, ledger_ms: u64) -> usize {
         let removable = self.removable_segments(floor, ledger_ms);
         let Some(last) = removable.last() else { return 0 };
-        // After a restart, the replica may have created already deleted events again from the log.
-        // Such a segment can end below the retention mark. Then the mark is not written, because it
-        // must not decrease.
+        // After a restart, the replica creates events again from the log, even if retention had
+        // deleted them. So a segment can end below the retention mark. Then the mark is not
+        // written, because it must not decrease.
         let raises_mark = last.next_sequence - 1 > self.index.snapshot().dropped_up_to;
         if (raises_mark || failpoint::is_on(Mutant::RetentionMarkLowered))
             && let Err(error) = retention_mark::write(&self.dir, last.next_sequence - 1)
@@ -476,8 +476,9 @@ impl OpenSegment {
         Ok(Self { file, path, first, len: HEADER_LEN })
     }
 
-    /// Opens an existing segment to append events, and syncs it. If the ledger comes from a
-    /// received snapshot, an earlier process may have ended before it synced the segment.
+    /// Opens an existing segment to append events, and syncs it. A node syncs its events before it
+    /// saves its own snapshot, but it can install a snapshot from the leader without this sync. If
+    /// the previous process ended right after that, the segment may still be unsynced.
     fn open(dir: &DiskPath, segment: EventSegment) -> Result<Self, StreamError> {
         let path = format::path_of(dir, segment.first_sequence);
         let open_file = || {
