@@ -39,7 +39,7 @@ pub struct SoakArgs {
     /// Sell this many units of each product
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(1..))]
     units: u64,
-    /// Remember outcomes for this long
+    /// Remember outcomes for this long, and make the grace period after an outage as long
     #[arg(long, value_name = "TIME", default_value = "5s")]
     retention: String,
     /// Keep one process for the whole run, so that a leak of memory would show
@@ -78,9 +78,12 @@ impl SoakArgs {
     /// If the server cannot be started or reached, or an answer is wrong.
     pub fn run(self) -> Result<(), BenchError> {
         let bench = &self.server.bench;
-        let retention =
-            ["--outcome-retention", &self.retention, "--stream-retention-bytes", "256MiB"];
-        let settings = [&retention.map(str::to_owned)[..], &self.server.settings].concat();
+        // A slow restart is an outage. The ledger frees no record during the grace period after it,
+        // so this period must be shortened like the retention time.
+        let times = ["--outcome-retention", &self.retention, "--outage-grace", &self.retention];
+        let flags = times.into_iter().chain(["--stream-retention-bytes", "256MiB"]);
+        let settings: Vec<_> =
+            flags.map(str::to_owned).chain(self.server.settings.iter().cloned()).collect();
         let folder = create_data_folder(&bench.folder)?;
         let data = folder.path().join("data");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -95,6 +98,9 @@ impl SoakArgs {
                 let began = Instant::now();
                 server = SluiceServer::start_on(&data, &settings)?;
                 stage.restart_seconds = Some(began.elapsed().as_secs_f64());
+            }
+            if progress.is_hidden() {
+                eprintln!("stage {} of {}: {} sold", number + 1, self.stages, stage.sold);
             }
             stages.push(stage);
         }
