@@ -149,7 +149,7 @@ impl ClusterArgs {
     ) -> Exit {
         let output = match self.send_to_leader(request, self.deadline_at()) {
             Ok(OperatorResponse::MembershipChanged { index }) => Ok(changed(outcome, node, index)),
-            Ok(_) => Err(unavailable("the node sent an unexpected answer")),
+            Ok(_) => Err(unexpected_answer()),
             Err(error) => Err(error),
         };
         printer::print_result(output, self.json)
@@ -242,11 +242,17 @@ fn changed(outcome: &'static str, node: u64, index: u64) -> CommandOutput {
     CommandOutput::success(outcome).field("node", Number(node)).field("index", Number(index))
 }
 
-pub(super) fn unavailable(reason: &str) -> CommandError {
+fn unavailable(reason: &str) -> CommandError {
     let message = format!(
         "no node answered: {reason}. Give the peer port of a running node with --cluster. A node has a peer \
         port only if it was started with --peer-listen"
     );
+    CommandError::new(Exit::Unavailable, "unavailable", message)
+}
+
+pub(super) fn unexpected_answer() -> CommandError {
+    let message = "the node sent an unexpected answer, so the change may or may not have been made. \
+        Run `sluice node list`, and check that the node has the same version as this command";
     CommandError::new(Exit::Unavailable, "unavailable", message)
 }
 

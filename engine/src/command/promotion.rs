@@ -13,7 +13,7 @@ use sluice_server::peers::operator::{
 };
 
 use super::exit::Exit;
-use super::node::{ClusterArgs, RETRY_INTERVAL, check_response, unavailable};
+use super::node::{ClusterArgs, RETRY_INTERVAL, check_response, unexpected_answer};
 use super::printer::{self, CommandError};
 
 /// Maximum time for one request to the leader. After each request, the command checks the progress
@@ -140,9 +140,7 @@ impl ClusterArgs {
                 None => {}
             }
             if is_final || deadline.is_over() {
-                return Err(check_response(answer)
-                    .err()
-                    .unwrap_or_else(|| unavailable("the node sent an unexpected answer")));
+                return Err(check_response(answer).err().unwrap_or_else(unexpected_answer));
             }
             may_be_done |= match answer {
                 Ok(OperatorResponse::Refused { code, .. }) => code == "timeout",

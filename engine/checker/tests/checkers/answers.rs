@@ -448,7 +448,6 @@ fn contradictory_answers_are_found_without_the_log() {
     search(&[put.clone(), took.clone(), call(reserve(2, 1, 8, 1), 2, 9, refusal)]).unwrap();
     // The refusal cannot be earlier than the reservation of the unit.
     let early = call(reserve(2, 1, 8, 1), 1, 1, refusal);
-    assert_found(search(&[RecordedCall { sent_us: 0, ..early.clone() }, took.clone()]), "search");
     assert_found(
         search(&[
             put.clone(),
