@@ -154,7 +154,7 @@ fn a_node_waits_for_an_ops_port_that_is_still_in_use() {
     let data = tempfile::tempdir().unwrap();
     let address = free_address().unwrap().to_string();
     let previous = TcpListener::bind(&address).unwrap();
-    let flags = ["--listen", "127.0.0.1:0", "--ops-listen", &address];
+    let flags = ["--json", "--listen", "127.0.0.1:0", "--ops-listen", &address];
     let child = spawn_server(&data.path().join("data"), &flags);
     std::thread::sleep(Duration::from_millis(300));
     drop(previous);
