@@ -122,7 +122,7 @@ impl TableSchema {
             // `CREATE TABLE IF NOT EXISTS` needs the privilege to create tables even if the table
             // exists. So the statement runs only if the table is missing.
             match db.batch_execute(&self.create_sql(table)).await {
-                Err(error) if !is_created_concurrently(&error) => {
+                Err(error) if !error.code().is_some_and(is_created_concurrently) => {
                     return Err(postgres_error(error));
                 }
                 _ => {}
@@ -158,9 +158,24 @@ impl TableSchema {
     }
 }
 
-/// Returns whether the error means that another session has created the table at the same time.
-/// PostgreSQL can report this error despite `IF NOT EXISTS`.
-fn is_created_concurrently(error: &tokio_postgres::Error) -> bool {
-    let code = error.code();
-    code == Some(&SqlState::DUPLICATE_TABLE) || code == Some(&SqlState::UNIQUE_VIOLATION)
+/// Returns whether the error code means that another session has created the table at the same
+/// time. PostgreSQL can report such an error despite `IF NOT EXISTS`. The code depends on what it
+/// finds first: the table, the row type of the table, or their entry in an index of the catalog.
+fn is_created_concurrently(code: &SqlState) -> bool {
+    [SqlState::DUPLICATE_TABLE, SqlState::DUPLICATE_OBJECT, SqlState::UNIQUE_VIOLATION]
+        .contains(code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_error_of_two_sinks_that_create_a_table_at_once_is_tolerated() {
+        for (code, is_tolerated) in
+            [("42P07", true), ("42710", true), ("23505", true), ("42501", false)]
+        {
+            assert_eq!(is_created_concurrently(&SqlState::from_code(code)), is_tolerated, "{code}");
+        }
+    }
 }
