@@ -266,7 +266,13 @@ fn check_entries(message: &Message) -> Result<(), Rejection> {
 fn check_entry(entry: &Entry) -> Result<(), Rejection> {
     let checked = match entry.get_entry_type() {
         EntryType::EntryNormal if entry.data.is_empty() => Ok(()),
-        EntryType::EntryNormal => EntryPayload::decode(&entry.data).map(|_| ()),
+        EntryType::EntryNormal => match EntryPayload::decode(&entry.data) {
+            Ok(payload) => {
+                let time_ms = payload.proposer_time_ms.to_native();
+                return check_max("the time of an entry", time_ms, TIME_MS_MAX);
+            }
+            Err(error) => Err(error),
+        },
         _ if membership::read_change(&entry.data).is_some() => Ok(()),
         _ => Err(EntryError::Damaged("not a change of membership")),
     };

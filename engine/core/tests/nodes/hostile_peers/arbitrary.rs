@@ -409,6 +409,24 @@ impl TestedReplica {
     }
 }
 
+/// Ledger time could not move beyond `u64::MAX`. So a leader with this time would never find the
+/// ledger up to date, and would propose time entries without end.
+#[test]
+fn an_entry_with_an_impossible_time_does_not_make_a_later_leader_fill_its_log() {
+    use Number::{Last, Plain, Term};
+    let mut tested = TestedReplica::new(&[1]);
+    tested.node.run_until_idle();
+    let numbers = [Term(1), Last(0), Term(0), Last(1), Plain(0), Plain(0)];
+    tested.run_step(&Step::Raft(MessageType::MsgAppend, 2, numbers, vec![Data::Time(u64::MAX)]));
+    tested.node.run_until_idle();
+    // The node elects itself again.
+    for _ in 0..20 {
+        tested.run_step(&Step::Tick(5));
+        tested.node.run_until_idle();
+    }
+    assert!(tested.node.replica.ledger().now_ms() < 2 * START_MS);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: ProptestConfig::default().cases * 2, failure_persistence: None, ..ProptestConfig::default() })]
 

@@ -349,10 +349,13 @@ impl TestNode {
 
     /// Runs and syncs the node until no work is left.
     pub(crate) fn run_until_idle(&mut self) {
-        self.drive();
-        while self.sync() {
+        for _ in 0..100_000 {
             self.drive();
+            if !self.sync() {
+                return;
+            }
         }
+        panic!("the node does not stop writing its log, although no time passes");
     }
 
     /// Runs a node that has just started, on a machine whose clock is synchronised.
