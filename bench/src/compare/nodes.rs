@@ -29,6 +29,9 @@ use crate::protocol::sluice::SluiceAdapter;
 use crate::server::cluster::SluiceCluster;
 use crate::workload::{Workload, WorkloadKind};
 
+/// If a measurement of this length has no outcome, the report shows a rate of 0.
+const EMPTY_MEASUREMENT_MAX: Duration = Duration::from_secs(15);
+
 /// Compare one node with a cluster
 #[derive(Debug, Args)]
 pub struct NodesArgs {
@@ -171,17 +174,25 @@ impl NodesResult {
         let address = cluster.address(leader);
         let mut adapter = SluiceAdapter::new(Workload::new(self.kind));
         adapter.prepare(&mut connect(address)?)?;
-        let RoundPlan { warm_up, measure, .. } = *effort;
+        let RoundPlan { warm_up, mut measure, .. } = *effort;
         // The warm-up is a separate load, so that the meters can start between it and the
         // measurement.
         let warm_up_only = RoundPlan { warm_up: Duration::ZERO, measure: warm_up, ..*effort };
         drive(&mut adapter, address, &self.load.plan(&warm_up_only), None, &mut |_| ())?;
-        let meters: Vec<ProcessorMeter> = cluster
-            .ids()
-            .filter_map(|id| Some(ProcessorMeter::new(id, cluster.process(id)?)))
-            .collect();
-        let plan = self.load.plan(&RoundPlan { warm_up: Duration::ZERO, measure, ..*effort });
-        let measured = drive(&mut adapter, address, &plan, None, &mut |_| ())?;
+        let (meters, measured) = loop {
+            let meters: Vec<ProcessorMeter> = cluster
+                .ids()
+                .filter_map(|id| Some(ProcessorMeter::new(id, cluster.process(id)?)))
+                .collect();
+            let plan = self.load.plan(&RoundPlan { warm_up: Duration::ZERO, measure, ..*effort });
+            let measured = drive(&mut adapter, address, &plan, None, &mut |_| ())?;
+            // On a busy machine, a short measurement can end before the first answer arrives. It
+            // has then measured nothing, and a longer one is needed.
+            if measured.answers.outcomes() > 0 || measure >= EMPTY_MEASUREMENT_MAX {
+                break (meters, measured);
+            }
+            measure *= 4;
+        };
         let processor_use = |meter: &ProcessorMeter| meter.processor_use(&measured);
         let (leader_meters, follower_meters): (Vec<_>, Vec<_>) =
             meters.iter().partition(|meter| meter.node == leader);
