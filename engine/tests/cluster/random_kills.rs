@@ -28,10 +28,10 @@ const KILLS_PER_CLUSTER: u64 = 50;
 const KILLS_PER_SALE: u64 = 5;
 
 /// Maximum number of answers between two kills.
-const ANSWERS_MAX: u64 = 1_200;
+const ANSWERS_MAX: u64 = 3_000;
 
 /// Maximum number of answers before a dead node is restarted.
-const ANSWERS_DEAD_MAX: u64 = 600;
+const ANSWERS_DEAD_MAX: u64 = 1_500;
 
 /// The smallest allowed interval between snapshots. So kills happen during snapshots, and a node
 /// that was dead for a while needs a snapshot to catch up.

@@ -11,9 +11,9 @@ use serde_json::Value;
 use sluice_checker::audit::InitialTerms;
 use sluice_testkit::server_process::{ServerLaunch, ServerProcess};
 
-use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed, snapshots_in};
+use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed};
 
-/// Number of kills.
+/// Minimum number of kills. The test continues until it has killed a server that had a snapshot.
 const CYCLES: u64 = 50;
 
 /// Maximum number of answers before a kill.
@@ -41,9 +41,12 @@ fn answers_before_a_kill_are_true_after_it() {
         let mut harness = ServerHarness::start(seed(), &FLAGS).await;
         let mut audit_logs = Vec::new();
         let mut refusals = 0;
-        for cycle in 0..CYCLES {
+        let (mut cycle, mut had_snapshot) = (0, false);
+        while cycle < CYCLES || !had_snapshot {
+            assert!(cycle < 20 * CYCLES, "the server saves no snapshot");
             let load = harness.start_sale(&PRODUCTS).await;
             load.callers.wait_for_answers(random_answers(&harness.rng, ANSWERS_MAX)).await;
+            had_snapshot = harness.has_saved_snapshot();
             harness.kill();
             harness.restart();
             let audit_log = if cycle % 2 == 0 {
@@ -54,18 +57,14 @@ fn answers_before_a_kill_are_true_after_it() {
             };
             refusals += harness.audit(&audit_log).await.refusals;
             audit_logs.push(audit_log);
+            cycle += 1;
         }
-        let snapshots = snapshots_in(&harness.launch.data);
-        assert!(
-            snapshots.iter().any(|index| *index > 0),
-            "no kill happened after a snapshot: {snapshots:?}"
-        );
         let mut answers = 0;
         for audit_log in &audit_logs {
             answers += harness.audit(audit_log).await.answers;
         }
         eprintln!(
-            "{CYCLES} kills, {answers} answers checked, {refusals} refusals checked against the stock"
+            "{cycle} kills, {answers} answers checked, {refusals} refusals checked against the stock"
         );
         assert!(refusals > 0, "no refusal was checked");
     });

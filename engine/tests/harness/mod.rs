@@ -124,6 +124,11 @@ impl ServerHarness {
             .unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
     }
 
+    /// Whether the server has saved a snapshot other than the empty first one.
+    pub fn has_saved_snapshot(&self) -> bool {
+        snapshots_in(&self.launch.data).iter().any(|index| *index > 0)
+    }
+
     pub fn restart(&mut self) {
         self.restart_with(&[]);
     }

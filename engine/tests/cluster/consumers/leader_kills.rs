@@ -14,7 +14,7 @@ use crate::harness::{ClusterHarness, random_answers, run, seed, snapshots_in};
 const CYCLES: u64 = 12;
 
 /// Maximum number of answers before a kill.
-const ANSWERS_MAX: u64 = 2_500;
+const ANSWERS_MAX: u64 = 6_000;
 
 /// The smallest allowed interval between snapshots, so that kills happen during snapshots.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];

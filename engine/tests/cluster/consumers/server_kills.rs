@@ -11,9 +11,9 @@ use crate::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group, last_sequence,
     read_event_files,
 };
-use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed, snapshots_in};
+use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed};
 
-/// Number of kills.
+/// Minimum number of kills. The test continues until it has killed a server that had a snapshot.
 const CYCLES: u64 = 20;
 
 /// Maximum number of answers before a kill.
@@ -36,20 +36,18 @@ fn a_consumer_receives_each_event_while_the_server_is_killed() {
         let mut harness = ServerHarness::start(seed(), &FLAGS).await;
         let consumer = RecordingConsumer::start(harness.client().await.consume("orders")).await;
         let load = harness.start_sale(&PRODUCTS).await;
-        for _ in 0..CYCLES {
+        let (mut kills, mut had_snapshot) = (0, false);
+        while kills < CYCLES || !had_snapshot {
+            assert!(kills < 20 * CYCLES, "the server saves no snapshot");
             let answers = load.callers.wait_for_answers(random_answers(&harness.rng, ANSWERS_MAX));
             harness.wait("answers", answers).await;
+            had_snapshot = harness.has_saved_snapshot();
             harness.kill();
+            kills += 1;
             harness.restart();
         }
         let audit_log = harness.wait("all calls to be answered", load.finish()).await;
         harness.audit(&audit_log).await;
-        let snapshots = snapshots_in(&harness.launch.data);
-        assert!(
-            snapshots.iter().any(|index| *index > 0),
-            "no kill happened after a snapshot: {snapshots:?} {}",
-            harness.log_output()
-        );
 
         let client = harness.client().await;
         // Holds that expire also cause events, so the stock is read after all short holds have
@@ -77,6 +75,6 @@ fn a_consumer_receives_each_event_while_the_server_is_killed() {
             events == read_event_files(&harness.launch.data),
             "the event files differ from the consumed events"
         );
-        eprintln!("{last} events, {repeated} of them delivered again, {CYCLES} kills");
+        eprintln!("{last} events, {repeated} of them delivered again, {kills} kills");
     });
 }
