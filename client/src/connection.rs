@@ -38,6 +38,9 @@ const LARGEST_BATCH_KIND: FrameKind = FrameKind::Reserve;
 /// the search, the task also checks at this interval whether a call is still waiting.
 const SEARCH_SLOW_AFTER: Duration = Duration::from_millis(100);
 
+/// A connection is useless if its server says sooner than this that there is no leader.
+const USEFUL_CONNECTION_TIME_MIN: Duration = Duration::from_millis(20);
+
 /// The timeout of the handshake for a connection that only answers queries. It is short, because
 /// other servers can answer too.
 const READ_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -201,9 +204,15 @@ impl ConnectionTask {
                 KnownServer { address: connection.address.clone(), node: connection.server.node };
             self.state.set_failing(false);
             self.state.set_server(Some(server.address.clone()));
+            let opened_at = Instant::now();
             let (reason, has_useful_answer) = self.serve(connection, &server).await;
             self.state.set_server(None);
-            next = self.record_disconnect(&server, reason, has_useful_answer)?;
+            // A server may answer a read and then refuse a write, without naming another leader.
+            // If such a connection counted as useful, the client would reconnect without a pause.
+            let was_refused_at_once = matches!(reason, DisconnectReason::NotLeader(None))
+                && opened_at.elapsed() < USEFUL_CONNECTION_TIME_MIN;
+            let was_useful = has_useful_answer && !was_refused_at_once;
+            next = self.record_disconnect(&server, reason, was_useful)?;
         }
         Ok(())
     }
@@ -287,7 +296,7 @@ impl ConnectionTask {
         &self,
         server: &KnownServer,
         reason: DisconnectReason,
-        has_useful_answer: bool,
+        was_useful: bool,
     ) -> Result<Option<EstablishedConnection>, NoClients> {
         let (failure, leader, next) = match reason {
             DisconnectReason::NoClients => return Err(NoClients),
@@ -301,7 +310,7 @@ impl ConnectionTask {
         };
         if let Route::Leader = self.route {
             self.context.router.record_failure(&server.address, failure);
-            if !has_useful_answer {
+            if !was_useful {
                 self.context.router.count_useless_connection();
             }
             if let Some(leader) = leader {

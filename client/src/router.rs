@@ -47,7 +47,7 @@ struct RouterState {
     suggested_leader: Option<ServerAddress>,
     /// The last known address of each node.
     servers: Vec<KnownServer>,
-    /// The number of connections that ended before a leader had answered a call on them, and of
+    /// The number of connections that got no answer from a leader or were soon refused, and of
     /// searches that found no usable server. The pause before the next search grows with this
     /// number. An answer from a leader resets it to 0.
     useless_connections: u32,

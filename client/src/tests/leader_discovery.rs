@@ -220,6 +220,22 @@ async fn the_rate_of_attempts_is_limited_while_the_leader_is_not_ready() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_client_pauses_after_each_refused_write_even_if_a_read_was_answered() {
+    let cluster = FakeCluster::new();
+    cluster.node(1).set_behavior(NodeBehavior::OnlyReads);
+    let client = cluster.connect(Client::builder().connections(1)).await;
+    let impatient = client.with_deadline(Duration::from_millis(1));
+    let from = Instant::now();
+    while from.elapsed() < Duration::from_secs(1) {
+        client.product(7).await.unwrap();
+        assert!(impatient.reserve(7, 1, 1).await.is_err());
+    }
+    // Each pause lasts 20 ms or more.
+    let attempts = cluster.connection_attempts_between(from, Instant::now());
+    assert!((10..=52).contains(&attempts), "{attempts} connection attempts in one second");
+}
+
+#[tokio::test(start_paused = true)]
 async fn there_are_no_connection_attempts_without_calls() {
     let cluster = FakeCluster::new();
     let client = cluster.connect(Client::builder().connections(4)).await;
