@@ -328,10 +328,21 @@ fn a_cluster_grows_to_five_nodes_and_shrinks_without_a_failed_call() {
             harness.cluster.send_to_leader(OperatorRequest::Promote { node: id }).await.unwrap();
             harness.wait("answers", callers.wait_for_answers(ANSWERS)).await;
         }
-        harness.transfer_leadership(5).await;
         for id in [1, 2] {
             let log_offset = harness.node_log(id).len();
-            harness.cluster.send_to_leader(OperatorRequest::Remove { node: id }).await.unwrap();
+            // A leader refuses to remove itself. On a busy machine, the node can win an election
+            // between the transfer and the removal.
+            let remove = async {
+                loop {
+                    harness.transfer_leadership(5).await;
+                    let request = OperatorRequest::Remove { node: id };
+                    match harness.cluster.send_to_leader(request).await {
+                        Err(error) if error.to_string().contains(&format!("node {id} leads")) => {}
+                        result => break result.unwrap(),
+                    }
+                }
+            };
+            harness.wait("the removal", remove).await;
             let output = harness.wait_until_refused(id, log_offset).await;
             assert!(output.contains("removed from the cluster"), "{output}");
             harness.wait("answers", callers.wait_for_answers(ANSWERS)).await;
