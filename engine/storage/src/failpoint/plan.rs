@@ -139,7 +139,15 @@ fn exit_usage(error: &str) -> ! {
 }
 
 fn parse(text: &str) -> Result<Vec<ArmedPoint>, String> {
-    text.split(';').map(str::trim).filter(|part| !part.is_empty()).map(parse_one).collect()
+    let mut plan = Vec::<ArmedPoint>::new();
+    for part in text.split(';').map(str::trim).filter(|part| !part.is_empty()) {
+        let armed = parse_one(part)?;
+        if plan.iter().any(|earlier| earlier.info.point == armed.info.point) {
+            return Err(format!("{part:?}: a plan can name each fail point only once"));
+        }
+        plan.push(armed);
+    }
+    Ok(plan)
 }
 
 fn parse_one(part: &str) -> Result<ArmedPoint, String> {
@@ -209,6 +217,7 @@ mod tests {
             "net.read=stall:soon",
             "net.read=block:",
             "log.sync=kill:soon",
+            "log.sync=kill@2;log.sync=error",
         ] {
             assert!(parse(text).is_err(), "{text}");
         }
