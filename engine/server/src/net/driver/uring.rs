@@ -175,3 +175,32 @@ impl Drop for UringDriver {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+    use std::net::Shutdown;
+    use std::os::fd::AsFd;
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+
+    #[test]
+    #[ignore = "needs io_uring"]
+    fn a_full_socket_of_a_half_closed_client_is_not_reported_as_writable() {
+        // Unlike a TCP socket, a full Unix socket stays full until the other side reads.
+        let (mut server, client) = UnixStream::pair().unwrap();
+        server.set_nonblocking(true).unwrap();
+        while server.write(&[0; 4096]).is_ok() {}
+        client.shutdown(Shutdown::Write).unwrap();
+        let mut driver = UringDriver::new().unwrap();
+        driver.start();
+        let interest = SocketInterest { input: InputMode::Paused, output: true };
+        driver.watch(1, server.as_fd(), interest).unwrap();
+        for _ in 0..5 {
+            driver.wait(Some(HALF_CLOSED_POLL_INTERVAL));
+            let event = driver.next_event();
+            assert!(event.is_none(), "{event:?}");
+        }
+    }
+}
