@@ -8,7 +8,7 @@
 use sluice_server::clock::CLOCK_TOLERANCE_MS;
 use sluice_server::metrics::groups::GroupStats;
 use sluice_server::metrics::members::{MemberProgress, MemberStatus};
-use sluice_server::metrics::stats::Stats;
+use sluice_server::metrics::stats::{EventStats, Stats};
 
 use super::command_output::count_of;
 use super::exit::Exit;
@@ -69,13 +69,7 @@ pub(super) fn find_problems(stats: &Stats) -> Vec<StatusProblem> {
         )));
     }
     problems.extend(stats.ledger.warning.clone().map(StatusProblem::warning));
-    if stats.events.missing_events > 0 {
-        problems.push(StatusProblem::warning(format!(
-            "{} events are missing on this node. It fetches them from the other nodes. If the number does \
-            not fall, run `sluice reconcile`.",
-            stats.events.missing_events
-        )));
-    }
+    problems.extend(event_problem(&stats.events));
     problems.extend(stats.groups.iter().filter_map(group_problem));
     problems
 }
@@ -149,6 +143,22 @@ fn member_problem(stats: &Stats, member: &MemberStatus) -> Option<StatusProblem>
             progress.lag_entries
         ),
         _ => return None,
+    };
+    Some(StatusProblem::warning(text))
+}
+
+fn event_problem(events: &EventStats) -> Option<StatusProblem> {
+    let text = match (events.lost_events, events.missing_events) {
+        (0, 0) => return None,
+        (0, missing) => format!(
+            "{missing} events are missing on this node. It fetches them from the other nodes. If the \
+            number does not fall, run `sluice reconcile`."
+        ),
+        (lost, _) => format!(
+            "No node has an undamaged copy of {}, so consumers get a gap. Check the disk, and run \
+            `sluice reconcile` to find the orders that are affected.",
+            count_of(lost, "event")
+        ),
     };
     Some(StatusProblem::warning(text))
 }
@@ -232,6 +242,15 @@ mod tests {
         let texts = texts(&stats);
         assert!(texts[0].starts_with("2 units were lost or created. Stop the sale"), "{texts:?}");
         assert!(texts[1].contains("`sluice node replace`"), "{texts:?}");
+    }
+
+    #[test]
+    fn missing_and_lost_events_are_problems() {
+        let mut stats = stats(1);
+        stats.events.missing_events = 3;
+        assert!(texts(&stats)[0].starts_with("3 events are missing"));
+        (stats.events.missing_events, stats.events.lost_events) = (0, 1);
+        assert!(texts(&stats)[0].starts_with("No node has an undamaged copy of 1 event,"));
     }
 
     #[test]

@@ -120,7 +120,7 @@ impl SinkProgressPrinter {
             ),
             SinkNotice::Gap { from, to } => (
                 json!({ "postgres_sink": "gap", "from": from, "to": to }),
-                format!("events {from} to {to} are no longer retained: recorded in sluice_gaps"),
+                format!("events {from} to {to} are deleted or lost: recorded in sluice_gaps"),
             ),
             _ => return,
         };

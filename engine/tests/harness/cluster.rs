@@ -192,19 +192,6 @@ impl ClusterHarness {
         self.wait(what, matching).await
     }
 
-    /// Waits until `check` returns a value.
-    pub async fn wait_until<T>(&self, what: &str, check: impl Fn() -> Option<T>) -> T {
-        let polling = async {
-            loop {
-                match check() {
-                    Some(value) => return value,
-                    None => tokio::time::sleep(POLL).await,
-                }
-            }
-        };
-        self.wait(what, polling).await
-    }
-
     /// The nodes whose processes are running.
     pub fn running(&self) -> Vec<u64> {
         self.cluster.ids().filter(|id| self.cluster.node(*id).process().is_some()).collect()

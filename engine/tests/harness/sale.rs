@@ -64,6 +64,19 @@ impl SaleHarness {
             .unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()))
     }
 
+    /// Waits until `check` returns a value.
+    pub async fn wait_until<T>(&self, what: &str, check: impl Fn() -> Option<T>) -> T {
+        let polling = async {
+            loop {
+                match check() {
+                    Some(value) => return value,
+                    None => tokio::time::sleep(POLL).await,
+                }
+            }
+        };
+        self.wait(what, polling).await
+    }
+
     /// The seed, and the last lines of the servers' logs.
     pub fn log_output(&self) -> String {
         let logs: Vec<String> = self.logs.iter().map(|log| log_tail(log, self.lines)).collect();

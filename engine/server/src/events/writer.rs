@@ -44,6 +44,8 @@ enum WriterJob {
     StoreMissing(Vec<EventRecord>, SyncSender<()>),
     Repair(Vec<EventRecord>, SyncSender<()>),
     MarkDropped(u64),
+    /// Only update the metrics, as after each job.
+    UpdateMetrics,
     Stop,
 }
 
@@ -129,6 +131,7 @@ impl EventWriterHandle {
     /// reason.
     pub fn mark_lost(&self, range: EventGap) {
         self.state.index.mark_lost(range);
+        self.enqueue(WriterJob::UpdateMetrics);
     }
 
     /// Stores events that were missing, and waits until they are durable. Only one thread may call
@@ -248,6 +251,7 @@ impl EventWriter {
                     let _ = done.send(());
                 }
                 WriterJob::MarkDropped(upto) => self.store.mark_dropped(upto)?,
+                WriterJob::UpdateMetrics => {}
                 WriterJob::Stop => {
                     self.store.sync()?;
                     return Ok(false);
@@ -299,6 +303,7 @@ impl EventWriter {
         metrics.event_last.set(stats.last);
         metrics.event_disk_bytes.set(stats.bytes);
         metrics.events_missing.set(stats.missing_events);
+        metrics.events_lost.set(stats.lost_events);
         write_stats.segments > 0
     }
 }

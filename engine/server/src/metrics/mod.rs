@@ -166,6 +166,8 @@ metrics! {
     event_last: UnsignedGauge = "sluice_events_last_sequence",
     /// Events that this node has not stored, although retention has not deleted them.
     events_missing: UnsignedGauge = "sluice_events_missing",
+    /// Events that are missing or damaged on this node, and that no other node has.
+    events_lost: UnsignedGauge = "sluice_events_lost",
     /// Disk space that events use.
     event_disk_bytes: UnsignedGauge = "sluice_events_disk_bytes",
     /// Bytes of events written.

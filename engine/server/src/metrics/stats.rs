@@ -207,6 +207,8 @@ pub struct EventStats {
     pub last_sequence: u64,
     /// Events that are not stored on this node although retention has not dropped them.
     pub missing_events: u64,
+    /// Events that are missing or damaged on this node, and that no other node has.
+    pub lost_events: u64,
     /// Disk space that events use, in bytes.
     pub disk_bytes: u64,
     /// Bytes written since the start.
@@ -305,6 +307,7 @@ fn events(metrics: &Metrics) -> EventStats {
         first_sequence: metrics.event_first.get(),
         last_sequence: metrics.event_last.get(),
         missing_events: metrics.events_missing.get(),
+        lost_events: metrics.events_lost.get(),
         disk_bytes: metrics.event_disk_bytes.get(),
         written_bytes: metrics.event_bytes.get(),
         write_calls: metrics.event_writes.get(),

@@ -56,6 +56,8 @@ pub struct EventStoreStats {
     pub bytes: u64,
     /// Number of missing events.
     pub missing_events: u64,
+    /// Number of missing or damaged events that no member has.
+    pub lost_events: u64,
     /// The last event that retention has deleted; 0 = none.
     pub dropped_up_to: u64,
 }
@@ -152,6 +154,7 @@ impl EventStore {
             last: stored.next_sequence - 1,
             bytes: stored.bytes(),
             missing_events,
+            lost_events: self.index.unavailable.count_lost(stored.dropped_up_to),
             dropped_up_to: stored.dropped_up_to,
         }
     }

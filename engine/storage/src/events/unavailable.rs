@@ -78,6 +78,19 @@ impl UnavailableEvents {
         self.0.lock().lost_range(sequence)
     }
 
+    /// Returns the number of lost events with a sequence greater than `dropped_up_to`.
+    pub(super) fn count_lost(&self, dropped_up_to: u64) -> u64 {
+        let mut ranges = self.0.lock().lost.clone();
+        ranges.sort_unstable_by_key(|range| range.from);
+        // Ranges may overlap, and each event counts once.
+        let (mut count, mut counted_up_to) = (0, dropped_up_to);
+        for range in ranges {
+            count += range.to.saturating_sub(counted_up_to.max(range.from - 1));
+            counted_up_to = counted_up_to.max(range.to);
+        }
+        count
+    }
+
     /// Returns the next events to request: first missing events, then damaged ones. `None` if no
     /// event has to be requested.
     pub(super) fn next(&self, stored: &StoredSequences) -> Option<EventsToFetch> {
@@ -124,6 +137,16 @@ mod tests {
 
     fn range(from: u64, to: u64) -> EventGap {
         EventGap { from, to }
+    }
+
+    #[test]
+    fn a_lost_event_counts_once_until_retention_drops_it() {
+        let unavailable = UnavailableEvents::default();
+        for (from, to) in [(20, 20), (5, 9), (8, 11)] {
+            unavailable.mark_lost(range(from, to));
+        }
+        let counts = [0, 5, 11, 20].map(|dropped_up_to| unavailable.count_lost(dropped_up_to));
+        assert_eq!(counts, [8, 7, 1, 0]);
     }
 
     #[test]

@@ -10,6 +10,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use sluice_checker::audit::InitialTerms;
+use sluice_server::http_client;
 
 use crate::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group, read_event_files,
@@ -81,6 +82,13 @@ fn a_single_node_reports_damaged_events_as_lost() {
         harness.wait("all other events", consumer.wait_until_received(last)).await;
         let lost: Vec<u64> = consumer.gaps().into_iter().flat_map(|(from, to)| from..=to).collect();
         assert_eq!(lost, DAMAGED_SEQUENCES);
+        let output = harness.log_output();
+        let ops = output.rsplit_once("ops=http://").unwrap().1.split_whitespace().next().unwrap();
+        let has_counted_them = || {
+            let (_, metrics) = http_client::get(ops, "/metrics", TIMEOUT).unwrap();
+            metrics.contains("\nsluice_events_lost 3\n").then_some(())
+        };
+        harness.wait_until("the metric of lost events", has_counted_them).await;
         let events = consumer.stop().await;
         assert!(
             events
