@@ -209,8 +209,8 @@ impl ClientSession {
     }
 
     /// Returns the start of the current silence of the server, or `None` if there are no frames in
-    /// flight. If only long polls are in flight, the silence starts when the first of them has
-    /// waited for its full time.
+    /// flight. The server may delay the reply to a long poll by `long_poll_wait`. So if only long
+    /// polls are in flight, the silence does not start before the earliest end of such a wait.
     pub(crate) fn silent_since(&self) -> Option<Instant> {
         if self.non_polling_frames > 0 {
             return Some(self.silent_since);
@@ -225,7 +225,8 @@ impl ClientSession {
     }
 
     /// Writes a ping for which no caller waits. A working server answers it at once, even if other
-    /// replies take long. The ping becomes overdue at the same time as the last reply in flight.
+    /// replies take long. The ping gets the latest `due` time of all frames in flight, so it does
+    /// not cause an earlier timeout of the connection.
     pub(crate) fn write_ping(&mut self, now: Instant, out: &mut Vec<u8>) {
         if !self.has_free_entry() {
             return;
@@ -277,7 +278,7 @@ impl ClientSession {
             self.limits.items_max_of(kind).map_or((0, 1), |max| (max, max));
         let start = out.len();
         out.resize(start + HEADER_LEN, 0);
-        let had_only_long_polls = self.non_polling_frames == 0;
+        let was_idle_or_polling = self.non_polling_frames == 0;
         let entry = self.take_entry(kind, now);
         let frame = &mut self.frames[usize::from(entry)];
         let mut count = 0;
@@ -316,7 +317,9 @@ impl ClientSession {
             self.free_entries.push(entry);
             return;
         };
-        if had_only_long_polls {
+        // Before this frame, no frames or only long polls were in flight. The server was allowed to
+        // be silent, so the silence is measured from now.
+        if was_idle_or_polling {
             self.silent_since = now;
         }
         let budget_ms = budget_ms(deadline - now);

@@ -7,7 +7,7 @@
 //! is applied in the term that it contains. Otherwise the terms usually differ, and the ledger
 //! ignores the commands, because an old leader has proposed them.
 //!
-//! Deliberately not here: sequences of valid commands (`ledger`).
+//! Deliberately not here: sequences of valid commands. The fuzz target `ledger` tests them.
 
 use sluice_core::ledger::ApplyResult;
 use sluice_core::ledger::command::{

@@ -3,7 +3,7 @@
 //!
 //! The first byte selects whether the other bytes are used unchanged, or get a valid header and
 //! checksum. With a valid header, the fuzzer reaches the later checks. Deliberately not here: the
-//! valid order of frames (`session`).
+//! valid order of frames. The fuzz target `session` tests it.
 
 use sluice_protocol::handshake::{Hello, ProtocolFault, Welcome};
 use sluice_protocol::header::{self, FrameHeader};

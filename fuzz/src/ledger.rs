@@ -1,10 +1,10 @@
-//! Applies arbitrary commands to the ledger, and checks the invariants after every entry
-//! (`observed_ledger`).
+//! Applies arbitrary commands to the ledger, and checks the invariants after every entry. The
+//! checks are in the module `observed_ledger`.
 //!
 //! The state is computed in three ways, which must have the same result: from all entries, from all
 //! entries with another hash key, and from an image and the entries after it.
 //!
-//! Deliberately not here: invalid entries (`entry`).
+//! Deliberately not here: invalid entries. The fuzz target `entry` tests them.
 
 use arbitrary::{Arbitrary, Unstructured};
 use sluice_core::hash_key::HashKey;
@@ -36,7 +36,7 @@ pub fn target(data: &[u8]) {
     for step in &script.steps {
         run.step(step);
     }
-    run.write_image();
+    run.check_frozen_image();
     run.replay(script.settings);
 }
 
@@ -65,7 +65,7 @@ impl ScriptRun {
                 assert_eq!(result.map(|applied| applied.commands), Ok(0));
             }
             ScriptStep::Freeze => {
-                self.write_image();
+                self.check_frozen_image();
                 let digest = self.observed.ledger.digest();
                 self.image = Some((self.observed.ledger.freeze(), digest));
             }
@@ -88,8 +88,8 @@ impl ScriptRun {
     }
 
     /// Encodes the frozen image, loads a ledger from it, and applies the later entries to this
-    /// ledger.
-    fn write_image(&mut self) {
+    /// ledger. The result must equal the observed ledger. Does nothing if no image is frozen.
+    fn check_frozen_image(&mut self) {
         let Some((image, digest)) = self.image.take() else { return };
         let index = image.index();
         let sections: Sections = image.sections().collect();

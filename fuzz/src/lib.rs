@@ -3,7 +3,8 @@
 //!
 //! A target is a function of the form `fn target(data: &[u8])`, which panics if a property does not
 //! hold. libFuzzer calls it through a binary in `fuzz_targets/`. `cargo test` calls it with every
-//! stored input (`tests`). `targets.txt` lists all targets, and README.md says how to run them.
+//! stored input (see the module `tests`). `targets.txt` lists all targets, and README.md says how
+//! to run them.
 //!
 //! The targets are [`frame`], [`session`], [`ledger`], [`entry`], [`snapshot`], [`wal`],
 //! [`segments`], [`peer`], and [`canary`], which must fail. They share these modules:

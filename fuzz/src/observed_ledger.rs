@@ -1,6 +1,6 @@
 //! Applies entries to a ledger, and to a second one whose hash tables use another secret key. After
 //! each entry, both ledgers must have the same state, and this state must match the events and
-//! answers of all entries (`observed_state`).
+//! answers of all entries. The module `observed_state` checks this.
 //!
 //! Deliberately not here: the source of the entries.
 

@@ -46,8 +46,9 @@ pub const RETENTION_MS_MAX: u64 = 3650 * 24 * 3600 * 1000;
 /// The longest time budget that a request may have, in milliseconds.
 pub const BUDGET_MS_MAX: u32 = 60_000;
 
-/// The largest number of events in the reply to a fetch. The header of the reply counts as one more
-/// item.
+/// The largest number of events in the reply to a fetch. The first item of this reply is a
+/// [`DeliveryHeader`](crate::consumer_response::DeliveryHeader), so one item less is available for
+/// events.
 pub const EVENTS_MAX: usize = ITEMS_MAX - 1;
 
 /// The longest name of a consumer group, in bytes.

@@ -36,7 +36,8 @@ pub enum LoadLevel {
     Peak {
         /// Connections.
         connections: usize,
-        /// Requests in a burst: items of a frame, or commands of a pipeline.
+        /// Number of requests in a *burst*, which is a group of requests that are sent together.
+        /// For Sluice, a burst is one frame. For Redis, it is a series of pipelined commands.
         frame: u32,
         /// Bursts in flight for each connection.
         pipeline: usize,
@@ -145,8 +146,11 @@ impl CellResult {
         format!("{:?} {:?} {:?}", self.cell.system, self.cell.kind, self.cell.load)
     }
 
-    /// Measures one more round. `program` is the server of Redis or Valkey. At a peak load, this
-    /// server is measured a second time, with `redis-benchmark`.
+    /// Measures one more round. At a peak load, Redis is measured twice: with `sluice-bench`, and
+    /// with `redis-benchmark`.
+    ///
+    /// `program` is the executable that starts Redis or Valkey, such as `redis-server`. A cell that
+    /// measures Sluice does not use it.
     ///
     /// # Errors
     /// If a server cannot be started, or the connection to it is lost.

@@ -207,7 +207,7 @@ fn format_report(report: &FailoverReport<'_>) -> String {
     format!(
         "{}\n{} kills of the leader, {} nodes, {} reservations a second requested through the client crate\n\
          \x20 {:<44}{:>8}{:>8}{:>8}{:>8}\n{}{}\
-         \x20 {} answers about {} ids compared with the state of the servers: {} were wrong; \
+         \x20 {} answers for {} ids compared with the state of the servers: {} were wrong; \
          {} calls had no effect, {} were skipped\n{}",
         report.machine.summary(),
         report.kills,

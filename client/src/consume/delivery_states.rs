@@ -1,11 +1,17 @@
 //! A batch of delivered events, with one atomic state for each event.
 //!
 //! A delivery refers to a batch and a position in it. So acknowledging an event is one atomic
-//! exchange, without a lock, a message or an allocation. The tracker reads the states when it
-//! collects acknowledgements. The application and the tracker can try to change a state at the same
-//! time, and only one of them succeeds. So a revoked event cannot be acknowledged, and an
-//! acknowledged event cannot be revoked. Deliberately not here: the consequences of a change
-//! ([`super::tracker`]).
+//! exchange, without a lock, a message or an allocation.
+//!
+//! The *tracker* ([`super::tracker`]) records which events the consumer has fetched, delivered and
+//! acknowledged. It reads the states to collect acknowledgements. It can also *revoke* a delivery,
+//! which makes the delivery invalid, for example when the partition moves to another member.
+//!
+//! The application and the tracker can try to change a state at the same time, and only one of them
+//! succeeds. So a revoked event cannot be acknowledged, and an acknowledged event cannot be
+//! revoked.
+//!
+//! Deliberately not here: what the tracker does after a state has changed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
@@ -74,8 +80,8 @@ pub(crate) enum DeliveryFailure {
 pub(crate) struct AckCounter {
     /// The number of events that were acknowledged since the tracker last collected them.
     count: AtomicUsize,
-    /// When this many acknowledgements are waiting, the driver sends them without waiting for its
-    /// timer.
+    /// When this many acknowledgements are waiting, the consumer's background task (the *driver*,
+    /// [`super::driver`]) sends them without waiting for its timer.
     flush_threshold: usize,
     /// Wakes the driver, which communicates with the server.
     pub(crate) driver_wakeup: Notify,

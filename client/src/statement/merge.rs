@@ -5,7 +5,7 @@
 //! only the changes and one record per product in memory. It counts the units from the
 //! reservations, and compares them with the counters that the earlier state itself contains.
 //!
-//! Deliberately not here: writing the merged entries. The caller does this.
+//! Deliberately not here: writing the merged reservations. The caller does this.
 
 use std::collections::HashMap;
 
@@ -80,8 +80,8 @@ struct ProductCounters {
 }
 
 /// Merges an earlier state with a [`StatementDelta`](super::StatementDelta). Call
-/// [`Self::add_base_product`] for each product and [`Self::merge_entry`] for each reservation of
-/// the earlier state, and then [`Self::finish`].
+/// [`Self::add_base_product`] and [`Self::add_base_folded`] for each product of the earlier state,
+/// and [`Self::merge_entry`] for each of its reservations. Then call [`Self::finish`].
 #[derive(Debug)]
 pub struct StatementMerger {
     delta: StatementDelta,
@@ -156,7 +156,9 @@ impl StatementMerger {
         mut self,
         mut on_new_entry: impl FnMut(StatementEntry),
     ) -> Result<StatementTotals, StatementIntegrityError> {
-        // The ledger must have folded these sales, because their ids were used again.
+        // Each of these confirmed reservations has an id that a later reservation used again. This
+        // is possible only after the ledger has folded the first reservation, which deletes its
+        // record. So count these reservations as folded.
         for sale in std::mem::take(&mut self.delta.sales_with_reused_id) {
             self.count_entry(&sale);
             let folded = &mut self.products.entry(sale.product).or_default().folded;

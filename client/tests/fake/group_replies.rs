@@ -73,7 +73,8 @@ fn put_group(group: &mut FakeGroup, item: &PutGroupItem) -> Answer {
 
 /// The leader's answer to a request.
 pub fn answer(group: &mut FakeGroup, request: &ReceivedRequest) -> ServerAction {
-    // Queries of a queue position use this item too.
+    // A `QueryQueuePosition` request also contains a `DeadLetterItem`, although it does not concern
+    // dead letters.
     let dead_letter = || only_item::<DeadLetterItem>(request);
     match request.kind() {
         FrameKind::Fetch => {

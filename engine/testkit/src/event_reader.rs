@@ -102,9 +102,10 @@ pub fn last_dropped_event(data: &Path) -> u64 {
     line.map_or(0, |dropped| dropped.parse().unwrap())
 }
 
-/// Returns the last event that the newest snapshot contains. Returns an error if the snapshot is
-/// incomplete, which can happen if a test lets the disk ignore syncs.
-fn last_event_in_snapshot(data: &Path) -> Result<u64, String> {
+/// Returns the sequence of the last event that the ledger had created at the time of the newest
+/// snapshot, or 0 if there is no snapshot. Returns an error if the snapshot is incomplete, which
+/// can happen if a test lets the disk ignore syncs.
+fn last_event_before_snapshot(data: &Path) -> Result<u64, String> {
     let names = fs::read_dir(data.join("snapshots")).unwrap().map(|item| item.unwrap().path());
     let newest =
         names.filter(|path| path.extension().is_some_and(|extension| extension == "sluice")).max();
@@ -115,14 +116,14 @@ fn last_event_in_snapshot(data: &Path) -> Result<u64, String> {
 }
 
 /// Same as [`read_without_gaps`], and also checks both ends. All events that were not dropped must
-/// exist, at least up to the last one in the newest snapshot.
+/// exist, at least up to the last one that was created before the newest snapshot.
 ///
 /// # Errors
 ///
 /// A description of the first error.
 pub fn read_complete(data: &Path) -> Result<Events, String> {
     let found = read_without_gaps(data)?;
-    let (dropped, contained) = (last_dropped_event(data), last_event_in_snapshot(data)?);
+    let (dropped, contained) = (last_dropped_event(data), last_event_before_snapshot(data)?);
     let first = found.keys().next().copied().unwrap_or(dropped + 1);
     let last = found.keys().next_back().copied().unwrap_or(dropped);
     if first > dropped + 1 || last < contained {

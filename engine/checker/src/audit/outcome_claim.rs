@@ -15,7 +15,7 @@ use sluice_client::{
 /// `first` is true if the answered request caused the outcome, and false if an earlier request did.
 /// `is_final` is true if an expired hold can no longer be confirmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "sequence and deadline are those of the client's outcomes")]
+#[expect(missing_docs, reason = "the client's outcome types document `sequence` and `deadline_ms`")]
 pub enum OutcomeClaim {
     /// The id holds units.
     Held { sequence: u64, deadline_ms: u64, first: bool },
@@ -94,7 +94,7 @@ impl From<&ReserveOutcome> for OutcomeClaim {
     }
 }
 
-/// The claim in the outcome of a confirmation, and when it was true.
+/// Returns the claim of an answer to a confirm, and the ledger position of the answer.
 pub(super) fn from_confirm(outcome: &ConfirmOutcome) -> (OutcomeClaim, LedgerPosition) {
     match *outcome {
         ConfirmOutcome::Confirmed { sequence, repeated, at } => {
@@ -115,7 +115,7 @@ pub(super) fn from_confirm(outcome: &ConfirmOutcome) -> (OutcomeClaim, LedgerPos
     }
 }
 
-/// The claim in the outcome of a cancellation, and when it was true.
+/// Returns the claim of an answer to a cancel, and the ledger position of the answer.
 pub(super) fn from_cancel(outcome: &CancelOutcome) -> (OutcomeClaim, LedgerPosition) {
     match *outcome {
         CancelOutcome::Cancelled { sequence, repeated, at } => {
@@ -133,7 +133,7 @@ pub(super) fn from_cancel(outcome: &CancelOutcome) -> (OutcomeClaim, LedgerPosit
     }
 }
 
-/// The claim in a resolution, and when it was true.
+/// Returns the claim of an answer to a resolve, and the ledger position of the answer.
 pub(super) fn from_resolution(outcome: &Resolution) -> (OutcomeClaim, LedgerPosition) {
     match *outcome {
         Resolution::Held { sequence, deadline_ms, at } => {
@@ -151,7 +151,7 @@ pub(super) fn from_resolution(outcome: &Resolution) -> (OutcomeClaim, LedgerPosi
     }
 }
 
-/// The claim in the outcome of a stock change, and when it was true.
+/// Returns the claim of an answer to a stock change, and the ledger position of the answer.
 pub(super) fn from_stock_change(outcome: &StockChangeOutcome) -> (OutcomeClaim, LedgerPosition) {
     match *outcome {
         StockChangeOutcome::Done { sequence, repeated, at, .. } => {

@@ -1,4 +1,7 @@
-//! Remembers which formats each peer reads, and selects the formats that this node writes.
+//! Remembers which formats each peer can read, and selects the formats that this node writes.
+//!
+//! A *format* is a version of the encoding of log entries, snapshots or messages ([`Formats`]).
+//! During an upgrade, the nodes run different builds, and an old build cannot read a newer format.
 
 use std::collections::BTreeMap;
 

@@ -73,7 +73,8 @@ pub enum RequestItems<'a> {
     RedriveDeadLetters(&'a [DeadLetterItem]),
     /// Remove dead letters.
     DropDeadLetters(&'a [DeadLetterItem]),
-    /// Read queue positions.
+    /// Read the queue positions of events. This request does not concern dead letters. It only uses
+    /// the same item layout.
     QueryQueuePositions(&'a [DeadLetterItem]),
     /// Read the first and last sequence of the stream, or find the sequence at a time.
     QueryStream(&'a QueryStreamItem),
@@ -148,7 +149,8 @@ impl RequestItems<'_> {
     }
 
     /// Whether the request reads only the committed events of this node. Each node can answer it,
-    /// even without a leader. A fetch does so if it has group id 0, which means no group.
+    /// even without a leader. This is true for `QueryStream`, and for a fetch without a consumer
+    /// group (group id 0).
     pub fn reads_local_state(&self) -> bool {
         match self {
             Self::Fetch(item) => item.member.group_id() == 0,

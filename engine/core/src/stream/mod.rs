@@ -1,8 +1,8 @@
 //! The event stream: the changes of the ledger, for consumers.
 //!
-//! All replicas apply the same entries, so all of them produce the same events. The newest are in
-//! memory, in the blocks in which they were created. The caller writes all of them to event files,
-//! and reads older ones from there.
+//! All replicas apply the same entries, so all of them produce the same events. The newest events
+//! are in memory, in blocks of consecutive events. The core does no I/O. So its caller (the server
+//! or the simulator) writes all events to the event files, and reads older events from there.
 //!
 //! - `event_block`: consecutive events, for example of entries that were applied together
 //! - `recent_events`: the newest blocks; the replica thread writes them, and net threads read them
@@ -79,8 +79,8 @@ impl EventStream {
     }
 
     /// The first sequence that any consumer group still needs. Retention may delete all events
-    /// before it. If the settings of a group limit its backlog, the group needs at most that number
-    /// of the newest events.
+    /// before it. If a group has set `backlog_max`, it needs at most the newest `backlog_max`
+    /// events, even if it has not acknowledged older ones.
     pub fn first_needed(&self) -> u64 {
         let last = self.recent.last();
         if fault::is_on(Mutant::RetentionIgnoresGroups) {
@@ -115,6 +115,8 @@ impl EventStream {
         self.view_with_progress_stats(record.into()).into()
     }
 
+    /// Adds the same two values as [`Self::with_leader_stats`], but to a view. Any node can call
+    /// it. A value that this node does not know is 0.
     fn view_with_progress_stats(&self, view: GroupView) -> GroupView {
         let oldest_blocks = self.recent.blocks_from(view.cursor + 1, 1).unwrap_or_default();
         let oldest_ms = oldest_blocks

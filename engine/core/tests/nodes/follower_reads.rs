@@ -194,7 +194,8 @@ fn a_node_that_is_cut_off_answers_nothing_and_gives_up() {
     cluster.isolated.insert(follower);
     let read = send_read(&mut cluster, follower);
     cluster.pass_ticks(20);
-    // The follower no longer knows a leader.
+    // The follower no longer knows a leader. The first read still waits until its timeout, but a
+    // new read is answered with `NotLeader` at once.
     assert_eq!(read_result(&mut cluster, follower, read), None);
     assert_eq!(read_free(&mut cluster, follower), Some(Err(Status::NotLeader)));
     cluster.pass_ticks(60);
@@ -234,11 +235,14 @@ fn read_index_requests_follow_a_leader_change() {
 }
 
 #[test]
-fn queued_reads_survive_a_leader_change_on_both_nodes() {
-    let (mut cluster, old, new) = new_cluster();
+fn reads_that_wait_on_the_old_leader_and_on_a_follower_survive_a_leader_change() {
+    let (mut cluster, old, follower) = new_cluster();
     cluster.isolated.insert(old);
-    let (old_read, new_read) = (send_read(&mut cluster, old), send_read(&mut cluster, new));
-    cluster.node(new).drive();
+    let old_read = send_read(&mut cluster, old);
+    let follower_read = send_read(&mut cluster, follower);
+    cluster.node(follower).drive();
+    // This request asks for 200 of 100 units. The isolated leader cannot refuse it, because a
+    // refusal needs a confirmed ReadIndex.
     let refused = cluster
         .node(old)
         .send(FrameKind::Reserve, RequestItems::Reserve(&[reserve_item(9, 1, 9, 200)]));
@@ -247,7 +251,7 @@ fn queued_reads_survive_a_leader_change_on_both_nodes() {
     assert_eq!(cluster.reserve(leader, 8).status(), Some(Status::Reserved));
     assert_eq!(read_result(&mut cluster, old, old_read), None);
     assert_eq!(
-        read_result(&mut cluster, new, new_read),
+        read_result(&mut cluster, follower, follower_read),
         Some(Ok(100)),
         "the query started before the reservation and must not see it"
     );
@@ -258,7 +262,7 @@ fn queued_reads_survive_a_leader_change_on_both_nodes() {
 }
 
 #[test]
-fn a_read_index_started_before_the_request_does_not_answer_it() {
+fn the_leader_does_not_reuse_an_earlier_read_index_for_a_follower_read() {
     let (mut cluster, leader, follower) = new_cluster();
     // The leader has started a ReadIndex for its own query. No other node has received it yet.
     let own = send_read(&mut cluster, leader);

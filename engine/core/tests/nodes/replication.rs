@@ -1,6 +1,6 @@
 //! Tests of several replicas: elections, replication, the loss of a leader with requests in flight,
 //! changes of the membership, and processes that must not take part. `snapshot_transfer.rs` has the
-//! tests of followers that lag too much for the log.
+//! tests of followers that need a snapshot to catch up.
 //!
 //! Every message is encoded to bytes and decoded again. Raft's own seeded choices are the only
 //! random part. The simulator covers random faults.
@@ -133,7 +133,8 @@ fn members_are_added_promoted_and_removed_permanently() {
     cluster.start(removed, removed + 100, disk);
     cluster.pass_ticks(20);
     assert!(cluster.node(removed).stop_reason.is_some());
-    // The new voter must count: together with the leader alone, it is a majority.
+    // Only the leader and the new voter keep running. They are a majority, so they must be able to
+    // commit.
     let other = (1..=3).find(|node| *node != removed && *node != leader).unwrap();
     cluster.kill(removed);
     cluster.kill(other);
@@ -361,7 +362,7 @@ fn a_single_node_ticks_slowly_until_a_node_joins() {
 }
 
 #[test]
-fn a_new_node_that_dies_before_it_stores_a_term_has_lost_nothing() {
+fn a_new_node_that_crashes_before_it_stores_a_term_is_accepted_after_its_restart() {
     let mut cluster = TestCluster::new(3, u64::MAX);
     cluster.put(1, 10);
     let leader = cluster.leader();
@@ -372,7 +373,9 @@ fn a_new_node_that_dies_before_it_stores_a_term_has_lost_nothing() {
         .unwrap();
     cluster.pass_ticks(20);
     assert!(cluster.first_chunk_count > 0, "the new node has not requested a snapshot");
-    // The node requests a snapshot again, in a later term. Its disk has not stored this term yet.
+    // Each leadership transfer starts a new term, in which node 4 requests a snapshot again. Its
+    // disk stalls and does not store the last term. So its hello after the restart has a lower term
+    // than its last request. The leader must not conclude from this that the disk has lost data.
     let other = if leader == 1 { 2 } else { 1 };
     cluster.node(leader).replica.transfer_leadership(other).unwrap();
     cluster.pass_ticks(3);
@@ -414,7 +417,8 @@ fn entries_truncated_by_a_later_term_are_answered_at_once() {
     cluster.isolated.clear();
     cluster.pass_ticks(3);
     cluster.node(new).replica.transfer_leadership(old).unwrap();
-    // There was no leader for ten minutes, so ledger time has to catch up before the gate opens.
+    // The clocks advance by ten minutes. So `old` must propose a time entry before it can open its
+    // gate. It does this only when no entry is pending, so it must first answer the 20 requests.
     cluster.now.mono_ms += 600_000;
     cluster.now.system_ms += 600_000;
     assert_eq!(cluster.leader(), old);

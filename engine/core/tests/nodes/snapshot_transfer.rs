@@ -1,4 +1,5 @@
-//! Tests the transfer of snapshots from the leader to followers that lag too much for the log.
+//! Tests the transfer of snapshots from the leader to followers. A follower needs a snapshot if the
+//! leader has already deleted log entries that the follower lacks.
 
 use raft::prelude::MessageType;
 use sluice_protocol::Status;

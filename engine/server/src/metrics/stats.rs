@@ -203,7 +203,8 @@ pub struct EventStats {
     /// The sequence of the oldest stored event. If no event is stored, the last sequence + 1.
     pub first_sequence: u64,
     /// The sequence before the next event that this node will write. Usually this is the last
-    /// written event. After the node has received a snapshot, it is the last event in the snapshot.
+    /// written event. After the node has received a snapshot, it is the last event that was created
+    /// before the snapshot.
     pub last_sequence: u64,
     /// Events that are not stored on this node although retention has not dropped them.
     pub missing_events: u64,

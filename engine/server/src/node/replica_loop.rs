@@ -104,8 +104,8 @@ fn enqueue(jobs: &SyncSender<SnapshotJob>, job: SnapshotJob) {
 }
 
 /// Passes new events to the thread that writes them. This must be the first action. A later action
-/// may save a snapshot that contains these events. Before the snapshot thread does this, it waits
-/// until these events are durable.
+/// may save a snapshot of the state after these events. Before the snapshot thread does this, it
+/// waits until these events are durable.
 fn forward_events(shared: &NodeShared, actions: &mut ReplicaActions) {
     for step in actions.event_log_steps.drain(..) {
         match step {

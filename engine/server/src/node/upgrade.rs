@@ -1,7 +1,8 @@
-//! Lets a process wait for an upgrade if a newer version has written its log or its snapshot.
+//! Reports that a node cannot start, because a newer version of Sluice has written the node's log
+//! or snapshot. The operator must stop the process and start the newer version.
 //!
-//! A restart would not help. So the process stays alive, and its ops port says why it does not
-//! serve. It changes no data and takes no part in the cluster.
+//! A restart of the same version would fail again. So the process stays alive, and its ops port
+//! says why it does not serve. It changes no data and takes no part in the cluster.
 
 use sluice_core::ledger::ImageError;
 use sluice_core::ledger::command::EntryError;

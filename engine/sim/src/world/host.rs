@@ -33,8 +33,8 @@ pub(crate) struct DiskFaults {
     pub(crate) slowdown_factor: u64,
     /// No operation completes before this time.
     pub(crate) stalled_until_us: u64,
-    /// How full the disk is: the number of steps by which its [`WriteLevel`] is below the highest
-    /// level. 0 means that there is enough space.
+    /// How full the disk is, from 0 (enough space, [`WriteLevel::AllRequests`]) to 3 (full,
+    /// [`WriteLevel::ReadOnly`]). A higher value allows fewer kinds of requests.
     pub(crate) fullness: usize,
 }
 

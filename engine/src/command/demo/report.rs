@@ -17,7 +17,8 @@ use crate::command::layout::wrap_after;
 #[derive(Debug)]
 pub(super) struct DemoReport {
     pub(super) units: u64,
-    /// The number of attempts to buy. Some buyers make several.
+    /// The value of `--buyers`. It counts attempts to buy, not people: one buyer can make several
+    /// attempts.
     pub(super) buyers: u64,
     pub(super) seed: u64,
     pub(super) counts: AttemptCounts,
@@ -95,7 +96,7 @@ impl DemoReport {
                 name: "answers checked",
                 value: grouped(findings.answers as u64),
                 remark: format!(
-                    "about {} ids; {} refusals checked against the full history",
+                    "for {} ids; {} refusals checked against the full history",
                     grouped(findings.ids as u64),
                     grouped(findings.refusals as u64)
                 ),

@@ -60,8 +60,8 @@ impl Backend {
     ///
     /// # Errors
     /// - [`StoreError::Damaged`] if there is already a log that was used
-    /// - [`StoreError::AcknowledgedDataLost`] if the log is missing although the data directory is
-    ///   complete
+    /// - [`StoreError::AcknowledgedDataLost`] if the log is missing although the creation of the
+    ///   data directory had already finished
     /// - errors of the file system and of sled
     pub fn create(self, data_dir: impl Into<DiskPath>) -> Result<(), StoreError> {
         let data_dir = &data_dir.into();

@@ -79,8 +79,8 @@ impl SledStore {
     /// # Errors
     ///
     /// - [`StoreError::Damaged`] if there is already a log that was used
-    /// - [`StoreError::AcknowledgedDataLost`] if the log is missing although the data directory is
-    ///   complete
+    /// - [`StoreError::AcknowledgedDataLost`] if the log is missing although the creation of the
+    ///   data directory had already finished
     /// - errors of the file system and of sled
     pub fn create(data_dir: &Path) -> Result<(), StoreError> {
         let dir = data_dir.join(STORE_DIR);

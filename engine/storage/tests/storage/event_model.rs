@@ -15,7 +15,7 @@ enum Op {
     Restart {
         back: u64,
     },
-    /// Restarts with a snapshot that contains more events than the files.
+    /// Restarts with a snapshot that is ahead of the last event in the files.
     RestartAhead {
         ahead: u64,
     },

@@ -37,8 +37,11 @@ const KILLS_VARIABLE: &str = "SLUICE_TEST_KILLS";
 /// written.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
 
-/// Number of concurrent clients, and the maximum number of answers between two kills.
+/// Number of concurrent clients.
 const BUYERS: u64 = 12;
+
+/// Before each kill, and again before the restart, the test waits for a random number of answers.
+/// This is the maximum. Each call of `buy` counts as one answer.
 const ANSWERS_MAX: u64 = 400;
 
 /// The consumer groups of the sink and the relay. If one of them lags by `LAG_MAX` events or
@@ -145,13 +148,14 @@ impl KillScenario {
         assert!(done.is_ok(), "{group} has not reached event {upto}\n{}", self.log_output());
     }
 
-    /// Waits until the consumer group that depends on `victim` has acknowledged the events up to
-    /// `since`, the last event at the previous kill of `victim`. So the next kill interrupts a
-    /// process that works again. Does not wait if `victim` is a server.
-    async fn wait_for_progress(&self, victim: Victim, since: u64) {
+    /// Waits until `victim` has recovered from its previous kill, so that the next kill interrupts
+    /// a working process. `upto` is the sequence of the last event at its previous restart. It has
+    /// recovered when the consumer group that depends on it has acknowledged all events up to
+    /// `upto`. Does not wait if `victim` is a Sluice node.
+    async fn wait_for_progress(&self, victim: Victim, upto: u64) {
         match victim {
-            Victim::PostgresSink | Victim::Database => self.wait_for_group(ORDERS, since).await,
-            Victim::Relay | Victim::Broker => self.wait_for_group(RELAY, since).await,
+            Victim::PostgresSink | Victim::Database => self.wait_for_group(ORDERS, upto).await,
+            Victim::Relay | Victim::Broker => self.wait_for_group(RELAY, upto).await,
             Victim::Leader | Victim::Follower => {}
         }
     }

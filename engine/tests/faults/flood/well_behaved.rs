@@ -43,12 +43,13 @@ impl GoodClients {
     /// Connects all clients and starts them. Call this before any other connection is opened.
     pub(crate) fn start(address: SocketAddr) -> Self {
         let (stop, answered) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-        let threads = (1..=SINGLE_CLIENTS + BATCH_CLIENTS).map(|name| {
+        // Each client buys as a different user.
+        let threads = (1..=SINGLE_CLIENTS + BATCH_CLIENTS).map(|user| {
             let (raw, stop, answered) =
                 (RawClient::with_handshake(address), Arc::clone(&stop), Arc::clone(&answered));
-            spawn(move || match name {
-                1..=SINGLE_CLIENTS => run_single_client(raw, name, &stop, &answered),
-                _ => run_batch_client(raw, name, &stop, &answered),
+            spawn(move || match user {
+                1..=SINGLE_CLIENTS => run_single_client(raw, user, &stop, &answered),
+                _ => run_batch_client(raw, user, &stop, &answered),
             })
         });
         Self { threads: threads.collect(), stop, answered }
@@ -88,7 +89,7 @@ impl GoodClients {
 
 fn run_single_client(
     mut raw: RawClient,
-    name: u64,
+    user: u64,
     stop: &AtomicBool,
     answered: &AtomicU64,
 ) -> BoughtUnits {
@@ -97,11 +98,11 @@ fn run_single_client(
         if stop.load(Ordering::Relaxed) {
             break;
         }
-        let id = u128::from(name) << 64 | u128::from(nth);
+        let id = u128::from(user) << 64 | u128::from(nth);
         assert_eq!(
-            raw.reserve(reserve_item(id, PRODUCT, name, 1)),
+            raw.reserve(reserve_item(id, PRODUCT, user, 1)),
             Status::Reserved,
-            "{name}: request {nth}"
+            "{user}: request {nth}"
         );
         bought.held += 1;
         if nth.is_multiple_of(CONFIRM_EVERY) {
@@ -114,7 +115,7 @@ fn run_single_client(
             assert_eq!(
                 raw.receive_answers().1[0].status(),
                 Some(Status::Confirmed),
-                "{name}: confirmation {nth}"
+                "{user}: confirmation {nth}"
             );
             bought = BoughtUnits { held: bought.held - 1, sold: bought.sold + 1 };
         }
@@ -125,15 +126,15 @@ fn run_single_client(
 
 fn run_batch_client(
     mut raw: RawClient,
-    name: u64,
+    user: u64,
     stop: &AtomicBool,
     answered: &AtomicU64,
 ) -> BoughtUnits {
     let mut bought = BoughtUnits::default();
     let batch = |nth: u64| {
-        let id = |line| u128::from(name) << 64 | u128::from(nth * BATCH + line);
+        let id = |line| u128::from(user) << 64 | u128::from(nth * BATCH + line);
         let items: Vec<ReserveItem> =
-            (0..BATCH).map(|line| reserve_item(id(line), PRODUCT, name, 1)).collect();
+            (0..BATCH).map(|line| reserve_item(id(line), PRODUCT, user, 1)).collect();
         reserve_frame(nth, &items)
     };
     raw.send(&batch(1));
@@ -146,7 +147,7 @@ fn run_batch_client(
         let statuses: Vec<_> = answers.iter().map(|answer| answer.status()).collect();
         assert!(
             statuses.iter().all(|status| *status == Some(Status::Reserved)),
-            "{name}: batch {nth}: {statuses:?}"
+            "{user}: batch {nth}: {statuses:?}"
         );
         bought.held += answers.len() as u64;
         answered.fetch_add(answers.len() as u64, Ordering::Relaxed);

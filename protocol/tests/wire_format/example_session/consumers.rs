@@ -34,8 +34,8 @@ fn orders() -> GroupName {
     GroupName::new("orders").expect("the name is valid")
 }
 
-/// The log position after the failed delivery was repeated.
-fn later(index: u64) -> LedgerPosition {
+/// Same as [`at`], but `DELAY_MS` later. For the log entries after the retry of the failed event.
+fn delayed(index: u64) -> LedgerPosition {
     LedgerPosition { index, time_ms: NOON + u64::from(DELAY_MS) + index }
 }
 
@@ -79,12 +79,13 @@ fn member_item() -> MemberItem {
     MemberItem::new(GROUP, MEMBER)
 }
 
-fn head(at: LedgerPosition, redriven: u64) -> DeliveryHeader {
-    DeliveryHeader::new(Answer::delivery(at, 9, 9, 1), EPOCH, ALL_PARTITIONS, redriven)
+/// The header of a fetch reply. The stream has events 1 to 9, and the fetch scanned all of them.
+fn header(at: LedgerPosition, last_redrive: u64) -> DeliveryHeader {
+    DeliveryHeader::new(Answer::delivery(at, 9, 9, 1), EPOCH, ALL_PARTITIONS, last_redrive)
 }
 
-fn delivery(correlation: u64, head: DeliveryHeader, events: &[EventRecord]) -> Vec<u8> {
-    let body = [head.as_bytes(), events.as_bytes()].concat();
+fn delivery(correlation: u64, header: DeliveryHeader, events: &[EventRecord]) -> Vec<u8> {
+    let body = [header.as_bytes(), events.as_bytes()].concat();
     frame(FrameKind::FetchReply, PROTOCOL_VERSION, 1 + events.len() as u16, 0, correlation, &body)
 }
 
@@ -109,11 +110,11 @@ fn group_view() -> GroupView {
 
 fn dead_letter() -> DeadLetterReply {
     let event = EventRecord::from(cleos_event()).with_delivery_state(2, false);
-    DeadLetterReply::new(Answer::done(later(15), 0), event, later(15).time_ms, CAUSE, 0)
+    DeadLetterReply::new(Answer::done(delayed(15), 0), event, delayed(15).time_ms, CAUSE, 0)
 }
 
 fn member_reply() -> MemberReply {
-    MemberReply::new(Answer::done(later(15), 9), MEMBER, ALL_PARTITIONS, EPOCH, 5)
+    MemberReply::new(Answer::done(delayed(15), 9), MEMBER, ALL_PARTITIONS, EPOCH, 5)
 }
 
 /// All frames of this half: create a group, join it, read, acknowledge one event, fail to process
@@ -167,7 +168,7 @@ fn reading() -> Vec<(&'static str, Vec<u8>)> {
             ),
         ),
         ("fetch", encode(FrameKind::Fetch, 18, &[fetch])),
-        ("fetch-reply", delivery(18, head(at(12), 0), &events)),
+        ("fetch-reply", delivery(18, header(at(12), 0), &events)),
         (
             "ack",
             encode(FrameKind::Ack, 19, &[AckItem::new(member_item(), EPOCH, ALL_PARTITIONS, 5)]),
@@ -176,7 +177,7 @@ fn reading() -> Vec<(&'static str, Vec<u8>)> {
         ("nak", encode(FrameKind::Nak, 20, &[nak()])),
         ("nak-reply", encode(FrameKind::NakReply, 20, &[retried()])),
         ("nak-again", encode(FrameKind::Nak, 21, &[nak()])),
-        ("nak-again-reply", encode(FrameKind::NakReply, 21, &[Answer::parked(later(15), 2)])),
+        ("nak-again-reply", encode(FrameKind::NakReply, 21, &[Answer::parked(delayed(15), 2)])),
     ]
 }
 
@@ -190,8 +191,8 @@ fn managing() -> Vec<(&'static str, Vec<u8>)> {
         .with_events_max(100)
         .with_wait_ms(5_000);
     let redriven = EventRecord::from(cleos_event()).with_delivery_state(2, true);
-    let group_reply = GroupReply::from((Answer::done(later(15), 9), Some(group_view())));
-    let done = |index| Answer::done(later(index), 0);
+    let group_reply = GroupReply::from((Answer::done(delayed(15), 9), Some(group_view())));
+    let done = |index| Answer::done(delayed(index), 0);
     vec![
         (
             "list-dead-letters",
@@ -205,7 +206,7 @@ fn managing() -> Vec<(&'static str, Vec<u8>)> {
         ("redrive", encode(FrameKind::Redrive, 25, &[DeadLetterItem::new(GROUP, 6)])),
         ("redrive-reply", encode(FrameKind::RedriveReply, 25, &[done(16)])),
         ("fetch-redriven", encode(FrameKind::Fetch, 26, &[fetch])),
-        ("fetch-redriven-reply", delivery(26, head(later(16), 1), &[redriven])),
+        ("fetch-redriven-reply", delivery(26, header(delayed(16), 1), &[redriven])),
         (
             "drop-dead-letter",
             encode(FrameKind::DropDeadLetter, 27, &[DeadLetterItem::new(GROUP, 6)]),
@@ -214,7 +215,7 @@ fn managing() -> Vec<(&'static str, Vec<u8>)> {
         ("seek-group", encode(FrameKind::SeekGroup, 28, &[JoinOrSeekItem::new(orders(), 4)])),
         (
             "seek-group-reply",
-            encode(FrameKind::SeekGroupReply, 28, &[Answer::group_info(later(18), GROUP, 4, 0)]),
+            encode(FrameKind::SeekGroupReply, 28, &[Answer::group_info(delayed(18), GROUP, 4, 0)]),
         ),
         ("leave", encode(FrameKind::Leave, 29, &[member_item()])),
         ("leave-reply", encode(FrameKind::LeaveReply, 29, &[done(19)])),
@@ -488,7 +489,7 @@ fn consumer_replies_decode_to_their_values() {
     assert_eq!((letter.event.view(), letter.event.attempts()), (Some(cleos_event()), 2));
     assert_eq!(
         (letter.parked_ms(), letter.cause(), letter.redrive()),
-        (later(15).time_ms, CAUSE, 0)
+        (delayed(15).time_ms, CAUSE, 0)
     );
     let group = response::parse_items::<GroupReply>(&body_of("list-groups-reply")).unwrap()[0];
     assert_eq!(GroupView::from(group.record), group_view());

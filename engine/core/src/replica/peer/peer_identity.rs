@@ -27,8 +27,8 @@ struct KnownPeer {
     nonce: u64,
     /// The highest term in its messages. The peer has stored this term.
     term: u64,
-    /// The highest committed index that it has acknowledged. The peer has stored the log up to
-    /// here.
+    /// The index of the last committed entry that the peer has acknowledged. The peer has stored
+    /// the log up to here.
     acknowledged: u64,
     /// The tick of its last message.
     last_heard_tick: u64,

@@ -66,6 +66,8 @@ impl SegmentOptions {
 /// The log store on segment files. The log thread owns it. `create` runs once for each data
 /// directory, and `open` at each start.
 pub struct SegmentStore {
+    /// A random number that was chosen when the log was created. The checksum of each frame header
+    /// covers it. Clients do not know it, so data that they send cannot look like a valid frame.
     salt: u64,
     /// Maximum length of a frame, in bytes. Such a frame fits into the shortest segment.
     frame_len_max: usize,
@@ -97,8 +99,8 @@ impl SegmentStore {
     /// # Errors
     ///
     /// - [`StoreError::Damaged`] if there is already a log that was used
-    /// - [`StoreError::AcknowledgedDataLost`] if the log is missing although the data directory is
-    ///   complete
+    /// - [`StoreError::AcknowledgedDataLost`] if the log is missing although the creation of the
+    ///   data directory had already finished
     /// - errors of the file system
     pub fn create(data_dir: impl Into<DiskPath>) -> Result<(), StoreError> {
         let data_dir = &data_dir.into();
@@ -215,7 +217,8 @@ impl SegmentStore {
         let new_state = append_steps::state_before_entries(&self.state, append);
         let compacts = new_state.compact_to > self.state.compact_to;
         if append.reset.is_some() {
-            // After the frame with the reset, all older frames belong to the old log.
+            // A reset replaces the whole log with a received snapshot. So the entries in all
+            // existing frames are no longer part of the log.
             self.segments.iter_mut().for_each(UsedSegment::clear);
         }
         if append.reset.is_some() || new_state.end_index > self.state.end_index {

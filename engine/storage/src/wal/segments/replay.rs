@@ -119,7 +119,8 @@ impl Replay {
             match frame::decode(&bytes[at..], &self.frame_position(number, at)) {
                 DecodedFrame::Complete(frame) => {
                     if frame.state.reset_index > self.state.reset_index {
-                        // The log was reset. All earlier frames belong to the old log.
+                        // A received snapshot has replaced the whole log. The entries in all
+                        // earlier frames are no longer part of the log.
                         self.segments.iter_mut().chain([&mut segment]).for_each(UsedSegment::clear);
                         self.entries.clear();
                     }
