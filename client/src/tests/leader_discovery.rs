@@ -231,8 +231,8 @@ async fn the_client_pauses_after_each_refused_write_even_if_a_read_was_answered(
         assert!(impatient.reserve(7, 1, 1).await.is_err());
     }
     // Each pause lasts 20 ms or more.
-    let attempts = cluster.connection_attempts_between(from, Instant::now());
-    assert!((10..=52).contains(&attempts), "{attempts} connection attempts in one second");
+    let attempts = cluster.connection_attempts()[0];
+    assert!((10..=52).contains(&attempts), "{attempts} connections to node 1 in one second");
 }
 
 #[tokio::test(start_paused = true)]
