@@ -166,7 +166,13 @@ impl ClusterArgs {
                     .field("node", Number(node))
                     .field("term", Number(cluster.term)));
             }
-            self.send_to_leader(&OperatorRequest::Transfer { to: node }, deadline)?;
+            let request = OperatorRequest::Transfer { to: node };
+            check_transfer(operator::send_to_leader(
+                &self.cluster,
+                &request,
+                deadline,
+                RETRY_INTERVAL,
+            ))?;
             if Instant::now() >= deadline {
                 let why = format!("node {node} does not lead yet. To see the current leader, run");
                 let list = ["node", "list", "--cluster", &self.cluster.join(",")];
@@ -238,6 +244,15 @@ pub(super) fn check_response(
     }
 }
 
+/// Checks the answer to a transfer. An earlier request may complete between the last status and
+/// this request. Then the node says that it already leads, which is not an error.
+fn check_transfer(answer: io::Result<OperatorResponse>) -> Result<(), CommandError> {
+    match answer {
+        Ok(OperatorResponse::Refused { code, .. }) if code == "already_leads" => Ok(()),
+        answer => check_response(answer).map(drop),
+    }
+}
+
 fn changed(outcome: &'static str, node: u64, index: u64) -> CommandOutput {
     CommandOutput::success(outcome).field("node", Number(node)).field("index", Number(index))
 }
@@ -301,4 +316,19 @@ fn replication_state(member: &MemberStatus, reported_by: u64) -> FieldValue {
         None => "connected".to_owned(),
     };
     Named(Box::new(state), text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_transfer_does_not_fail_because_it_has_just_completed() {
+        let refusal = |code: &str| {
+            let (code, message) = (code.to_owned(), String::new());
+            Ok(OperatorResponse::Refused { code, message, retryable: false })
+        };
+        assert!(check_transfer(refusal("already_leads")).is_ok());
+        assert!(check_transfer(refusal("not_voter")).is_err());
+    }
 }

@@ -156,10 +156,8 @@ fn commands_create_extend_and_reduce_a_cluster() {
         assert_eq!(cluster.run_node_command("promote 3").code_and_outcome(), (0, "promoted"));
         check_list(&cluster);
         check_refusals(&cluster);
-        assert_eq!(
-            cluster.run_node_command("transfer 2").code_and_outcome(),
-            (0, "leader_transferred")
-        );
+        let result = cluster.run_node_command("transfer 2");
+        assert_eq!(result.code_and_outcome(), (0, "leader_transferred"), "{result:?}");
         assert_eq!(cluster.run_node_command("list").json["leader"], 2);
         check_replace(&cluster, &third, third_process).await;
     });
