@@ -26,8 +26,9 @@ byte_enum! {
         Reserved = 1,
         /// held → sold. If the hold had expired: free → sold.
         Confirmed = 2,
-        /// held → free, because a client cancelled the reservation, or because its event became a
-        /// dead letter and the settings of the group require this.
+        /// held → free, because a client cancelled the reservation. The settings of a consumer
+        /// group can also make the ledger cancel a hold when its `Reserved` event becomes a dead
+        /// letter.
         Cancelled = 3,
         /// held → free, because the deadline has passed.
         Expired = 4,
@@ -74,8 +75,9 @@ pub fn partition_of(product: ProductId) -> u32 {
 /// The multiplicative inverse of [`PRODUCT_FACTOR`] modulo 2^64. It reverses the hash.
 const PRODUCT_FACTOR_INVERSE: u64 = inverse(PRODUCT_FACTOR);
 
-/// Returns the inverse of an odd number modulo 2^64, with Newton's method. The first value is
-/// correct in three bits, and each step doubles the number of correct bits.
+/// Returns the inverse of an odd number modulo 2^64, with Newton's method. The first estimate is
+/// the number itself, because its lowest three bits equal those of the inverse. Each step doubles
+/// the number of correct bits.
 const fn inverse(odd: u64) -> u64 {
     let (mut inverse, mut step) = (odd, 0);
     while step < 5 {

@@ -31,8 +31,8 @@ impl OwnedChild {
 }
 
 impl Drop for OwnedChild {
-    /// Sends SIGTERM, and waits for the process to end. Otherwise the work that a server does
-    /// before it ends would disturb the next measurement.
+    /// Sends SIGTERM, and waits for the process to end. A server that is still shutting down
+    /// would disturb the next measurement.
     fn drop(&mut self) {
         // Both calls fail only if the process has already ended.
         let _ = kill_process(Pid::from_child(&self.0), Signal::TERM);

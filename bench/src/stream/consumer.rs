@@ -2,7 +2,9 @@
 //! order system does.
 //!
 //! It does nothing else with the events, so the result shows only the cost of delivery.
-//! Deliberately not here: whether the server reads the events from memory or from files.
+//!
+//! Deliberately not here: the setup that makes the server read the events from memory or from files
+//! (`full_consumption`).
 
 use std::time::{Duration, Instant};
 

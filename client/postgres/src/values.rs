@@ -35,7 +35,8 @@ const DIGIT_BASE: u64 = 10_000;
 const DIGITS_MAX: usize = 5;
 
 /// The length of the header in bytes: number of digits, weight of the first digit, sign, and number
-/// of decimals to display, with 2 bytes each.
+/// of decimals to display, with 2 bytes each. The weight is an exponent: the first digit is
+/// multiplied by [`DIGIT_BASE`] to the power of the weight.
 const HEADER_LEN: usize = 8;
 
 impl ToSql for Numeric {

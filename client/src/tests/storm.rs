@@ -33,6 +33,7 @@ async fn cause_fault(cluster: &FakeCluster, rng: &mut FaultRng) {
     let node = cluster.node(1 + rng.below(3));
     match rng.below(10) {
         0 => node.kill().await,
+        // Suspends the node, as SIGSTOP does.
         1 => node.stop(),
         2 => node.set_behavior(NodeBehavior::LosesReplies),
         3 => node.set_behavior(NodeBehavior::KnowsNoLeader),
@@ -53,6 +54,7 @@ fn end_faults(cluster: &FakeCluster) {
     for id in 1..=3 {
         let node = cluster.node(id);
         node.set_reachability(NodeReachability::Open);
+        // This is not a fault. The client reads from any node, so followers must answer reads.
         node.set_behavior(NodeBehavior::FollowerReads);
         node.resume();
     }
@@ -111,9 +113,12 @@ async fn run_with_faults(seed: u64) -> (usize, usize) {
     check_results(seed, &cluster, &results)
 }
 
-/// Checks all results. Returns the number of successful calls and the number of failed calls. A
-/// call counts as failed if it was not executed, or if it is unresolved and holds units. Aborted
-/// calls are not counted.
+/// Compares each result with the ledger. Returns the numbers of successful and of failed calls.
+///
+/// - [`Error::Unresolved`]: the client does not know the outcome. The call counts as failed only if
+///   the ledger has a hold for its id.
+/// - [`Error::Aborted`]: the reply was lost, and the id is a tombstone. The call is not counted.
+/// - Any other error: the request was not executed. The call counts as failed.
 fn check_results(seed: u64, cluster: &FakeCluster, results: &CallResults) -> (usize, usize) {
     let ledger = cluster.ledger();
     let (mut reserved, mut unresolved_holds, mut not_executed) = (0, 0, 0);

@@ -204,8 +204,8 @@ mutants! {
     RetentionMarkLowered = "retention_mark_lowered";
     /// After a restart, missing events count as dropped, although other nodes still have them.
     MissingEventsTakenForDropped = "missing_events_taken_for_dropped";
-    /// After a part of a received snapshot could not be written, the node ignores all further parts
-    /// of this snapshot.
+    /// After a chunk of a received snapshot could not be written, the node ignores all further
+    /// chunks of this snapshot.
     ChunkFailureIgnored = "chunk_failure_ignored";
     /// A node panics if retention drops missing events while the node fetches them.
     FetchIgnoresRetention = "fetch_ignores_retention";

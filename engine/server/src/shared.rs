@@ -74,20 +74,20 @@ pub(crate) enum StorageReport {
     Snapshot(bool),
     /// The log index of a state, and the digest of this state.
     Digest(u64, u64),
-    /// The result of an operation on a part of a snapshot file.
-    Part(SnapshotPartResult),
+    /// The result of an operation on a chunk of a snapshot file.
+    Chunk(SnapshotChunkResult),
 }
 
-/// The result of reading or writing a part of a snapshot file.
+/// The result of reading or writing a chunk of a snapshot file.
 #[derive(Debug)]
-pub(crate) enum SnapshotPartResult {
-    /// A part was read for a peer. `None` if this was not possible.
+pub(crate) enum SnapshotChunkResult {
+    /// A chunk was read for a peer. `None` if this was not possible.
     Read(SnapshotChunkRead, Option<Box<(SnapshotFileId, SnapshotMeta, Bytes)>>),
     /// This many bytes of a file from a peer are stored.
     Stored(SnapshotFileId, u64),
     /// A file from a peer is complete, durable and loaded.
     Received(SnapshotFileId, Box<(SnapshotMeta, Ledger)>),
-    /// The part could not be written.
+    /// The chunk could not be written.
     Failed(SnapshotFileId),
     /// A file from a peer has a format that this build cannot read. The text names the format.
     NewerFormat(SnapshotFileId, String),

@@ -102,8 +102,8 @@ paths! {
     GapReported = "gap reported to a member", true;
     /// A member learned that partitions had moved.
     EpochChanged = "new epoch reported to a member", true;
-    /// A member could not write to the table of its group, because a member with a later epoch had
-    /// already written to it.
+    /// A member could not write to its group's `EffectTable`, because a member with a later epoch
+    /// had already written to it.
     ConsumerFenced = "member rejected because of a later epoch", true;
     /// A member was suspended for longer than its session timeout.
     ConsumerPaused = "member silent beyond its session timeout", true;
@@ -137,10 +137,10 @@ paths! {
     SnapshotInstalled = "snapshot installed", true;
     /// A snapshot was installed while requests were in flight.
     SnapshotInstalledUnderLoad = "snapshot install under load", true;
-    /// A part of a snapshot was read for a peer.
-    ChunkSent = "snapshot part sent", true;
-    /// A replica wanted to send a part of a snapshot that no longer existed.
-    ChunkMissing = "snapshot part missing", false;
+    /// A chunk of a snapshot was read for a peer.
+    ChunkSent = "snapshot chunk sent", true;
+    /// A replica wanted to send a chunk of a snapshot that no longer existed.
+    ChunkMissing = "snapshot chunk missing", false;
     /// A node that was not the leader answered a read.
     FollowerRead = "read answered by a follower", true;
     /// A follower repeated a ReadIndex request, because the leader had not answered in time.

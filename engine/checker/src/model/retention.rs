@@ -11,6 +11,7 @@ use super::state::ModelRecord;
 impl ModelApplier<'_> {
     /// Retires a product.
     pub(super) fn retire(&mut self, id: u64) -> Answer {
+        // The request has no reservation id and no quantity. 1 is a valid placeholder for both.
         if let Some(answer) = self.invalid_request(1, id, 1) {
             return answer;
         }
@@ -38,15 +39,19 @@ impl ModelApplier<'_> {
             product.terms.closes_ms = self.at.time_ms;
             product.terms.opens_ms = product.terms.opens_ms.min(self.at.time_ms.saturating_sub(1));
         }
-        let changes = self.state.records.iter().filter(|(_, record)| {
+        // The records of restocks and write-offs (state `Applied`) are kept until their product is
+        // retired. From now on they can be forgotten, like other outcomes.
+        let stock_changes = self.state.records.iter().filter(|(_, record)| {
             record.product == id && record.state == ReservationState::Applied
         });
-        let mut changes: Vec<_> =
-            changes.map(|(id, record)| (record.sequence, record.ended_ms, *id)).collect();
-        changes.sort_unstable();
-        for (_, ended_ms, change) in changes {
+        let mut stock_changes: Vec<_> =
+            stock_changes.map(|(id, record)| (record.sequence, record.ended_ms, *id)).collect();
+        stock_changes.sort_unstable();
+        for (_, ended_ms, change) in stock_changes {
             self.state.add_to_retention_order(ended_ms, change);
         }
+        // A retired product needs no buyer totals. They wait in `released_totals` until
+        // `forget_old_outcomes` deletes them.
         let totals = self.state.buyer_totals.extract_if(.., |(product, ..)| *product == id);
         self.state.released_totals.extend(totals);
         self.changed.products.insert(id);
@@ -108,21 +113,28 @@ impl ModelApplier<'_> {
     pub(super) fn add_refusal(&mut self, id: u128) {
         let is_full = self.state.refusals.len() >= self.state.records_max.div_ceil(2);
         if let Some(oldest) = self.state.refusals.pop_front_if(|_| is_full) {
+            // The evicted id must never take units, so `refused_ms` moves beyond its creation time.
+            // The creation time counts only up to `latest_ms`. Without this limit, a client whose
+            // clock is ahead would block the new ids of all other clients.
             let latest_ms = self.remove(oldest).ended_ms.saturating_add(REFUSED_ID_LEAD_MS_MAX);
             let after_ms = ReservationId(oldest).created_ms().map_or(0, |ms| ms.min(latest_ms) + 1);
             self.state.horizon.refused_ms = self.state.horizon.refused_ms.max(after_ms);
         }
         self.state.refusals.push_back(id);
         if !self.state.assigns_numbers {
-            // Different orders of the same calls must lead to equal states.
+            // This state belongs to `checkers::search`, which tries the same calls in one order
+            // after another. Sort the ids, so that this list does not depend on that order.
             self.state.refusals.make_contiguous().sort_unstable();
         }
     }
 
     /// Frees the records whose retention time has passed.
     pub(super) fn forget_old_outcomes(&mut self) {
-        let last = self.state.sequence;
-        let needed = self.state.groups.values().map(|group| group.first_needed(last)).min();
+        let last_event = self.state.sequence;
+        // The first event that a consumer group still needs. A sale is folded only if its event is
+        // before this one.
+        let first_needed =
+            self.state.groups.values().map(|group| group.first_needed(last_event)).min();
         let ended = self.state.retention_order.values().map(|(_, id)| id);
         for id in self.due(ended) {
             self.state.retention_order.pop_first();
@@ -137,7 +149,7 @@ impl ModelApplier<'_> {
             self.forget(id);
         }
         let is_unneeded =
-            |id: &&u128| needed.is_none_or(|first| self.state.records[id].sequence < first);
+            |id: &&u128| first_needed.is_none_or(|first| self.state.records[id].sequence < first);
         for id in self.due(self.state.sales.iter().take_while(is_unneeded)) {
             self.state.sales.pop_front();
             let sale = self.forget(id);
@@ -173,6 +185,8 @@ impl ModelApplier<'_> {
         }
     }
 
+    /// Removes a record, and moves the id horizon beyond it. An id with a creation time moves
+    /// `timed_ms` beyond that time. Any other id moves `untimed_ms` beyond the record's end time.
     fn forget(&mut self, id: u128) -> ModelRecord {
         let record = self.remove(id);
         let (horizon_ms, time_ms) = match ReservationId(id).created_ms() {
@@ -183,6 +197,7 @@ impl ModelApplier<'_> {
         record
     }
 
+    /// Removes a record, and does not move the id horizon.
     fn remove(&mut self, id: u128) -> ModelRecord {
         self.changed.ids.insert(id);
         self.state.records.remove(&id).expect("the id has a record")

@@ -29,9 +29,9 @@ pub struct ReplicaActions {
     pub proposed_sizes: Vec<(usize, usize)>,
     /// Messages to send to peers immediately.
     pub messages: Vec<Envelope>,
-    /// Parts of a snapshot file to read for a peer.
+    /// Chunks of a snapshot file to read for a peer.
     pub chunk_reads: Vec<SnapshotChunkRead>,
-    /// Parts of a snapshot file from a peer, to write to a temporary file.
+    /// Chunks of a snapshot file from a peer, to write to a temporary file.
     pub chunk_writes: Vec<SnapshotChunk>,
     /// The results of membership changes. Each contains the ticket that the caller passed to
     /// [`Replica::change_members`](super::Replica::change_members), and the log index at which the

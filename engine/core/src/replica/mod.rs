@@ -308,7 +308,7 @@ impl Replica {
         self.node.raft.state != StateRole::Leader && self.durability.is_queue_full()
     }
 
-    /// Moves messages, snapshot parts and results into `actions`.
+    /// Moves messages, snapshot chunks and results into `actions`.
     fn drain_outbox(&mut self, actions: &mut ReplicaActions) {
         actions.stop_reason = self.stop_reason;
         if self.stop_reason.is_none() {

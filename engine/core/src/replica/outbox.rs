@@ -50,12 +50,12 @@ impl ReplicaOutbox {
         self.messages.push(Envelope { format, from: self.own, to, body });
     }
 
-    /// Requests a part of a snapshot file, to be sent to a peer.
+    /// Requests a chunk of a snapshot file, to be sent to a peer.
     pub(super) fn read_chunk(&mut self, read: SnapshotChunkRead) {
         self.chunk_reads.push(read);
     }
 
-    /// Writes a part of a snapshot file from a peer.
+    /// Writes a chunk of a snapshot file from a peer.
     pub(super) fn write_chunk(&mut self, chunk: SnapshotChunk) {
         self.chunk_writes.push(chunk);
     }

@@ -316,7 +316,7 @@ impl Replica {
         }
     }
 
-    /// Handles a part of a snapshot file.
+    /// Handles a chunk of a snapshot file.
     fn handle_chunk(&mut self, from: u64, chunk: SnapshotChunk) {
         let file = chunk.file;
         if file.index <= self.applied.ledger().index() {
@@ -334,7 +334,7 @@ impl Replica {
         }
     }
 
-    /// Handles the answer of a peer to a part of a snapshot file.
+    /// Handles the answer of a peer to a chunk of a snapshot file.
     fn handle_chunk_ack(&mut self, from: u64, file: SnapshotFileId, received_len: u64) {
         let finished =
             self.snapshot_transfers.handle_ack(from, file, received_len, &mut self.outbox);

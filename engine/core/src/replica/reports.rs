@@ -113,7 +113,7 @@ impl Replica {
         self.snapshot_transfers.record_loaded(file, meta, ledger, &mut self.outbox);
     }
 
-    /// Reports that a part of this file could not be written. The transfer starts again.
+    /// Reports that a chunk of this file could not be written. The transfer starts again.
     pub fn fail_chunk_write(&mut self, file: SnapshotFileId) {
         self.snapshot_transfers.record_failed(file);
     }

@@ -22,7 +22,7 @@ use super::ticks::ticks_for_ms;
 use crate::fault::{self, Mutant};
 use crate::ledger::Ledger;
 
-/// Maximum size of the part of a snapshot file that one message contains, in bytes.
+/// Maximum size of a snapshot chunk, in bytes. One message contains one chunk.
 pub const CHUNK_LEN: usize = 64 * 1024;
 
 /// Ticks without an answer after which a chunk is sent again.
@@ -30,7 +30,7 @@ const RESEND_TICKS: u32 = ticks_for_ms(500);
 /// Ticks without an answer after which a transfer fails.
 const TRANSFER_TIMEOUT_TICKS: u32 = ticks_for_ms(4_000);
 
-/// A read of a part of a snapshot file, to be sent to a peer.
+/// A read of a chunk of a snapshot file, to be sent to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotChunkRead {
     /// The node id of the peer.
@@ -46,7 +46,7 @@ pub struct SnapshotChunkRead {
 struct OutgoingTransfer {
     /// Raft's message, which follows after the file.
     message: Message,
-    /// The file. `None` until its first part was read.
+    /// The file. `None` until its first chunk was read.
     file: Option<SnapshotFileId>,
     /// Position of the chunk in flight.
     offset: u64,
@@ -150,7 +150,7 @@ impl SnapshotTransfers {
         outbox.read_chunk(SnapshotChunkRead { to, index, offset: 0 });
     }
 
-    /// Sends a part of a snapshot file that was read, or ends the transfer if it could not be read.
+    /// Sends a snapshot chunk that was read, or ends the transfer if it could not be read.
     pub(super) fn send_chunk(
         &mut self,
         read: SnapshotChunkRead,
@@ -229,7 +229,7 @@ impl SnapshotTransfers {
         failed.into_iter().filter_map(|to| self.finish(to, SnapshotStatus::Failure)).collect()
     }
 
-    /// Handles a part of a snapshot file that this node needs.
+    /// Handles a chunk of a snapshot file that this node needs.
     pub(super) fn receive_chunk(
         &mut self,
         from: u64,
@@ -284,7 +284,7 @@ impl SnapshotTransfers {
     }
 
     /// Forgets the transfer of this file, because the file was deleted after an error. The peer
-    /// gets no answer, so it sends a part again only after [`RESEND_TICKS`].
+    /// gets no answer, so it sends a chunk again only after [`RESEND_TICKS`].
     pub(super) fn record_failed(&mut self, file: SnapshotFileId) {
         if !fault::is_on(Mutant::ChunkFailureIgnored) {
             self.incoming_transfer.take_if(|transfer| transfer.file == file);

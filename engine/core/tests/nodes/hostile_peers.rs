@@ -161,9 +161,9 @@ fn invalid_peer_messages(base: &ValidMessages) -> Vec<(&'static str, Envelope)> 
             base.chunk(|chunk| chunk.meta.membership.incarnations = vec![(9, 9)]),
         ),
         ("is empty", base.chunk(|chunk| chunk.bytes = Bytes::new())),
-        ("length of a part", base.chunk(|chunk| chunk.bytes = vec![0; 70_000].into())),
+        ("length of a chunk", base.chunk(|chunk| chunk.bytes = vec![0; 70_000].into())),
         ("offset is", base.chunk(|chunk| chunk.offset = u64::MAX)),
-        ("end of a part is 101", base.chunk(|chunk| chunk.offset = 91)),
+        ("end of a chunk is 101", base.chunk(|chunk| chunk.offset = 91)),
     ]
 }
 

@@ -29,7 +29,7 @@ pub(super) struct PeerDriver {
     /// `None` on a single node without a peer port.
     outbox: Option<PeerOutbox>,
     operators: OperatorRequests,
-    /// Requested parts of snapshots that wait for the rate limiter, at most one for each peer.
+    /// Requested chunks of snapshots that wait for the rate limiter, at most one for each peer.
     queued_reads: VecDeque<SnapshotChunkRead>,
     rate_limiter: RateLimiter,
     /// The numbers of the ReadIndex requests in progress, and their start times.
@@ -137,7 +137,7 @@ impl PeerDriver {
     }
 
     /// Sends the messages of the replica, answers operators whose membership change has ended, and
-    /// queues the parts of snapshots to read.
+    /// queues the chunks of snapshots to read.
     pub(super) fn send(&mut self, actions: &mut ReplicaActions, replica: &Replica) {
         match &mut self.outbox {
             Some(outbox) => {
@@ -158,7 +158,7 @@ impl PeerDriver {
         self.measure_read_indexes(std::mem::take(&mut actions.read_indexes));
     }
 
-    /// Returns the next part of a snapshot to read, if the rate limiter allows it now.
+    /// Returns the next chunk of a snapshot to read, if the rate limiter allows it now.
     pub(super) fn next_read(&mut self) -> Option<SnapshotChunkRead> {
         self.queued_reads.front()?;
         if self.rate_limiter.try_take(CHUNK_LEN as u64, Instant::now()) {
@@ -168,7 +168,7 @@ impl PeerDriver {
         }
     }
 
-    /// Returns whether a part of a snapshot waits for the rate limiter.
+    /// Returns whether a chunk of a snapshot waits for the rate limiter.
     pub(super) fn is_rate_limited(&self) -> bool {
         !self.queued_reads.is_empty()
     }

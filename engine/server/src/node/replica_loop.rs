@@ -22,13 +22,13 @@ use super::clock_monitor::{ClockMonitor, log_jump};
 use super::disk_space::DiskSpace;
 use super::peer_driver::PeerDriver;
 use super::readiness::update_readiness;
-use super::snapshot_worker::{PARTS_IN_PROGRESS_MAX, SnapshotJob};
+use super::snapshot_worker::{CHUNKS_IN_PROGRESS_MAX, SnapshotJob};
 use crate::metrics::cells::StockTotals;
 use crate::metrics::groups::GroupLagMonitor;
 use crate::metrics::labels::{Queue, Role};
-use crate::shared::{NodeShared, SnapshotPartResult, StorageReport, exit_for};
+use crate::shared::{NodeShared, SnapshotChunkResult, StorageReport, exit_for};
 
-/// Poll interval while parts of snapshots wait for the rate limiter, in milliseconds.
+/// Poll interval while chunks of snapshots wait for the rate limiter, in milliseconds.
 const RATE_LIMIT_POLL_MS: u64 = 1;
 /// Interval at which the thread samples expensive metrics and checks the free disk space, in
 /// milliseconds.
@@ -56,8 +56,8 @@ pub(super) struct ReplicaLoop {
     replica: Replica,
     actions: ReplicaActions,
     jobs: SyncSender<SnapshotJob>,
-    /// Number of parts of snapshot files that are being read or written.
-    parts_in_progress: usize,
+    /// Number of chunks of snapshot files that are being read or written.
+    chunks_in_progress: usize,
     /// Log steps that are not durable yet: the number, the start time, and the snapshot index if
     /// the step resets the log.
     steps_in_progress: VecDeque<(u64, Instant, Option<u64>)>,
@@ -130,7 +130,7 @@ impl ReplicaLoop {
             replica,
             actions: ReplicaActions::default(),
             jobs,
-            parts_in_progress: 0,
+            chunks_in_progress: 0,
             steps_in_progress: VecDeque::new(),
             disk_space,
             peer_driver,
@@ -252,7 +252,7 @@ impl ReplicaLoop {
                     }
                     self.replica.persisted(number);
                 }
-                StorageReport::Part(part) => self.process_snapshot_part(part),
+                StorageReport::Chunk(result) => self.process_snapshot_chunk(result),
                 StorageReport::Digest(index, digest) => self.replica.complete_digest(index, digest),
                 StorageReport::Snapshot(true) => self.replica.snapshot_saved(),
                 StorageReport::Snapshot(false) => self.replica.snapshot_failed(),
@@ -272,21 +272,21 @@ impl ReplicaLoop {
         had_input
     }
 
-    fn process_snapshot_part(&mut self, part: SnapshotPartResult) {
-        self.parts_in_progress -= 1;
-        match part {
-            SnapshotPartResult::Read(request, chunk) => {
+    fn process_snapshot_chunk(&mut self, result: SnapshotChunkResult) {
+        self.chunks_in_progress -= 1;
+        match result {
+            SnapshotChunkResult::Read(request, chunk) => {
                 self.replica.complete_chunk_read(request, chunk.map(|chunk| *chunk));
             }
-            SnapshotPartResult::Stored(file, stored_bytes) => {
+            SnapshotChunkResult::Stored(file, stored_bytes) => {
                 self.replica.complete_chunk_write(file, stored_bytes);
             }
-            SnapshotPartResult::Received(file, loaded) => {
+            SnapshotChunkResult::Received(file, loaded) => {
                 let (meta, ledger) = *loaded;
                 self.replica.complete_incoming(file, meta, ledger);
             }
-            SnapshotPartResult::Failed(file) => self.replica.fail_chunk_write(file),
-            SnapshotPartResult::NewerFormat(file, reason) => {
+            SnapshotChunkResult::Failed(file) => self.replica.fail_chunk_write(file),
+            SnapshotChunkResult::NewerFormat(file, reason) => {
                 self.peer_driver.report_unreadable_snapshot(file.index, reason);
                 self.replica.fail_chunk_write(file);
             }
@@ -296,17 +296,17 @@ impl ReplicaLoop {
     /// Carries out the actions for peers and for snapshot transfers.
     fn run_peer_actions(&mut self) {
         self.peer_driver.send(&mut self.actions, &self.replica);
-        while self.parts_in_progress < PARTS_IN_PROGRESS_MAX
+        while self.chunks_in_progress < CHUNKS_IN_PROGRESS_MAX
             && let Some(read) = self.peer_driver.next_read()
         {
-            self.parts_in_progress += 1;
-            enqueue(&self.jobs, SnapshotJob::ReadPart(read));
+            self.chunks_in_progress += 1;
+            enqueue(&self.jobs, SnapshotJob::ReadChunk(read));
         }
         for chunk in self.actions.chunk_writes.drain(..) {
-            // A part that is dropped here will be sent again by the peer.
-            if self.parts_in_progress < PARTS_IN_PROGRESS_MAX {
-                self.parts_in_progress += 1;
-                enqueue(&self.jobs, SnapshotJob::WritePart(chunk));
+            // A chunk that is dropped here will be sent again by the peer.
+            if self.chunks_in_progress < CHUNKS_IN_PROGRESS_MAX {
+                self.chunks_in_progress += 1;
+                enqueue(&self.jobs, SnapshotJob::WriteChunk(chunk));
             }
         }
         if let Some(reason) = self.actions.stop_reason {

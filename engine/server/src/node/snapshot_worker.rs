@@ -20,16 +20,16 @@ use sluice_storage::failpoint::{self, Point};
 use sluice_storage::recovery::{self, StorageError};
 use sluice_storage::snapshot::{ReceiveProgress, SnapshotError, SnapshotStore};
 
-use crate::shared::{NodeShared, SnapshotPartResult, StorageReport, abort_untrusted};
+use crate::shared::{NodeShared, SnapshotChunkResult, StorageReport, abort_untrusted};
 
-/// The maximum number of unfinished `ReadPart` and `WritePart` jobs together. At this limit, new
-/// reads wait. New writes are dropped, and the peer sends these parts again.
-pub(super) const PARTS_IN_PROGRESS_MAX: usize = 16;
+/// The maximum number of unfinished `ReadChunk` and `WriteChunk` jobs together. At this limit, new
+/// reads wait. New writes are dropped, and the peer sends these chunks again.
+pub(super) const CHUNKS_IN_PROGRESS_MAX: usize = 16;
 
 /// Capacity of the job queue. All jobs that can exist at once fit, so the replica thread never
-/// waits: the jobs for parts, one `Save`, one `Digest`, and a `PinReceived` and a `PromoteReceived`
-/// for each log step in progress.
-pub(super) const JOB_QUEUE_LEN: usize = PARTS_IN_PROGRESS_MAX + 2 + 2 * LOG_STEPS_MAX;
+/// waits: the jobs for chunks, one `Save`, one `Digest`, and a `PinReceived` and a
+/// `PromoteReceived` for each log step in progress.
+pub(super) const JOB_QUEUE_LEN: usize = CHUNKS_IN_PROGRESS_MAX + 2 + 2 * LOG_STEPS_MAX;
 
 /// A job for the snapshot thread.
 #[derive(Debug)]
@@ -38,10 +38,10 @@ pub(super) enum SnapshotJob {
     Save(SnapshotMeta, Image),
     /// Compute the digest of the state at a log index.
     Digest(u64, Image),
-    /// Read a part for a peer.
-    ReadPart(SnapshotChunkRead),
-    /// Write a part that a peer has sent.
-    WritePart(SnapshotChunk),
+    /// Read a chunk for a peer.
+    ReadChunk(SnapshotChunkRead),
+    /// Write a chunk that a peer has sent.
+    WriteChunk(SnapshotChunk),
     /// Keep the received snapshot with this index, because the log is being *reset* to it: the log
     /// discards all its entries and continues after this index.
     PinReceived(u64),
@@ -56,7 +56,7 @@ pub(super) struct SnapshotFiles {
     records_expected: usize,
     hash_key: HashKey,
     /// The last received file with a newer format, and the error. The leader tries to send it again
-    /// and again, so its parts are rejected without being stored.
+    /// and again, so its chunks are rejected without being stored.
     unreadable: Option<(SnapshotFileId, String)>,
 }
 
@@ -68,11 +68,11 @@ pub(super) fn run(shared: &NodeShared, mut files: SnapshotFiles, jobs: &Receiver
             SnapshotJob::Digest(index, image) => {
                 shared.report(StorageReport::Digest(index, image.digest()));
             }
-            SnapshotJob::ReadPart(request) => {
-                shared.report(StorageReport::Part(files.read_part(request)));
+            SnapshotJob::ReadChunk(request) => {
+                shared.report(StorageReport::Chunk(files.read_chunk(request)));
             }
-            SnapshotJob::WritePart(chunk) => {
-                shared.report(StorageReport::Part(files.write_part(&chunk)));
+            SnapshotJob::WriteChunk(chunk) => {
+                shared.report(StorageReport::Chunk(files.write_chunk(&chunk)));
             }
             SnapshotJob::PinReceived(index) => files.store.pin_received(index),
             SnapshotJob::PromoteReceived(index) => {
@@ -124,23 +124,23 @@ impl SnapshotFiles {
         Self { store, records_expected, hash_key, unreadable: None }
     }
 
-    fn read_part(&mut self, request: SnapshotChunkRead) -> SnapshotPartResult {
+    fn read_chunk(&mut self, request: SnapshotChunkRead) -> SnapshotChunkResult {
         let result = self.store.read_chunk(request.index, request.offset, CHUNK_LEN);
         if let Err(error) = &result {
             tracing::warn!(%error, to = request.to, "cannot read a snapshot for a peer");
         }
-        SnapshotPartResult::Read(request, result.ok().map(Box::new))
+        SnapshotChunkResult::Read(request, result.ok().map(Box::new))
     }
 
-    fn write_part(&mut self, chunk: &SnapshotChunk) -> SnapshotPartResult {
+    fn write_chunk(&mut self, chunk: &SnapshotChunk) -> SnapshotChunkResult {
         if let Some((file, reason)) = &self.unreadable
             && *file == chunk.file
         {
-            return SnapshotPartResult::NewerFormat(*file, reason.clone());
+            return SnapshotChunkResult::NewerFormat(*file, reason.clone());
         }
         let (ledger, meta) = match self.store.receive(chunk) {
             Ok(ReceiveProgress::Partial(stored_bytes)) => {
-                return SnapshotPartResult::Stored(chunk.file, stored_bytes);
+                return SnapshotChunkResult::Stored(chunk.file, stored_bytes);
             }
             Ok(ReceiveProgress::Complete(_, snapshot)) => (
                 recovery::load_ledger(&snapshot, self.records_expected, self.hash_key),
@@ -150,14 +150,14 @@ impl SnapshotFiles {
                 return self.reject_newer(chunk.file, error.to_string());
             }
             Err(error) => {
-                // The part is not acknowledged. The leader sends it again, and cancels the transfer
-                // after a timeout.
+                // The chunk is not acknowledged. The leader sends it again, and cancels the
+                // transfer after a timeout.
                 tracing::error!(%error, "cannot store a snapshot from a peer");
-                return SnapshotPartResult::Failed(chunk.file);
+                return SnapshotChunkResult::Failed(chunk.file);
             }
         };
         match ledger {
-            Ok(ledger) => SnapshotPartResult::Received(chunk.file, Box::new((meta, ledger))),
+            Ok(ledger) => SnapshotChunkResult::Received(chunk.file, Box::new((meta, ledger))),
             Err(error @ StorageError::Image { error: ImageError::Newer { .. }, .. }) => {
                 self.store.discard(&chunk.file);
                 self.reject_newer(chunk.file, error.to_string())
@@ -166,15 +166,15 @@ impl SnapshotFiles {
                 tracing::error!(%error, "a snapshot from a peer does not contain a valid ledger");
                 self.store.discard(&chunk.file);
                 // No bytes are stored now, so the peer sends the file again from its start.
-                SnapshotPartResult::Stored(chunk.file, 0)
+                SnapshotChunkResult::Stored(chunk.file, 0)
             }
         }
     }
 
-    fn reject_newer(&mut self, file: SnapshotFileId, reason: String) -> SnapshotPartResult {
+    fn reject_newer(&mut self, file: SnapshotFileId, reason: String) -> SnapshotChunkResult {
         tracing::error!("cannot read a snapshot from a peer: {reason}");
         self.unreadable = Some((file, reason.clone()));
-        SnapshotPartResult::NewerFormat(file, reason)
+        SnapshotChunkResult::NewerFormat(file, reason)
     }
 }
 
@@ -192,17 +192,18 @@ mod tests {
         SnapshotFiles::new(store, 100, HashKey::new(1))
     }
 
-    /// Sends the snapshot at `index` from one node to another. Returns the result of the last part.
-    fn send(from: &mut SnapshotFiles, to: &mut SnapshotFiles, index: u64) -> SnapshotPartResult {
+    /// Sends the snapshot at `index` from one node to another. Returns the result of the last
+    /// chunk.
+    fn send(from: &mut SnapshotFiles, to: &mut SnapshotFiles, index: u64) -> SnapshotChunkResult {
         let mut request = SnapshotChunkRead { to: 2, index, offset: 0 };
         loop {
-            let SnapshotPartResult::Read(answered, Some(part)) = from.read_part(request) else {
+            let SnapshotChunkResult::Read(answered, Some(chunk)) = from.read_chunk(request) else {
                 panic!("{request:?} is stored")
             };
-            let (file, meta, bytes) = *part;
+            let (file, meta, bytes) = *chunk;
             assert_eq!((answered, bytes.is_empty()), (request, false));
-            match to.write_part(&SnapshotChunk { file, meta, offset: request.offset, bytes }) {
-                SnapshotPartResult::Stored(stored_file, stored_bytes)
+            match to.write_chunk(&SnapshotChunk { file, meta, offset: request.offset, bytes }) {
+                SnapshotChunkResult::Stored(stored_file, stored_bytes)
                     if stored_bytes > request.offset =>
                 {
                     assert_eq!(stored_file, file);
@@ -223,18 +224,18 @@ mod tests {
         // The first byte of a section is its format.
         let newer = ledger.freeze().sections().map(|section| [&[u8::MAX], &section[1..]].concat());
         from.store.save(&meta, newer, |_| {}).unwrap();
-        let SnapshotPartResult::NewerFormat(file, reason) = send(&mut from, &mut to, 40) else {
+        let SnapshotChunkResult::NewerFormat(file, reason) = send(&mut from, &mut to, 40) else {
             panic!("a newer format is not damage")
         };
         assert!(reason.contains("run the newer version"), "{reason}");
-        let first_part =
+        let first_chunk =
             SnapshotChunk { file, meta: meta.clone(), offset: 0, bytes: vec![0].into() };
-        assert!(matches!(to.write_part(&first_part), SnapshotPartResult::NewerFormat(..)));
+        assert!(matches!(to.write_chunk(&first_chunk), SnapshotChunkResult::NewerFormat(..)));
         // Another file is still accepted.
         ledger.apply(41, 2, &[], &mut DiscardEffects).unwrap();
         let meta = SnapshotMeta { index: 41, ..meta };
         from.store.save(&meta, ledger.freeze().sections(), |_| {}).unwrap();
-        assert!(matches!(send(&mut from, &mut to, 41), SnapshotPartResult::Received(..)));
+        assert!(matches!(send(&mut from, &mut to, 41), SnapshotChunkResult::Received(..)));
     }
 
     #[test]
@@ -245,7 +246,7 @@ mod tests {
         ledger.apply(40, 2, &[], &mut DiscardEffects).unwrap();
         let meta = SnapshotMeta { index: 40, term: 2, ..SnapshotMeta::default() };
         from.store.save(&meta, ledger.freeze().sections(), |_| {}).unwrap();
-        let SnapshotPartResult::Received(file, loaded) = send(&mut from, &mut to, 40) else {
+        let SnapshotChunkResult::Received(file, loaded) = send(&mut from, &mut to, 40) else {
             panic!("the snapshot is complete")
         };
         assert_eq!((file.index, loaded.0, loaded.1.index()), (40, meta.clone(), 40));
@@ -253,10 +254,10 @@ mod tests {
         let meta = SnapshotMeta { index: 41, ..meta };
         from.store.save(&meta, ledger.freeze().sections(), |_| {}).unwrap();
         let result = send(&mut from, &mut to, 41);
-        assert!(matches!(result, SnapshotPartResult::Stored(file, 0) if file.index == 41));
+        assert!(matches!(result, SnapshotChunkResult::Stored(file, 0) if file.index == 41));
         // A snapshot that does not exist cannot be read.
         let request = SnapshotChunkRead { to: 2, index: 42, offset: 0 };
-        let result = from.read_part(request);
-        assert!(matches!(result, SnapshotPartResult::Read(answered, None) if answered == request));
+        let result = from.read_chunk(request);
+        assert!(matches!(result, SnapshotChunkResult::Read(answered, None) if answered == request));
     }
 }

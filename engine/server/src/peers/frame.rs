@@ -9,9 +9,11 @@
 //! 12 4  checksum   CRC-32 (IEEE) of the first twelve bytes, followed by the body
 //! ```
 //!
-//! The body of a message has its own checksum. To avoid computing two, the checksum of its frame
-//! covers only the header. All other bodies are JSON. They are rare, and an operator can read them
-//! in a packet dump.
+//! In a frame of the kind `Message`, the body is a message between replicas. Such a message already
+//! contains a checksum, so the checksum of the frame covers only the header.
+//!
+//! In all other frames, the body is JSON. These frames are rare, and an operator can read JSON in a
+//! packet dump.
 //!
 //! Deliberately not here: the order of the frames in a connection.
 
@@ -240,10 +242,12 @@ mod tests {
             let mut receive_buffer = BytesMut::from(&damaged[..]);
             // If the flipped bit has made the length larger, the decoder waits for more bytes. It
             // finds the error when it has them.
-            if decode(&mut receive_buffer) == Ok(None) {
+            let mut result = decode(&mut receive_buffer);
+            if result == Ok(None) {
                 receive_buffer.resize(HEADER_LEN + JSON_LEN_MAX, 0);
-                assert!(decode(&mut receive_buffer).is_err(), "changed byte {at}");
+                result = decode(&mut receive_buffer);
             }
+            assert!(result.is_err(), "changed byte {at}");
         }
     }
 

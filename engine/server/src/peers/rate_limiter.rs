@@ -1,13 +1,13 @@
 //! Limits the speed of snapshot transfers with a token bucket. The limit, in bytes per second, is
-//! for all peers together. After a pause, a few parts may be sent at once.
+//! for all peers together. After a pause, a few chunks may be sent at once.
 
 use std::time::Instant;
 
-/// How many parts may be sent at once after a pause.
-const BURST_PARTS: u64 = 4;
+/// How many chunks may be sent at once after a pause.
+const BURST_CHUNKS: u64 = 4;
 
 /// A token bucket in bytes. The replica thread owns it and calls [`RateLimiter::try_take`] before
-/// it requests a part of a snapshot file, which is then read and sent.
+/// it requests a chunk of a snapshot file, which is then read and sent.
 #[derive(Debug)]
 pub(crate) struct RateLimiter {
     /// Bytes per second.
@@ -20,9 +20,9 @@ pub(crate) struct RateLimiter {
 }
 
 impl RateLimiter {
-    /// Creates a limiter for `rate` bytes per second and parts of `part` bytes.
-    pub(crate) fn new(rate: u64, part: u64) -> Self {
-        let burst = BURST_PARTS * part;
+    /// Creates a limiter for `rate` bytes per second and chunks of `chunk_len` bytes.
+    pub(crate) fn new(rate: u64, chunk_len: u64) -> Self {
+        let burst = BURST_CHUNKS * chunk_len;
         Self { rate, burst, tokens: burst, refilled_at: Instant::now() }
     }
 
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn the_rate_is_never_exceeded() {
-        // The rate allows one part in each millisecond, and the bucket holds four parts.
+        // The rate allows one chunk in each millisecond, and the bucket holds four chunks.
         let mut limiter = RateLimiter::new(1_000_000, 1000);
         let start = limiter.refilled_at;
         let sent = |limiter: &mut RateLimiter, at| {

@@ -1,5 +1,8 @@
-//! Chooses the next request of a simulated consumer: of the administrator of a group, or of a
-//! member.
+//! Chooses the next request of a simulated consumer. A consumer is either the administrator of a
+//! group or a member of it.
+//!
+//! The members of a group record each processed event in the group's `EffectTable`, which simulates
+//! the database of an order system.
 //!
 //! Deliberately not here: how requests are sent and answers processed (`consumers`).
 
@@ -23,6 +26,7 @@ impl SimConsumers {
             vec![GroupOperation::Put(group.name, group.start_after, group.settings, kept_settings)]
         };
         let Some(id) = group.id else { return Ok((put_operation(group, 0), None)) };
+        // After all faults have ended, the administrator no longer changes the group.
         if self.is_healed {
             return Err(500 * US_PER_MS);
         }
@@ -33,13 +37,13 @@ impl SimConsumers {
                 group.settings.attempts_max = random.below(4) as u32;
                 group.settings.backlog_max = random.below(2) * random.between(5, 120);
                 // Each bit of the mask keeps one setting. Clear the bits of the two changed
-                // settings: 2 for `attempts_max`, and 7 for `backlog_max`.
+                // settings: bit 2 (`attempts_max`) and bit 7 (`backlog_max`).
                 put_operation(group, GROUP_KEEP_SETTINGS & !(1 << 2 | 1 << 7))
             }
             2 => {
                 let after = random.between(group.last.saturating_sub(60), group.last);
                 // The seek may be executed much later, and may then skip events. So the checker
-                // must accept that events up to `after` are missing in the table of the group.
+                // must accept that events up to `after` are missing in the `EffectTable`.
                 let skippable_upto = &mut group.stores.entry(id).or_default().table.skippable_upto;
                 *skippable_upto = after.max(*skippable_upto);
                 vec![GroupOperation::Seek(group.name, after)]
@@ -64,6 +68,10 @@ impl SimConsumers {
     /// Chooses a request of a member. The member joins, acknowledges, fetches or leaves. It may
     /// also pause or crash. If there is no request to send, returns `Err` with the delay until the
     /// next action, in microseconds.
+    ///
+    /// If the member has failed to process an event, the partition of this event is in
+    /// `waiting_partitions`. After `fetches_until_retry` more fetches, the member starts again from
+    /// its cursors, and so receives the event again.
     pub(super) fn act_as_member(
         &mut self,
         index: usize,
@@ -135,7 +143,7 @@ impl SimConsumers {
         ))
     }
 
-    /// Crashes a member. It forgets everything except the durable table of its group. After half of
+    /// Crashes a member. It loses its state in memory, but the `EffectTable` remains. After half of
     /// the crashes, the member returns with a new id.
     fn crash(&mut self, index: usize) {
         let new_id = self.random.next_u64() | 1;

@@ -159,8 +159,8 @@ impl World {
             .into_iter()
             .map(SimSnapshotJob::PinReceived)
             .chain(snapshot.map(|(meta, image)| SimSnapshotJob::Save(meta, Box::new(image))))
-            .chain(chunk_reads.into_iter().map(SimSnapshotJob::ReadPart))
-            .chain(chunk_writes.into_iter().map(SimSnapshotJob::WritePart));
+            .chain(chunk_reads.into_iter().map(SimSnapshotJob::ReadChunk))
+            .chain(chunk_writes.into_iter().map(SimSnapshotJob::WriteChunk));
         jobs.for_each(|job| self.enqueue_snapshot_job(host_index, job));
         if let Some((_, image)) = digest_image {
             let is_slow = self.hosts[host_index].random.chance(1, 4);

@@ -17,10 +17,10 @@ use crate::coverage::Path;
 pub(super) enum SimSnapshotJob {
     /// Save a snapshot of this node.
     Save(SnapshotMeta, Box<Image>),
-    /// Read a part for a peer.
-    ReadPart(SnapshotChunkRead),
-    /// Write a part that a peer has sent.
-    WritePart(SnapshotChunk),
+    /// Read a chunk for a peer.
+    ReadChunk(SnapshotChunkRead),
+    /// Write a chunk that a peer has sent.
+    WriteChunk(SnapshotChunk),
     /// Keep the received snapshot with this index, because the log is being reset to it.
     PinReceived(u64),
     /// Use the received snapshot with this index, because the log was durably reset to it.
@@ -47,7 +47,7 @@ impl World {
     pub(super) fn run_snapshot_job(&mut self, host_index: usize) -> Option<()> {
         match self.stores(host_index)?.snapshot_jobs.pop_front()? {
             SimSnapshotJob::Save(meta, image) => self.save_snapshot(host_index, &meta, *image),
-            SimSnapshotJob::ReadPart(request) => {
+            SimSnapshotJob::ReadChunk(request) => {
                 let chunk = self.call_stores(host_index, |stores| {
                     stores.snapshots.read_chunk(request.index, request.offset, CHUNK_LEN).ok()
                 })?;
@@ -60,7 +60,7 @@ impl World {
                     process.replica.complete_chunk_read(request, chunk);
                 })
             }
-            SimSnapshotJob::WritePart(chunk) => self.write_snapshot_part(host_index, &chunk),
+            SimSnapshotJob::WriteChunk(chunk) => self.write_snapshot_chunk(host_index, &chunk),
             SimSnapshotJob::PinReceived(index) => {
                 self.call_stores(host_index, |stores| stores.snapshots.pin_received(index))
             }
@@ -70,15 +70,15 @@ impl World {
     }
 
     fn schedule_snapshot_job(&mut self, host_index: usize) {
-        let (min_us, max_us) = match self
-            .stores(host_index)
-            .and_then(|stores| stores.snapshot_jobs.front())
-        {
-            None => return,
-            Some(SimSnapshotJob::Save(..)) => (1000, 200_000),
-            Some(SimSnapshotJob::WritePart(_) | SimSnapshotJob::PromoteReceived(_)) => (50, 50_000),
-            Some(SimSnapshotJob::ReadPart(_) | SimSnapshotJob::PinReceived(_)) => (50, 5000),
-        };
+        let (min_us, max_us) =
+            match self.stores(host_index).and_then(|stores| stores.snapshot_jobs.front()) {
+                None => return,
+                Some(SimSnapshotJob::Save(..)) => (1000, 200_000),
+                Some(SimSnapshotJob::WriteChunk(_) | SimSnapshotJob::PromoteReceived(_)) => {
+                    (50, 50_000)
+                }
+                Some(SimSnapshotJob::ReadChunk(_) | SimSnapshotJob::PinReceived(_)) => (50, 5000),
+            };
         let host = &mut self.hosts[host_index];
         let delay_us =
             host.random.log_uniform(min_us, max_us) * host.disk_faults.slowdown_factor.clamp(1, 20);
@@ -106,7 +106,7 @@ impl World {
         }
     }
 
-    fn write_snapshot_part(&mut self, host_index: usize, chunk: &SnapshotChunk) -> Option<()> {
+    fn write_snapshot_chunk(&mut self, host_index: usize, chunk: &SnapshotChunk) -> Option<()> {
         let result = self.call_stores(host_index, |stores| stores.snapshots.receive(chunk))?;
         if let Err(error) = &result {
             self.check_store_error(host_index, error);

@@ -1,12 +1,12 @@
-//! Snapshot files that a peer sends in parts.
+//! Snapshot files that a peer sends in chunks.
 //!
-//! The parts are written to a temporary file. Its name contains the index, term, length and
-//! checksum of the snapshot. So a restarted node can continue the transfer, and parts of another
+//! The chunks are written to a temporary file. Its name contains the index, term, length and
+//! checksum of the snapshot. So a restarted node can continue the transfer, and chunks of another
 //! snapshot are never written to the file. When the file is complete, it is synced and checked. If
 //! it differs from what the peer has, for example because a crash has damaged it, it is received
 //! again.
 //!
-//! One thread must write the parts, in the order in which the replica returns them.
+//! One thread must write the chunks, in the order in which the replica returns them.
 //!
 //! Deliberately not here: when a received file becomes one of the node's own snapshots.
 
@@ -22,7 +22,7 @@ use crate::files::{is_disk_full, sync_dir};
 
 const PREFIX: &str = "received-";
 
-/// The state of a received file after a part was written.
+/// The state of a received file after a chunk was written.
 #[derive(Debug)]
 pub enum ReceiveProgress {
     /// This many bytes from the beginning of the file are written. They may not be durable yet.
@@ -32,7 +32,7 @@ pub enum ReceiveProgress {
 }
 
 /// The received files, whether they are complete or not. The snapshot store owns this value and
-/// passes each part to [`IncomingSnapshots::receive`].
+/// passes each chunk to [`IncomingSnapshots::receive`].
 #[derive(Debug)]
 pub(super) struct IncomingSnapshots {
     dir: DiskPath,
@@ -43,7 +43,7 @@ pub(super) struct IncomingSnapshots {
     pinned: Vec<u64>,
 }
 
-/// The file to which parts are being written.
+/// The file to which chunks are being written.
 #[derive(Debug)]
 struct PartialSnapshot {
     id: SnapshotFileId,
@@ -64,7 +64,7 @@ impl IncomingSnapshots {
         self.pinned.push(index);
     }
 
-    /// Writes a part. See [`super::SnapshotStore::receive`].
+    /// Writes a chunk. See [`super::SnapshotStore::receive`].
     pub(super) fn receive(
         &mut self,
         chunk: &SnapshotChunk,
@@ -127,7 +127,7 @@ impl IncomingSnapshots {
         Ok(())
     }
 
-    /// Writes the part to its file if it is the next one. Returns the new length of the file.
+    /// Writes the chunk to its file if it is the next one. Returns the new length of the file.
     fn write(&mut self, chunk: &SnapshotChunk) -> io::Result<u64> {
         if self.partial.as_ref().is_none_or(|partial| partial.id != chunk.file) {
             self.partial = None;

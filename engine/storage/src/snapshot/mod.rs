@@ -7,8 +7,8 @@
 //! specifies the format.
 //!
 //! - `format`: the bytes of a file
-//! - `incoming`: files that a peer sends in parts
-//! - `outgoing`: files that are sent to a peer in parts
+//! - `incoming`: files that a peer sends in chunks
+//! - `outgoing`: files that are sent to a peer in chunks
 //! - `reader`: reads files for stock statements while the store is in use
 //! - `error`: why a file cannot be written or read
 //!
@@ -271,15 +271,15 @@ impl SnapshotStore {
         Ok((file.id, file.meta.clone(), bytes))
     }
 
-    /// Writes a part of a file that a peer sends. If the part does not start where the stored bytes
-    /// end, it is ignored. If it belongs to another file than the last part, the transfer of that
-    /// file starts. If the complete file does not match the id from the peer, it is deleted, and
-    /// its transfer starts again.
+    /// Writes a chunk of a file that a peer sends. If the chunk does not start where the stored
+    /// bytes end, it is ignored. If it belongs to another file than the last chunk, the transfer of
+    /// that file starts. If the complete file does not match the id from the peer, it is deleted,
+    /// and its transfer starts again.
     ///
     /// # Errors
     ///
-    /// [`SnapshotError`] if the part cannot be written, or if the complete file belongs to another
-    /// cluster or has a newer format. Then the file is deleted, and the next part starts it again.
+    /// [`SnapshotError`] if the chunk cannot be written, or if the complete file belongs to another
+    /// cluster or has a newer format. Then the file is deleted, and the next chunk starts it again.
     pub fn receive(&mut self, chunk: &SnapshotChunk) -> Result<ReceiveProgress, SnapshotError> {
         self.incoming_files.receive(chunk)
     }

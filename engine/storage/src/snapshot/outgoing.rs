@@ -1,6 +1,6 @@
-//! Reads snapshot files in parts, which are sent to a peer.
+//! Reads snapshot files in chunks, which are sent to a peer.
 //!
-//! The whole file is read and checked once before its first part is sent. So no damaged file is
+//! The whole file is read and checked once before its first chunk is sent. So no damaged file is
 //! sent. The checksum from this check is a part of the file's id.
 //!
 //! Deliberately not here: to which peers the snapshots are sent, and when.

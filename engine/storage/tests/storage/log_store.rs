@@ -209,7 +209,8 @@ fn a_reset_to_a_received_snapshot_replaces_the_whole_log() {
             close(store);
             let (mut store, found) = open(dir.path()).unwrap();
             assert_eq!(found, expected, "{what}");
-            // No entry of the old log may reappear while the log grows and the store removes them.
+            // The store may need several steps to remove the entries of the old log. None of these
+            // entries may reappear while the new log grows.
             let mut all = expected.entries.clone();
             for next in last + 1..=last + 20 {
                 all.push(entry(next, 3, 10));
@@ -281,10 +282,11 @@ fn steps_that_violate_the_rules_of_raft_panic() {
 fn the_sync_mark_lags_by_at_most_its_limit() {
     for backend in Backend::ALL {
         // sled does not detect damage to its newest records, so its sync mark is written with every
-        // append and has the index `newest`. The mark of the segment store lags, and has the index
-        // `index`.
-        let expected_mark =
-            |index: u64, newest: u64| if backend == Backend::Sled { newest } else { index };
+        // append. The sync mark of the segment store lags. So the expected index depends on the
+        // store.
+        let expected_mark = |with_segments: u64, with_sled: u64| {
+            if backend == Backend::Sled { with_sled } else { with_segments }
+        };
         let dir = temp();
         close(create_store(dir.path(), backend));
         let ms = Arc::new(AtomicU64::new(0));

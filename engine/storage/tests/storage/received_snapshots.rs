@@ -1,5 +1,5 @@
-//! Transfer of snapshots: a node reads a stored file in parts, and the receiver assembles the parts
-//! to a file and resets its log to it.
+//! Transfer of snapshots: a node reads a stored file in chunks, and the receiver assembles the
+//! chunks to a file and resets its log to it.
 //!
 //! To simulate a crash, the tests open a copy of the directory, or a copy with the damage that a
 //! crash can cause.
@@ -16,8 +16,8 @@ use tempfile::TempDir;
 
 const CLUSTER: ClusterId = ClusterId(7);
 
-/// Bytes of a part.
-const PART_LEN: usize = 1000;
+/// Bytes of a chunk.
+const TEST_CHUNK_LEN: usize = 1000;
 
 fn temp() -> TempDir {
     tempfile::tempdir().unwrap()
@@ -54,24 +54,24 @@ fn receiver() -> (TempDir, SnapshotStore) {
     sender(&[10])
 }
 
-/// Reads a snapshot file and returns its parts in order.
-fn parts(index: u64) -> Vec<SnapshotChunk> {
+/// Reads a snapshot file and returns its chunks in order.
+fn chunks(index: u64) -> Vec<SnapshotChunk> {
     let (_dir, mut store) = sender(&[index]);
-    let mut parts = Vec::new();
+    let mut chunks = Vec::new();
     let mut offset = 0;
     loop {
-        let (file_id, meta, bytes) = store.read_chunk(index, offset, PART_LEN).unwrap();
+        let (file_id, meta, bytes) = store.read_chunk(index, offset, TEST_CHUNK_LEN).unwrap();
         if bytes.is_empty() {
             assert_eq!(offset, file_id.len);
-            return parts;
+            return chunks;
         }
         let next = offset + bytes.len() as u64;
-        parts.push(SnapshotChunk { file: file_id, meta, offset, bytes });
+        chunks.push(SnapshotChunk { file: file_id, meta, offset, bytes });
         offset = next;
     }
 }
 
-/// Passes a part to the receiver. Returns the number of bytes that it has, or `None` when the file
+/// Passes a chunk to the receiver. Returns the number of bytes that it has, or `None` when the file
 /// is complete. In this case the content has been compared with the original.
 fn receive(store: &mut SnapshotStore, chunk: &SnapshotChunk) -> Option<u64> {
     match store.receive(chunk).unwrap() {
@@ -84,8 +84,8 @@ fn receive(store: &mut SnapshotStore, chunk: &SnapshotChunk) -> Option<u64> {
     }
 }
 
-fn receive_all(store: &mut SnapshotStore, parts: &[SnapshotChunk]) {
-    let (last, rest) = parts.split_last().unwrap();
+fn receive_all(store: &mut SnapshotStore, chunks: &[SnapshotChunk]) {
+    let (last, rest) = chunks.split_last().unwrap();
     for chunk in rest {
         assert_eq!(receive(store, chunk), Some(chunk.offset + chunk.bytes.len() as u64));
     }
@@ -113,16 +113,16 @@ fn copy_of(dir: &Path) -> TempDir {
 }
 
 #[test]
-fn a_stored_snapshot_is_read_in_parts() {
+fn a_stored_snapshot_is_read_in_chunks() {
     let (dir, mut store) = sender(&[10, 20]);
     let bytes = fs::read(snapshot_path(dir.path(), 20)).unwrap();
-    let (file_id, found, part) = store.read_chunk(20, 5, 100).unwrap();
-    assert_eq!((found, part.as_ref()), (meta(20), &bytes[5..105]));
+    let (file_id, found, chunk) = store.read_chunk(20, 5, 100).unwrap();
+    assert_eq!((found, chunk.as_ref()), (meta(20), &bytes[5..105]));
     // The digest is the checksum of the file without its last four bytes, which store this
     // checksum. A CRC that included these bytes would be the same for every valid file.
     let digest = crc32fast::hash(&bytes[..bytes.len() - 4]);
     assert_eq!(file_id, SnapshotFileId { index: 20, term: 3, len: bytes.len() as u64, digest });
-    let whole = parts(20).iter().flat_map(|chunk| chunk.bytes.to_vec()).collect::<Vec<_>>();
+    let whole = chunks(20).iter().flat_map(|chunk| chunk.bytes.to_vec()).collect::<Vec<_>>();
     assert_eq!(whole, bytes);
     assert!(store.read_chunk(20, u64::MAX, 100).unwrap().2.is_empty());
     // Both stored snapshots can be read alternately, but not a deleted one.
@@ -143,11 +143,11 @@ fn a_stored_snapshot_is_read_in_parts() {
 #[test]
 fn a_received_snapshot_replaces_the_old_one_when_the_log_is_reset() {
     let (dir, mut store) = receiver();
-    let parts = parts(40);
-    receive_all(&mut store, &parts);
+    let chunks = chunks(40);
+    receive_all(&mut store, &chunks);
     assert_eq!(store.indexes(), [10], "the log still starts at the old snapshot");
-    // The leader repeats a part if it has received no answer.
-    assert_eq!(receive(&mut store, &parts[0]), None);
+    // The leader repeats a chunk if it has received no answer.
+    assert_eq!(receive(&mut store, &chunks[0]), None);
     store.pin_received(40);
     store.promote_received(40).unwrap();
     assert_eq!((store.indexes(), received(dir.path()).len()), ([40].as_slice(), 0));
@@ -164,43 +164,43 @@ fn a_received_snapshot_replaces_the_old_one_when_the_log_is_reset() {
 #[test]
 fn parts_may_be_lost_repeated_and_out_of_order() {
     let (_dir, mut store) = receiver();
-    let parts = parts(40);
-    assert_eq!(receive(&mut store, &parts[1]), Some(0), "this part is not the first");
-    assert_eq!(receive(&mut store, &parts[0]), Some(1000));
-    assert_eq!(receive(&mut store, &parts[0]), Some(1000));
-    assert_eq!(receive(&mut store, &parts[2]), Some(1000));
+    let chunks = chunks(40);
+    assert_eq!(receive(&mut store, &chunks[1]), Some(0), "this chunk is not the first");
+    assert_eq!(receive(&mut store, &chunks[0]), Some(1000));
+    assert_eq!(receive(&mut store, &chunks[0]), Some(1000));
+    assert_eq!(receive(&mut store, &chunks[2]), Some(1000));
     assert_eq!(
-        receive(&mut store, &SnapshotChunk { bytes: vec![0; 100_000].into(), ..parts[1].clone() }),
+        receive(&mut store, &SnapshotChunk { bytes: vec![0; 100_000].into(), ..chunks[1].clone() }),
         Some(1000)
     );
-    receive_all(&mut store, &parts[1..]);
+    receive_all(&mut store, &chunks[1..]);
 }
 
 #[test]
 fn a_transfer_continues_after_a_restart() {
     let (dir, mut store) = receiver();
-    let parts = parts(40);
-    for (at, chunk) in parts.iter().enumerate() {
+    let chunks = chunks(40);
+    for (at, chunk) in chunks.iter().enumerate() {
         drop(store);
         store = open(dir.path());
         store.finish_interrupted(0).unwrap();
         if at > 0 {
             assert_eq!(
-                receive(&mut store, &parts[0]),
+                receive(&mut store, &chunks[0]),
                 Some(chunk.offset),
-                "the receiver reports its progress in answer to the first part"
+                "the receiver reports its progress in answer to the first chunk"
             );
         }
-        let is_last = at + 1 == parts.len();
+        let is_last = at + 1 == chunks.len();
         let next = (!is_last).then(|| chunk.offset + chunk.bytes.len() as u64);
         assert_eq!(receive(&mut store, chunk), next);
     }
 }
 
 #[test]
-fn a_part_of_another_file_restarts_the_transfer() {
+fn a_chunk_of_another_file_restarts_the_transfer() {
     let (dir, mut store) = receiver();
-    let (old, new) = (parts(40), parts(60));
+    let (old, new) = (chunks(40), chunks(60));
     receive(&mut store, &old[0]);
     receive(&mut store, &old[1]);
     assert_eq!(receive(&mut store, &new[0]), Some(1000));
@@ -221,24 +221,24 @@ fn a_part_of_another_file_restarts_the_transfer() {
 
 #[test]
 fn a_damaged_file_is_transferred_again() {
-    let parts = parts(40);
+    let chunks = chunks(40);
     for (at, byte) in [(0, 0), (0, 60), (3, 500), (5, 299)] {
         let (dir, mut store) = receiver();
-        for (number, chunk) in parts.iter().enumerate() {
+        for (number, chunk) in chunks.iter().enumerate() {
             let mut bytes = chunk.bytes.to_vec();
             let byte = byte % bytes.len();
             bytes[byte] ^= u8::from(number == at);
             let last = receive(&mut store, &SnapshotChunk { bytes: bytes.into(), ..chunk.clone() });
-            assert!(last.is_some(), "part {at}, byte {byte}");
+            assert!(last.is_some(), "chunk {at}, byte {byte}");
         }
         assert_eq!(received(dir.path()).len(), 0);
-        receive_all(&mut store, &parts);
+        receive_all(&mut store, &chunks);
     }
     // The transfer also starts again if the file has another digest, or if its term or members
     // differ from those that the peer announced.
     let (_dir, mut store) = receiver();
     for changed_field in [0, 1, 2] {
-        for chunk in &parts {
+        for chunk in &chunks {
             let mut chunk = chunk.clone();
             match changed_field {
                 0 => chunk.file.digest ^= 1,
@@ -248,15 +248,15 @@ fn a_damaged_file_is_transferred_again() {
             assert!(receive(&mut store, &chunk).is_some(), "{changed_field}");
         }
     }
-    receive_all(&mut store, &parts);
+    receive_all(&mut store, &chunks);
 }
 
 #[test]
 fn a_snapshot_of_another_cluster_is_refused() {
     let (dir, _) = receiver();
     let mut store = SnapshotStore::open(dir.path(), ClusterId(8)).unwrap();
-    let parts = parts(40);
-    let (last, rest) = parts.split_last().unwrap();
+    let chunks = chunks(40);
+    let (last, rest) = chunks.split_last().unwrap();
     for chunk in rest {
         assert!(matches!(store.receive(chunk), Ok(ReceiveProgress::Partial(_))));
     }
@@ -269,8 +269,8 @@ fn a_snapshot_of_another_cluster_is_refused() {
 #[test]
 fn parts_that_a_crash_has_damaged_are_sent_again() {
     let (dir, mut store) = receiver();
-    let parts = parts(40);
-    assert!(parts[..4].iter().all(|chunk| receive(&mut store, chunk).is_some()));
+    let chunks = chunks(40);
+    assert!(chunks[..4].iter().all(|chunk| receive(&mut store, chunk).is_some()));
     for damage in [0, 1, 2] {
         let copy = copy_of(dir.path());
         let file = &received(copy.path())[0];
@@ -283,17 +283,17 @@ fn parts_that_a_crash_has_damaged_are_sent_again() {
         fs::write(file, &bytes).unwrap();
         let mut store = open(copy.path());
         store.finish_interrupted(0).unwrap();
-        let mut received_len = receive(&mut store, &parts[0]).unwrap();
+        let mut received_len = receive(&mut store, &chunks[0]).unwrap();
         let mut sent = 0;
-        let file: Vec<u8> = parts.iter().flat_map(|chunk| chunk.bytes.to_vec()).collect();
+        let file: Vec<u8> = chunks.iter().flat_map(|chunk| chunk.bytes.to_vec()).collect();
         loop {
             sent += 1;
             assert!(sent < 20, "the transfer does not end");
             let from = usize::try_from(received_len).unwrap();
-            let bytes = file[from..file.len().min(from + PART_LEN)].to_vec().into();
+            let bytes = file[from..file.len().min(from + TEST_CHUNK_LEN)].to_vec().into();
             match receive(
                 &mut store,
-                &SnapshotChunk { offset: received_len, bytes, ..parts[0].clone() },
+                &SnapshotChunk { offset: received_len, bytes, ..chunks[0].clone() },
             ) {
                 Some(more) => received_len = more,
                 None => break,
@@ -305,13 +305,13 @@ fn parts_that_a_crash_has_damaged_are_sent_again() {
 #[test]
 fn a_crash_before_or_after_the_reset_leaves_the_matching_snapshot() {
     let (dir, mut store) = receiver();
-    receive_all(&mut store, &parts(40));
+    receive_all(&mut store, &chunks(40));
     // A crash before the reset was durable: the old log and the old snapshot are used.
     let before = copy_of(dir.path());
     let mut store_before = open(before.path());
     store_before.finish_interrupted(0).unwrap();
     assert_eq!(store_before.load_latest(5).unwrap().unwrap().meta, meta(10));
-    assert_eq!(receive(&mut store_before, &parts(40)[0]), None, "the file need not be sent again");
+    assert_eq!(receive(&mut store_before, &chunks(40)[0]), None, "the file need not be sent again");
     // A crash after the reset: the file is promoted at the next start, even if another transfer was
     // in progress.
     for other in [false, true] {
@@ -319,7 +319,7 @@ fn a_crash_before_or_after_the_reset_leaves_the_matching_snapshot() {
         if other {
             let mut store = open(after.path());
             store.pin_received(40);
-            receive(&mut store, &parts(60)[0]);
+            receive(&mut store, &chunks(60)[0]);
         }
         let mut store = open(after.path());
         store.finish_interrupted(40).unwrap();
@@ -358,17 +358,17 @@ fn a_crash_before_or_after_the_reset_leaves_the_matching_snapshot() {
 #[test]
 fn obsolete_files_are_deleted_when_the_directory_is_opened() {
     let (dir, mut store) = receiver();
-    let parts = [parts(40), parts(60), parts(80)];
-    for part in &parts {
-        receive(&mut store, &part[0]);
-        store.pin_received(part[0].file.index);
+    let chunks = [chunks(40), chunks(60), chunks(80)];
+    for file in &chunks {
+        receive(&mut store, &file[0]);
+        store.pin_received(file[0].file.index);
     }
     assert_eq!(received(dir.path()).len(), 3);
     drop(store);
     let mut store = open(dir.path());
     store.finish_interrupted(0).unwrap();
     assert_eq!(received(dir.path()).len(), 1);
-    assert_eq!(receive(&mut store, &parts[2][0]), Some(1000));
+    assert_eq!(receive(&mut store, &chunks[2][0]), Some(1000));
     // A received file is deleted if it is older than the node's own snapshot.
     save(&mut store, 90);
     let mut store = open(dir.path());

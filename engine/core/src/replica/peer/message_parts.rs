@@ -1,9 +1,9 @@
 //! Builds an encoded message. Small values are copied into one buffer. Large values are not copied,
 //! but keep their own buffers.
 //!
-//! The large values are the data of log entries and the parts of snapshot files. The message shares
-//! their buffers with the log until the transport has written them. Deliberately not here: the
-//! content of messages.
+//! The large values are the data of log entries and the chunks of snapshot files. The message
+//! shares their buffers with the log until the transport has written them. Deliberately not here:
+//! the content of messages.
 
 use bytes::{BufMut, Bytes};
 

@@ -89,9 +89,9 @@ pub enum PeerMessage {
     /// A message of Raft. If it announces a snapshot, it contains neither the data nor the
     /// membership. These were sent before, in chunks.
     Raft(Box<Message>),
-    /// A part of a snapshot file.
+    /// A chunk of a snapshot file.
     SnapshotChunk(SnapshotChunk),
-    /// Acknowledges parts of a snapshot file.
+    /// Acknowledges chunks of a snapshot file.
     SnapshotChunkAck {
         /// The file.
         file: SnapshotFileId,
@@ -207,15 +207,15 @@ pub struct SnapshotFileId {
     pub digest: u32,
 }
 
-/// A part of a snapshot file.
+/// A chunk of a snapshot file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotChunk {
     /// The file.
     pub file: SnapshotFileId,
     /// Index, term and membership of the snapshot.
     pub meta: SnapshotMeta,
-    /// Position of this part in the file, in bytes.
+    /// Position of this chunk in the file, in bytes.
     pub offset: u64,
-    /// The bytes of this part, at least one.
+    /// The bytes of this chunk, at least one.
     pub bytes: Bytes,
 }

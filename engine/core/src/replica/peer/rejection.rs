@@ -306,8 +306,8 @@ fn check_chunk(chunk: &SnapshotChunk) -> Result<(), Rejection> {
         "the file is of another index or term",
     )?;
     ensure(meta.membership.is_consistent(), "its members contradict each other")?;
-    ensure(!bytes.is_empty(), "a part of a snapshot is empty")?;
-    check_max("the length of a part", bytes.len() as u64, CHUNK_LEN as u64)?;
+    ensure(!bytes.is_empty(), "a chunk of a snapshot is empty")?;
+    check_max("the length of a chunk", bytes.len() as u64, CHUNK_LEN as u64)?;
     check_max("offset", *offset, file.len)?;
-    check_max("the end of a part", offset + bytes.len() as u64, file.len)
+    check_max("the end of a chunk", offset + bytes.len() as u64, file.len)
 }

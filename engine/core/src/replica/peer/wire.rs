@@ -11,7 +11,7 @@
 //! 64  … body         depends on the kind, see `encode_message`
 //! ```
 //!
-//! Entries and snapshot parts are decoded without a copy and share the received buffer. Large ones
+//! Entries and snapshot chunks are decoded without a copy and share the received buffer. Large ones
 //! are also sent without a copy (`message_parts`). Every length is checked against the received
 //! bytes before memory is allocated.
 //!
@@ -48,7 +48,7 @@ const ENTRY_COUNTED_MIN: usize = 4;
 /// The size of a Raft message without its entries, rounded up.
 const RAFT_HEAD_LEN: usize = 192;
 
-/// The size of a snapshot part without its data and the membership.
+/// The size of a snapshot chunk without its data and the membership.
 const CHUNK_HEAD_LEN: usize = 192;
 
 /// The largest encoded membership, including removed nodes. It has space for many thousands of
@@ -117,7 +117,7 @@ pub(in crate::replica) fn is_sent_to_peers(kind: MessageType) -> bool {
 impl Envelope {
     /// Encodes the message and appends its buffers to `out`, in the order in which they must be
     /// sent. All small values are written to a new buffer. Large data of an entry or a snapshot
-    /// part is not copied.
+    /// chunk is not copied.
     ///
     /// # Panics
     /// If it is a Raft message that is never sent to peers.
