@@ -249,6 +249,7 @@ async fn confirmations_are_sent_in_one_frame() {
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     let ids: Vec<_> = (0..20).map(|_| new_reservation_id()).collect();
     let outcomes = client.confirm_many(&ids).await;
+    assert_eq!(outcomes.len(), ids.len());
     assert!(outcomes.iter().all(|outcome| outcome.as_ref().unwrap().is_confirmed()));
     assert_eq!(frame_sizes(&server), [20]);
     assert_eq!(server.seen()[0].ids()[19].id(), ids[19]);
@@ -281,6 +282,7 @@ async fn unknown_outcomes_of_a_batch_are_resolved_together() {
     let cancelled = client
         .cancel_many(&orders.iter().map(Reserve::reservation_id).collect::<Vec<_>>(), 4)
         .await;
+    assert_eq!((outcomes.len(), cancelled.len()), (orders.len(), orders.len()));
     assert!(cancelled.iter().all(|outcome| outcome.as_ref().unwrap().is_released()));
     assert_eq!(server.seen().last().unwrap().ids()[0].reason(), 4);
 }

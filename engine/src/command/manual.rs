@@ -61,20 +61,18 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "needs groff: apt-get install --no-install-recommends groff-base"]
     fn groff_accepts_every_page() {
         let dir = tempfile::tempdir().unwrap();
         write_pages(dir.path()).unwrap();
         let pages: Vec<PathBuf> =
             std::fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().path()).collect();
         assert!(pages.iter().any(|page| page.ends_with("sluice-node-promote.1")), "{pages:?}");
-        // Some machines have no groff. The pages were still written.
-        let Ok(output) = Command::new("groff")
+        let output = Command::new("groff")
             .args(["-man", "-Kutf8", "-Tutf8", "-ww", "-z"])
             .args(&pages)
             .output()
-        else {
-            return;
-        };
+            .expect("groff is installed");
         let complaints = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && complaints.is_empty(), "{complaints}");
     }

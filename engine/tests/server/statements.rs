@@ -240,9 +240,7 @@ impl ComputedStatement {
     }
 }
 
-/// Requests the statement as of every sequence starting at `from`, and compares it with the
-/// expected one. The reservations in `forgotten` may be missing if they are neither held nor
-/// confirmed.
+/// Requests the statement as of every sequence, and compares it with the sum of the events.
 fn check_statements(ops: &str, events: &[EventView]) {
     let mut expected = ComputedStatement::default();
     for at in 0..=events.len() as u64 {
@@ -252,9 +250,8 @@ fn check_statements(ops: &str, events: &[EventView]) {
         let (header, totals, entries) = read_statement(ops, at);
         assert_eq!(header.sequence, at);
         let event = at.checked_sub(1).map(|at| &events[at as usize]);
-        if let Some(event) = event.filter(|_| header.index != 0) {
-            assert_eq!((header.index, header.time_ms), (event.index, event.time_ms));
-        }
+        let position = event.map_or((0, 0), |event| (event.index, event.time_ms));
+        assert_eq!((header.index, header.time_ms), position, "as of {at}");
         assert_eq!(totals, expected.totals(), "as of {at}");
         let live = |all: &BTreeMap<u128, StatementEntry>| -> Vec<StatementEntry> {
             all.values().filter(|entry| entry.is_live()).copied().collect()
