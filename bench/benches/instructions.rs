@@ -19,7 +19,7 @@ use sluice_core::replica::peer::PeerIdentity;
 use sluice_core::replica::{OutageRules, RecoveredState, Replica, ReplicaActions, ReplicaConfig};
 use sluice_core::session::{ServerInfo, ServerSession, SessionEvent};
 use sluice_core::time::Moment;
-use sluice_protocol::request::{PutProductItem, SaleTerms};
+use sluice_protocol::request::{ProductTerms, PutProductItem};
 use sluice_protocol::{ClusterId, FrameKind, NodeId, ProductId};
 use sluice_testkit::raw_client::{TERMS, frame, hello, reserve_frame, reserve_item};
 use zerocopy::IntoBytes;
@@ -108,7 +108,7 @@ impl MemoryNode {
 /// Makes this many reservations, each for another user.
 fn sell(frame_len: u64, reservations: u64) {
     let mut node = MemoryNode::start();
-    let terms = SaleTerms { per_user_limit: 1, ..TERMS };
+    let terms = ProductTerms { per_user_limit: 1, ..TERMS };
     let product = PutProductItem::new(ProductId(1), Some(1 << 30), terms);
     node.receive(&frame(FrameKind::PutProduct, 1, 1, product.as_bytes()));
     // Both runs encode the same frames, so that the instructions for the encoding cancel out.

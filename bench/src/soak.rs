@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use clap::Args;
 use indicatif::ProgressBar;
 use serde::Serialize;
-use sluice_client::{Client, Reserve, ReserveOutcome, RetireOutcome, SaleTerms};
+use sluice_client::{Client, ProductTerms, Reserve, ReserveOutcome, RetireOutcome};
 use tokio::task::JoinSet;
 
 use crate::args::ServerBenchArgs;
@@ -145,10 +145,10 @@ impl SoakArgs {
     async fn run_sale(&self, client: &Client, product: u64) -> Result<Vec<Duration>, BenchError> {
         let opens =
             (SystemTime::now() + OPENS_AFTER).duration_since(UNIX_EPOCH).unwrap_or_default();
-        let terms = SaleTerms {
+        let terms = ProductTerms {
             opens_ms: opens.as_millis() as u64,
             per_user_limit: 1,
-            ..SaleTerms::default()
+            ..ProductTerms::default()
         };
         // At the end, the first buyer tries to buy again. One unit stays free, so that the per-user
         // limit is the only possible reason to refuse this request.
@@ -168,7 +168,11 @@ impl SoakArgs {
         let again = client.reserve(product, user(0), 1).await?;
         ensure(matches!(again, ReserveOutcome::LimitReached { .. }), again)?;
         let closed = client
-            .put_product(product, stock, SaleTerms { closes_ms: again.at().time_ms + 1, ..terms })
+            .put_product(
+                product,
+                stock,
+                ProductTerms { closes_ms: again.at().time_ms + 1, ..terms },
+            )
             .await?;
         ensure(closed.is_done(), closed)?;
         let retired = client.retire(product).await?;

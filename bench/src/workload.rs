@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
 /// Units of a product that must not run out.
@@ -89,9 +89,9 @@ impl Workload {
     }
 
     /// The sale terms: one unit for each user, open from the start, without an end.
-    pub fn terms(&self) -> SaleTerms {
+    pub fn terms(&self) -> ProductTerms {
         let hold_ms = HOLD.as_millis() as u32;
-        SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false }
+        ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false }
     }
 
     /// The reservation with this number.

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{Client, Error, Reserve, ReserveOutcome, SaleTerms, new_reservation_id};
+use sluice_client::{Client, Error, ProductTerms, Reserve, ReserveOutcome, new_reservation_id};
 
 const PRODUCT: u64 = 7;
 const USER: u64 = 4242;
@@ -20,7 +20,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     // 100 units, and at most one for each user. A reservation is held for 15 minutes. The buyer
     // must pay in this time.
-    let terms = SaleTerms {
+    let terms = ProductTerms {
         opens_ms: 0,
         closes_ms: 0,
         per_user_limit: 1,

@@ -6,10 +6,10 @@
 //! # let url = server.url();
 //! # let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
 //! # runtime.block_on(async {
-//! use sluice_client::{Client, ReserveOutcome, SaleTerms};
+//! use sluice_client::{Client, ReserveOutcome, ProductTerms};
 //!
 //! let client = Client::connect(&url).await?; // sluice://127.0.0.1:7400
-//! let terms = SaleTerms { per_user_limit: 1, hold_ms: 900_000, ..SaleTerms::default() };
+//! let terms = ProductTerms { per_user_limit: 1, hold_ms: 900_000, ..ProductTerms::default() };
 //! assert!(client.put_product(7, 100, terms).await?.is_done());
 //!
 //! match client.reserve(7, 4242, 1).await? {
@@ -138,7 +138,7 @@ pub use request::{ProductPut, Reserve, StockChange};
 pub use server_failure::{ServerAttempt, ServerFailure};
 pub use sluice_protocol::event::{EventKind, EventView};
 pub use sluice_protocol::group::{GroupName, GroupSettings, GroupSettingsChange};
-pub use sluice_protocol::request::{SaleTerms, TermsChange};
+pub use sluice_protocol::request::{ProductTerms, TermsChange};
 pub use sluice_protocol::{
     ClusterId, FaultCode, IdError, NodeId, ProductId, RefusedField, ReservationId,
     ReservationState, Status, UserId,

@@ -24,7 +24,7 @@ impl Client {
     /// # let server = sluice_testkit::TestServer::start();
     /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
     /// # let client = sluice_client::Client::connect(&server.url()).await?;
-    /// # let terms = sluice_client::SaleTerms {
+    /// # let terms = sluice_client::ProductTerms {
     /// #     opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 60_000, unlimited: false,
     /// # };
     /// # let _ = client.put_product(7, 100, terms).await?;

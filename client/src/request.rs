@@ -126,7 +126,7 @@ impl StockChange {
 
 /// A request to create a product, or to change a part of its terms. All changes take effect in a
 /// single log entry, and the other terms stay unchanged. If the product is created, the other terms
-/// are those of [`sluice_protocol::request::SaleTerms::default`].
+/// are those of [`sluice_protocol::request::ProductTerms::default`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use = "a put does nothing until a client sends it"]
 pub struct ProductPut {

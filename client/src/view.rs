@@ -3,7 +3,7 @@
 //! The field `at` of a result contains this index. Later changes are not included. Deliberately not
 //! here: sending the reads.
 
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::{
     LedgerPosition, ProductReply, ProductView, ReservationReply, ReservationView,
 };
@@ -29,7 +29,7 @@ pub struct Product {
     /// Units of confirmed reservations.
     pub sold: u64,
     /// The terms of the sale.
-    pub terms: SaleTerms,
+    pub terms: ProductTerms,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,
     /// Whether the product is retired, so that its counters are final.

@@ -184,7 +184,7 @@ impl RequestItem for ProductIdItem {
 
 /// The terms of a sale: when it is open, how many units a user may have, and how long a hold lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SaleTerms {
+pub struct ProductTerms {
     /// When the sale opens, in ledger time, in milliseconds since 1970. Earlier reservations are
     /// refused. 0 = always open.
     pub opens_ms: u64,
@@ -202,7 +202,7 @@ pub struct SaleTerms {
 
 /// The sale is always open, and the number of units of a user is not limited. Units are held for 15
 /// minutes, which is enough time for a payment.
-impl Default for SaleTerms {
+impl Default for ProductTerms {
     fn default() -> Self {
         Self {
             opens_ms: 0,
@@ -215,23 +215,23 @@ impl Default for SaleTerms {
 }
 
 /// A change of some terms of a product. If a field is `None`, an existing product keeps its value,
-/// and a new product gets the value of [`SaleTerms::default`].
+/// and a new product gets the value of [`ProductTerms::default`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TermsChange {
-    /// Changes [`SaleTerms::opens_ms`].
+    /// Changes [`ProductTerms::opens_ms`].
     pub opens_ms: Option<u64>,
-    /// Changes [`SaleTerms::closes_ms`].
+    /// Changes [`ProductTerms::closes_ms`].
     pub closes_ms: Option<u64>,
-    /// Changes [`SaleTerms::per_user_limit`].
+    /// Changes [`ProductTerms::per_user_limit`].
     pub per_user_limit: Option<u32>,
-    /// Changes [`SaleTerms::hold_ms`].
+    /// Changes [`ProductTerms::hold_ms`].
     pub hold_ms: Option<u32>,
 }
 
 impl TermsChange {
     /// Creates the change from the terms in a request. `kept` is the bit mask of the terms that do
     /// not change, see [`PUT_KEEP_TERMS`].
-    pub fn new(terms: &SaleTerms, kept: u32) -> Self {
+    pub fn new(terms: &ProductTerms, kept: u32) -> Self {
         let changes = |bit: u32| kept & bit == 0;
         Self {
             opens_ms: changes(PUT_KEEP_OPENS).then_some(terms.opens_ms),
@@ -243,8 +243,8 @@ impl TermsChange {
 
     /// Returns the terms of an existing product after this change. `old` are its terms before the
     /// change.
-    pub fn terms(&self, old: &SaleTerms) -> SaleTerms {
-        SaleTerms {
+    pub fn terms(&self, old: &ProductTerms) -> ProductTerms {
+        ProductTerms {
             opens_ms: self.opens_ms.unwrap_or(old.opens_ms),
             closes_ms: self.closes_ms.unwrap_or(old.closes_ms),
             per_user_limit: self.per_user_limit.unwrap_or(old.per_user_limit),
@@ -314,7 +314,7 @@ impl PutProductItem {
     /// Creates the item. `stock` is the stock of a new product. If the product exists and was
     /// created with another stock, the answer is `StockDiffers`. With `None`, the product must
     /// exist, and only its terms change.
-    pub fn new(product: ProductId, stock: Option<u64>, terms: SaleTerms) -> Self {
+    pub fn new(product: ProductId, stock: Option<u64>, terms: ProductTerms) -> Self {
         let unlimited = if terms.unlimited { PUT_UNLIMITED } else { 0 };
         let must_exist = if stock.is_none() { PUT_MUST_EXIST } else { 0 };
         Self {
@@ -337,7 +337,7 @@ impl PutProductItem {
         unlimited: bool,
         change: TermsChange,
     ) -> Self {
-        let terms = change.terms(&SaleTerms { unlimited, ..SaleTerms::default() });
+        let terms = change.terms(&ProductTerms { unlimited, ..ProductTerms::default() });
         Self::new(product, stock, terms).keeping(change.kept())
     }
 
@@ -367,8 +367,8 @@ impl PutProductItem {
 
     /// The terms in this item. For an existing product, the terms that [`PutProductItem::kept`]
     /// selects have no effect.
-    pub fn terms(&self) -> SaleTerms {
-        SaleTerms {
+    pub fn terms(&self) -> ProductTerms {
+        ProductTerms {
             opens_ms: self.opens_ms.get(),
             closes_ms: self.closes_ms.get(),
             per_user_limit: self.per_user_limit.get(),

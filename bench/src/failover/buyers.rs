@@ -16,7 +16,7 @@ use serde::Serialize;
 use sluice_checker::audit::{
     AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex, read_final_state,
 };
-use sluice_client::{Client, ProductId, SaleTerms, UserId};
+use sluice_client::{Client, ProductId, ProductTerms, UserId};
 use tokio::task::{LocalSet, spawn_local};
 
 use crate::error::BenchError;
@@ -184,7 +184,7 @@ fn run_buyers(
 async fn put_on_sale(client: &Client, audit_log: &Rc<RefCell<AuditLog>>) -> Result<(), BenchError> {
     let hold_ms = HOLD.as_millis() as u32;
     let terms =
-        SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false };
+        ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false };
     let outcome = client.put_product(PRODUCT, PLENTY, terms).await?;
     if !outcome.is_done() {
         return Err(BenchError::Protocol(format!("the product was refused: {outcome:?}")));

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::request::{
-    ListProductsItem, ProductIdItem, PutProductItem, ReservationIdItem, SaleTerms, TermsChange,
+    ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, TermsChange,
 };
 use sluice_protocol::{FrameKind, ProductId, ReservationId, UserId};
 
@@ -46,7 +46,7 @@ impl Client {
     /// # let server = sluice_testkit::TestServer::start();
     /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
     /// # let client = sluice_client::Client::connect(&server.url()).await?;
-    /// # let terms = sluice_client::SaleTerms {
+    /// # let terms = sluice_client::ProductTerms {
     /// #     opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 60_000, unlimited: false,
     /// # };
     /// # let _ = client.put_product(7, 100, terms).await?;
@@ -112,7 +112,7 @@ impl Client {
     /// # let server = sluice_testkit::TestServer::start();
     /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
     /// # let client = sluice_client::Client::connect(&server.url()).await?;
-    /// # let terms = sluice_client::SaleTerms {
+    /// # let terms = sluice_client::ProductTerms {
     /// #     opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 60_000, unlimited: false,
     /// # };
     /// # let _ = client.put_product(7, 100, terms).await?;
@@ -210,7 +210,7 @@ impl Client {
         &self,
         product: impl Into<ProductId>,
         stock: u64,
-        terms: SaleTerms,
+        terms: ProductTerms,
     ) -> Result<PutProductOutcome, Error> {
         self.send_put_product(PutProductItem::new(product.into(), Some(stock), terms)).await
     }
@@ -233,9 +233,9 @@ impl Client {
     /// # let server = sluice_testkit::TestServer::start();
     /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
     /// # let client = sluice_client::Client::connect(&server.url()).await?;
-    /// use sluice_client::{SaleTerms, TermsChange};
+    /// use sluice_client::{ProductTerms, TermsChange};
     ///
-    /// let terms = SaleTerms { per_user_limit: 2, ..SaleTerms::default() };
+    /// let terms = ProductTerms { per_user_limit: 2, ..ProductTerms::default() };
     /// let _ = client.put_product(7, 100, terms).await?;
     /// let hold = TermsChange { hold_ms: Some(60_000), ..TermsChange::default() };
     /// assert!(client.change_terms(7, hold).await?.is_done());

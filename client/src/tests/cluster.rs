@@ -23,7 +23,7 @@ use super::fake::{
 };
 use crate::connector::{ConnectFuture, Connector, Transport};
 use crate::url::ServerAddress;
-use crate::{Builder, Client, Error, ReserveOutcome, SaleTerms};
+use crate::{Builder, Client, Error, ProductTerms, ReserveOutcome};
 
 /// The addresses of the nodes, starting with node 1.
 pub(super) const ADDRESSES: [&str; 3] = ["a:7400", "b:7400", "c:7400"];
@@ -345,7 +345,7 @@ fn some_product() -> ProductView {
         free: 0,
         held: 0,
         sold: 0,
-        terms: SaleTerms {
+        terms: ProductTerms {
             opens_ms: 0,
             closes_ms: 0,
             per_user_limit: 0,

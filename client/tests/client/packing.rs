@@ -294,7 +294,7 @@ fn product(id: u64) -> ProductView {
         free: 5,
         held: 3,
         sold: 2,
-        terms: sluice_client::SaleTerms {
+        terms: sluice_client::ProductTerms {
             opens_ms: 0,
             closes_ms: 0,
             per_user_limit: 1,

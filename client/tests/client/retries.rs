@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use sluice_client::{
-    Builder, Client, ConfirmOutcome, Error, Reserve, ReserveOutcome, Resolution, SaleTerms,
+    Builder, Client, ConfirmOutcome, Error, ProductTerms, Reserve, ReserveOutcome, Resolution,
     StockChangeOutcome, UrlError, new_reservation_id,
 };
 use sluice_protocol::{Answer, FaultCode, FrameKind, ReservationState, Status};
@@ -15,8 +15,8 @@ use sluice_protocol::{Answer, FaultCode, FrameKind, ReservationState, Status};
 use crate::deadlines::{LONG, long_deadlines};
 use crate::fake::{AT, FakeLedger, FakeServer, ReceivedRequest, ServerAction, WelcomeSettings};
 
-const TERMS: SaleTerms =
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 1_000, unlimited: false };
+const TERMS: ProductTerms =
+    ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 1_000, unlimited: false };
 
 /// A deadline that is expected to pass.
 const SHORT: Duration = Duration::from_millis(150);

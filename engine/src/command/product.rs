@@ -4,8 +4,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::{ArgGroup, Args, Subcommand};
 use sluice_client::{
-    Client, Product, ProductId, ProductPut, PutProductOutcome, ReservationId, RetireOutcome,
-    SaleTerms, SealOutcome, StockChange, StockChangeOutcome, TermsChange,
+    Client, Product, ProductId, ProductPut, ProductTerms, PutProductOutcome, ReservationId,
+    RetireOutcome, SealOutcome, StockChange, StockChangeOutcome, TermsChange,
 };
 
 use super::arguments::{
@@ -174,8 +174,8 @@ impl ProductPutArgs {
 /// only the terms that this command has changed. `before` is `None` for a new product. `sequence`
 /// is that of the change's event, or 0 if the request created no event.
 fn put_output(
-    before: Option<SaleTerms>,
-    after: SaleTerms,
+    before: Option<ProductTerms>,
+    after: ProductTerms,
     change: &TermsChange,
     sequence: u64,
 ) -> CommandOutput {
@@ -284,7 +284,7 @@ fn product_output(product: &Product) -> CommandOutput {
 }
 
 /// Formats sale terms.
-fn terms_fields(terms: &SaleTerms) -> OutputFields {
+fn terms_fields(terms: &ProductTerms) -> OutputFields {
     vec![
         ("per_user_limit", Limit(u64::from(terms.per_user_limit))),
         ("hold", Span(u64::from(terms.hold_ms))),
@@ -401,10 +401,10 @@ mod tests {
 
     #[test]
     fn the_output_of_put_contains_only_its_own_changes() {
-        let before = SaleTerms { per_user_limit: 2, ..SaleTerms::default() };
+        let before = ProductTerms { per_user_limit: 2, ..ProductTerms::default() };
         let change = TermsChange { hold_ms: Some(60_000), ..TermsChange::default() };
         // Another client has changed the limit at the same time.
-        let after = SaleTerms { per_user_limit: 9, hold_ms: 60_000, ..before };
+        let after = ProductTerms { per_user_limit: 9, hold_ms: 60_000, ..before };
         let output = put_output(Some(before), after, &change, 12).json();
         assert_eq!(output["changes"], json!({ "hold_ms": { "from": 900_000, "to": 60_000 } }));
         assert_eq!((&output["outcome"], &output["sequence"]), (&json!("done"), &json!(12)));

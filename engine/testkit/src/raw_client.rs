@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use sluice_protocol::handshake::{Hello, ProtocolFault};
 use sluice_protocol::header::{self, FrameHeader, HEADER_LEN};
-use sluice_protocol::request::{PutProductItem, ReserveItem, SaleTerms};
+use sluice_protocol::request::{ProductTerms, PutProductItem, ReserveItem};
 use sluice_protocol::response::parse_items;
 use sluice_protocol::{Answer, FrameKind, PROTOCOL_VERSION, ProductId, Status};
 use zerocopy::IntoBytes;
@@ -18,8 +18,13 @@ use zerocopy::IntoBytes;
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Terms of a sale that is open, without a limit for each user.
-pub const TERMS: SaleTerms =
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 600_000, unlimited: false };
+pub const TERMS: ProductTerms = ProductTerms {
+    opens_ms: 0,
+    closes_ms: 0,
+    per_user_limit: 0,
+    hold_ms: 600_000,
+    unlimited: false,
+};
 
 /// A connection that sends and receives frames as the test requires.
 pub struct RawClient {
@@ -110,7 +115,7 @@ impl RawClient {
     }
 
     /// Creates a product.
-    pub fn put_product(&mut self, product: u64, stock: u64, terms: SaleTerms) {
+    pub fn put_product(&mut self, product: u64, stock: u64, terms: ProductTerms) {
         let item = PutProductItem::new(ProductId(product), Some(stock), terms);
         self.send(&frame(FrameKind::PutProduct, 1, 1, item.as_bytes()));
         assert_eq!(self.receive_answers().1[0].status(), Some(Status::Done));

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{ProductId, SaleTerms};
+use sluice_client::{ProductId, ProductTerms};
 use sluice_server::peers::operator::ClusterStatus;
 use sluice_testkit::server_process::cluster::NodeEndpoints;
 
@@ -24,8 +24,13 @@ const SHORT_DEADLINE: Duration = Duration::from_millis(500);
 
 /// Products that no other client of the test uses.
 const PRODUCTS: [ProductId; 2] = [ProductId(78), ProductId(79)];
-const TERMS: SaleTerms =
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 600_000, unlimited: false };
+const TERMS: ProductTerms = ProductTerms {
+    opens_ms: 0,
+    closes_ms: 0,
+    per_user_limit: 0,
+    hold_ms: 600_000,
+    unlimited: false,
+};
 
 impl PeerNetwork for NetnsNetwork {
     fn endpoints(&self) -> &[NodeEndpoints] {

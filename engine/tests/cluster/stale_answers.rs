@@ -11,7 +11,7 @@ use std::time::Duration;
 use sluice_checker::history::{RecordedCall, RecordedRequest};
 use sluice_checker::recorded_run::ClientEvent;
 use sluice_client::{
-    Client, ProductId, ReadFrom, ReservationId, ReserveOutcome, SaleTerms, UserId,
+    Client, ProductId, ProductTerms, ReadFrom, ReservationId, ReserveOutcome, UserId,
 };
 use tokio::task::spawn_local;
 
@@ -22,8 +22,13 @@ use crate::harness::{ClusterHarness, run, seed};
 
 const PRODUCT: ProductId = ProductId(1);
 
-const TERMS: SaleTerms =
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 600_000, unlimited: false };
+const TERMS: ProductTerms = ProductTerms {
+    opens_ms: 0,
+    closes_ms: 0,
+    per_user_limit: 0,
+    hold_ms: 600_000,
+    unlimited: false,
+};
 
 /// Deadline for calls that possibly get no answer because of the fault.
 const SHORT_DEADLINE: Duration = Duration::from_secs(1);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
-use sluice_client::{Client, GroupSettings, ReservationId, SaleTerms, Start};
+use sluice_client::{Client, GroupSettings, ProductTerms, ReservationId, Start};
 use sluice_postgres::orders::OrdersTable;
 use sluice_postgres::tokio_postgres::{self, NoTls};
 use sluice_postgres::{GROUP_DEFAULT, PostgresSink};
@@ -18,8 +18,13 @@ use tokio::sync::oneshot;
 
 use crate::run;
 
-const TERMS: SaleTerms =
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 600_000, unlimited: false };
+const TERMS: ProductTerms = ProductTerms {
+    opens_ms: 0,
+    closes_ms: 0,
+    per_user_limit: 0,
+    hold_ms: 600_000,
+    unlimited: false,
+};
 
 /// A query for a hash of all rows. It includes `xmin`, the transaction that wrote a row. So the
 /// hash changes even if a row is written again with the same values.

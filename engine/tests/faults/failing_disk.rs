@@ -10,7 +10,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sluice_client::{
-    Client, ConfirmOutcome, ReservationId, Reserve, ReserveOutcome, SaleTerms, Status,
+    Client, ConfirmOutcome, ProductTerms, ReservationId, Reserve, ReserveOutcome, Status,
     new_reservation_id,
 };
 use sluice_protocol::request::ReserveItem;
@@ -25,7 +25,7 @@ use crate::process::{
 
 const PRODUCT: u64 = 7;
 const STOCK: u64 = 100_000_000;
-const TERMS: SaleTerms = SaleTerms {
+const TERMS: ProductTerms = ProductTerms {
     opens_ms: 0,
     closes_ms: 0,
     per_user_limit: 0,

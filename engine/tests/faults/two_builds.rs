@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use sluice_client::{Client, SaleTerms};
+use sluice_client::{Client, ProductTerms};
 use sluice_server::http_client;
 use sluice_server::peers::operator::OperatorRequest;
 use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster};
@@ -47,7 +47,7 @@ async fn the_leader_writes_only_what_all_members_read() {
     };
     let mut cluster = LocalCluster::start(&launch).await.unwrap();
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&cluster.url()).await.unwrap();
-    assert!(client.put_product(1, 9, SaleTerms::default()).await.unwrap().is_done());
+    assert!(client.put_product(1, 9, ProductTerms::default()).await.unwrap().is_done());
     let sell = async || assert!(client.reserve(1, 1, 1).await.unwrap().is_reserved());
 
     // Older nodes follow a newer leader. An older build can still read this leader's files.

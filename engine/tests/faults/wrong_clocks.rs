@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use sluice_client::{Client, ConfirmOutcome, ReservationId, ReserveOutcome, SaleTerms};
+use sluice_client::{Client, ConfirmOutcome, ProductTerms, ReservationId, ReserveOutcome};
 use sluice_server::peers::operator::OperatorRequest;
 use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster};
 use sluice_testkit::{TIMEOUT, until};
@@ -21,12 +21,12 @@ async fn start_sale(dir: &Path, nodes: usize) -> (LocalCluster, Client, Reservat
     };
     let cluster = LocalCluster::start(&launch).await.unwrap();
     let client = Client::builder().deadline(TIMEOUT / 2).connect(&cluster.url()).await.unwrap();
-    let terms = SaleTerms { hold_ms: 300_000, ..SaleTerms::default() };
+    let terms = ProductTerms { hold_ms: 300_000, ..ProductTerms::default() };
     assert!(client.put_product(1, 1, terms).await.unwrap().is_done());
     let ReserveOutcome::Reserved { id, at, .. } = client.reserve(1, 1, 1).await.unwrap() else {
         panic!("the unit is free")
     };
-    let terms = SaleTerms { opens_ms: at.time_ms + 540_000, ..terms };
+    let terms = ProductTerms { opens_ms: at.time_ms + 540_000, ..terms };
     assert!(client.put_product(2, 1, terms).await.unwrap().is_done());
     (cluster, client, id)
 }

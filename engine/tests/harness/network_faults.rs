@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use sluice_checker::audit::InitialTerms;
-use sluice_client::{Client, ProductId, ReservationId, ReserveOutcome, SaleTerms, UserId};
+use sluice_client::{Client, ProductId, ProductTerms, ReservationId, ReserveOutcome, UserId};
 use sluice_testkit::server_process::ServerProcess;
 use sluice_testkit::server_process::cluster::NodeEndpoints;
 use tokio::task::spawn_local;
@@ -249,7 +249,7 @@ impl SingleNodeClient {
     /// reservation. Returns a client of `node`, and the id of the hold.
     async fn connect(harness: &ClusterHarness, node: u64) -> (Self, ReservationId) {
         let client_of_all = harness.client().await;
-        let terms = SaleTerms {
+        let terms = ProductTerms {
             opens_ms: 0,
             closes_ms: 0,
             per_user_limit: 0,

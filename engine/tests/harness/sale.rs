@@ -11,7 +11,7 @@ use std::time::Duration;
 use sluice_checker::audit::{
     AuditLog, FinalState, Findings, InitialTerms, RecordingClient, read_final_state,
 };
-use sluice_client::{Client, Product, ProductId, ReadFrom, Reserve, SaleTerms};
+use sluice_client::{Client, Product, ProductId, ProductTerms, ReadFrom, Reserve};
 use sluice_testkit::server_process::cluster::log_tail;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -103,8 +103,13 @@ impl SaleHarness {
             self.products.set(self.products.get() + 1);
             let product = ProductId(self.products.get());
             let InitialTerms { stock, per_user_limit, hold_ms } = *initial;
-            let terms =
-                SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit, hold_ms, unlimited: false };
+            let terms = ProductTerms {
+                opens_ms: 0,
+                closes_ms: 0,
+                per_user_limit,
+                hold_ms,
+                unlimited: false,
+            };
             let put = client.put_product(product, stock, terms).await;
             let put = put.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
             assert!(put.is_done(), "{put:?}\n{}", self.log_output());

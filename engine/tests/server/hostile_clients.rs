@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use sluice_protocol::handshake::ProtocolFault;
 use sluice_protocol::header::HEADER_LEN;
 use sluice_protocol::limits::{ITEMS_MAX, REQUEST_BODY_MAX};
-use sluice_protocol::request::{ProductIdItem, SaleTerms};
+use sluice_protocol::request::{ProductIdItem, ProductTerms};
 use sluice_protocol::response::parse_items;
 use sluice_protocol::{FaultCode, FrameKind, ProductId, Status};
 use sluice_server::http_client;
@@ -97,7 +97,7 @@ fn a_frame_that_arrives_too_slowly_ends_the_connection(io: &str) {
 fn a_frame_with_users_at_and_below_their_limit_is_answered(io: &str) {
     let server = start_server(io, &[]);
     let mut raw = RawClient::with_handshake(server.address());
-    raw.put_product(1, 100, SaleTerms { per_user_limit: 2, ..TERMS });
+    raw.put_product(1, 100, ProductTerms { per_user_limit: 2, ..TERMS });
     assert_eq!(raw.reserve(reserve_item(1, 1, 7, 2)), Status::Reserved);
     assert_eq!(raw.reserve(reserve_item(2, 1, 8, 1)), Status::Reserved);
     raw.send(&reserve_frame(3, &[reserve_item(3, 1, 7, 1), reserve_item(4, 1, 8, 1)]));

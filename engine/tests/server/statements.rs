@@ -10,8 +10,8 @@ use serde_json::Value;
 use sluice_client::statement::encoding::{self, StatementHeader};
 use sluice_client::statement::{ProductTotals, StatementEntry, StatementTotals};
 use sluice_client::{
-    Client, ConfirmOutcome, EventKind, EventView, ProductId, ReservationId, ReservationState,
-    SaleTerms, Start, TailBatch, TermsChange, new_reservation_id,
+    Client, ConfirmOutcome, EventKind, EventView, ProductId, ProductTerms, ReservationId,
+    ReservationState, Start, TailBatch, TermsChange, new_reservation_id,
 };
 use sluice_server::config::{Config, ConfigArgs};
 use sluice_server::http_client;
@@ -20,8 +20,13 @@ use sluice_server::node::Node;
 /// Longer than any of these tests needs. It only ends tests that hang.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-const TERMS: SaleTerms =
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 600_000, unlimited: false };
+const TERMS: ProductTerms = ProductTerms {
+    opens_ms: 0,
+    closes_ms: 0,
+    per_user_limit: 0,
+    hold_ms: 600_000,
+    unlimited: false,
+};
 
 fn start(dir: &Path, settings: &[(&str, &str)]) -> Node {
     let args = ConfigArgs::default()
@@ -75,7 +80,7 @@ async fn sell(client: &Client) {
         let stock = if unlimited { 0 } else { 100 };
         assert!(
             client
-                .put_product(product, stock, SaleTerms { unlimited, ..TERMS })
+                .put_product(product, stock, ProductTerms { unlimited, ..TERMS })
                 .await
                 .unwrap()
                 .is_done()
@@ -109,7 +114,7 @@ async fn sell(client: &Client) {
 /// Creates a hold that expires and is confirmed afterwards. Its units are taken from the free
 /// stock.
 async fn confirm_after_expiry(client: &Client, product: u64) -> ReservationId {
-    let short = SaleTerms { hold_ms: 1, ..TERMS };
+    let short = ProductTerms { hold_ms: 1, ..TERMS };
     assert!(client.put_product(product, 10, short).await.unwrap().is_done());
     let id = new_reservation_id();
     let order = sluice_client::Reserve::new(product, 1_u64, 2).with_id(id);

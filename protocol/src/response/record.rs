@@ -7,7 +7,7 @@ use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout, Unaligne
 
 use super::Answer;
 use crate::ids::{ProductId, ReservationId, UserId};
-use crate::request::SaleTerms;
+use crate::request::ProductTerms;
 
 /// A reservation in the reply to a query: 64 bytes. All zero if the reservation was not found.
 ///
@@ -154,7 +154,7 @@ pub struct ProductView {
     /// The number of units of confirmed reservations.
     pub sold: u64,
     /// The terms of the sale.
-    pub terms: SaleTerms,
+    pub terms: ProductTerms,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,
     /// Whether the product is retired, so that its counters are final.
@@ -194,7 +194,7 @@ impl From<ProductRecord> for ProductView {
             free: record.free.get(),
             held: record.held.get(),
             sold: record.sold.get(),
-            terms: SaleTerms {
+            terms: ProductTerms {
                 opens_ms: record.opens_ms.get(),
                 closes_ms: record.closes_ms.get(),
                 per_user_limit: record.per_user_limit.get(),

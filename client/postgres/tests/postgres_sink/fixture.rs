@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use sluice_client::{
-    Client, ConsumerBuilder, EventView, GroupSettings, ReservationId, ReservationState,
-    ReserveOutcome, SaleTerms,
+    Client, ConsumerBuilder, EventView, GroupSettings, ProductTerms, ReservationId,
+    ReservationState, ReserveOutcome,
 };
 use sluice_postgres::orders::{Order, OrderState, OrdersTable, TABLE_DEFAULT};
 use sluice_postgres::snapshot::read_snapshot;
@@ -46,7 +46,7 @@ impl SinkFixture {
     pub(crate) async fn open() -> Self {
         let (server, postgres) = (TestServer::start(), PostgresServer::start());
         let client = Client::connect(&server.url()).await.unwrap();
-        let terms = SaleTerms {
+        let terms = ProductTerms {
             opens_ms: 0,
             closes_ms: 0,
             per_user_limit: 0,
@@ -56,7 +56,7 @@ impl SinkFixture {
         for product in 1..=PRODUCTS {
             assert!(client.put_product(product, 1_000_000, terms).await.unwrap().is_done());
         }
-        let short_hold_terms = SaleTerms { hold_ms: 100, ..terms };
+        let short_hold_terms = ProductTerms { hold_ms: 100, ..terms };
         assert!(
             client
                 .put_product(EXPIRING_PRODUCT, 1_000_000, short_hold_terms)

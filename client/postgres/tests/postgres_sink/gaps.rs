@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{Client, GroupSettings, SaleTerms};
+use sluice_client::{Client, GroupSettings, ProductTerms};
 use sluice_postgres::snapshot::{MissingEvents, read_snapshot};
 use sluice_postgres::{PostgresSink, SinkTables, TableName, tokio_postgres};
 use sluice_testkit::TestServer;
@@ -21,8 +21,13 @@ async fn events_deleted_by_retention_are_recorded_as_a_gap() {
         TestServer::start_with_config(|config| config.with("stream.retention_bytes", "64KiB"));
     let postgres = PostgresServer::start();
     let client = Client::connect(&server.url()).await.unwrap();
-    let terms =
-        SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 100, unlimited: true };
+    let terms = ProductTerms {
+        opens_ms: 0,
+        closes_ms: 0,
+        per_user_limit: 0,
+        hold_ms: 100,
+        unlimited: true,
+    };
     for product in (1..=PRODUCTS).chain([EXPIRING_PRODUCT]) {
         assert!(client.put_product(product, 0, terms).await.unwrap().is_done());
     }

@@ -1,7 +1,7 @@
 //! End-to-end tests with a real server and a real PostgreSQL: each reservation is one order, in the
 //! right state.
 
-use sluice_client::{EventKind, GroupSettings, Reserve, ReserveOutcome, SaleTerms, Start};
+use sluice_client::{EventKind, GroupSettings, ProductTerms, Reserve, ReserveOutcome, Start};
 use sluice_postgres::PostgresSink;
 use sluice_postgres::orders::{OrderState, OrdersTable};
 use sluice_testkit::until;
@@ -126,7 +126,7 @@ async fn a_group_with_a_filter_stores_only_events_of_its_kinds() {
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
 async fn the_largest_ids_are_stored_and_readable_in_sql() {
     let mut shop = SinkFixture::open().await;
-    let terms = SaleTerms {
+    let terms = ProductTerms {
         opens_ms: 0,
         closes_ms: 0,
         per_user_limit: 0,

@@ -7,7 +7,8 @@ use std::time::Duration;
 use async_nats::jetstream::message::StreamMessage;
 use async_nats::jetstream::{self, stream::Stream};
 use sluice_client::{
-    CancelOutcome, Client, ConfirmOutcome, EventView, ReserveOutcome, SaleTerms, Start, TailBatch,
+    CancelOutcome, Client, ConfirmOutcome, EventView, ProductTerms, ReserveOutcome, Start,
+    TailBatch,
 };
 use sluice_relay::nats::{NatsDestination, NatsTarget};
 use sluice_relay::{Relay, RelayCounts, RelayError, RelayNotice, event_json, kind_name};
@@ -32,7 +33,7 @@ impl RelayFixture {
         let server = TestServer::start();
         let client =
             Client::builder().deadline(CALL_DEADLINE).connect(&server.url()).await.unwrap();
-        let terms = SaleTerms {
+        let terms = ProductTerms {
             opens_ms: 0,
             closes_ms: 0,
             per_user_limit: 0,

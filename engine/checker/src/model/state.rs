@@ -6,7 +6,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::{LedgerPosition, ProductView, ReservationView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
@@ -24,7 +24,7 @@ pub struct ModelProduct {
     /// Units of confirmed reservations.
     pub sold: u64,
     /// The terms of the sale.
-    pub terms: SaleTerms,
+    pub terms: ProductTerms,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,
     /// Whether the product is retired.
@@ -59,7 +59,7 @@ impl ModelProduct {
 
 impl Hash for ModelProduct {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let SaleTerms { opens_ms, closes_ms, per_user_limit, hold_ms, unlimited } = self.terms;
+        let ProductTerms { opens_ms, closes_ms, per_user_limit, hold_ms, unlimited } = self.terms;
         (opens_ms, closes_ms, per_user_limit, hold_ms, unlimited).hash(hasher);
         (self.stock_at_creation, self.stock, self.held, self.sold, self.sealed).hash(hasher);
     }

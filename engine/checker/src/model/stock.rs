@@ -3,7 +3,7 @@
 use sluice_core::ledger::command::{PutProductCommand, StockChangeCommand};
 use sluice_core::ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::event::EventKind;
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::RefusedField;
 use sluice_protocol::{Answer, ReservationState, Status, limits};
 
@@ -19,7 +19,7 @@ impl ModelApplier<'_> {
         if let Some(answer) = self.invalid_request(1, put.product, 1) {
             return answer;
         }
-        let mut terms = SaleTerms {
+        let mut terms = ProductTerms {
             opens_ms: put.opens_ms,
             closes_ms: put.closes_ms,
             per_user_limit: put.per_user_limit,
@@ -72,7 +72,7 @@ impl ModelApplier<'_> {
         Answer::done(self.at, sequence)
     }
 
-    fn create_product(&mut self, id: u64, stock: u64, terms: SaleTerms) -> Answer {
+    fn create_product(&mut self, id: u64, stock: u64, terms: ProductTerms) -> Answer {
         let product = ModelProduct {
             stock_at_creation: stock,
             stock,
@@ -95,7 +95,7 @@ impl ModelApplier<'_> {
     }
 
     /// Checks the terms, and the stock of a new product. Returns the answer if a value is invalid.
-    fn invalid_terms(&self, stock: u64, terms: &SaleTerms) -> Option<Answer> {
+    fn invalid_terms(&self, stock: u64, terms: &ProductTerms) -> Option<Answer> {
         let invalid = |field, value, lowest, highest| {
             Some(Answer::invalid(self.at, field, value, lowest, highest))
         };

@@ -10,7 +10,7 @@ use sluice_checker::model::Timeline;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::consumer_response::DeliveryHeader;
-use sluice_protocol::request::{ListProductsItem, ProductIdItem, ReservationIdItem, SaleTerms};
+use sluice_protocol::request::{ListProductsItem, ProductIdItem, ProductTerms, ReservationIdItem};
 use sluice_protocol::response::{LedgerPosition, ProductReply};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status};
 
@@ -23,7 +23,7 @@ use crate::scripted::run::{
 /// A correct run that contains each kind of request.
 fn run_with_all_requests() -> ScriptedRun {
     let mut run = ScriptedRun::new();
-    run.put(1, 4, SaleTerms { per_user_limit: 2, ..TERMS });
+    run.put(1, 4, ProductTerms { per_user_limit: 2, ..TERMS });
     run.reserve(1, 1, 7, 2);
     run.confirm(1);
     run.reserve(2, 1, 8, 2);

@@ -6,7 +6,7 @@ use sluice_checker::checkers::{CheckCounts, CheckerSetup};
 use sluice_checker::history::{CallId, RecordedReply, RecordedRequest};
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::request::{
-    ListProductsItem, ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem, SaleTerms,
+    ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem,
     StockChangeItem,
 };
 use sluice_protocol::response::{ProductReply, ReservationReply};
@@ -62,7 +62,7 @@ impl RandomClients {
             14 => {
                 let per_user_limit = self.random.below(3) as u32 * 2;
                 let hold_ms = 20 + self.random.below(3) as u32 * 10;
-                let terms = SaleTerms { per_user_limit, hold_ms, ..TERMS };
+                let terms = ProductTerms { per_user_limit, hold_ms, ..TERMS };
                 RecordedRequest::PutProduct(PutProductItem::new(ProductId(product), Some(4), terms))
             }
             15 if self.random.below(20) == 0 => {

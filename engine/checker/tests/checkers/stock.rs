@@ -8,7 +8,7 @@ use sluice_checker::checkers::oversell::OversellChecker;
 use sluice_checker::checkers::time::TimeChecker;
 use sluice_checker::history::{RecordedCall, RecordedReply, RecordedRequest};
 use sluice_core::ledger::command::{CommandBatch, ReserveCommand};
-use sluice_protocol::request::{PutProductItem, ReservationIdItem, SaleTerms};
+use sluice_protocol::request::{ProductTerms, PutProductItem, ReservationIdItem};
 use sluice_protocol::response::{LedgerPosition, ProductView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState};
 
@@ -39,7 +39,7 @@ fn counters_that_do_not_add_up_are_found() {
     assert_found(conservation.check_product(1, 7, &view(9, 4, 3, 1)), "conservation");
     assert_found(conservation.check_product(1, 7, &view(9, u64::MAX, 10, 0)), "conservation");
     let unlimited =
-        ProductView { terms: SaleTerms { unlimited: true, ..TERMS }, ..view(0, 0, 3, 2) };
+        ProductView { terms: ProductTerms { unlimited: true, ..TERMS }, ..view(0, 0, 3, 2) };
     conservation.check_product(1, 7, &unlimited).unwrap();
     assert_found(
         conservation.check_product(1, 7, &ProductView { free: 1, ..unlimited }),
@@ -76,7 +76,7 @@ fn call(request: RecordedRequest, answer: Option<Answer>) -> RecordedCall {
 }
 
 fn put(stock: u64, per_user_limit: u32) -> RecordedCall {
-    let terms = SaleTerms { per_user_limit, ..TERMS };
+    let terms = ProductTerms { per_user_limit, ..TERMS };
     let request =
         RecordedRequest::PutProduct(PutProductItem::new(ProductId(1), Some(stock), terms));
     call(request, Some(Answer::done(AT, 2)))
@@ -206,7 +206,7 @@ fn the_model_has_the_sweep_limits_of_the_ledger() {
     };
     let hold = |id: u128, quantity| ReserveCommand { id, product: 1, user: 7, quantity };
     let terms =
-        PutProductItem::new(ProductId(1), Some(10_000), SaleTerms { hold_ms: 1000, ..TERMS });
+        PutProductItem::new(ProductId(1), Some(10_000), ProductTerms { hold_ms: 1000, ..TERMS });
     apply(&mut log, vec![command_batch(&RecordedRequest::PutProduct(terms))]);
     for first in (1..10_000).step_by(1000) {
         apply(

@@ -122,13 +122,13 @@ pub struct PutProductCommand {
     /// Stock of a new product. With `None`, the command only changes the terms of an existing
     /// product.
     pub stock: Option<u64>,
-    /// Start of the sale, as in [`sluice_protocol::request::SaleTerms`].
+    /// Start of the sale, as in [`sluice_protocol::request::ProductTerms`].
     pub opens_ms: u64,
-    /// End of the sale, as in [`sluice_protocol::request::SaleTerms`].
+    /// End of the sale, as in [`sluice_protocol::request::ProductTerms`].
     pub closes_ms: u64,
-    /// Units that one user may have, as in [`sluice_protocol::request::SaleTerms`].
+    /// Units that one user may have, as in [`sluice_protocol::request::ProductTerms`].
     pub per_user_limit: u32,
-    /// Duration of a hold, as in [`sluice_protocol::request::SaleTerms`].
+    /// Duration of a hold, as in [`sluice_protocol::request::ProductTerms`].
     pub hold_ms: u32,
     /// Flag bits. [`PUT_UNLIMITED`] means that a new product has unlimited stock, and is used only
     /// together with `stock`. The bits of [`sluice_protocol::request::PUT_KEEP_TERMS`] select the

@@ -12,7 +12,7 @@ use std::hash::BuildHasher;
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ProductId;
 use sluice_protocol::folded::{FoldedSales, reservation_hash};
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::ProductView;
 
 use super::ProductState;
@@ -98,7 +98,7 @@ struct CounterDelta {
 
 impl LedgerProduct {
     /// Creates a product.
-    pub(super) fn new(id: u64, stock: u64, terms: SaleTerms) -> Self {
+    pub(super) fn new(id: u64, stock: u64, terms: ProductTerms) -> Self {
         let mut product = Self {
             id,
             stock,
@@ -112,8 +112,8 @@ impl LedgerProduct {
         product
     }
 
-    pub(super) fn terms(&self) -> SaleTerms {
-        SaleTerms {
+    pub(super) fn terms(&self) -> ProductTerms {
+        ProductTerms {
             opens_ms: self.opens_ms,
             closes_ms: self.closes_ms,
             per_user_limit: self.per_user_limit,
@@ -123,7 +123,7 @@ impl LedgerProduct {
     }
 
     /// Changes the sale terms. `unlimited` must stay the same.
-    pub(super) fn set_terms(&mut self, terms: SaleTerms) {
+    pub(super) fn set_terms(&mut self, terms: ProductTerms) {
         assert_eq!(
             self.unlimited, terms.unlimited,
             "`unlimited` cannot change after a product is created"

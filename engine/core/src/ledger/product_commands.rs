@@ -10,7 +10,7 @@
 use std::mem::take;
 
 use sluice_protocol::limits::{HOLD_MS_MAX, STOCK_MAX};
-use sluice_protocol::request::{PUT_UNLIMITED, SaleTerms, TermsChange};
+use sluice_protocol::request::{PUT_UNLIMITED, ProductTerms, TermsChange};
 use sluice_protocol::{
     Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
 };
@@ -47,7 +47,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
     }
 
-    fn create_product(&mut self, id: u64, stock: u64, terms: SaleTerms) -> Answer {
+    fn create_product(&mut self, id: u64, stock: u64, terms: ProductTerms) -> Answer {
         if let Some((field, value, low, high)) = first_out_of_range(stock, &terms) {
             return Answer::invalid(self.at, field, value, low, high);
         }
@@ -257,8 +257,8 @@ fn id_payload(kind: IdUse, command: &ArchivedStockChangeCommand) -> IdPayload {
 }
 
 /// The sale terms in a put.
-fn terms_of(put: &ArchivedPutProductCommand) -> SaleTerms {
-    SaleTerms {
+fn terms_of(put: &ArchivedPutProductCommand) -> ProductTerms {
+    ProductTerms {
         opens_ms: put.opens_ms.to_native(),
         closes_ms: put.closes_ms.to_native(),
         per_user_limit: put.per_user_limit.to_native(),
@@ -271,7 +271,7 @@ fn terms_of(put: &ArchivedPutProductCommand) -> SaleTerms {
 /// allowed value.
 pub(super) fn first_out_of_range(
     stock: u64,
-    terms: &SaleTerms,
+    terms: &ProductTerms,
 ) -> Option<(RefusedField, u64, u64, u64)> {
     let hold_ms = u64::from(terms.hold_ms);
     if hold_ms == 0 || terms.hold_ms > HOLD_MS_MAX {

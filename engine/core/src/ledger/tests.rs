@@ -4,7 +4,7 @@
 //! The tests count the cache lines that a lookup reads, because measured times would vary.
 //! Deliberately not here: the filters, which `tests/ledger/colliding_keys.rs` tests.
 
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 
 use super::outcome_records::OutcomeRecords;
 use super::product::{LedgerProduct, ProductTable};
@@ -68,7 +68,7 @@ fn chosen_users_do_not_make_lookups_long() {
 #[test]
 fn chosen_products_do_not_make_lookups_long() {
     let terms =
-        SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms: 1, unlimited: false };
+        ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms: 1, unlimited: false };
     for (name, product) in NUMBERS {
         let mut products = ProductTable::new(HashKey::new(HASH_KEY));
         for n in 1..=KEYS {

@@ -27,11 +27,11 @@ pub struct ProductState {
     pub held: u64,
     /// When the first hold expires, in ledger milliseconds. 0 if no units are held.
     pub earliest_return_ms: u64,
-    /// The opening time. See [`sluice_protocol::request::SaleTerms`].
+    /// The opening time. See [`sluice_protocol::request::ProductTerms`].
     pub opens_ms: u64,
-    /// The closing time. See [`sluice_protocol::request::SaleTerms`].
+    /// The closing time. See [`sluice_protocol::request::ProductTerms`].
     pub closes_ms: u64,
-    /// The largest number of units per user. See [`sluice_protocol::request::SaleTerms`].
+    /// The largest number of units per user. See [`sluice_protocol::request::ProductTerms`].
     pub per_user_limit: u32,
     /// Whether the product has no stock limit.
     pub unlimited: bool,

@@ -3,7 +3,7 @@
 use sluice_core::published::WriteLevel;
 use sluice_core::replica::{ClockWait, TICK_MS};
 use sluice_protocol::Status;
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 
 use crate::support::cluster::TestCluster;
 use crate::support::{OUTAGE_RULES, START_MS, TERMS, TestNode, status};
@@ -211,7 +211,7 @@ fn a_disk_without_space_for_confirms_is_an_outage() {
 #[test]
 fn a_jump_of_the_system_clock_opens_no_sale_and_causes_no_log_entries() {
     let mut node = TestNode::new();
-    node.put(1, 1, SaleTerms { opens_ms: START_MS + MINUTE_MS, ..TERMS });
+    node.put(1, 1, ProductTerms { opens_ms: START_MS + MINUTE_MS, ..TERMS });
     node.now.system_ms += HOUR_MS;
     node.run_for_ms(5_000);
     let last_index = node.last_index();

@@ -6,7 +6,7 @@ use sluice_core::session::RequestItems;
 use sluice_protocol::group::{
     GroupName, GroupNameItem, GroupSettings, JoinOrSeekItem, PutGroupItem,
 };
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::{FrameKind, ReservationState, Status};
 
 use crate::support::{START_MS, TERMS, TestNode, status};
@@ -63,7 +63,7 @@ fn a_node_on_a_full_disk_answers_only_reads() {
 #[test]
 fn reservations_end_as_usual_when_nothing_can_be_reserved() {
     let mut node = TestNode::new();
-    node.put(1, 10, SaleTerms { hold_ms: 10_000, ..TERMS });
+    node.put(1, 10, ProductTerms { hold_ms: 10_000, ..TERMS });
     for id in 1..=3 {
         assert_eq!(status(node.reserve(id, 1, id as u64, 1)), Status::Reserved);
     }

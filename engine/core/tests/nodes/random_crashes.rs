@@ -20,7 +20,7 @@ use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::session::RequestItems;
 use sluice_protocol::request::{
-    ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem, SaleTerms, StockChangeItem,
+    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
 };
 use sluice_protocol::{Answer, FrameKind, ProductId, ReservationId, ReservationState, Status};
 
@@ -104,7 +104,7 @@ impl RandomizedNode {
         let mut node = TestNode::new();
         for product in 1..=PRODUCTS {
             let limit = if product == 1 { 0 } else { 2 };
-            node.put(product, 6, SaleTerms { per_user_limit: limit, hold_ms: 1000, ..TERMS });
+            node.put(product, 6, ProductTerms { per_user_limit: limit, hold_ms: 1000, ..TERMS });
         }
         let mut randomized = Self {
             node,
@@ -156,7 +156,7 @@ impl RandomizedNode {
                 self.unanswered.insert(correlation, UnansweredRequest::StockChange(id));
             }
             RandomStep::ChangeTerms(product, limit, hold_ms) => {
-                let terms = SaleTerms { per_user_limit: *limit, hold_ms: *hold_ms, ..TERMS };
+                let terms = ProductTerms { per_user_limit: *limit, hold_ms: *hold_ms, ..TERMS };
                 let items = [PutProductItem::new(ProductId(*product), None, terms)];
                 let correlation =
                     self.node.send(FrameKind::PutProduct, RequestItems::PutProducts(&items));

@@ -3,7 +3,7 @@
 
 use sluice_core::published::WriteLevel;
 use sluice_core::session::RequestItems;
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::ProductView;
 use sluice_protocol::{FrameKind, ReservationState, Status};
 
@@ -118,7 +118,7 @@ fn sold_out_is_answered_without_the_log() {
 #[test]
 fn units_in_flight_are_no_reason_to_refuse() {
     let mut node = TestNode::new();
-    let terms = SaleTerms { per_user_limit: 1, ..TERMS };
+    let terms = ProductTerms { per_user_limit: 1, ..TERMS };
     node.put(1, 1, terms);
     node.reserve(1, 1, 7, 1);
     node.cancel(1);
@@ -161,7 +161,7 @@ fn a_deferred_request_is_answered_busy_at_its_deadline() {
 #[test]
 fn a_buyer_at_the_limit_is_refused_without_the_log_and_a_duplicate_gets_its_outcome() {
     let mut node = TestNode::new();
-    node.put(1, 100, SaleTerms { per_user_limit: 2, ..TERMS });
+    node.put(1, 100, ProductTerms { per_user_limit: 2, ..TERMS });
     node.reserve(1, 1, 7, 2);
     let last = node.last_index();
     let refused = node.reserve(2, 1, 7, 1);
@@ -213,7 +213,7 @@ fn a_retry_is_decided_in_the_log_and_its_refusal_is_final() {
 #[test]
 fn time_alone_expires_holds_and_their_units_sell_again() {
     let mut node = TestNode::new();
-    node.put(1, 3, SaleTerms { hold_ms: 1000, ..TERMS });
+    node.put(1, 3, ProductTerms { hold_ms: 1000, ..TERMS });
     for id in 1..=3 {
         node.reserve(id, 1, id as u64, 1);
     }
@@ -230,7 +230,11 @@ fn time_alone_expires_holds_and_their_units_sell_again() {
 #[test]
 fn a_sale_opens_and_closes_by_the_clock() {
     let mut node = TestNode::new();
-    node.put(1, 10, SaleTerms { opens_ms: START_MS + 5000, closes_ms: START_MS + 9000, ..TERMS });
+    node.put(
+        1,
+        10,
+        ProductTerms { opens_ms: START_MS + 5000, closes_ms: START_MS + 9000, ..TERMS },
+    );
     let last = node.last_index();
     let early = node.reserve(1, 1, 1, 1);
     assert_eq!((status(early), early.opens_ms()), (Status::NotOpen, START_MS + 5000));
@@ -299,7 +303,7 @@ fn a_write_off_that_overtakes_reservations_in_flight_oversells_nothing() {
 #[test]
 fn the_next_action_is_immediate_only_if_a_time_entry_is_needed_and_can_be_written() {
     let mut node = TestNode::new();
-    node.put(1, 10, SaleTerms { hold_ms: 1000, ..TERMS });
+    node.put(1, 10, ProductTerms { hold_ms: 1000, ..TERMS });
     node.reserve(1, 1, 1, 1);
     assert!(node.replica.next_action_in_ms(node.now) > 0);
     node.pass_ms(1000);
@@ -351,7 +355,7 @@ fn a_frame_that_times_out_is_answered_unknown_and_resolve_returns_the_outcome() 
 #[test]
 fn a_frame_is_answered_once_if_the_replica_refuses_some_items_and_proposes_others() {
     let mut node = TestNode::new();
-    node.put(1, 100, SaleTerms { per_user_limit: 2, ..TERMS });
+    node.put(1, 100, ProductTerms { per_user_limit: 2, ..TERMS });
     node.reserve(1, 1, 7, 2);
     node.reserve(2, 1, 8, 1);
     let statuses = node.reserve_all(&[
@@ -374,7 +378,7 @@ fn refusals_are_not_written_to_the_log_even_if_the_id_filter_is_overfull() {
     let mut node = TestNode::new();
     node.put(1, 1, TERMS);
     node.reserve(1, 1, 1, 1);
-    node.put(2, 1, SaleTerms { opens_ms: START_MS + 5000, ..TERMS });
+    node.put(2, 1, ProductTerms { opens_ms: START_MS + 5000, ..TERMS });
     // The filter of known ids was created for far fewer ids than these.
     for id in 2..=10_000 {
         node.resolve(id);
@@ -400,7 +404,7 @@ fn refusals_are_not_written_to_the_log_even_if_the_id_filter_is_overfull() {
 #[test]
 fn a_retry_that_takes_a_unit_without_a_token_is_debited_at_the_gate() {
     let mut node = TestNode::new();
-    node.put(1, 2, SaleTerms { per_user_limit: 1, ..TERMS });
+    node.put(1, 2, ProductTerms { per_user_limit: 1, ..TERMS });
     // Two requests of one user take both tokens, so the retry of another user is proposed without a
     // token. The retry still gets a unit, because the first user may have only one.
     node.send(
@@ -414,7 +418,7 @@ fn a_retry_that_takes_a_unit_without_a_token_is_debited_at_the_gate() {
 #[test]
 fn a_reserve_above_the_user_limit_takes_no_tokens() {
     let mut node = TestNode::new();
-    node.put(1, 5, SaleTerms { per_user_limit: 2, ..TERMS });
+    node.put(1, 5, ProductTerms { per_user_limit: 2, ..TERMS });
     let last = node.last_index();
     let refused = node.reserve(1, 1, 7, 3);
     assert_eq!(

@@ -5,7 +5,7 @@ use sluice_core::ledger::Ledger;
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::session::RequestItems;
-use sluice_protocol::request::SaleTerms;
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::{FrameKind, ReservationState, Status};
 
 use crate::support::{START_MS, TERMS, TestDisk, TestNode, reserve_item, status};
@@ -88,7 +88,7 @@ fn a_restart_from_snapshot_and_log_is_the_same_ledger() {
 #[test]
 fn ledger_time_catches_up_before_the_gate_opens() {
     let mut node = TestNode::new();
-    node.put(1, 10, SaleTerms { opens_ms: START_MS + 3_600_000, ..TERMS });
+    node.put(1, 10, ProductTerms { opens_ms: START_MS + 3_600_000, ..TERMS });
     let disk = node.disk.clone();
     let mut node = TestNode::recover(disk, START_MS + 8 * 3_600_000);
     node.run_with_synchronised_clock();

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use sluice_protocol::request::{
     ListProductsItem, PUT_KEEP_CLOSES, PUT_KEEP_HOLD, PUT_KEEP_LIMIT, PUT_KEEP_OPENS,
-    ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem, SaleTerms, StockChangeItem,
+    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
 };
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
@@ -20,7 +20,7 @@ const SECOND_US: u64 = 1_000_000;
 const BOTS: u64 = 3;
 
 /// Returns the products for sale: the id, the stock at creation and the terms.
-pub(crate) fn products_for_sale(plan: &RunPlan) -> Vec<(u64, u64, SaleTerms)> {
+pub(crate) fn products_for_sale(plan: &RunPlan) -> Vec<(u64, u64, ProductTerms)> {
     let small = plan.mode == RunMode::Small;
     (1..=plan.products)
         .map(|product| {
@@ -41,7 +41,7 @@ pub(crate) fn products_for_sale(plan: &RunPlan) -> Vec<(u64, u64, SaleTerms)> {
                 0
             };
             let per_user_limit = (random.below(2) * random.between(1, 4)) as u32;
-            let terms = SaleTerms {
+            let terms = ProductTerms {
                 opens_ms,
                 closes_ms,
                 per_user_limit,
@@ -247,13 +247,13 @@ fn draw_terms_change(plan: &RunPlan, random: &mut SimRng) -> PutProductItem {
         2 => PutProductItem::new(
             ProductId(product),
             None,
-            SaleTerms { hold_ms, per_user_limit, ..terms },
+            ProductTerms { hold_ms, per_user_limit, ..terms },
         ),
         // The product keeps its opening and closing time, and sometimes its other terms.
         _ => PutProductItem::new(
             ProductId(product),
             Some(stock),
-            SaleTerms { hold_ms, per_user_limit, ..terms },
+            ProductTerms { hold_ms, per_user_limit, ..terms },
         )
         .keeping(PUT_KEEP_OPENS | PUT_KEEP_CLOSES | (hold_ms & (PUT_KEEP_LIMIT | PUT_KEEP_HOLD))),
     }

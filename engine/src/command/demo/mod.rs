@@ -29,7 +29,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use sluice_checker::audit::{AuditLog, InitialTerms, RecordingClient, read_final_state};
-use sluice_client::{Client, Error, PutProductOutcome, SaleTerms};
+use sluice_client::{Client, Error, ProductTerms, PutProductOutcome};
 use sluice_testkit::server_process::LaunchError;
 use tempfile::TempDir;
 use thiserror::Error as ThisError;
@@ -286,7 +286,7 @@ async fn create_product(
 ) -> Result<(), DemoError> {
     let hold_ms = HOLD.as_millis() as u32;
     let terms =
-        SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false };
+        ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false };
     let put = client.put_product(PRODUCT, args.stock, terms).await?;
     if !put.is_done() {
         return Err(DemoError::PutProduct(put));

@@ -14,8 +14,8 @@ use std::time::Duration;
 use async_nats::jetstream;
 use futures_util::StreamExt;
 use sluice_client::{
-    CancelOutcome, Client, ConfirmOutcome, EventKind, GroupSettings, ProductId, ReservationId,
-    ReserveOutcome, SaleTerms, Start, UserId,
+    CancelOutcome, Client, ConfirmOutcome, EventKind, GroupSettings, ProductId, ProductTerms,
+    ReservationId, ReserveOutcome, Start, UserId,
 };
 use sluice_postgres::orders::{Order, OrderState, TABLE_DEFAULT};
 use sluice_postgres::{SinkTables, TableName, snapshot, tokio_postgres};
@@ -110,8 +110,13 @@ impl KillScenario {
             assert!(put.is_done(), "{put:?}");
         }
         for (number, (stock, per_user_limit, hold_ms)) in (1..).zip(PRODUCTS) {
-            let terms =
-                SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit, hold_ms, unlimited: false };
+            let terms = ProductTerms {
+                opens_ms: 0,
+                closes_ms: 0,
+                per_user_limit,
+                hold_ms,
+                unlimited: false,
+            };
             assert!(client.put_product(ProductId(number), stock, terms).await.unwrap().is_done());
         }
         let (database, broker) = (PostgresServer::start(), NatsServer::start());

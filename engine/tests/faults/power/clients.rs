@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use sluice_client::{
-    Client, ReservationId, ReservationState, Reserve, SaleTerms, StockChange, TermsChange,
+    Client, ProductTerms, ReservationId, ReservationState, Reserve, StockChange, TermsChange,
 };
 use tokio::task::JoinSet;
 
@@ -72,8 +72,8 @@ struct ScriptedClient {
     next_id: u128,
 }
 
-fn terms(hold_ms: u32) -> SaleTerms {
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms, unlimited: false }
+fn terms(hold_ms: u32) -> ProductTerms {
+    ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms, unlimited: false }
 }
 
 /// Runs the clients until they have finished or the server has ended.

@@ -4,8 +4,8 @@
 use sluice_protocol::handshake::{Hello, ProtocolFault, Welcome};
 use sluice_protocol::header::FrameHeader;
 use sluice_protocol::request::{
-    self, ListProductsItem, ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem,
-    SaleTerms, StockChangeItem,
+    self, ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem,
+    ReserveItem, StockChangeItem,
 };
 use sluice_protocol::response::{
     self, Answer, LedgerPosition, ProductRecord, ProductReply, ProductView, ReservationReply,
@@ -52,8 +52,14 @@ fn again(mut item: ReserveItem) -> ReserveItem {
     item
 }
 
-fn terms() -> SaleTerms {
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 3, hold_ms: HOLD_MS, unlimited: false }
+fn terms() -> ProductTerms {
+    ProductTerms {
+        opens_ms: 0,
+        closes_ms: 0,
+        per_user_limit: 3,
+        hold_ms: HOLD_MS,
+        unlimited: false,
+    }
 }
 
 pub(super) fn greetings() -> Vec<(&'static str, Vec<u8>)> {

@@ -12,7 +12,7 @@ use sluice_core::ledger::command::{CommandBatch, EntryPayload};
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::replica::disk::{EntryKind, HardState, LogEntry, LogStep};
 use sluice_protocol::request::{
-    ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem, SaleTerms, StockChangeItem,
+    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
 };
 use sluice_protocol::response::{LedgerPosition, ProductReply, ReservationReply};
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
@@ -22,8 +22,13 @@ use super::ScriptedLog;
 pub(crate) const NODES: [u64; 3] = [1, 2, 3];
 
 /// Terms without limits and with a hold of one minute.
-pub(crate) const TERMS: SaleTerms =
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 60_000, unlimited: false };
+pub(crate) const TERMS: ProductTerms = ProductTerms {
+    opens_ms: 0,
+    closes_ms: 0,
+    per_user_limit: 0,
+    hold_ms: 60_000,
+    unlimited: false,
+};
 
 pub(crate) struct ScriptedRun {
     pub(crate) checkers: Checkers,
@@ -163,7 +168,7 @@ impl ScriptedRun {
         answer
     }
 
-    pub(crate) fn put(&mut self, product: u64, stock: u64, terms: SaleTerms) -> Answer {
+    pub(crate) fn put(&mut self, product: u64, stock: u64, terms: ProductTerms) -> Answer {
         self.execute(RecordedRequest::PutProduct(PutProductItem::new(
             ProductId(product),
             Some(stock),

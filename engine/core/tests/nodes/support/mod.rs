@@ -26,7 +26,7 @@ use sluice_core::session::RequestItems;
 use sluice_core::stream::RecentEvents;
 use sluice_core::time::Moment;
 use sluice_protocol::ids::ClusterId;
-use sluice_protocol::request::{ReserveItem, SaleTerms};
+use sluice_protocol::request::{ProductTerms, ReserveItem};
 use sluice_protocol::{Answer, FrameKind, NodeId, ProductId, ReservationId, Status, UserId};
 
 pub(crate) const START_MS: u64 = 1_700_000_000_000;
@@ -435,8 +435,13 @@ pub(crate) fn status(answer: Answer) -> Status {
     answer.status().expect("this version knows the status")
 }
 
-pub(crate) const TERMS: SaleTerms =
-    SaleTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 60_000, unlimited: false };
+pub(crate) const TERMS: ProductTerms = ProductTerms {
+    opens_ms: 0,
+    closes_ms: 0,
+    per_user_limit: 0,
+    hold_ms: 60_000,
+    unlimited: false,
+};
 
 fn load(sections: &[Vec<u8>]) -> Ledger {
     Ledger::from_sections(sections.iter().map(Vec::as_slice), 0, HashKey::new(99))

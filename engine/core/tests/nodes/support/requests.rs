@@ -4,7 +4,7 @@
 use sluice_core::request::ReplyItems;
 use sluice_core::session::RequestItems;
 use sluice_protocol::request::{
-    ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem, SaleTerms, StockChangeItem,
+    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
 };
 use sluice_protocol::response::ProductReply;
 use sluice_protocol::{Answer, FrameKind, ProductId, ReservationId};
@@ -19,7 +19,7 @@ impl TestNode {
         self.answers(correlation)
     }
 
-    pub(crate) fn put(&mut self, product: u64, stock: u64, terms: SaleTerms) -> Answer {
+    pub(crate) fn put(&mut self, product: u64, stock: u64, terms: ProductTerms) -> Answer {
         self.request(
             FrameKind::PutProduct,
             RequestItems::PutProducts(&[PutProductItem::new(
