@@ -11,7 +11,7 @@ use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::command::{
-    CancelCommand, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand,
+    CancelCommand, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand, TicketVerdict,
 };
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
@@ -105,6 +105,7 @@ fn reserve(number: u64, product: u64) -> ReserveCommand {
         product,
         user: scattered,
         quantity: 1,
+        ticket: TicketVerdict::Absent,
     }
 }
 

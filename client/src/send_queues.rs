@@ -26,7 +26,6 @@ pub(crate) struct QueuedCall {
 }
 
 /// One queue for each kind of call.
-#[derive(Default)]
 pub(crate) struct SendQueues {
     /// The queues, in the order of `KINDS`.
     queues: [VecDeque<QueuedCall>; KINDS.len()],
@@ -34,6 +33,12 @@ pub(crate) struct SendQueues {
     len: usize,
     /// The queue at which the next search for a waiting call starts.
     next_queue: usize,
+}
+
+impl Default for SendQueues {
+    fn default() -> Self {
+        Self { queues: std::array::from_fn(|_| VecDeque::new()), len: 0, next_queue: 0 }
+    }
 }
 
 impl SendQueues {

@@ -12,7 +12,7 @@
 use sluice_core::ledger::ApplyResult;
 use sluice_core::ledger::command::{
     CancelCommand, CommandBatch, EntryPayload, FORMAT, PutProductCommand, ReserveCommand,
-    StockChangeCommand,
+    StockChangeCommand, TicketVerdict,
 };
 use sluice_core::ledger::settings::LedgerSettings;
 
@@ -103,7 +103,13 @@ fn entries() -> Vec<(u64, Vec<CommandBatch>)> {
         hold_ms: 500,
         flags: u8::from(unlimited),
     };
-    let reserve = |id, product| ReserveCommand { id, product, user: id as u64 % 3, quantity: 2 };
+    let reserve = |id, product| ReserveCommand {
+        id,
+        product,
+        user: id as u64 % 3,
+        quantity: 2,
+        ticket: TicketVerdict::Absent,
+    };
     let stock_change = |id, quantity| StockChangeCommand { id, product: 1, quantity };
     vec![
         (

@@ -6,6 +6,7 @@
 use arbitrary::Arbitrary;
 use sluice_core::ledger::command::{
     CancelCommand, CommandBatch, PutProductCommand, ReserveCommand, StockChangeCommand,
+    TicketVerdict,
 };
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::limits::{HOLD_MS_MAX, QUANTITY_MAX, STOCK_MAX};
@@ -154,6 +155,7 @@ fn reserve((id_byte, product_byte, user, quantity_byte): &(u8, u8, u8, u8)) -> R
         product: product(*product_byte),
         user: u64::from(*user % 4),
         quantity: quantity(*quantity_byte),
+        ticket: TicketVerdict::Absent,
     }
 }
 

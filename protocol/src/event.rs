@@ -26,9 +26,9 @@ byte_enum! {
         Reserved = 1,
         /// held → sold. If the hold had expired: free → sold.
         Confirmed = 2,
-        /// held → free, because a client cancelled the reservation. The settings of a consumer
-        /// group can also make the ledger cancel a hold when its `Reserved` event becomes a dead
-        /// letter.
+        /// held → free, because a client cancelled the reservation, or because its user was banned.
+        /// The settings of a consumer group can also make the ledger cancel a hold when its
+        /// `Reserved` event becomes a dead letter.
         Cancelled = 3,
         /// held → free, because the deadline has passed.
         Expired = 4,
@@ -36,7 +36,7 @@ byte_enum! {
         Restocked = 5,
         /// Free units were removed from the stock.
         WrittenOff = 6,
-        /// The product was created, or its terms were changed.
+        /// The product was created, its terms or tiers were changed, or it joined or left a sale.
         TermsChanged = 7,
         /// The product was sealed: it will never be restocked.
         Sealed = 8,

@@ -3,6 +3,7 @@
 //!
 //! Deliberately not here: the meaning of the items.
 
+use crate::ban::{AddBanItem, BanReply, ListBansItem, UserIdItem};
 use crate::consumer_request::{
     AckItem, DeadLetterItem, FetchItem, MemberItem, NakItem, QueryStreamItem,
 };
@@ -11,8 +12,8 @@ use crate::error::DecodeError;
 use crate::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
 use crate::handshake::{FAULT_BODY_MAX, HELLO_BODY_MAX, WELCOME_BODY_MAX};
 use crate::limits::{
-    DEAD_LETTERS_PAGE_MAX, GROUP_MEMBERS_MAX, GROUPS_MAX, ITEMS_MAX, REPLY_BODY_MAX,
-    REQUEST_BODY_MAX,
+    DEAD_LETTERS_PAGE_MAX, GROUP_MEMBERS_MAX, GROUPS_MAX, ITEMS_MAX, PRODUCT_TIERS_MAX,
+    REPLY_BODY_MAX, REQUEST_BODY_MAX, SALE_PRODUCTS_PER_FRAME_MAX, SALES_PAGE_MAX,
 };
 use crate::limits_request::RaiseLimitsItem;
 use crate::request::{
@@ -20,14 +21,42 @@ use crate::request::{
     StockChangeItem,
 };
 use crate::response::{Answer, PRODUCT_REPLY_LEN, RESERVATION_REPLY_LEN};
+use crate::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply};
+use crate::ticket::TicketReserveItem;
+use crate::tier::{PutTierItem, TierReply};
 
 /// The bit that distinguishes the kind of a reply from that of its request.
 const REPLY_BIT: u8 = 0x80;
 
-/// The kind of a frame. The kind of a reply is that of its request with the highest bit set.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[repr(u8)]
-pub enum FrameKind {
+/// Defines [`FrameKind`] with the list of all its values.
+macro_rules! frame_kinds {
+    ($($(#[$doc:meta])* $kind:ident = $number:literal,)*) => {
+        /// The kind of a frame. A reply has the kind of its request, with the highest bit set.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        #[repr(u8)]
+        pub enum FrameKind {
+            $($(#[$doc])* $kind = $number,)*
+        }
+
+        impl FrameKind {
+            /// All kinds, requests first.
+            pub const ALL: [Self; [$($number),*].len()] = [$(Self::$kind,)*];
+
+            /// Converts a byte to its kind.
+            ///
+            /// # Errors
+            /// [`DecodeError::BadKind`] if no kind has this number.
+            pub fn from_byte(byte: u8) -> Result<Self, DecodeError> {
+                match byte {
+                    $($number => Ok(Self::$kind),)*
+                    _ => Err(DecodeError::BadKind { got: byte }),
+                }
+            }
+        }
+    };
+}
+
+frame_kinds! {
     /// The client's first frame on a connection.
     Hello = 0x01,
     /// Checks the connection. The reply is a pong.
@@ -44,6 +73,8 @@ pub enum FrameKind {
     QueryReservation = 0x14,
     /// Reads a product.
     QueryProduct = 0x15,
+    /// Reserves units with a ticket.
+    ReserveWithTicket = 0x16,
     /// Creates a product or changes its terms.
     PutProduct = 0x20,
     /// Adds stock.
@@ -89,6 +120,36 @@ pub enum FrameKind {
     DropDeadLetter = 0x3D,
     /// Returns how many events a consumer group receives before a given one.
     QueryQueuePosition = 0x3E,
+    /// Creates a sale or changes its settings.
+    PutSale = 0x40,
+    /// Opens a sale now.
+    OpenSale = 0x41,
+    /// Closes a sale now.
+    CloseSale = 0x42,
+    /// Removes a sale with its keys.
+    RemoveSale = 0x43,
+    /// Reads a page of sales, sorted by name.
+    ListSales = 0x44,
+    /// Adds a product to a sale.
+    AddSaleProduct = 0x45,
+    /// Removes a product from a sale.
+    RemoveSaleProduct = 0x46,
+    /// Reads a page of the products of a sale, sorted by id.
+    ListSaleProducts = 0x47,
+    /// Adds a ticket key to a sale.
+    AddSaleKey = 0x48,
+    /// Removes a ticket key from a sale.
+    RemoveSaleKey = 0x49,
+    /// Replaces the terms of one tier of a product.
+    PutTier = 0x4A,
+    /// Reads the tiers of a product.
+    ListTiers = 0x4B,
+    /// Bans a user.
+    AddBan = 0x4C,
+    /// Removes the ban of a user.
+    RemoveBan = 0x4D,
+    /// Reads a page of bans, sorted by user.
+    ListBans = 0x4E,
     /// The server's first frame on a connection.
     Welcome = 0x81,
     /// The reply to a ping.
@@ -105,6 +166,8 @@ pub enum FrameKind {
     QueryReservationReply = 0x94,
     /// The reply to [`FrameKind::QueryProduct`].
     QueryProductReply = 0x95,
+    /// The reply to [`FrameKind::ReserveWithTicket`].
+    ReserveWithTicketReply = 0x96,
     /// The reply to [`FrameKind::PutProduct`].
     PutProductReply = 0xA0,
     /// The reply to [`FrameKind::Restock`].
@@ -149,81 +212,46 @@ pub enum FrameKind {
     DropDeadLetterReply = 0xBD,
     /// The reply to [`FrameKind::QueryQueuePosition`].
     QueryQueuePositionReply = 0xBE,
+    /// The reply to [`FrameKind::PutSale`].
+    PutSaleReply = 0xC0,
+    /// The reply to [`FrameKind::OpenSale`].
+    OpenSaleReply = 0xC1,
+    /// The reply to [`FrameKind::CloseSale`].
+    CloseSaleReply = 0xC2,
+    /// The reply to [`FrameKind::RemoveSale`].
+    RemoveSaleReply = 0xC3,
+    /// The reply to [`FrameKind::ListSales`].
+    ListSalesReply = 0xC4,
+    /// The reply to [`FrameKind::AddSaleProduct`].
+    AddSaleProductReply = 0xC5,
+    /// The reply to [`FrameKind::RemoveSaleProduct`].
+    RemoveSaleProductReply = 0xC6,
+    /// The reply to [`FrameKind::ListSaleProducts`].
+    ListSaleProductsReply = 0xC7,
+    /// The reply to [`FrameKind::AddSaleKey`].
+    AddSaleKeyReply = 0xC8,
+    /// The reply to [`FrameKind::RemoveSaleKey`].
+    RemoveSaleKeyReply = 0xC9,
+    /// The reply to [`FrameKind::PutTier`].
+    PutTierReply = 0xCA,
+    /// The reply to [`FrameKind::ListTiers`].
+    ListTiersReply = 0xCB,
+    /// The reply to [`FrameKind::AddBan`].
+    AddBanReply = 0xCC,
+    /// The reply to [`FrameKind::RemoveBan`].
+    RemoveBanReply = 0xCD,
+    /// The reply to [`FrameKind::ListBans`].
+    ListBansReply = 0xCE,
     /// The reason why the server closes the connection. It is the server's last frame.
     Fault = 0xFF,
 }
 
 impl FrameKind {
-    /// All kinds, requests first.
-    pub const ALL: [Self; 61] = [
-        Self::Hello,
-        Self::Ping,
-        Self::Reserve,
-        Self::Confirm,
-        Self::Cancel,
-        Self::Resolve,
-        Self::QueryReservation,
-        Self::QueryProduct,
-        Self::PutProduct,
-        Self::Restock,
-        Self::WriteOff,
-        Self::Seal,
-        Self::ListProducts,
-        Self::Retire,
-        Self::RaiseLimits,
-        Self::PutGroup,
-        Self::RemoveGroup,
-        Self::ListGroups,
-        Self::ListMembers,
-        Self::SeekGroup,
-        Self::QueryStream,
-        Self::Join,
-        Self::Leave,
-        Self::Fetch,
-        Self::Ack,
-        Self::Nak,
-        Self::ListDeadLetters,
-        Self::Redrive,
-        Self::DropDeadLetter,
-        Self::QueryQueuePosition,
-        Self::Welcome,
-        Self::Pong,
-        Self::ReserveReply,
-        Self::ConfirmReply,
-        Self::CancelReply,
-        Self::ResolveReply,
-        Self::QueryReservationReply,
-        Self::QueryProductReply,
-        Self::PutProductReply,
-        Self::RestockReply,
-        Self::WriteOffReply,
-        Self::SealReply,
-        Self::ListProductsReply,
-        Self::RetireReply,
-        Self::RaiseLimitsReply,
-        Self::PutGroupReply,
-        Self::RemoveGroupReply,
-        Self::ListGroupsReply,
-        Self::ListMembersReply,
-        Self::SeekGroupReply,
-        Self::QueryStreamReply,
-        Self::JoinReply,
-        Self::LeaveReply,
-        Self::FetchReply,
-        Self::AckReply,
-        Self::NakReply,
-        Self::ListDeadLettersReply,
-        Self::RedriveReply,
-        Self::DropDeadLetterReply,
-        Self::QueryQueuePositionReply,
-        Self::Fault,
-    ];
-
     /// The kinds of requests that clients send after the hello, in ascending order.
-    pub const REQUESTS_AFTER_HELLO: [Self; 29] = Self::kinds_from(Self::Ping);
+    pub const REQUESTS_AFTER_HELLO: [Self; 45] = Self::kinds_from(Self::Ping);
 
     /// The kinds of requests whose body consists of items, in ascending order.
-    pub const ITEM_REQUESTS: [Self; 28] = Self::kinds_from(Self::Reserve);
+    pub const ITEM_REQUESTS: [Self; 44] = Self::kinds_from(Self::Reserve);
 
     /// Returns `LEN` kinds, starting with `first`, in ascending order.
     const fn kinds_from<const LEN: usize>(first: Self) -> [Self; LEN] {
@@ -238,17 +266,6 @@ impl FrameKind {
             at += 1;
         }
         kinds
-    }
-
-    /// Converts a byte to its kind.
-    ///
-    /// # Errors
-    /// [`DecodeError::BadKind`] if no kind has this number.
-    pub fn from_byte(byte: u8) -> Result<Self, DecodeError> {
-        Self::ALL
-            .into_iter()
-            .find(|kind| *kind as u8 == byte)
-            .ok_or(DecodeError::BadKind { got: byte })
     }
 
     /// Whether clients send frames of this kind.
@@ -275,6 +292,10 @@ impl FrameKind {
                 | Self::ListGroups
                 | Self::ListMembers
                 | Self::ListDeadLetters
+                | Self::ListSales
+                | Self::ListSaleProducts
+                | Self::ListTiers
+                | Self::ListBans
         )
     }
 
@@ -287,7 +308,9 @@ impl FrameKind {
                 Some(size_of::<ReservationIdItem>())
             }
             Self::RaiseLimits => Some(size_of::<RaiseLimitsItem>()),
-            Self::QueryProduct | Self::Seal | Self::Retire => Some(size_of::<ProductIdItem>()),
+            Self::QueryProduct | Self::Seal | Self::Retire | Self::ListTiers => {
+                Some(size_of::<ProductIdItem>())
+            }
             Self::PutProduct => Some(size_of::<PutProductItem>()),
             Self::Restock | Self::WriteOff => Some(size_of::<StockChangeItem>()),
             Self::ListProducts => Some(size_of::<ListProductsItem>()),
@@ -305,33 +328,31 @@ impl FrameKind {
             | Self::Redrive
             | Self::DropDeadLetter
             | Self::QueryQueuePosition => Some(size_of::<DeadLetterItem>()),
+            Self::ReserveWithTicket => Some(size_of::<TicketReserveItem>()),
+            Self::PutSale => Some(size_of::<PutSaleItem>()),
+            Self::OpenSale | Self::CloseSale | Self::RemoveSale => Some(size_of::<SaleName>()),
+            Self::ListSales | Self::ListSaleProducts => Some(size_of::<SalePageItem>()),
+            Self::AddSaleProduct | Self::RemoveSaleProduct => Some(size_of::<SaleProductItem>()),
+            Self::AddSaleKey | Self::RemoveSaleKey => Some(size_of::<SaleKeyItem>()),
+            Self::PutTier => Some(size_of::<PutTierItem>()),
+            Self::AddBan => Some(size_of::<AddBanItem>()),
+            Self::RemoveBan => Some(size_of::<UserIdItem>()),
+            Self::ListBans => Some(size_of::<ListBansItem>()),
+            Self::ListSalesReply => Some(size_of::<SaleReply>()),
+            Self::ListTiersReply => Some(size_of::<TierReply>()),
+            Self::ListBansReply => Some(size_of::<BanReply>()),
             Self::ListGroupsReply => Some(size_of::<GroupReply>()),
             Self::ListMembersReply => Some(size_of::<MemberReply>()),
             Self::FetchReply => Some(DELIVERY_ROW_LEN),
             Self::ListDeadLettersReply => Some(size_of::<DeadLetterReply>()),
             Self::QueryReservationReply => Some(RESERVATION_REPLY_LEN),
-            Self::QueryProductReply | Self::ListProductsReply => Some(PRODUCT_REPLY_LEN),
-            Self::ReserveReply
-            | Self::ConfirmReply
-            | Self::CancelReply
-            | Self::ResolveReply
-            | Self::PutProductReply
-            | Self::RestockReply
-            | Self::WriteOffReply
-            | Self::SealReply
-            | Self::RetireReply
-            | Self::RaiseLimitsReply
-            | Self::PutGroupReply
-            | Self::RemoveGroupReply
-            | Self::SeekGroupReply
-            | Self::QueryStreamReply
-            | Self::JoinReply
-            | Self::LeaveReply
-            | Self::AckReply
-            | Self::NakReply
-            | Self::RedriveReply
-            | Self::DropDeadLetterReply
-            | Self::QueryQueuePositionReply => Some(size_of::<Answer>()),
+            Self::QueryProductReply | Self::ListProductsReply | Self::ListSaleProductsReply => {
+                Some(PRODUCT_REPLY_LEN)
+            }
+            reply => {
+                assert!(!reply.is_request(), "{reply:?} has no item type");
+                Some(size_of::<Answer>())
+            }
         }
     }
 
@@ -371,9 +392,31 @@ impl FrameKind {
             | Self::JoinReply
             | Self::LeaveReply
             | Self::RaiseLimits
-            | Self::RaiseLimitsReply => (1, 1),
+            | Self::RaiseLimitsReply
+            | Self::PutSale
+            | Self::PutSaleReply
+            | Self::OpenSale
+            | Self::OpenSaleReply
+            | Self::CloseSale
+            | Self::CloseSaleReply
+            | Self::RemoveSale
+            | Self::RemoveSaleReply
+            | Self::AddSaleKey
+            | Self::AddSaleKeyReply
+            | Self::RemoveSaleKey
+            | Self::RemoveSaleKeyReply
+            | Self::ListSales
+            | Self::ListSaleProducts
+            | Self::ListTiers
+            | Self::ListBans => (1, 1),
+            Self::ReserveWithTicket => (1, REQUEST_BODY_MAX / size_of::<TicketReserveItem>()),
+            Self::AddSaleProduct | Self::RemoveSaleProduct => (1, SALE_PRODUCTS_PER_FRAME_MAX),
+            Self::ListSalesReply => (0, SALES_PAGE_MAX),
+            Self::ListTiersReply => (0, PRODUCT_TIERS_MAX),
             Self::Nak => (1, REQUEST_BODY_MAX / size_of::<NakItem>()),
-            Self::ListProductsReply => (0, ITEMS_MAX),
+            Self::ListProductsReply | Self::ListSaleProductsReply | Self::ListBansReply => {
+                (0, ITEMS_MAX)
+            }
             Self::ListGroupsReply => (0, GROUPS_MAX),
             Self::ListMembersReply => (0, GROUP_MEMBERS_MAX),
             Self::ListDeadLettersReply => (0, DEAD_LETTERS_PAGE_MAX),
@@ -390,3 +433,5 @@ const _: () = assert!(GROUP_MEMBERS_MAX * size_of::<MemberReply>() <= REPLY_BODY
 const _: () = assert!(DEAD_LETTERS_PAGE_MAX * size_of::<DeadLetterReply>() <= REPLY_BODY_MAX);
 const _: () = assert!(ITEMS_MAX * size_of::<ReserveItem>() <= REQUEST_BODY_MAX);
 const _: () = assert!(ITEMS_MAX * size_of::<PutProductItem>() <= REQUEST_BODY_MAX);
+const _: () = assert!(SALES_PAGE_MAX * size_of::<SaleReply>() <= REPLY_BODY_MAX);
+const _: () = assert!(ITEMS_MAX * size_of::<BanReply>() <= REPLY_BODY_MAX);

@@ -15,75 +15,12 @@ use crate::error::DecodeError;
 use crate::ids::ProductId;
 use crate::limits::{GROUP_NAME_MAX, GROUP_PRODUCTS_MAX};
 use crate::request::{RequestItem, check_zero};
+use crate::wire_type::name_type;
 
-/// The name of a consumer group: 1 to 32 characters of a–z, 0–9, `-`, `_` and `.`. On the wire it
-/// is padded with zeros.
-#[derive(
-    FromBytes,
-    IntoBytes,
-    KnownLayout,
-    Immutable,
-    Unaligned,
-    Clone,
-    Copy,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-)]
-#[repr(C)]
-pub struct GroupName([u8; GROUP_NAME_MAX]);
-
-impl GroupName {
-    /// Returns the name, or `None` if the text is not a valid name.
-    pub fn new(text: &str) -> Option<Self> {
-        let mut name = [0; GROUP_NAME_MAX];
-        name.get_mut(..text.len())?.copy_from_slice(text.as_bytes());
-        let name = Self(name);
-        name.is_valid().then_some(name)
-    }
-
-    /// The empty name, for requests that do not name a group.
-    pub const NONE: Self = Self([0; GROUP_NAME_MAX]);
-
-    /// Returns the name as text. Returns an empty text if the bytes are not UTF-8.
-    pub fn as_str(&self) -> &str {
-        let len = self.0.iter().position(|byte| *byte == 0).unwrap_or(GROUP_NAME_MAX);
-        std::str::from_utf8(&self.0[..len]).unwrap_or_default()
-    }
-
-    /// Returns the bytes of the name, padded with zeros.
-    pub fn bytes(self) -> [u8; GROUP_NAME_MAX] {
-        self.0
-    }
-
-    /// Returns whether this is a valid name. Received bytes can contain any value.
-    pub fn is_valid(&self) -> bool {
-        let len = self.as_str().len();
-        let is_allowed = |byte: &u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.');
-        len > 0
-            && self.0[..len].iter().all(is_allowed)
-            && self.0[len..].iter().all(|byte| *byte == 0)
-    }
-}
-
-impl From<[u8; GROUP_NAME_MAX]> for GroupName {
-    fn from(bytes: [u8; GROUP_NAME_MAX]) -> Self {
-        Self(bytes)
-    }
-}
-
-impl std::fmt::Display for GroupName {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
-impl std::fmt::Debug for GroupName {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "GroupName({:?})", self.as_str())
-    }
+name_type! {
+    /// The name of a consumer group: 1 to 32 characters of a–z, 0–9, `-`, `_` and `.`. On the wire
+    /// it is padded with zeros.
+    GroupName, GROUP_NAME_MAX
 }
 
 /// The settings of a consumer group: which events it receives, and what happens after failed

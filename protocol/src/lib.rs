@@ -15,6 +15,7 @@
 //! - [`handshake`]: the hello of the client, and the welcome and the fault of the server
 //! - [`request`]: the items that clients send
 //! - [`response`]: the answers, with their statuses and records
+//! - [`sale`], [`ticket`], [`tier`], [`ban`]: the rules on who may buy
 //! - [`event`]: committed changes, as consumers receive them
 //! - [`group`], [`consumer_request`]: the requests for consumer groups
 //! - [`consumer_response`]: the replies to these requests
@@ -25,6 +26,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod ban;
 pub mod consumer_request;
 pub mod consumer_response;
 pub mod error;
@@ -39,7 +41,11 @@ pub mod limits;
 pub mod limits_request;
 pub mod request;
 pub mod response;
+pub mod sale;
 mod status;
+pub mod ticket;
+pub mod tier;
+mod wire_type;
 
 pub use error::{DecodeError, FaultCode};
 pub use frame_kind::FrameKind;

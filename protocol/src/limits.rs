@@ -79,5 +79,30 @@ pub const SESSION_TIMEOUT_MS_MAX: u32 = 3_600_000;
 /// The longest delay before a failed delivery is repeated, in milliseconds: one day.
 pub const RETRY_DELAY_MS_MAX: u32 = 24 * 3600 * 1000;
 
+/// The longest name of a sale, in bytes.
+pub const SALE_NAME_MAX: usize = 32;
+
+/// The largest number of sales in a cluster.
+pub const SALES_MAX: usize = 4096;
+
+/// The largest number of sales in the reply to a list request.
+pub const SALES_PAGE_MAX: usize = 512;
+
+/// The largest number of products in a sale. A change of the sale publishes all of them again.
+pub const SALE_PRODUCTS_MAX: usize = 16_384;
+
+/// The largest number of products that one frame adds to sales or removes from them.
+pub const SALE_PRODUCTS_PER_FRAME_MAX: usize = 512;
+
+/// The largest number of ticket keys that a sale has at the same time.
+pub const SALE_KEYS_MAX: usize = 8;
+
+/// The largest number of tiers of a product.
+pub const PRODUCT_TIERS_MAX: usize = 16;
+
+/// The longest period of a rate limit, and the longest time in which its empty bucket fills, in
+/// milliseconds: one day.
+pub const RATE_PERIOD_MS_MAX: u32 = 24 * 3600 * 1000;
+
 const _: () = assert!(ITEMS_MAX <= u16::MAX as usize);
 const _: () = assert!((QUANTITY_MAX as u64) < STOCK_MAX);

@@ -9,6 +9,7 @@
 use zerocopy::little_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
+mod access;
 mod record;
 
 pub use self::record::{
@@ -346,12 +347,12 @@ impl Answer {
         self.b.get()
     }
 
-    /// The number of free units (for `Insufficient`).
+    /// The number of free units that the user may take (for `Insufficient`).
     pub fn free(&self) -> u64 {
         self.a.get()
     }
 
-    /// The number of held units (for `Insufficient`).
+    /// The number of units that are held, or set aside for other tiers (for `Insufficient`).
     pub fn held(&self) -> u64 {
         self.b.get()
     }
@@ -406,8 +407,8 @@ impl Answer {
         self.a.get()
     }
 
-    /// How long the client should wait before it tries again, in milliseconds (for `Busy` and
-    /// `Full`).
+    /// How long the client should wait before it tries again, in milliseconds (for `Busy`,
+    /// `Full` and `Limited`).
     pub fn retry_after_ms(&self) -> u32 {
         self.aux.get()
     }

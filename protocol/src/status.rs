@@ -60,9 +60,9 @@ byte_enum! {
         /// number of failed deliveries.
         Parked = 8,
 
-        /// There are fewer free units than requested. a = free units, b = held units, c = earliest
-        /// time at which a hold can end (ms, 0 = no units are held). Only committed reservations
-        /// are counted.
+        /// The user may take fewer units than requested. a = free units that the user may take, b =
+        /// units that are held, or set aside for other tiers, c = earliest time at which one of
+        /// these can return (ms, 0 = there are none). Only committed reservations are counted.
         Insufficient = 16,
         /// No units are free or held, and the product is sealed. This is final.
         SoldOut = 17,
@@ -75,7 +75,8 @@ byte_enum! {
         Closed = 20,
         /// The product does not exist.
         UnknownProduct = 21,
-        /// An earlier request has used the id with another product, user, quantity or kind.
+        /// An earlier request has used the id with another product, user, quantity or kind. Or the
+        /// sale has a key with this id and another secret.
         IdConflict = 22,
         /// No reservation has this id. c = as for `Tombstone`.
         UnknownReservation = 23,
@@ -108,6 +109,17 @@ byte_enum! {
         /// The product cannot be retired yet. a = held units, b = sequence of its last event, c =
         /// id of a consumer group that has not acknowledged this event, or 0.
         InUse = 35,
+        /// The user is banned. a = end of the ban (ms, 0 = never), b = its reason.
+        Banned = 36,
+        /// The request has no valid ticket. aux = the reason
+        /// ([`TicketFault`](crate::ticket::TicketFault)).
+        BadTicket = 37,
+        /// No sale has this name.
+        UnknownSale = 38,
+        /// The product belongs to another sale.
+        InOtherSale = 39,
+        /// The sale cannot be removed. a = number of its products that are not retired.
+        SaleInUse = 40,
 
         /// The request was not executed, and the answer says nothing about the stock. Try again.
         /// aux = retry after (ms).
@@ -121,6 +133,9 @@ byte_enum! {
         /// A consumer group lags too much, so no new reservations are accepted. The request was not
         /// executed. Try again.
         Queueing = 51,
+        /// A rate limit of the sale is reached, and the request was not executed. aux = time after
+        /// which a retry can succeed (ms), a = the limit ([`RateScope`](crate::sale::RateScope)).
+        Limited = 52,
     }
 }
 
@@ -128,7 +143,7 @@ impl Status {
     /// Whether the item has certainly changed nothing, and can succeed if the client sends it again
     /// with the same id.
     pub fn is_retryable(self) -> bool {
-        matches!(self, Self::Busy | Self::NotLeader | Self::Full | Self::Queueing)
+        matches!(self, Self::Busy | Self::NotLeader | Self::Full | Self::Queueing | Self::Limited)
     }
 }
 
@@ -141,8 +156,8 @@ byte_enum! {
         Held = 1,
         /// The units are sold.
         Confirmed = 2,
-        /// The units were returned, because a client cancelled the reservation, or because the
-        /// settings of a consumer group require it.
+        /// The units were returned, because a client cancelled the reservation, or because a ban or
+        /// the settings of a consumer group require it.
         Cancelled = 3,
         /// The hold expired, and the units were returned.
         Expired = 4,
@@ -210,5 +225,29 @@ byte_enum! {
         RecordsMax = 20,
         /// The retention time of outcomes. It can only be raised.
         RetentionMs = 21,
+        /// The name of a sale. It has the same form as the name of a group.
+        SaleName = 22,
+        /// The number of requests in the period of a rate limit.
+        RateRequests = 23,
+        /// The period of a rate limit.
+        RatePeriodMs = 24,
+        /// The burst of a rate limit. An empty bucket must fill within one day.
+        RateBurst = 25,
+        /// The secret of a key. It must not be all zero.
+        KeySecret = 26,
+        /// The number of keys that the sale would have.
+        SaleKeys = 27,
+        /// The number of products that the sale would have.
+        SaleProducts = 28,
+        /// The number of sales that the cluster would have.
+        Sales = 29,
+        /// The number of a tier. It must not be 0.
+        Tier = 30,
+        /// The number of tiers that the product would have.
+        ProductTiers = 31,
+        /// The end of the time for which units are set aside. It must not be 0.
+        SetAsideUntilMs = 32,
+        /// The end of a ban. It must be 0, or after ledger time.
+        BanUntilMs = 33,
     }
 }

@@ -209,6 +209,52 @@ mutants! {
     ChunkFailureIgnored = "chunk_failure_ignored";
     /// A node panics if retention drops missing events while the node fetches them.
     FetchIgnoresRetention = "fetch_ignores_retention";
+    /// Only the net threads check bans, so a request in flight passes a ban that precedes it.
+    LedgerIgnoresBans = "ledger_ignores_bans";
+    /// The retry of a banned user is refused, although its reservation exists.
+    BanHidesOutcome = "ban_hides_outcome";
+    /// The ledger ignores the end of a ban.
+    BanNeverEnds = "ban_never_ends";
+    /// Net threads still refuse a user after the ban was removed.
+    BanRemovalNotPublished = "ban_removal_not_published";
+    /// No sweep cancels the holds of a banned user.
+    BanKeepsHolds = "ban_keeps_holds";
+    /// A reservation can be confirmed although a ban cancels the holds of its user.
+    RevokedHoldConfirmed = "revoked_hold_confirmed";
+    /// The ledger does not refuse a retry without a valid ticket.
+    LedgerIgnoresTickets = "ledger_ignores_tickets";
+    /// A ticket with a wrong signature is accepted.
+    SignatureUnchecked = "signature_unchecked";
+    /// A ticket is accepted for another user.
+    TicketUserUnchecked = "ticket_user_unchecked";
+    /// A ticket for one reservation id is accepted with another id, so a copy buys again.
+    TicketReservationUnchecked = "ticket_reservation_unchecked";
+    /// A ticket is accepted after its latest use.
+    TicketNeverExpires = "ticket_never_expires";
+    /// A ticket with an unknown key is refused without a ReadIndex, although the key may exist.
+    UnknownKeyWithoutReadIndex = "unknown_key_without_read_index";
+    /// Adding a key removes the other keys, so tickets that were already issued are refused.
+    NewKeyReplacesOld = "new_key_replaces_old";
+    /// Net threads keep the old schedule, keys and rate limits after a sale has changed.
+    SaleChangeNotPublished = "sale_change_not_published";
+    /// A ban, a bad ticket or a rate limit is reported without a lookup of the id.
+    RejectionHidesOutcome = "rejection_hides_outcome";
+    /// Each net thread has its own bucket for a user, so more connections allow more requests.
+    RateLimitPerThread = "rate_limit_per_thread";
+    /// The rate limit for the whole sale is not enforced.
+    SaleRateIgnored = "sale_rate_ignored";
+    /// The ledger ignores the earlier opening of a tier.
+    TierOpensLate = "tier_opens_late";
+    /// The ledger applies the product's per-user limit instead of the tier's.
+    TierLimitIgnored = "tier_limit_ignored";
+    /// A reservation does not take its tier's own units first.
+    TierTakesPublicUnitsFirst = "tier_takes_public_units_first";
+    /// Set-aside units go to all users when their hold ends, although their time has not passed.
+    TierUnitsNotReturned = "tier_units_not_returned";
+    /// The ledger sells set-aside units to users of any tier.
+    SetAsideUnitsSoldToAll = "set_aside_units_sold_to_all";
+    /// A user gets `SoldOut` while set-aside units can still become available.
+    SoldOutWhileSetAside = "sold_out_while_set_aside";
 }
 
 #[cfg(feature = "failpoints")]

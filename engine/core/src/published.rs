@@ -1,12 +1,13 @@
 //! State that the replica publishes for the net threads: the gate of the current term, the applied
-//! index with its ledger time, the ReadIndex numbers, and two filters.
+//! index with its ledger time, the ReadIndex numbers, the bans, and two filters.
 //!
-//! Only the replica thread writes this state, except for the requests for a ReadIndex, which net
-//! threads write. After each apply, the replica writes in this order: the returned tokens of the
-//! gate, the changed product states, then [`PublishedState::applied`]. So a reader that has loaded
-//! `applied` = i sees the state of each product at index i or later. A product state contains the
-//! index j of its last change. If j < i, the product has not changed from j to i. So the state is
-//! valid at index max(i, j).
+//! Only the replica thread writes this state, except for the requests for a ReadIndex and the
+//! buckets of rate limits, which net threads write. After each apply, the replica writes in this
+//! order: the returned tokens of the gate, the changed bans and product states, then
+//! [`PublishedState::applied`]. So a reader that has loaded `applied` = i sees the state of each
+//! product at index i or later. A product state contains the index j of its last change. If j < i,
+//! the product has not changed from j to i. So the state is valid at index max(i, j). The same is
+//! true for a ban.
 //!
 //! Deliberately not here: the decisions that net threads make from this state.
 
@@ -19,7 +20,7 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, NodeId, ProductId, ReservationId, UserId};
 
 use crate::fault::{self, Mutant};
-use crate::gate::{AppliedCell, AppliedPosition, Gate, GrowingFilter};
+use crate::gate::{AppliedCell, AppliedPosition, BannedUsers, Gate, GrowingFilter, UserBuckets};
 use crate::hash_key::HashKey;
 use crate::join::{Join, in_sequence};
 use crate::ledger::Ledger;
@@ -66,6 +67,8 @@ pub struct PublishedState {
     pub read_indexes: ReadIndexes,
     /// Committed events, and the consumer groups that read them.
     pub stream: EventStream,
+    pub(crate) bans: BannedUsers,
+    pub(crate) user_buckets: UserBuckets,
     buyer_filter: GrowingFilter,
     id_filter: GrowingFilter,
     /// The ledger may have forgotten ids that were created before this time.
@@ -76,7 +79,8 @@ pub struct PublishedState {
 
 impl PublishedState {
     /// Creates the published state of `node`. Each filter has space for `capacity` keys before it
-    /// grows. `hash_key` is used by the filters and tables.
+    /// grows, and the rate limits have space for this many users. `hash_key` is used by the filters
+    /// and tables.
     pub fn new(node: NodeId, capacity: usize, hash_key: HashKey) -> Self {
         Self::with_recent_events(node, capacity, hash_key, RecentEvents::default())
     }
@@ -99,6 +103,8 @@ impl PublishedState {
             applied: AppliedCell::new(AppliedPosition::default()),
             read_indexes: ReadIndexes::default(),
             stream: EventStream::new(recent_events, hash_key),
+            bans: BannedUsers::new(hash_key),
+            user_buckets: UserBuckets::with_capacity(capacity),
             buyer_filter: GrowingFilter::with_capacity(capacity),
             id_filter: GrowingFilter::with_capacity(capacity),
             hash_key,

@@ -7,12 +7,15 @@
 
 use std::sync::Arc;
 
+use sluice_protocol::ban::{BanReply, ListBansItem};
 use sluice_protocol::consumer_response::{
     DeadLetterReply, DeliveryHeader, GroupReply, MemberReply,
 };
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::GroupName;
 use sluice_protocol::response::{ProductReply, ReservationReply};
+use sluice_protocol::sale::{SalePageItem, SaleReply};
+use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, FrameKind, ProductId, ReservationId};
 use zerocopy::{FromZeros, IntoBytes};
 
@@ -64,6 +67,14 @@ pub enum ReplicaOperation {
         /// The maximum number of dead letters to return.
         limit: usize,
     },
+    /// Reads a page of sales.
+    ListSales(SalePageItem),
+    /// Reads a page of the products of a sale.
+    ListSaleProducts(SalePageItem),
+    /// Reads the tiers of a product.
+    ListTiers(ProductId),
+    /// Reads a page of bans.
+    ListBans(ListBansItem),
 }
 
 /// The results of a request: one for each item, or as many as a page contains.
@@ -81,6 +92,12 @@ pub enum ReplyItems {
     Members(Vec<MemberReply>),
     /// One entry per dead letter.
     DeadLetters(Vec<DeadLetterReply>),
+    /// One entry per sale.
+    Sales(Vec<SaleReply>),
+    /// One entry per tier.
+    Tiers(Vec<TierReply>),
+    /// One entry per ban.
+    Bans(Vec<BanReply>),
     /// The header of a fetch reply, and the events that follow it.
     Delivery(DeliveryHeader, Vec<EventRecord>),
 }
@@ -94,7 +111,7 @@ impl ReplyItems {
             FrameKind::QueryReservation => {
                 Self::Reservations(answers.map(|answer| (answer, None).into()).collect())
             }
-            FrameKind::QueryProduct | FrameKind::ListProducts => {
+            FrameKind::QueryProduct | FrameKind::ListProducts | FrameKind::ListSaleProducts => {
                 Self::Products(answers.map(|answer| (answer, None).into()).collect())
             }
             FrameKind::ListGroups => {
@@ -108,6 +125,15 @@ impl ReplyItems {
                 Self::DeadLetters(
                     answers.map(|answer| DeadLetterReply::new(answer, no_event, 0, 0, 0)).collect(),
                 )
+            }
+            FrameKind::ListSales => {
+                Self::Sales(answers.map(|answer| SaleReply::new(answer, None)).collect())
+            }
+            FrameKind::ListTiers => {
+                Self::Tiers(answers.map(|answer| TierReply::new(answer, None)).collect())
+            }
+            FrameKind::ListBans => {
+                Self::Bans(answers.map(|answer| BanReply::new(answer, None)).collect())
             }
             FrameKind::Fetch => {
                 let answer = answers.next().expect("a fetch has one answer");
@@ -125,6 +151,9 @@ impl ReplyItems {
             Self::Products(items) => items.len(),
             Self::Groups(items) => items.len(),
             Self::Members(items) => items.len(),
+            Self::Sales(items) => items.len(),
+            Self::Tiers(items) => items.len(),
+            Self::Bans(items) => items.len(),
             Self::DeadLetters(items) => items.len(),
             Self::Delivery(_, events) => 1 + events.len(),
         }
@@ -143,6 +172,9 @@ impl ReplyItems {
             Self::Products(items) => out.extend_from_slice(items.as_bytes()),
             Self::Groups(items) => out.extend_from_slice(items.as_bytes()),
             Self::Members(items) => out.extend_from_slice(items.as_bytes()),
+            Self::Sales(items) => out.extend_from_slice(items.as_bytes()),
+            Self::Tiers(items) => out.extend_from_slice(items.as_bytes()),
+            Self::Bans(items) => out.extend_from_slice(items.as_bytes()),
             Self::DeadLetters(items) => out.extend_from_slice(items.as_bytes()),
             Self::Delivery(header, events) => {
                 out.extend_from_slice(header.as_bytes());
@@ -159,6 +191,9 @@ impl ReplyItems {
             Self::Products(items) => items.iter().for_each(|item| visit(&[item.answer])),
             Self::Groups(items) => items.iter().for_each(|item| visit(&[item.answer])),
             Self::Members(items) => items.iter().for_each(|item| visit(&[item.answer])),
+            Self::Sales(items) => items.iter().for_each(|item| visit(&[item.answer])),
+            Self::Tiers(items) => items.iter().for_each(|item| visit(&[item.answer])),
+            Self::Bans(items) => items.iter().for_each(|item| visit(&[item.answer])),
             Self::DeadLetters(items) => items.iter().for_each(|item| visit(&[item.answer])),
             Self::Delivery(header, _) => visit(&[header.answer]),
         }
@@ -186,6 +221,9 @@ pub struct ReplicaRequest {
     pub has_tokens: Vec<bool>,
     /// The gate that the tokens were taken from. They can only be returned there.
     pub gate: Option<Arc<Gate>>,
+    /// Items of a ledger check that have reached a rate limit, in order, each with its `Limited`
+    /// answer. They get this answer unless their id has an outcome.
+    pub limited: Vec<(u16, Answer)>,
     /// Items that the replica refused after a check of the ledger, and their answers. They are no
     /// longer in `item_indexes`. The other items are proposed to the log. All of them return
     /// together, because the frontend expects each request back exactly once.
@@ -206,7 +244,11 @@ impl ReplicaRequest {
             ReplicaOperation::ListProducts { .. }
             | ReplicaOperation::ListGroups(_)
             | ReplicaOperation::ListMembers(_)
-            | ReplicaOperation::ListDeadLetters { .. } => 1,
+            | ReplicaOperation::ListDeadLetters { .. }
+            | ReplicaOperation::ListSales(_)
+            | ReplicaOperation::ListSaleProducts(_)
+            | ReplicaOperation::ListTiers(_)
+            | ReplicaOperation::ListBans(_) => 1,
         }
     }
 

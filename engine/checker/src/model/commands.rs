@@ -4,7 +4,9 @@ use sluice_core::ledger::command::{
     ArchivedCommandBatch, ArchivedEntryPayload, ArchivedPutProductCommand,
     ArchivedStockChangeCommand,
 };
-use sluice_core::ledger::command::{PutProductCommand, ReserveCommand, StockChangeCommand};
+use sluice_core::ledger::command::{
+    PutProductCommand, ReserveCommand, StockChangeCommand, TicketVerdict,
+};
 use sluice_protocol::Answer;
 use sluice_protocol::request::PUT_MUST_EXIST;
 
@@ -97,6 +99,12 @@ pub(super) fn commands(entry: &ArchivedEntryPayload) -> Vec<ModelCommand> {
                 let limits = [item.records_max.to_native(), item.retention_ms.to_native()];
                 ModelCommand::Sale(LogCommand::new(CommandKind::RaiseLimits, 0, limits))
             })),
+            ArchivedCommandBatch::Sales(_)
+            | ArchivedCommandBatch::PutTier(_)
+            | ArchivedCommandBatch::AddBan(_)
+            | ArchivedCommandBatch::RemoveBan(_) => {
+                unreachable!("no checked run uses sales or bans yet")
+            }
             ArchivedCommandBatch::ConsumerGroups(items) => {
                 commands.extend(
                     items.iter().map(|item| ModelCommand::Group(GroupOperation::from(item))),
@@ -147,6 +155,7 @@ impl ModelApplier<'_> {
                 product: first,
                 user: second,
                 quantity: to_u32(third),
+                ticket: TicketVerdict::Absent,
             }),
             CommandKind::Confirm => self.confirm(id),
             CommandKind::Cancel => self.cancel(id, to_u32(first)),

@@ -5,6 +5,7 @@ use proptest::prelude::*;
 use sluice_checker::model::Timeline;
 use sluice_core::ledger::command::{
     CancelCommand, CommandBatch, PutProductCommand, ReserveCommand, StockChangeCommand,
+    TicketVerdict,
 };
 use sluice_core::ledger::settings::LedgerSettings;
 
@@ -23,8 +24,9 @@ fn quantity() -> impl Strategy<Value = u32> {
 }
 
 fn reserve() -> impl Strategy<Value = ReserveCommand> {
-    (id(), product(), 0_u64..3, quantity())
-        .prop_map(|(id, product, user, quantity)| ReserveCommand { id, product, user, quantity })
+    (id(), product(), 0_u64..3, quantity()).prop_map(|(id, product, user, quantity)| {
+        ReserveCommand { id, product, user, quantity, ticket: TicketVerdict::Absent }
+    })
 }
 
 fn change() -> impl Strategy<Value = StockChangeCommand> {

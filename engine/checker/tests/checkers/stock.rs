@@ -7,7 +7,7 @@ use sluice_checker::checkers::limits::LimitChecker;
 use sluice_checker::checkers::oversell::OversellChecker;
 use sluice_checker::checkers::time::TimeChecker;
 use sluice_checker::history::{RecordedCall, RecordedReply, RecordedRequest};
-use sluice_core::ledger::command::{CommandBatch, ReserveCommand};
+use sluice_core::ledger::command::{CommandBatch, ReserveCommand, TicketVerdict};
 use sluice_protocol::request::{ProductTerms, PutProductItem, ReservationIdItem};
 use sluice_protocol::response::{LedgerPosition, ProductView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState};
@@ -204,7 +204,13 @@ fn the_model_has_the_sweep_limits_of_the_ledger() {
         timeline.compare_ledger(&log.ledger).unwrap();
         answers
     };
-    let hold = |id: u128, quantity| ReserveCommand { id, product: 1, user: 7, quantity };
+    let hold = |id: u128, quantity| ReserveCommand {
+        id,
+        product: 1,
+        user: 7,
+        quantity,
+        ticket: TicketVerdict::Absent,
+    };
     let terms =
         PutProductItem::new(ProductId(1), Some(10_000), ProductTerms { hold_ms: 1000, ..TERMS });
     apply(&mut log, vec![command_batch(&RecordedRequest::PutProduct(terms))]);

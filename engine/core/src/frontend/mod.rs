@@ -4,6 +4,7 @@
 //!
 //! - `reserve_requests`: takes reserve requests, and defers those that cannot be decided yet
 //! - `reserve_decision`: decides one reserve request
+//! - `access`: checks its ticket, the ban of its user, and the rate limits
 //! - `event_fetches`: fetches that wait for events
 //! - `pending_frames`: frames that wait for answers
 //! - `operations`: translates a frame into an operation for the replica
@@ -28,6 +29,7 @@
 //! The frontend relies on the published state and the gate in it. Deliberately not here: sockets,
 //! queues, threads.
 
+mod access;
 pub mod buffer_budget;
 mod event_fetches;
 pub mod fair_queue;
@@ -51,7 +53,7 @@ pub use self::event_fetches::{
 use self::pending_frames::PendingFrame;
 pub use self::pending_frames::{FrameReply, ReplyTarget};
 use self::reserve_requests::DeferredRequest;
-use crate::gate::{Gate, ProductGate};
+use crate::gate::{Gate, ProductGate, ProductRules};
 use crate::published::PublishedState;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin};
 use crate::session::RequestItems;
@@ -120,6 +122,8 @@ pub struct Frontend {
     /// The product gate that was used last. Consecutive requests for a popular product find it
     /// without a hash lookup.
     last_product_gate: Option<(ProductId, Arc<ProductGate>)>,
+    /// The sale and the tiers of that product, as they were last read.
+    last_rules: Option<Arc<ProductRules>>,
     /// The gate of the current Raft term. `None` while the gate is shut: this node does not lead,
     /// or it leads but cannot admit requests.
     gate: Option<Arc<Gate>>,
@@ -144,6 +148,7 @@ impl Frontend {
             items_in_flight: 0,
             counts: FrontendCounts::default(),
             last_product_gate: None,
+            last_rules: None,
             gate: None,
             serial: 0,
         }
@@ -183,6 +188,9 @@ impl Frontend {
         let deadline_ms = now.mono_ms + u64::from(self.budget_ms(budget_ms));
         match request {
             RequestItems::Reserve(items) => self.submit_reserves(target, items, deadline_ms, now),
+            RequestItems::ReserveWithTicket(items) => {
+                self.submit_reserves(target, items, deadline_ms, now)
+            }
             RequestItems::Fetch(item) => self.submit_fetch(target, item, now),
             RequestItems::QueryStream(item) => self.answer_stream_query(target, item, deadline_ms),
             RequestItems::QueryQueuePositions(items) => self.answer_queue_positions(target, items),
@@ -361,6 +369,7 @@ impl Frontend {
             item_indexes: Vec::new(),
             has_tokens: Vec::new(),
             gate: None,
+            limited: Vec::new(),
             answered_early: Vec::new(),
             reply_items: ReplyItems::default(),
         });

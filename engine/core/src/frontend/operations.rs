@@ -4,7 +4,8 @@
 use sluice_protocol::request::{ReservationIdItem, StockChangeItem};
 
 use crate::ledger::command::{
-    CancelCommand, CommandBatch, ConsumerGroupCommand, PutProductCommand, StockChangeCommand,
+    CancelCommand, CommandBatch, ConsumerGroupCommand, PutProductCommand, SaleCommand,
+    StockChangeCommand,
 };
 use crate::request::ReplicaOperation;
 use crate::session::RequestItems;
@@ -12,7 +13,9 @@ use crate::session::RequestItems;
 /// Converts a whole frame to one operation.
 pub(super) fn to_operation(request: RequestItems<'_>) -> ReplicaOperation {
     match request {
-        RequestItems::Reserve(_) => unreachable!("each reserve is decided separately"),
+        RequestItems::Reserve(_) | RequestItems::ReserveWithTicket(_) => {
+            unreachable!("each reserve is decided separately")
+        }
         RequestItems::Confirm(items) => {
             ReplicaOperation::Commands(CommandBatch::Confirm(reservation_ids(items)))
         }
@@ -71,10 +74,44 @@ pub(super) fn to_operation(request: RequestItems<'_>) -> ReplicaOperation {
         RequestItems::DropDeadLetters(items) => {
             group_operation(items.iter().map(ConsumerGroupCommand::drop_dead_letter))
         }
-        RequestItems::Fetch(_)
-        | RequestItems::QueryStream(_)
-        | RequestItems::QueryQueuePositions(_) => unreachable!("net threads answer these requests"),
+        request => access_operation(request),
     }
+}
+
+/// Converts a frame about sales, tiers or bans.
+fn access_operation(request: RequestItems<'_>) -> ReplicaOperation {
+    match request {
+        RequestItems::PutSale(item) => sale_operation([SaleCommand::Put(*item)]),
+        RequestItems::OpenSale(name) => sale_operation([SaleCommand::Open(*name)]),
+        RequestItems::CloseSale(name) => sale_operation([SaleCommand::Close(*name)]),
+        RequestItems::RemoveSale(name) => sale_operation([SaleCommand::Remove(*name)]),
+        RequestItems::AddSaleProduct(items) => {
+            sale_operation(items.iter().copied().map(SaleCommand::AddProduct))
+        }
+        RequestItems::RemoveSaleProduct(items) => {
+            sale_operation(items.iter().copied().map(SaleCommand::RemoveProduct))
+        }
+        RequestItems::AddSaleKey(item) => sale_operation([SaleCommand::AddKey(*item)]),
+        RequestItems::RemoveSaleKey(item) => sale_operation([SaleCommand::RemoveKey(*item)]),
+        RequestItems::PutTier(items) => {
+            ReplicaOperation::Commands(CommandBatch::PutTier(items.to_vec()))
+        }
+        RequestItems::AddBan(items) => {
+            ReplicaOperation::Commands(CommandBatch::AddBan(items.to_vec()))
+        }
+        RequestItems::RemoveBan(items) => ReplicaOperation::Commands(CommandBatch::RemoveBan(
+            items.iter().map(|item| item.user().0).collect(),
+        )),
+        RequestItems::ListSales(item) => ReplicaOperation::ListSales(*item),
+        RequestItems::ListSaleProducts(item) => ReplicaOperation::ListSaleProducts(*item),
+        RequestItems::ListTiers(item) => ReplicaOperation::ListTiers(item.product()),
+        RequestItems::ListBans(item) => ReplicaOperation::ListBans(*item),
+        other => unreachable!("net threads answer {other:?}"),
+    }
+}
+
+fn sale_operation(commands: impl IntoIterator<Item = SaleCommand>) -> ReplicaOperation {
+    ReplicaOperation::Commands(CommandBatch::Sales(commands.into_iter().collect()))
 }
 
 fn group_operation(commands: impl IntoIterator<Item = ConsumerGroupCommand>) -> ReplicaOperation {

@@ -5,14 +5,23 @@
 //! published applied index (`applied`) before this module reads the product's state. In a cluster
 //! with other voters, a ReadIndex that started after the request's arrival must also have
 //! completed. The gate alone never refuses a request.
+//!
+//! No check hides an outcome. A rejection is sent only if the filter of known ids excludes the id.
+//! A retry is never refused here, because an earlier attempt may still be in flight. It can only be
+//! `Limited`, which is not a final answer.
+
+use std::sync::Arc;
 
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::{LedgerPosition, RefusedField};
+use sluice_protocol::ticket::{Ticket, TicketFault};
 use sluice_protocol::{Answer, Status, limits};
 
+use super::access::{AccessCheck, AccessRejection, ReserveAttempt};
 use crate::fault::{self, Mutant};
-use crate::gate::ProductGate;
-use crate::ledger::command::ReserveCommand;
+use crate::gate::{ProductGate, ProductRules, Tokens};
+use crate::ledger::ProductState;
+use crate::ledger::command::{ReserveCommand, TicketVerdict};
 use crate::published::PublishedState;
 use crate::time::Moment;
 
@@ -21,12 +30,15 @@ use crate::time::Moment;
 pub(super) enum ReserveDecision {
     /// The gate has granted tokens for the units. The request is proposed to the log.
     Admit,
-    /// The request is proposed to the log without tokens, because it is a retry and the gate had
-    /// too few tokens. Only the log may decide a retry.
+    /// The request is proposed to the log without tokens, because only the log may decide it. It is
+    /// a retry, or its ticket has just expired.
     Propose,
     /// The user may have reached the limit, or the id may be known. The replica checks this in the
     /// ledger, and then refuses or proposes the request.
     CheckLedger,
+    /// A rate limit is reached, but the id may be known. The replica looks the id up. If it has no
+    /// outcome, the request gets this answer.
+    CheckOutcome(Answer),
     /// The request is refused with this answer.
     Refuse(Answer),
     /// The request cannot be decided yet. There are three possible reasons: other requests in
@@ -51,92 +63,208 @@ pub(super) fn invalid_field_answer(item: &ReserveCommand, at: LedgerPosition) ->
     None
 }
 
-/// Decides a first attempt. The caller must have loaded `applied` before this call. `is_confirmed`
-/// says whether the ReadIndex has completed. Only then may the request be refused.
-pub(super) fn decide_first_attempt(
-    published: &PublishedState,
-    product_gate: Option<&ProductGate>,
-    item: &ReserveCommand,
-    stripe: usize,
-    applied: LedgerPosition,
-    is_confirmed: bool,
-    now: Moment,
-) -> ReserveDecision {
-    let decision = decide_from_published(published, product_gate, item, stripe, applied, now);
-    match decision {
-        ReserveDecision::Refuse(_) if !is_confirmed => ReserveDecision::Defer,
+/// What the decisions about the requests of one frame have in common.
+pub(super) struct DecisionContext<'a> {
+    pub(super) published: &'a PublishedState,
+    /// The stripe of the gate's tokens that belongs to this thread.
+    pub(super) stripe: usize,
+    /// The applied position. The caller must have loaded it before the decision.
+    pub(super) applied: LedgerPosition,
+    /// Whether the ReadIndex has completed. Only then may the request be refused.
+    pub(super) is_confirmed: bool,
+    pub(super) now: Moment,
+}
+
+impl DecisionContext<'_> {
+    /// Decides one request. `rules` keeps the rules of the product for the next call. It must be
+    /// `None` if the previous call had another product.
+    #[inline]
+    pub(super) fn decide(
+        &self,
+        product_gate: Option<&ProductGate>,
+        rules: &mut Option<Arc<ProductRules>>,
+        attempt: &mut ReserveAttempt,
+        ticket: Option<&Ticket>,
+    ) -> ReserveDecision {
+        let Some(product_gate) = product_gate else {
+            let unknown = Answer::status_only(self.applied, Status::UnknownProduct);
+            let access = self.access_check(None, ticket, self.applied);
+            return self.reject(AccessRejection::Refusal(unknown), &access, attempt);
+        };
+        let published = product_gate.state.read_with_rules(rules);
+        let at = LedgerPosition {
+            index: self.applied.index.max(published.index),
+            time_ms: self.applied.time_ms.max(published.time_ms),
+        };
+        let access = self.access_check(rules.as_deref(), ticket, at);
+        if let Err(rejection) = access.check_user(attempt) {
+            return self.reject(rejection, &access, attempt);
+        }
+        let mut state = published.to_product_state(attempt.command.product.into());
+        if let Some(rules) = rules.as_deref() {
+            state = state.for_tier(&rules.tiers, attempt.command.ticket.tier(), at.time_ms);
+        }
+        if !attempt.is_retry
+            && let Some(decision) = self.check_product(&state, &access, &attempt.command)
+        {
+            return decision;
+        }
+        if let Err(rejection) = access.take_sale_token(attempt) {
+            return self.reject(rejection, &access, attempt);
+        }
+        self.admit(&product_gate.tokens, &state, published.free - state.free, attempt, at)
+    }
+
+    #[inline]
+    fn access_check<'a>(
+        &'a self,
+        rules: Option<&'a ProductRules>,
+        ticket: Option<&'a Ticket>,
+        at: LedgerPosition,
+    ) -> AccessCheck<'a> {
+        AccessCheck {
+            published: self.published,
+            sale: rules.and_then(|rules| rules.sale.as_deref()),
+            ticket,
+            applied: self.applied,
+            at,
+            clock_ms: self.published.ledger_clock_ms(self.now).max(at.time_ms),
+            mono_ms: self.now.mono_ms,
+            thread: self.stripe,
+        }
+    }
+
+    /// Checks the opening times, the free units and the quantity of a first attempt. Returns `None`
+    /// if the request may get its units.
+    #[inline]
+    fn check_product(
+        &self,
+        state: &ProductState,
+        access: &AccessCheck<'_>,
+        command: &ReserveCommand,
+    ) -> Option<ReserveDecision> {
+        let (at, limit) = (access.at, state.per_user_limit);
+        if let Some(answer) = state.window_answer(at, access.clock_ms) {
+            return Some(self.refuse(answer, command));
+        }
+        if !state.has_free(u64::from(command.quantity)) {
+            // The units of an expired hold are available, but `free` does not contain them until
+            // the sweep has ended the hold. So the request is not refused while there are such
+            // holds.
+            return Some(match state.has_no_due_holds(at.time_ms) {
+                true => self.refuse(state.shortage_answer(at), command),
+                false => ReserveDecision::Defer,
+            });
+        }
+        // The request exceeds the limit for any user. It is refused here, so that it does not hold
+        // tokens until the ledger refuses it.
+        let is_over_limit = limit != 0 && command.quantity > limit && !self.may_have_units(command);
+        is_over_limit.then(|| self.refuse(Answer::limit_reached(at, limit, 0), command))
+    }
+
+    /// Takes the gate's tokens for a request that has passed all checks. `set_aside` is the number
+    /// of free units that the user must leave for other tiers.
+    #[inline]
+    fn admit(
+        &self,
+        tokens: &Tokens,
+        state: &ProductState,
+        set_aside: u64,
+        attempt: &ReserveAttempt,
+        at: LedgerPosition,
+    ) -> ReserveDecision {
+        let command = &attempt.command;
+        if !attempt.is_retry && state.per_user_limit != 0 && self.may_have_units(command) {
+            return ReserveDecision::CheckLedger;
+        }
+        // The gate has tokens for set-aside units too. They must stay there, or the ledger would
+        // refuse as many requests as there are such units.
+        let leaves_enough =
+            set_aside == 0 || tokens.available() >= set_aside + u64::from(command.quantity);
+        if leaves_enough && tokens.try_take(self.stripe, command.quantity) {
+            ReserveDecision::Admit
+        } else if attempt.is_retry {
+            ReserveDecision::Propose
+        } else if fault::is_on(Mutant::GateRefuses) {
+            self.refuse(state.shortage_answer(at), command)
+        } else {
+            ReserveDecision::Defer
+        }
+    }
+
+    /// The decision about a first attempt that the published state does not allow.
+    #[inline]
+    fn refuse(&self, answer: Answer, command: &ReserveCommand) -> ReserveDecision {
         // The filter of known ids is read after the product's state. So it contains every id that
         // has taken units in that state. Only the ledger knows whether the id really has an
         // outcome. So the replica looks the id up. Proposing the request instead would be correct
         // but expensive: an overfull filter matches every id, so every refusal would be written to
         // the log and stored.
-        ReserveDecision::Refuse(_) if published.may_contain_id(item.id.into()) => {
-            ReserveDecision::CheckLedger
-        }
-        decision => decision,
-    }
-}
-
-fn decide_from_published(
-    published: &PublishedState,
-    product_gate: Option<&ProductGate>,
-    item: &ReserveCommand,
-    stripe: usize,
-    applied: LedgerPosition,
-    now: Moment,
-) -> ReserveDecision {
-    let Some(product_gate) = product_gate else {
-        return ReserveDecision::Refuse(Answer::status_only(applied, Status::UnknownProduct));
-    };
-    let published_product = product_gate.state.read();
-    let at = LedgerPosition {
-        index: applied.index.max(published_product.index),
-        time_ms: applied.time_ms.max(published_product.time_ms),
-    };
-    let product_state = published_product.to_product_state(item.product.into());
-    if let Some(answer) = product_state.window_answer(at, published.ledger_clock_ms(now)) {
-        return ReserveDecision::Refuse(answer);
-    }
-    if !product_state.has_free(u64::from(item.quantity)) {
-        // The units of an expired hold are available, but `free` does not contain them until the
-        // sweep has ended the hold. So the request is not refused while there are such holds.
-        let is_certain = product_state.has_no_due_holds(at.time_ms);
-        return if is_certain {
-            ReserveDecision::Refuse(product_state.shortage_answer(at))
-        } else {
+        if !self.is_confirmed {
             ReserveDecision::Defer
+        } else if self.published.may_contain_id(command.id.into()) {
+            ReserveDecision::CheckLedger
+        } else {
+            ReserveDecision::Refuse(answer)
+        }
+    }
+
+    /// The decision about a request that may not proceed. It waits for the ReadIndex in every case,
+    /// because the product, the key or the removal of a ban may be newer than the published state.
+    fn reject(
+        &self,
+        rejection: AccessRejection,
+        access: &AccessCheck<'_>,
+        attempt: &mut ReserveAttempt,
+    ) -> ReserveDecision {
+        let decision = match rejection {
+            AccessRejection::Refusal(answer) | AccessRejection::Limited(answer)
+                if self.is_rejected_too_early(&answer) =>
+            {
+                ReserveDecision::Refuse(answer)
+            }
+            _ if !self.is_confirmed => ReserveDecision::Defer,
+            AccessRejection::Limited(answer) => match self.refuse(answer, &attempt.command) {
+                ReserveDecision::CheckLedger => ReserveDecision::CheckOutcome(answer),
+                decision => decision,
+            },
+            AccessRejection::Refusal(answer) if !attempt.is_retry => {
+                self.refuse(answer, &attempt.command)
+            }
+            AccessRejection::Refusal(_) | AccessRejection::JustExpired => ReserveDecision::Propose,
         };
-    }
-    if product_state.per_user_limit != 0 {
-        if published.may_contain_buyer(item.product.into(), item.user.into()) {
-            return ReserveDecision::CheckLedger;
+        if !matches!(decision, ReserveDecision::Refuse(_) | ReserveDecision::Defer) {
+            access.record_verdict(attempt);
         }
-        // The request exceeds the limit for any user. It is refused here, so that it does not hold
-        // tokens until the ledger refuses it.
-        if item.quantity > product_state.per_user_limit {
-            return ReserveDecision::Refuse(Answer::limit_reached(
-                at,
-                product_state.per_user_limit,
-                0,
-            ));
+        decision
+    }
+
+    /// Whether a mutant sends this rejection without the ReadIndex or the lookup of the id.
+    #[inline]
+    fn is_rejected_too_early(&self, answer: &Answer) -> bool {
+        let is_unknown_key = answer.status() == Some(Status::BadTicket)
+            && answer.ticket_fault() == Some(TicketFault::UnknownKey);
+        match self.is_confirmed {
+            true => fault::is_on(Mutant::RejectionHidesOutcome),
+            false => fault::is_on(Mutant::UnknownKeyWithoutReadIndex) && is_unknown_key,
         }
     }
-    if product_gate.tokens.try_take(stripe, item.quantity) {
-        return ReserveDecision::Admit;
-    }
-    if fault::is_on(Mutant::GateRefuses) {
-        ReserveDecision::Refuse(product_state.shortage_answer(at))
-    } else {
-        ReserveDecision::Defer
+
+    #[inline]
+    fn may_have_units(&self, command: &ReserveCommand) -> bool {
+        self.published.may_contain_buyer(command.product.into(), command.user.into())
     }
 }
 
-/// Converts a request item to a command.
-pub(super) fn to_command(item: &ReserveItem) -> ReserveCommand {
-    ReserveCommand {
+/// Converts a request item.
+#[inline]
+pub(super) fn to_attempt(item: &ReserveItem) -> ReserveAttempt {
+    let command = ReserveCommand {
         id: item.id().0,
         product: item.product().0,
         user: item.user().0,
         quantity: item.quantity(),
-    }
+        ticket: TicketVerdict::Absent,
+    };
+    ReserveAttempt::new(command, item.attempt > 0 && !fault::is_on(Mutant::RetryAnsweredWithoutLog))
 }

@@ -5,14 +5,15 @@
 
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 use sluice_protocol::{Answer, ProductId};
 
+use super::access::ReserveAttempt;
 use super::pending_frames::PendingFrame;
-use super::reserve_decision::{self, ReserveDecision};
+use super::reserve_decision::{self, DecisionContext, ReserveDecision};
 use super::routing::RoutedRequests;
 use super::{BUSY_RETRY_MS, Frontend, ReplyTarget};
-use crate::fault::{self, Mutant};
-use crate::ledger::command::{CommandBatch, ReserveCommand};
+use crate::ledger::command::CommandBatch;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin};
 use crate::time::Moment;
 
@@ -20,12 +21,31 @@ use crate::time::Moment;
 /// `n + PREFETCH_DISTANCE`.
 const PREFETCH_DISTANCE: usize = 6;
 
+/// An item of a frame that reserves units.
+pub(super) trait ReserveRequest {
+    /// The request, and its ticket if it has one.
+    fn parts(&self) -> (&ReserveItem, Option<&Ticket>);
+}
+
+impl ReserveRequest for ReserveItem {
+    fn parts(&self) -> (&ReserveItem, Option<&Ticket>) {
+        (self, None)
+    }
+}
+
+impl ReserveRequest for TicketReserveItem {
+    fn parts(&self) -> (&ReserveItem, Option<&Ticket>) {
+        (&self.reserve, Some(&self.ticket))
+    }
+}
+
 /// A reserve request that will be decided again later.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct DeferredRequest {
     frame: u32,
     item_index: u16,
-    item: ReserveCommand,
+    attempt: ReserveAttempt,
+    ticket: Option<Box<Ticket>>,
     /// The number of the ReadIndex that must be confirmed before this request can be refused. The
     /// number is valid only in the Raft term `term`.
     read_index: u64,
@@ -71,10 +91,12 @@ impl Frontend {
                 continue;
             }
             let is_confirmed = deferred.read_index <= confirmed;
-            match self.decide(&deferred.item, 0, applied, is_confirmed, now) {
+            let ticket = deferred.ticket.as_deref();
+            match self.decide(&mut deferred.attempt, ticket, applied, is_confirmed, now) {
                 ReserveDecision::Defer => self.deferred.push_back(deferred),
                 decision => {
-                    if let Some(answer) = routed.route(decision, deferred.item, deferred.item_index)
+                    if let Some(answer) =
+                        routed.route(decision, deferred.attempt.command, deferred.item_index)
                     {
                         self.counts.refused += 1;
                         self.pending_frames[deferred.frame as usize]
@@ -92,7 +114,7 @@ impl Frontend {
     pub(super) fn submit_reserves(
         &mut self,
         target: ReplyTarget,
-        items: &[ReserveItem],
+        items: &[impl ReserveRequest],
         deadline_ms: u64,
         now: Moment,
     ) {
@@ -108,10 +130,11 @@ impl Frontend {
         let key = self.pending_frames.vacant_key() as u32;
         let mut routed = RoutedRequests { frame: Some(key), ..RoutedRequests::default() };
         for (item_index, item) in items.iter().enumerate() {
-            let (item_index, command) = (item_index as u16, reserve_decision::to_command(item));
-            let decision = self.decide(&command, item.attempt, applied, is_confirmed, now);
+            let (item_index, (item, ticket)) = (item_index as u16, item.parts());
+            let mut attempt = reserve_decision::to_attempt(item);
+            let decision = self.decide(&mut attempt, ticket, applied, is_confirmed, now);
             if let Some(later) = items.get(usize::from(item_index) + PREFETCH_DISTANCE) {
-                self.prefetch_filter(later, decision);
+                self.prefetch_filter(later.parts().0, decision);
             }
             match decision {
                 ReserveDecision::Defer if self.deferred.len() < self.limits.deferred_max => {
@@ -119,14 +142,15 @@ impl Frontend {
                     self.deferred.push_back(DeferredRequest {
                         frame: key,
                         item_index,
-                        item: command,
+                        attempt,
+                        ticket: ticket.copied().map(Box::new),
                         read_index,
                         term,
                     });
                 }
                 ReserveDecision::Defer => frame.set_answer(item_index, Answer::busy(BUSY_RETRY_MS)),
                 decision => {
-                    if let Some(answer) = routed.route(decision, command, item_index) {
+                    if let Some(answer) = routed.route(decision, attempt.command, item_index) {
                         self.counts.refused += 1;
                         frame.set_answer(item_index, answer);
                     }
@@ -155,41 +179,30 @@ impl Frontend {
         }
     }
 
+    #[inline]
     fn decide(
         &mut self,
-        item: &ReserveCommand,
-        attempt: u8,
+        attempt: &mut ReserveAttempt,
+        ticket: Option<&Ticket>,
         applied: LedgerPosition,
         is_confirmed: bool,
         now: Moment,
     ) -> ReserveDecision {
-        if let Some(answer) = reserve_decision::invalid_field_answer(item, applied) {
+        if let Some(answer) = reserve_decision::invalid_field_answer(&attempt.command, applied) {
             return ReserveDecision::Refuse(answer);
         }
-        let stripe = usize::from(self.thread);
-        let product = ProductId(item.product);
+        let product = ProductId(attempt.command.product);
         let is_cached = matches!(&self.last_product_gate, Some((last, _)) if *last == product);
         if !is_cached {
             let product_gate = self.gate.as_ref().and_then(|gate| gate.product_gate(product));
             self.last_product_gate = product_gate.map(|product_gate| (product, product_gate));
+            self.last_rules = None;
         }
         let product_gate = self.last_product_gate.as_ref().map(|(_, product_gate)| &**product_gate);
-        if attempt > 0 && !fault::is_on(Mutant::RetryAnsweredWithoutLog) {
-            // A retry takes tokens if the gate has enough. It is proposed with or without them,
-            // because only the log may decide a retry.
-            let has_tokens = product_gate
-                .is_some_and(|product_gate| product_gate.tokens.try_take(stripe, item.quantity));
-            return if has_tokens { ReserveDecision::Admit } else { ReserveDecision::Propose };
-        }
-        reserve_decision::decide_first_attempt(
-            &self.published,
-            product_gate,
-            item,
-            stripe,
-            applied,
-            is_confirmed,
-            now,
-        )
+        let stripe = usize::from(self.thread);
+        let context =
+            DecisionContext { published: &self.published, stripe, applied, is_confirmed, now };
+        context.decide(product_gate, &mut self.last_rules, attempt, ticket)
     }
 
     /// Sends the requests in `routed` to the replica, and prepares `routed` for the requests of
@@ -222,6 +235,7 @@ impl Frontend {
                 item_indexes: std::mem::take(item_indexes),
                 has_tokens: std::mem::take(has_tokens),
                 gate: self.gate.clone(),
+                limited: if needs_check { std::mem::take(&mut routed.limited) } else { Vec::new() },
                 answered_early: Vec::new(),
                 reply_items: ReplyItems::default(),
             });

@@ -18,6 +18,8 @@ pub(super) struct RoutedRequests {
     pub(super) has_tokens: Vec<bool>,
     pub(super) ledger_checks: Vec<ReserveCommand>,
     pub(super) ledger_check_indexes: Vec<u16>,
+    /// The ledger checks that have reached a rate limit, each with its answer.
+    pub(super) limited: Vec<(u16, Answer)>,
 }
 
 impl RoutedRequests {
@@ -35,7 +37,10 @@ impl RoutedRequests {
                 self.command_indexes.push(item_index);
                 self.has_tokens.push(decision == ReserveDecision::Admit);
             }
-            ReserveDecision::CheckLedger => {
+            ReserveDecision::CheckLedger | ReserveDecision::CheckOutcome(_) => {
+                if let ReserveDecision::CheckOutcome(answer) = decision {
+                    self.limited.push((item_index, answer));
+                }
                 self.ledger_checks.push(item);
                 self.ledger_check_indexes.push(item_index);
             }

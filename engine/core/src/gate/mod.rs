@@ -11,15 +11,19 @@
 //! would refuse are not written to the log. The ledger does not rely on the gate.
 //!
 //! The folder also contains the state that the replica publishes: [`ProductStateCell`],
-//! [`AppliedCell`] and [`GrowingFilter`]. All of it is lock-free and has no `unsafe` code.
-//! `tests/gate_loom.rs` checks it with loom.
+//! [`AppliedCell`], [`GrowingFilter`] and [`BannedUsers`], and the buckets of the rate limits. All
+//! of it is lock-free and has no `unsafe` code. `tests/gate_loom.rs` checks the tokens, the cells
+//! and the filters with loom.
 //!
 //! Deliberately not here: refusing and deferring requests (`frontend`), and opening and shutting
 //! the gate (`replica`).
 
+mod banned_users;
 pub mod cuckoo_filter;
 pub mod growing_filter;
+mod product_rules;
 pub mod product_state;
+mod rate_buckets;
 pub mod seqlock;
 mod sync;
 pub mod tokens;
@@ -30,9 +34,12 @@ use std::sync::Arc;
 use papaya::{HashMap, HashMapRef, LocalGuard};
 use sluice_protocol::ProductId;
 
+pub use banned_users::BannedUsers;
 pub use cuckoo_filter::CuckooFilter;
 pub use growing_filter::GrowingFilter;
+pub(crate) use product_rules::{ProductRules, PublishedSale};
 pub use product_state::{AppliedCell, AppliedPosition, ProductStateCell, PublishedProductState};
+pub use rate_buckets::{BucketEmpty, SaleBucket, UserBucket, UserBuckets};
 pub use tokens::Tokens;
 
 use crate::hash_key::HashKey;

@@ -10,15 +10,23 @@
 //! Deliberately not here: whether a product state may be used for a refusal. That requires a
 //! completed ReadIndex, which the frontend checks.
 
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
 use sluice_protocol::ProductId;
 use sluice_protocol::response::LedgerPosition;
 
+use super::product_rules::ProductRules;
 use super::seqlock::Seqlock;
 use crate::ledger::ProductState;
 
-/// Bits of the word that contains the flags of a product.
+/// The position of the word that contains the flags of a product.
+const FLAGS_WORD: usize = 8;
+
+/// The bits of this word.
 const UNLIMITED: u64 = 1;
 const SEALED: u64 = 1 << 1;
+const HAS_RULES: u64 = 1 << 2;
 
 /// The state of one product as of one applied index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -49,22 +57,57 @@ pub struct PublishedProductState {
 /// The published state of one product. Only the replica thread writes it, and all threads read it.
 /// It remains when a new leader term replaces the gate, because committed state stays valid.
 #[derive(Debug)]
-pub struct ProductStateCell(Seqlock<9>);
+pub struct ProductStateCell {
+    state: Seqlock<9>,
+    /// The sale and the tiers. Once a product has had rules, they are published with each state.
+    rules: ArcSwapOption<ProductRules>,
+}
 
 impl ProductStateCell {
     /// A cell with this initial state.
     pub fn new(state: PublishedProductState) -> Self {
-        Self(Seqlock::new(state.into_words()))
+        Self { state: Seqlock::new(state.into_words()), rules: ArcSwapOption::empty() }
     }
 
-    /// Replaces the state. Only the replica thread may call this.
+    /// Replaces the state of a product that never had rules. Only the replica thread may call this.
     pub fn publish(&self, state: PublishedProductState) {
-        self.0.publish(state.into_words());
+        self.state.publish(state.into_words());
+    }
+
+    /// Replaces the state and the rules. Only the replica thread may call this. The rules are
+    /// stored first, so a reader finds rules that are at least as new as the state it has read.
+    pub(crate) fn publish_with_rules(&self, rules: ProductRules) {
+        let mut words = rules.state.into_words();
+        words[FLAGS_WORD] |= HAS_RULES;
+        self.rules.store(Some(Arc::new(rules)));
+        self.state.publish(words);
+    }
+
+    /// Whether [`Self::publish_with_rules`] was ever called.
+    pub(crate) fn has_rules(&self) -> bool {
+        self.state.read()[FLAGS_WORD] & HAS_RULES != 0
     }
 
     /// Returns the state. All fields belong to the same index.
     pub fn read(&self) -> PublishedProductState {
-        PublishedProductState::from_words(self.0.read())
+        PublishedProductState::from_words(self.state.read())
+    }
+
+    /// Returns the state, and updates `rules` to the rules at the same index. `rules` must be
+    /// `None` or the result of an earlier call for this product. If it is still current, this call
+    /// writes to no shared memory.
+    #[inline]
+    pub(crate) fn read_with_rules(
+        &self,
+        rules: &mut Option<Arc<ProductRules>>,
+    ) -> PublishedProductState {
+        let words = self.state.read();
+        let state = PublishedProductState::from_words(words);
+        let is_current = rules.as_ref().is_some_and(|rules| rules.state.index >= state.index);
+        if words[FLAGS_WORD] & HAS_RULES != 0 && !is_current {
+            *rules = self.rules.load_full();
+        }
+        rules.as_ref().map_or(state, |rules| rules.state)
     }
 }
 

@@ -45,7 +45,7 @@ impl<T: Clone, const N: usize> ChunkedTable<T, N> {
         Self { chunks: Vec::new(), len: 0 }
     }
 
-    /// The number of rows that were ever added.
+    /// The number of rows.
     pub(super) fn len(&self) -> u32 {
         self.len
     }
@@ -66,6 +66,17 @@ impl<T: Clone, const N: usize> ChunkedTable<T, N> {
         self.owned_chunk(chunk_index).push(row);
         self.len += 1;
         slot
+    }
+
+    /// Removes and returns the last row. The table must have one.
+    pub(super) fn pop(&mut self) -> T {
+        self.len = self.len.checked_sub(1).expect("the table has a row");
+        let chunk = self.owned_chunk(self.len as usize / N);
+        let row = chunk.pop().expect("the last chunk has a row");
+        if chunk.is_empty() {
+            self.chunks.pop();
+        }
+        row
     }
 
     #[inline]

@@ -12,17 +12,23 @@
 //! ```
 //!
 //! Deliberately not here: the effects of the commands, and the commands for consumer groups
-//! (`group_command`).
+//! (`group_command`) and for sales (`access_command`).
 
+mod access_command;
 mod group_command;
 
 use rkyv::rancor;
+use rkyv::with::Map;
 use rkyv::{Archive, Deserialize, Serialize};
+use sluice_protocol::ban::AddBanItem;
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::request::{PUT_UNLIMITED, PutProductItem};
+use sluice_protocol::tier::PutTierItem;
 use thiserror::Error;
 
+use super::wire_bytes::WireBytes;
 use crate::formats::Formats;
+pub use access_command::{ArchivedSaleCommand, SaleCommand, TicketVerdict};
 
 pub use group_command::{
     AckCommand, ConsumerGroupCommand, GroupById, GroupByName, NakCommand, PutGroupCommand,
@@ -77,10 +83,18 @@ pub enum CommandBatch {
     Seal(Vec<u64>),
     /// Commands for consumer groups.
     ConsumerGroups(Vec<ConsumerGroupCommand>),
-    /// End sales permanently. Each item is a product id.
+    /// Retire products. Each item is a product id.
     Retire(Vec<u64>),
     /// Raise the limits of the ledger.
     RaiseLimits(Vec<RaiseLimitsCommand>),
+    /// Commands for sales.
+    Sales(Vec<SaleCommand>),
+    /// Replace the terms of tiers.
+    PutTier(#[rkyv(with = Map<WireBytes<40>>)] Vec<PutTierItem>),
+    /// Ban users.
+    AddBan(#[rkyv(with = Map<WireBytes<24>>)] Vec<AddBanItem>),
+    /// Remove bans. Each item is a user id.
+    RemoveBan(Vec<u64>),
 }
 
 /// Raises the limits of the ledger. A value of 0 keeps the current limit.
@@ -103,6 +117,21 @@ pub struct ReserveCommand {
     pub user: u64,
     /// Number of units.
     pub quantity: u32,
+    /// The result of checking the request's ticket.
+    pub ticket: TicketVerdict,
+}
+
+impl From<&ArchivedReserveCommand> for ReserveCommand {
+    #[inline]
+    fn from(command: &ArchivedReserveCommand) -> Self {
+        Self {
+            id: command.id.to_native(),
+            product: command.product.to_native(),
+            user: command.user.to_native(),
+            quantity: command.quantity.to_native(),
+            ticket: TicketVerdict::from(&command.ticket),
+        }
+    }
 }
 
 /// Cancels a reservation.
@@ -236,7 +265,10 @@ impl CommandBatch {
             Self::PutProduct(items) => items.len(),
             Self::Restock(items) | Self::WriteOff(items) => items.len(),
             Self::RaiseLimits(items) => items.len(),
-            Self::Seal(items) | Self::Retire(items) => items.len(),
+            Self::Seal(items) | Self::Retire(items) | Self::RemoveBan(items) => items.len(),
+            Self::Sales(items) => items.len(),
+            Self::PutTier(items) => items.len(),
+            Self::AddBan(items) => items.len(),
             Self::ConsumerGroups(items) => items.len(),
         }
     }
@@ -255,7 +287,10 @@ impl CommandBatch {
             Self::PutProduct(_) => size_of::<ArchivedPutProductCommand>(),
             Self::Restock(_) | Self::WriteOff(_) => size_of::<ArchivedStockChangeCommand>(),
             Self::RaiseLimits(_) => size_of::<ArchivedRaiseLimitsCommand>(),
-            Self::Seal(_) | Self::Retire(_) => size_of::<u64>(),
+            Self::Seal(_) | Self::Retire(_) | Self::RemoveBan(_) => size_of::<u64>(),
+            Self::Sales(_) => size_of::<ArchivedSaleCommand>(),
+            Self::PutTier(_) => size_of::<PutTierItem>(),
+            Self::AddBan(_) => size_of::<AddBanItem>(),
             Self::ConsumerGroups(items) => {
                 let lengths = items.iter().map(ConsumerGroupCommand::encoded_len);
                 return size_of::<ArchivedCommandBatch>() + lengths.sum::<usize>();
@@ -279,13 +314,18 @@ impl CommandBatch {
             | (Self::WriteOff(mine), Self::WriteOff(theirs)) => {
                 mine.extend_from_slice(theirs);
             }
-            (Self::Seal(mine), Self::Seal(theirs)) | (Self::Retire(mine), Self::Retire(theirs)) => {
+            (Self::Seal(mine), Self::Seal(theirs))
+            | (Self::Retire(mine), Self::Retire(theirs))
+            | (Self::RemoveBan(mine), Self::RemoveBan(theirs)) => {
                 mine.extend_from_slice(theirs);
             }
             (Self::RaiseLimits(mine), Self::RaiseLimits(theirs)) => mine.extend_from_slice(theirs),
             (Self::ConsumerGroups(mine), Self::ConsumerGroups(theirs)) => {
                 mine.extend_from_slice(theirs);
             }
+            (Self::Sales(mine), Self::Sales(theirs)) => mine.extend_from_slice(theirs),
+            (Self::PutTier(mine), Self::PutTier(theirs)) => mine.extend_from_slice(theirs),
+            (Self::AddBan(mine), Self::AddBan(theirs)) => mine.extend_from_slice(theirs),
             _ => return false,
         }
         true

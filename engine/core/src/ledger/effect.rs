@@ -37,6 +37,9 @@ pub trait EffectSink {
     /// time. It is called before the ledger reports such an id as forgotten.
     fn on_id_horizon(&mut self, _time_ms: u64) {}
 
+    /// Reports that the ban of a user may have been added, changed or deleted.
+    fn on_ban_change(&mut self, _: UserId) {}
+
     /// A hint that [`EffectSink::on_buyer`] may follow soon for these users. An implementation with
     /// a large table can prefetch the memory.
     fn prefetch_buyers(&mut self, _: impl Iterator<Item = (ProductId, UserId)>) {}
@@ -99,7 +102,7 @@ pub enum LedgerChange {
     Restocked,
     /// Stock and free units shrank.
     WrittenOff,
-    /// The product was created, or its terms changed.
+    /// The product was created, its terms or tiers changed, or it joined or left a sale.
     TermsChanged,
     /// The product was sealed.
     Sealed,

@@ -1,17 +1,18 @@
 //! Applies one log entry: executes its commands in order and answers each of them once. Then it
 //! expires due holds, which are holds whose deadline has passed, and forgets old outcomes.
 //!
-//! Deliberately not here: how each command is executed (`reservation`, `product_commands` and
-//! `groups`).
+//! Deliberately not here: how each command is executed (`reservation`, `product_commands`,
+//! `sale_commands`, `tiers`, `bans` and `groups`).
 
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, UserId};
+use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Status, UserId};
 
 use super::Ledger;
 use super::command::{ArchivedCommandBatch, ArchivedEntryPayload};
 use super::effect::{EffectSink, LedgerChange, LedgerEvent};
 use super::prefetch_batch::PREFETCH_BATCH;
 use super::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, FULL_RETRY_MS};
+use super::wire_bytes::read_item;
 
 /// The state while one entry is applied. Create it with [`Self::new`] and call [`Self::apply`].
 pub(super) struct EntryApplier<'a, E> {
@@ -30,11 +31,12 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         Self { ledger, effects, at, sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX }
     }
 
-    /// Executes the commands, expires due holds, and forgets old outcomes. Returns the number of
-    /// commands.
+    /// Executes the commands, expires due holds, cancels revoked holds, and forgets old outcomes.
+    /// Returns the number of commands.
     pub(super) fn apply(mut self, payload: &ArchivedEntryPayload) -> u32 {
         let commands = payload.batches.iter().map(|batch| self.apply_batch(batch)).sum();
         self.expire_due();
+        self.sweep_bans();
         self.forget_old_outcomes();
         commands
     }
@@ -43,7 +45,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         match batch {
             ArchivedCommandBatch::Reserve(items) => {
                 self.apply_each(items, Self::prefetch_reserves, |applier, item| {
-                    applier.reserve(item)
+                    applier.reserve(&item.into())
                 })
             }
             ArchivedCommandBatch::Confirm(ids) => {
@@ -79,6 +81,24 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             ArchivedCommandBatch::RaiseLimits(items) => {
                 self.apply_each(items, |_, _| (), Self::raise_limits)
             }
+            ArchivedCommandBatch::Sales(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, item| applier.apply_sale_command(&item.into()),
+            ),
+            ArchivedCommandBatch::PutTier(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, item| applier.put_tier(&read_item(item)),
+            ),
+            ArchivedCommandBatch::AddBan(items) => {
+                self.apply_each(items, |_, _| (), |applier, item| applier.add_ban(&read_item(item)))
+            }
+            ArchivedCommandBatch::RemoveBan(users) => self.apply_each(
+                users,
+                |_, _| (),
+                |applier, id| applier.remove_ban(UserId(id.into())),
+            ),
             ArchivedCommandBatch::ConsumerGroups(items) => {
                 self.apply_each(items, |_, _| (), Self::apply_group_command)
             }
@@ -130,6 +150,20 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             id,
         });
         sequence
+    }
+
+    /// Emits the event `TermsChanged` and returns its sequence.
+    pub(super) fn emit_terms_changed(&mut self, product_slot: u32) -> u64 {
+        self.emit_event(LedgerChange::TermsChanged, product_slot, UserId(0), 0, ReservationId(0))
+    }
+
+    /// Returns the slot of a product, or an error with the answer if there is no such product.
+    pub(super) fn find_product(&self, id: u64) -> Result<u32, Answer> {
+        if id == 0 {
+            return Err(self.invalid_product_answer());
+        }
+        let slot = self.ledger.products.find(id);
+        slot.ok_or_else(|| Answer::status_only(self.at, Status::UnknownProduct))
     }
 
     /// Whether the ledger has space for another outcome record.

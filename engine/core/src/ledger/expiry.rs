@@ -125,14 +125,14 @@ impl ProductHolds {
 }
 
 /// The times at which the state changes without a command: the earliest deadline of each product,
-/// and the opening and closing times of sales. The time from opening to closing is the *window* of
-/// a sale.
+/// its opening and closing times, and the times until which units are set aside. The time from
+/// opening to closing is the *window* of a product.
 #[derive(Default)]
 pub(super) struct DeadlineIndex {
     /// The earliest deadline of each product with holds, and the slot of the product.
     hold_deadlines: BTreeSet<(u64, u32)>,
-    /// The opening and closing times, each with the slot of its product.
-    sale_windows: BTreeSet<(u64, u32)>,
+    /// The times of windows and tiers, each with the slot of its product.
+    windows: BTreeSet<(u64, u32)>,
 }
 
 impl DeadlineIndex {
@@ -146,10 +146,10 @@ impl DeadlineIndex {
         self.hold_deadlines.iter().map(|(_, slot)| *slot)
     }
 
-    /// The next opening or closing time after `now_ms`.
+    /// The next time of a window or a tier after `now_ms`.
     pub(super) fn next_window_ms(&self, now_ms: u64) -> Option<u64> {
         let after_now = (now_ms.checked_add(1)?, 0)..;
-        self.sale_windows.range(after_now).next().map(|(time_ms, _)| *time_ms)
+        self.windows.range(after_now).next().map(|(time_ms, _)| *time_ms)
     }
 
     /// Replaces the earliest deadline of a product. 0 means that it has no holds.
@@ -166,21 +166,16 @@ impl DeadlineIndex {
         }
     }
 
-    /// Adds the opening and closing time of a sale.
+    /// Adds the opening and closing time of a product, and the times of its tiers.
     pub(super) fn add_windows(&mut self, product_slot: u32, product: &LedgerProduct) {
-        let terms = product.terms();
-        for time_ms in [terms.opens_ms, terms.closes_ms] {
-            if time_ms != 0 {
-                self.sale_windows.insert((time_ms, product_slot));
-            }
-        }
+        self.windows.extend(product.window_times().map(|time_ms| (time_ms, product_slot)));
     }
 
     /// Reverses [`DeadlineIndex::add_windows`].
     pub(super) fn remove_windows(&mut self, product_slot: u32, product: &LedgerProduct) {
-        let terms = product.terms();
-        self.sale_windows.remove(&(terms.opens_ms, product_slot));
-        self.sale_windows.remove(&(terms.closes_ms, product_slot));
+        for time_ms in product.window_times() {
+            self.windows.remove(&(time_ms, product_slot));
+        }
     }
 }
 
@@ -285,6 +280,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let product_id = ProductId(product.id);
         remove_hold(&mut self.ledger.records, &mut self.ledger.deadlines, product, slot);
         product.release(record.quantity);
+        product.tiers.give_back(record.tier(), record.set_aside_units());
         let has_stock_limit = !product.is_unlimited();
 
         let user = UserId(record.user);
@@ -304,7 +300,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             self.effects.on_available_change(product_id, i64::from(record.quantity));
         }
         let record = self.ledger.records.get_mut(slot);
-        record.set_state(state);
+        let reason = if let LedgerChange::Cancelled { reason } = change { reason } else { 0 };
+        record.set_state(state, reason);
         record.sequence = sequence;
         record.time_ms = ended_ms;
         self.ledger.records.push_ended(slot);

@@ -2,12 +2,15 @@
 //!
 //! ```text
 //! 0 1 version    IMAGE_FORMAT
-//! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups
+//! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups,
+//!                5 sales, 6 bans
 //! 2 2 reserved   zero
 //! 4 4 length     bytes of the archive
 //! 8 4 checksum   CRC-32 (IEEE) of the eight bytes before and of the archive
 //! 12 … rkyv archive (little-endian, 32-bit offsets, unaligned)
 //! ```
+//!
+//! The order of the sections is: header, sales, products, records, bans, consumer groups.
 //!
 //! Each section after the header contains the log index of the image, and the number of the
 //! section's first row. So the loader detects sections of another image or in the wrong order. If
@@ -15,11 +18,13 @@
 //! group id that was assigned.
 //!
 //! Tables that can be rebuilt from the rows are not part of an image. So the same state has the
-//! same bytes with any hash key, and [`Ledger::digest`] is computed from these bytes.
+//! same bytes with any hash key, and [`Ledger::digest`] is computed from these bytes. Only the
+//! secrets of ticket keys are replaced first, so that a digest cannot reveal them.
 //!
 //! Deliberately not here: files, and decoding (`image_loader`).
 
 use std::fmt;
+use std::sync::Arc;
 
 use rkyv::api::high::{HighSerializer, to_bytes_in};
 use rkyv::ser::allocator::ArenaHandle;
@@ -27,7 +32,7 @@ use rkyv::with::InlineAsBox;
 use rkyv::{Archive, Deserialize, Serialize, rancor};
 use thiserror::Error;
 
-use super::Ledger;
+use super::bans::{BanRow, BanSweep};
 use super::chunked_table::FrozenChunk;
 use super::grace::GracePeriod;
 use super::groups::ConsumerGroups;
@@ -36,6 +41,7 @@ use super::outcome_records::ListHeads;
 use super::product::LedgerProduct;
 use super::record_row::OutcomeRecord;
 use super::settings::LedgerSettings;
+use super::{Ledger, LedgerSale};
 use crate::formats::Formats;
 
 /// The newest format that this build reads. Digests are computed from it.
@@ -58,6 +64,8 @@ pub(super) enum SectionKind {
     Products = 2,
     Records = 3,
     Groups = 4,
+    Sales = 5,
+    Bans = 6,
 }
 
 /// The whole state except rows and groups.
@@ -72,24 +80,19 @@ pub(super) struct ImageHeader {
     pub(super) products_len: u32,
     pub(super) records_len: u32,
     pub(super) list_heads: ListHeads,
+    pub(super) sales_len: u32,
+    pub(super) last_sale_id: u64,
+    pub(super) bans_len: u32,
+    pub(super) ban_sweep: BanSweep,
 }
 
-/// Rows of products.
+/// Consecutive rows of one table.
 #[derive(Archive, Serialize)]
-pub(super) struct ProductSection<'a> {
+pub(super) struct RowSection<'a, T> {
     pub(super) index: u64,
     pub(super) first: u32,
     #[rkyv(with = InlineAsBox)]
-    pub(super) rows: &'a [LedgerProduct],
-}
-
-/// Rows of outcome records.
-#[derive(Archive, Serialize)]
-pub(super) struct RecordSection<'a> {
-    pub(super) index: u64,
-    pub(super) first: u32,
-    #[rkyv(with = InlineAsBox)]
-    pub(super) rows: &'a [OutcomeRecord],
+    pub(super) rows: &'a [T],
 }
 
 /// Why an image cannot be loaded.
@@ -114,6 +117,8 @@ pub struct Image {
     products: Vec<FrozenChunk<LedgerProduct>>,
     records: Vec<FrozenChunk<OutcomeRecord>>,
     groups: ConsumerGroups,
+    sales: Vec<Arc<LedgerSale>>,
+    bans: Vec<FrozenChunk<BanRow>>,
 }
 
 impl fmt::Debug for Image {
@@ -142,24 +147,19 @@ impl Image {
     /// so that the ledger no longer has to copy it before a change.
     pub fn sections(self) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
         let (index, format) = (self.header.index, self.format);
-        let products = self.products.into_iter();
-        let records = self.records.into_iter();
+        let sales: Vec<LedgerSale> = self.sales.into_iter().map(Arc::unwrap_or_clone).collect();
         std::iter::once(encode_section(SectionKind::Header, format, &self.header))
-            .chain(
-                products.map(move |chunk| {
-                    product_section(format, index, chunk.first_row, chunk.rows())
-                }),
-            )
-            .chain(
-                records
-                    .map(move |chunk| record_section(format, index, chunk.first_row, chunk.rows())),
-            )
+            .chain(sale_section(format, index, &sales))
+            .chain(chunk_sections(SectionKind::Products, format, index, self.products))
+            .chain(chunk_sections(SectionKind::Records, format, index, self.records))
+            .chain(chunk_sections(SectionKind::Bans, format, index, self.bans))
             .chain(group_sections(format, index, self.groups))
     }
 
     /// The value that [`Ledger::digest`] had at this index. Like `sections`, it releases each chunk
     /// of rows after it is encoded.
-    pub fn digest(self) -> u64 {
+    pub fn digest(mut self) -> u64 {
+        self.sales.iter_mut().for_each(|sale| Arc::make_mut(sale).hide_secrets());
         self.sections().fold(0, |digest, section| fold_digest(digest, &section))
     }
 }
@@ -174,22 +174,21 @@ impl Ledger {
             products: self.products.rows.freeze(),
             records: self.records.rows.freeze(),
             groups: self.groups.clone(),
+            sales: self.sales.freeze(),
+            bans: self.bans.rows.freeze(),
         }
     }
 
     /// A digest of the whole state. It is the same on all replicas at the same index. It encodes
     /// all rows, so it costs about as much as writing an image.
     pub fn digest(&self) -> u64 {
-        let products = self.products.rows.slices();
-        let records = self.records.rows.slices();
+        let mut sales: Vec<_> = self.sales.freeze().into_iter().map(Arc::unwrap_or_clone).collect();
+        sales.iter_mut().for_each(LedgerSale::hide_secrets);
         std::iter::once(encode_section(SectionKind::Header, IMAGE_FORMAT, &self.header()))
-            .chain(
-                products
-                    .map(|(first, rows)| product_section(IMAGE_FORMAT, self.index, first, rows)),
-            )
-            .chain(
-                records.map(|(first, rows)| record_section(IMAGE_FORMAT, self.index, first, rows)),
-            )
+            .chain(sale_section(IMAGE_FORMAT, self.index, &sales))
+            .chain(table_sections(SectionKind::Products, self.index, self.products.rows.slices()))
+            .chain(table_sections(SectionKind::Records, self.index, self.records.rows.slices()))
+            .chain(table_sections(SectionKind::Bans, self.index, self.bans.rows.slices()))
             .chain(group_sections(IMAGE_FORMAT, self.index, self.groups.clone()))
             .fold(0, |digest, section| fold_digest(digest, &section))
     }
@@ -205,6 +204,10 @@ impl Ledger {
             products_len: self.products.len(),
             records_len: self.records.rows.len(),
             list_heads: self.records.list_heads,
+            sales_len: self.sales.len() as u32,
+            last_sale_id: self.sales.last_id,
+            bans_len: self.bans.rows.len(),
+            ban_sweep: self.bans.sweep,
         }
     }
 }
@@ -224,12 +227,43 @@ fn fold_digest(digest: u64, bytes: &[u8]) -> u64 {
     step(digest, bytes.len() as u64)
 }
 
-fn product_section(format: u8, index: u64, first: u32, rows: &[LedgerProduct]) -> Vec<u8> {
-    encode_section(SectionKind::Products, format, &ProductSection { index, first, rows })
+/// The section with all sales. `None` if there are no sales.
+fn sale_section(format: u8, index: u64, rows: &[LedgerSale]) -> Option<Vec<u8>> {
+    let section = RowSection { index, first: 0, rows };
+    (!rows.is_empty()).then(|| encode_section(SectionKind::Sales, format, &section))
 }
 
-fn record_section(format: u8, index: u64, first: u32, rows: &[OutcomeRecord]) -> Vec<u8> {
-    encode_section(SectionKind::Records, format, &RecordSection { index, first, rows })
+/// One section for each frozen chunk. A chunk is released after it is encoded.
+fn chunk_sections<T>(
+    kind: SectionKind,
+    format: u8,
+    index: u64,
+    chunks: Vec<FrozenChunk<T>>,
+) -> impl Iterator<Item = Vec<u8>>
+where
+    for<'a> RowSection<'a, T>: SectionContent,
+{
+    chunks.into_iter().map(move |chunk| {
+        encode_section(
+            kind,
+            format,
+            &RowSection { index, first: chunk.first_row, rows: chunk.rows() },
+        )
+    })
+}
+
+/// One section for each chunk of a table that is not frozen, in the newest format.
+fn table_sections<'a, T: 'a>(
+    kind: SectionKind,
+    index: u64,
+    chunks: impl Iterator<Item = (u32, &'a [T])>,
+) -> impl Iterator<Item = Vec<u8>>
+where
+    RowSection<'a, T>: SectionContent,
+{
+    chunks.map(move |(first, rows)| {
+        encode_section(kind, IMAGE_FORMAT, &RowSection { index, first, rows })
+    })
 }
 
 fn group_sections(

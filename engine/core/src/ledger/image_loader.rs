@@ -7,7 +7,7 @@
 //!
 //! Deliberately not here: the layout of the bytes (`image`), and files.
 
-use rkyv::{access, deserialize, rancor};
+use rkyv::{deserialize, rancor};
 use sluice_protocol::limits::{HOLD_MS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::{ReservationState, Status};
 
@@ -15,24 +15,19 @@ use super::Ledger;
 use super::chunked_table::NO_ROW;
 use super::expiry::HoldQueue;
 use super::groups::{ArchivedGroupSection, ImageBounds};
-use super::image::{
-    ArchivedImageHeader, ArchivedProductSection, ArchivedRecordSection, CHECKSUMMED_PREFIX_LEN,
-    IMAGE_FORMAT, ImageError, ImageHeader, PREFIX_LEN, SectionKind, checksum,
+use super::image::{ArchivedRowSection, ImageError, SectionKind};
+use super::image_section::{
+    IMAGE_COUNTER_MAX, access_archive, check_section_position, open_section, read_header,
 };
 use super::product::LedgerProduct;
 use super::product_commands::first_out_of_range;
 use super::record_list::RecordList;
 use super::record_row::{IdUse, OutcomeRecord};
 use super::settings::PRODUCTS_MAX;
-use crate::formats::Formats;
 use crate::hash_key::HashKey;
 use crate::join::{Join, in_sequence};
 
 use ImageError::Damaged;
-
-/// Upper limit for the counters in an image, such as the index and the sequence. No real log
-/// reaches this limit. It ensures that later additions to these numbers do not overflow.
-pub(super) const IMAGE_COUNTER_MAX: u64 = u64::MAX / 2;
 
 impl Ledger {
     /// Loads an image. The tables have space for `capacity` records before they grow, and use
@@ -63,21 +58,7 @@ impl Ledger {
         join: Join,
     ) -> Result<Self, ImageError> {
         let mut sections = sections.map(open_section);
-        let (kind, archive) = sections.next().ok_or(Damaged("it is empty"))??;
-        if kind != SectionKind::Header {
-            return Err(Damaged("it does not start with a header"));
-        }
-        let header = access_archive::<ArchivedImageHeader>(archive)?;
-        let header: ImageHeader = deserialize::<_, rancor::Failure>(header)
-            .map_err(|_| Damaged("its header is invalid"))?;
-
-        if header.index > IMAGE_COUNTER_MAX || header.sequence > IMAGE_COUNTER_MAX {
-            return Err(Damaged("the index or sequence in its header is too large"));
-        }
-        if header.grace.after_ms > header.now_ms.min(header.grace.until_ms) {
-            return Err(Damaged("its grace period starts too late"));
-        }
-
+        let header = read_header(sections.next().ok_or(Damaged("it is empty"))??)?;
         // The tables are not allocated with the sizes in the header. They grow as rows are loaded,
         // so a damaged header cannot cause a huge allocation.
         let mut ledger = Self::with_capacity(header.settings, hash_key, capacity);
@@ -86,6 +67,7 @@ impl Ledger {
         ledger.grace = header.grace;
         ledger.horizon = header.horizon;
         ledger.sequence = header.sequence;
+        ledger.sales.last_id = header.last_sale_id;
         let mut groups_len = None;
         for section in sections {
             let (kind, archive) = section?;
@@ -104,6 +86,8 @@ impl Ledger {
                 _ if groups_len.is_some() => {
                     return Err(Damaged("another section follows the consumer groups"));
                 }
+                SectionKind::Sales => ledger.load_sales(access_archive(archive)?)?,
+                SectionKind::Bans => ledger.load_bans(access_archive(archive)?)?,
                 SectionKind::Products => ledger.load_products(access_archive(archive)?)?,
                 SectionKind::Records => ledger.load_records(access_archive(archive)?)?,
             }
@@ -119,10 +103,14 @@ impl Ledger {
         ledger.build_tables(join)?;
         ledger.check_lists()?;
         ledger.check_counters()?;
+        ledger.finish_access_rules(&header)?;
         Ok(ledger)
     }
 
-    fn load_products(&mut self, section: &ArchivedProductSection<'_>) -> Result<(), ImageError> {
+    fn load_products(
+        &mut self,
+        section: &ArchivedRowSection<'_, LedgerProduct>,
+    ) -> Result<(), ImageError> {
         check_section_position(
             self.index,
             self.products.len(),
@@ -161,11 +149,15 @@ impl Ledger {
             let slot = self.products.insert(product);
             self.deadlines.move_deadline(slot, 0, deadline_ms);
             self.deadlines.add_windows(slot, self.products.get(slot));
+            self.load_product_rules(slot)?;
         }
         Ok(())
     }
 
-    fn load_records(&mut self, section: &ArchivedRecordSection<'_>) -> Result<(), ImageError> {
+    fn load_records(
+        &mut self,
+        section: &ArchivedRowSection<'_, OutcomeRecord>,
+    ) -> Result<(), ImageError> {
         check_section_position(
             self.index,
             self.records.rows.len(),
@@ -408,56 +400,7 @@ fn is_remembered_refusal(status: Status) -> bool {
             | Status::UnknownProduct
             | Status::Sealed
             | Status::Retired
+            | Status::Banned
+            | Status::BadTicket
     )
-}
-
-/// Checks the header of a section. Returns the kind and the archive.
-pub(super) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8]), ImageError> {
-    let Some((prefix, archive)) = section.split_at_checked(PREFIX_LEN) else {
-        return Err(Damaged("a section is shorter than its header"));
-    };
-    if prefix[0] > IMAGE_FORMAT {
-        return Err(ImageError::Newer { got: prefix[0] });
-    }
-    if checksum(section).to_le_bytes() != prefix[CHECKSUMMED_PREFIX_LEN..] {
-        return Err(Damaged("the checksum of a section does not match"));
-    }
-    if prefix[0] < Formats::OLDEST.snapshots || prefix[2..4] != [0; 2] {
-        return Err(Damaged("the header of a section is invalid"));
-    }
-    if prefix[4..CHECKSUMMED_PREFIX_LEN] != (archive.len() as u32).to_le_bytes() {
-        return Err(Damaged("a section has the wrong length"));
-    }
-    let kind = match prefix[1] {
-        1 => SectionKind::Header,
-        2 => SectionKind::Products,
-        3 => SectionKind::Records,
-        4 => SectionKind::Groups,
-        _ => return Err(Damaged("the kind of a section is unknown")),
-    };
-    Ok((kind, archive))
-}
-
-pub(super) fn access_archive<T>(archive: &[u8]) -> Result<&T, ImageError>
-where
-    T: rkyv::Portable
-        + for<'a> rkyv::bytecheck::CheckBytes<rkyv::api::high::HighValidator<'a, rancor::Failure>>,
-{
-    access::<T, rancor::Failure>(archive).map_err(|_| Damaged("a section is not a valid archive"))
-}
-
-/// Checks that a section belongs to this image, and follows the rows that are already loaded.
-pub(super) fn check_section_position(
-    index: u64,
-    len: u32,
-    section_index: u64,
-    first: u32,
-) -> Result<(), ImageError> {
-    if section_index != index {
-        return Err(Damaged("a section belongs to another image"));
-    }
-    if first != len {
-        return Err(Damaged("a section is missing or out of order"));
-    }
-    Ok(())
 }

@@ -7,19 +7,18 @@
 //! whether the counters of a product match its reservations. The caller must do this.
 //!
 //! Deliberately not here: refused ids, tombstones and stock changes, which hold no units, and
-//! consumer groups.
+//! consumer groups, sales and bans.
 
 use rkyv::{deserialize, rancor};
 use sluice_protocol::folded::FoldedSales;
 use sluice_protocol::response::{ProductView, ReservationView};
 use sluice_protocol::{ProductId, ReservationId, ReservationState, UserId};
 
+use super::LedgerSale;
+use super::bans::BanRow;
 use super::groups::ArchivedGroupSection;
-use super::image::{
-    ArchivedImageHeader, ArchivedProductSection, ArchivedRecordSection, ImageError, ImageHeader,
-    SectionKind,
-};
-use super::image_loader::{access_archive, check_section_position, open_section};
+use super::image::{ArchivedRowSection, ImageError, ImageHeader, SectionKind};
+use super::image_section::{access_archive, check_section_position, open_section, read_header};
 use super::product::LedgerProduct;
 use super::record_row::{IdUse, OutcomeRecord};
 
@@ -45,6 +44,9 @@ pub struct LedgerImageReader {
     products: Vec<ProductId>,
     /// The number of records that were read.
     records_len: u32,
+    /// The numbers of sales and of bans that were skipped.
+    sales_len: u32,
+    bans_len: u32,
     /// How many consumer groups were read, and how many the image contains. `None` before the first
     /// of their sections. An image without groups also has one such section.
     groups: Option<(u32, u32)>,
@@ -56,13 +58,15 @@ impl LedgerImageReader {
     /// # Errors
     /// [`ImageError`] if the section is not an image header, or if its format is not supported.
     pub fn begin(section: &[u8]) -> Result<Self, ImageError> {
-        let (SectionKind::Header, archive) = open_section(section)? else {
-            return Err(Damaged("it does not start with a header"));
-        };
-        let header = access_archive::<ArchivedImageHeader>(archive)?;
-        let header = deserialize::<_, rancor::Failure>(header)
-            .map_err(|_| Damaged("its header is invalid"))?;
-        Ok(Self { header, products: Vec::new(), records_len: 0, groups: None })
+        let header = read_header(open_section(section)?)?;
+        Ok(Self {
+            header,
+            products: Vec::new(),
+            records_len: 0,
+            sales_len: 0,
+            bans_len: 0,
+            groups: None,
+        })
     }
 
     /// The sequence of the last event that the image includes.
@@ -84,8 +88,14 @@ impl LedgerImageReader {
         match kind {
             SectionKind::Header => Err(Damaged("it has two headers")),
             SectionKind::Groups => self.skip_group(access_archive(archive)?),
+            SectionKind::Sales => {
+                skip_rows::<LedgerSale>(index, &mut self.sales_len, access_archive(archive)?)
+            }
+            SectionKind::Bans => {
+                skip_rows::<BanRow>(index, &mut self.bans_len, access_archive(archive)?)
+            }
             SectionKind::Products => {
-                let content = access_archive::<ArchivedProductSection<'_>>(archive)?;
+                let content = access_archive::<ArchivedRowSection<'_, LedgerProduct>>(archive)?;
                 let len = self.products.len() as u32;
                 check_section_position(
                     index,
@@ -102,7 +112,7 @@ impl LedgerImageReader {
                 Ok(())
             }
             SectionKind::Records => {
-                let content = access_archive::<ArchivedRecordSection<'_>>(archive)?;
+                let content = access_archive::<ArchivedRowSection<'_, OutcomeRecord>>(archive)?;
                 check_section_position(
                     index,
                     self.records_len,
@@ -125,8 +135,9 @@ impl LedgerImageReader {
     /// # Errors
     /// [`ImageError::Damaged`] if rows are missing.
     pub fn finish(self) -> Result<(), ImageError> {
-        let rows = (self.products.len() as u32, self.records_len);
-        let has_all_rows = rows == (self.header.products_len, self.header.records_len);
+        let ImageHeader { products_len, records_len, sales_len, bans_len, .. } = self.header;
+        let rows = (self.products.len() as u32, self.records_len, self.sales_len, self.bans_len);
+        let has_all_rows = rows == (products_len, records_len, sales_len, bans_len);
         match has_all_rows && self.groups.is_some_and(|(read, len)| read == len) {
             true => Ok(()),
             false => Err(Damaged("rows are missing")),
@@ -168,11 +179,22 @@ impl LedgerImageReader {
             product: *product.ok_or(Damaged("a record refers to a product that does not exist"))?,
             user: UserId(record.user),
             quantity: record.quantity,
-            reason: record.reason,
+            reason: record.reason(),
             sequence: record.sequence,
             deadline_ms,
             ended_ms,
         };
         Ok(Some(ImageRow::Reservation(state, view)))
     }
+}
+
+/// Checks the position of a section whose rows the reader does not return, and counts them.
+fn skip_rows<T: rkyv::Archive>(
+    index: u64,
+    len: &mut u32,
+    section: &ArchivedRowSection<'_, T>,
+) -> Result<(), ImageError> {
+    check_section_position(index, *len, section.index.to_native(), section.first.to_native())?;
+    *len = len.saturating_add(section.rows.len() as u32);
+    Ok(())
 }

@@ -13,22 +13,29 @@
 //! - `entry_applier`: applies one entry: commands in order, then sweeps
 //! - `prefetch`: loads the memory for a batch of commands into the processor cache
 //! - `reservation`: reserve, confirm, cancel, resolve
+//! - `admission`: whether a user may have units
 //! - `product_commands`: put, restock, write-off, seal, retire
+//! - `sales`, `sale_commands`: sets of products with a schedule, ticket keys and rate limits
+//! - `tiers`: early opening, own limits and set-aside units
+//! - `bans`: banned users, and the cancellation of their holds
 //! - [`groups`]: consumer groups and their cursors
-//! - `product`: sale terms and counters
+//! - `product`: terms and counters
 //! - `quota`: units of each user
 //! - `expiry`: deadlines; `grace`: delays them after an outage
 //! - `retention`: frees old records; `id_horizon`: recognises forgotten ids
 //! - `outcome_records`, `record_row`, `record_list`: ids and their outcomes
 //! - `chunked_table`: rows that can be frozen without copying them
 //! - [`image`]: the state as bytes; `image_loader` decodes it, and [`image_reader`] reads it for
-//!   audits
+//!   audits; `image_section` checks one section, and `image_access_rules` loads sales and bans
+//! - `wire_bytes`: items of the protocol in entries and images
 //! - `sharded_table`: hash tables that grow in small steps
 //! - `view`: read access for queries
 //!
 //! Deliberately not here: clocks, random numbers, and leadership. The hash key decides the
 //! positions in hash tables, but no byte of the state depends on it.
 
+mod admission;
+mod bans;
 mod chunked_table;
 pub mod command;
 pub mod effect;
@@ -38,8 +45,10 @@ mod grace;
 pub mod groups;
 mod id_horizon;
 pub mod image;
+mod image_access_rules;
 mod image_loader;
 pub mod image_reader;
+mod image_section;
 mod outcome_records;
 mod prefetch;
 pub(crate) mod prefetch_batch;
@@ -50,16 +59,21 @@ mod record_list;
 mod record_row;
 mod reservation;
 mod retention;
+mod sale_commands;
+mod sales;
 pub mod settings;
 mod sharded_table;
 #[cfg(test)]
 mod tests;
+mod tiers;
 mod view;
+mod wire_bytes;
 
 use std::fmt;
 
 use sluice_protocol::response::LedgerPosition;
 
+use bans::BanTable;
 use command::{EntryError, EntryPayload};
 use effect::EffectSink;
 use entry_applier::EntryApplier;
@@ -70,12 +84,15 @@ use id_horizon::IdHorizon;
 use outcome_records::OutcomeRecords;
 use product::ProductTable;
 use quota::Quotas;
+use sales::SaleTable;
 use settings::LedgerSettings;
 
 use crate::fault::{self, Mutant};
 use crate::hash_key::HashKey;
 
 pub use image::{Image, ImageError};
+pub(crate) use sales::LedgerSale;
+pub use tiers::ProductTiers;
 pub use view::{LedgerMemory, LedgerTotals, ProductState};
 
 /// The replicated state machine. The replica thread owns it.
@@ -96,6 +113,8 @@ pub struct Ledger {
     quotas: Quotas,
     deadlines: DeadlineIndex,
     groups: ConsumerGroups,
+    sales: SaleTable,
+    bans: BanTable,
 }
 
 /// The result of applying one entry.
@@ -138,6 +157,8 @@ impl Ledger {
             quotas: Quotas::with_capacity(records, hash_key),
             deadlines: DeadlineIndex::default(),
             groups: ConsumerGroups::default(),
+            sales: SaleTable::default(),
+            bans: BanTable::new(hash_key),
         }
     }
 

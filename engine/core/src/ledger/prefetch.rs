@@ -24,12 +24,13 @@ use super::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
 
 impl Ledger {
     /// Prefetches the memory for reserve commands: the entries of their ids in the id table, and
-    /// the quotas of their users.
+    /// the bans and quotas of their users.
     pub(crate) fn prefetch_reserves(&self, commands: impl Iterator<Item = ReserveCommand> + Clone) {
         let Self { records, quotas, products, .. } = self;
         prefetch_all(commands.clone().map(|command| records.hash(command.id)), |hash| {
             records.prefetch(hash);
         });
+        self.bans.prefetch(commands.clone().map(|command| command.user));
         // Consecutive commands usually reserve the same product, so its slot is reused.
         let (mut product, mut slot) = (0, NO_ROW);
         let hashes = commands.map(|command| {
@@ -78,12 +79,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Prefetches what reserve commands need, including the id and buyer filters of the effect
     /// sink.
     pub(super) fn prefetch_reserves(&mut self, commands: &[ArchivedReserveCommand]) {
-        self.ledger.prefetch_reserves(commands.iter().map(|command| ReserveCommand {
-            id: command.id.to_native(),
-            product: command.product.to_native(),
-            user: command.user.to_native(),
-            quantity: 0,
-        }));
+        self.ledger.prefetch_reserves(commands.iter().map(ReserveCommand::from));
         self.effects.prefetch_known_ids(
             commands.iter().map(|command| ReservationId(command.id.to_native())),
         );

@@ -1,4 +1,4 @@
-//! Products: their sale terms, and the four counters that must always match.
+//! Products: their terms, and the four counters that must always match.
 //!
 //! Only [`LedgerProduct::apply_delta`] changes the counters. After each change, it asserts that
 //! `free + held + sold = stock`. This assertion guards the main promise of Sluice, so it is active
@@ -14,6 +14,7 @@ use sluice_protocol::ProductId;
 use sluice_protocol::folded::{FoldedSales, reservation_hash};
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::ProductView;
+use sluice_protocol::sale::SaleSettings;
 
 use super::ProductState;
 use super::chunked_table::{ChunkedTable, NO_ROW};
@@ -22,6 +23,8 @@ use super::grace::GracePeriod;
 use super::record_list::RecordList;
 use super::record_row::OutcomeRecord;
 use super::sharded_table::{ShardedTable, TableEntry, position_hash};
+use super::tiers::ProductTiers;
+use crate::fault::{self, Mutant};
 use crate::hash_key::HashKey;
 
 /// The number of rows in a chunk. A write to a chunk that an image still uses copies the whole
@@ -67,6 +70,9 @@ pub(super) struct LedgerProduct {
     pub(super) has_forgotten_buyers: bool,
     #[rkyv(with = StoredFoldedSales)]
     pub(super) folded: FoldedSales,
+    /// The id of its sale, or [`NO_SALE`](super::sales::NO_SALE).
+    pub(super) sale: u64,
+    pub(super) tiers: ProductTiers,
 }
 
 /// The layout of [`FoldedSales`] in an image.
@@ -122,7 +128,7 @@ impl LedgerProduct {
         }
     }
 
-    /// Changes the sale terms. `unlimited` must stay the same.
+    /// Changes the terms. `unlimited` must stay the same.
     pub(super) fn set_terms(&mut self, terms: ProductTerms) {
         assert_eq!(
             self.unlimited, terms.unlimited,
@@ -154,22 +160,39 @@ impl LedgerProduct {
         self.unlimited
     }
 
-    /// Whether this many units are free.
+    /// Whether a user of this tier can take this many units at this ledger time.
     #[inline]
-    pub(super) fn has_free(&self, units: u32) -> bool {
-        self.unlimited || self.free >= u64::from(units)
+    pub(super) fn has_free(&self, tier: u8, time_ms: u64, units: u64) -> bool {
+        let is_ignored = fault::is_on(Mutant::SetAsideUnitsSoldToAll);
+        let set_aside = if is_ignored { 0 } else { self.tiers.set_aside_for_others(tier, time_ms) };
+        self.unlimited || self.free >= units + set_aside
     }
 
-    /// Whether a user who has `current` units may get `additional` units.
+    /// The limit for each user of this tier. 0 = none.
     #[inline]
-    pub(super) fn is_within_limit(&self, current: u64, additional: u32) -> bool {
-        self.per_user_limit == 0
-            || current + u64::from(additional) <= u64::from(self.per_user_limit)
+    pub(super) fn per_user_limit(&self, tier: u8) -> u32 {
+        self.tiers.per_user_limit(tier, self.per_user_limit)
     }
 
-    /// Whether the product has a per-user limit.
+    /// Whether the product or one of its tiers has a per-user limit.
     pub(super) fn is_limited_per_user(&self) -> bool {
-        self.per_user_limit != 0
+        self.per_user_limit != 0 || self.tiers.has_limit()
+    }
+
+    /// The opening and closing time for users without a tier. The product is open while both its
+    /// own terms and its sale are open.
+    #[inline]
+    pub(super) fn window(&self, sale: Option<SaleSettings>) -> (u64, u64) {
+        let Some(sale) = sale else { return (self.opens_ms, self.closes_ms) };
+        let closing_times = [self.closes_ms, sale.closes_ms].into_iter();
+        let closes_ms = closing_times.filter(|time_ms| *time_ms != 0).min().unwrap_or(0);
+        (self.opens_ms.max(sale.opens_ms), closes_ms)
+    }
+
+    /// The times at which its own terms or its tiers change what users can reserve.
+    pub(super) fn window_times(&self) -> impl Iterator<Item = u64> {
+        let times = [self.opens_ms, self.closes_ms].into_iter().chain(self.tiers.release_times());
+        times.filter(|time_ms| *time_ms != 0)
     }
 
     /// Moves units from free to held.
@@ -209,8 +232,8 @@ impl LedgerProduct {
         self.folded.add(sale.quantity, hash, sale.sequence);
     }
 
-    /// Marks the product as retired, seals it, and closes its sale. Net threads do not know which
-    /// products are retired. They refuse requests because the sale is closed.
+    /// Marks the product as retired, seals it, and closes it. Net threads do not know which
+    /// products are retired. They refuse requests because the product is closed.
     pub(super) fn retire(&mut self, now_ms: u64) {
         (self.retired, self.sealed) = (true, true);
         if self.closes_ms == 0 || self.closes_ms > now_ms {
@@ -269,14 +292,15 @@ impl LedgerProduct {
     }
 
     /// The fields that are published after each entry.
-    pub(super) fn state(&self, grace: GracePeriod) -> ProductState {
+    pub(super) fn state(&self, grace: GracePeriod, sale: Option<SaleSettings>) -> ProductState {
+        let (opens_ms, closes_ms) = self.window(sale);
         ProductState {
             product: ProductId(self.id),
             free: self.free,
             held: self.held,
             earliest_return_ms: self.earliest_return_ms(grace),
-            opens_ms: self.opens_ms,
-            closes_ms: self.closes_ms,
+            opens_ms,
+            closes_ms,
             per_user_limit: self.per_user_limit,
             unlimited: self.unlimited,
             sealed: self.sealed,

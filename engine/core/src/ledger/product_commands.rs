@@ -57,8 +57,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let product = LedgerProduct::new(id, stock, terms);
         let slot = self.ledger.products.insert(product);
         self.ledger.deadlines.add_windows(slot, self.ledger.products.get(slot));
-        let mut sequence =
-            self.emit_event(LedgerChange::TermsChanged, slot, NO_USER, 0, NO_RESERVATION);
+        let mut sequence = self.emit_terms_changed(slot);
         if stock > 0 {
             sequence =
                 self.emit_event(LedgerChange::Restocked, slot, NO_USER, stock, NO_RESERVATION);
@@ -107,8 +106,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let product = self.ledger.products.get_mut(slot);
         product.set_terms(terms);
         self.ledger.deadlines.add_windows(slot, product);
-        let sequence =
-            self.emit_event(LedgerChange::TermsChanged, slot, NO_USER, 0, NO_RESERVATION);
+        let sequence = self.emit_terms_changed(slot);
         Answer::done(self.at, sequence)
     }
 
@@ -140,14 +138,13 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Ok(slot) => slot,
             Err(answer) => return answer,
         };
-        match self.ensure_free(slot, payload.quantity, &mut 0) {
+        // A write-off takes no set-aside units, like a user without a tier.
+        match self.ensure_free(slot, 0, payload.quantity, &mut 0) {
             Ok(()) => {}
             Err(ExpireOutcome::SweepLimitReached) => return Answer::busy(SWEEP_RETRY_MS),
             Err(_) => {
-                let product = self.ledger.products.get(slot);
-                let (free, held, due_ms) =
-                    (product.free(), product.held(), product.earliest_return_ms(self.ledger.grace));
-                return self.refuse(&payload, Answer::insufficient(self.at, free, held, due_ms));
+                let refusal = self.state_for_tier(slot, 0).insufficient_answer(self.at);
+                return self.refuse(&payload, refusal);
             }
         }
         if let Some(answer) = self.check_new_record(payload.id) {
@@ -158,11 +155,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     pub(super) fn seal(&mut self, id: u64) -> Answer {
-        if id == 0 {
-            return self.invalid_product_answer();
-        }
-        let Some(slot) = self.ledger.products.find(id) else {
-            return Answer::status_only(self.at, Status::UnknownProduct);
+        let slot = match self.find_product(id) {
+            Ok(slot) => slot,
+            Err(answer) => return answer,
         };
         if self.ledger.products.get(slot).sealed {
             return Answer::done(self.at, 0);
@@ -173,11 +168,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     pub(super) fn retire(&mut self, id: u64) -> Answer {
-        if id == 0 {
-            return self.invalid_product_answer();
-        }
-        let Some(slot) = self.ledger.products.find(id) else {
-            return Answer::status_only(self.at, Status::UnknownProduct);
+        let slot = match self.find_product(id) {
+            Ok(slot) => slot,
+            Err(answer) => return answer,
         };
         let product = self.ledger.products.get(slot);
         if product.retired {

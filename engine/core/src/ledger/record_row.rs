@@ -62,10 +62,12 @@ pub(super) struct OutcomeRecord {
     pub(super) quantity: u32,
     pub(super) next: u32,
     pub(super) prev: u32,
-    /// The reason code of a cancellation, which the shop defines.
-    pub(super) reason: u32,
+    /// For a cancellation, its reason code, which the shop defines. For a hold, how many of its
+    /// units were set aside for its tier. Otherwise 0.
+    detail: u32,
     state: u8,
-    refusal_status: u8,
+    /// For a refusal, its status. For a reservation, the tier of its ticket. Otherwise 0.
+    code: u8,
     kind: u8,
     /// 1 if an expired hold can no longer be confirmed, or if a refusal is pinned.
     pub(super) is_final: u8,
@@ -85,9 +87,9 @@ impl Default for OutcomeRecord {
             quantity: 0,
             next: NO_ROW,
             prev: NO_ROW,
-            reason: 0,
+            detail: 0,
             state: ReservationState::None as u8,
-            refusal_status: 0,
+            code: 0,
             kind: IdUse::None as u8,
             is_final: 0,
         }
@@ -120,7 +122,7 @@ impl OutcomeRecord {
     /// A record for a refused request.
     pub(super) fn refusal(payload: &IdPayload, status: Status, time_ms: u64) -> Self {
         Self {
-            refusal_status: status as u8,
+            code: status as u8,
             ..Self::new(payload, ReservationState::Refused, NO_ROW, payload.product, time_ms)
         }
     }
@@ -140,8 +142,30 @@ impl OutcomeRecord {
             .expect("the state byte was checked when the record was loaded")
     }
 
-    pub(super) fn set_state(&mut self, state: ReservationState) {
-        self.state = state as u8;
+    /// Sets the state of a reservation after its hold. `reason` is 0 unless it is cancelled.
+    pub(super) fn set_state(&mut self, state: ReservationState, reason: u32) {
+        (self.state, self.detail) = (state as u8, reason);
+    }
+
+    /// Records the tier of a new hold, and how many of its units were set aside for this tier.
+    #[inline]
+    pub(super) fn with_tier(self, tier: u8, set_aside_units: u32) -> Self {
+        Self { code: tier, detail: set_aside_units, ..self }
+    }
+
+    /// The tier of a reservation that was not refused. 0 = none.
+    pub(super) fn tier(&self) -> u8 {
+        self.code
+    }
+
+    /// The units of a hold that were set aside for its tier. 0 in all other states.
+    pub(super) fn set_aside_units(&self) -> u32 {
+        if self.has_state(ReservationState::Held) { self.detail } else { 0 }
+    }
+
+    /// The reason code of a cancellation. 0 in all other states.
+    pub(super) fn reason(&self) -> u32 {
+        if self.has_state(ReservationState::Cancelled) { self.detail } else { 0 }
     }
 
     pub(super) fn kind(&self) -> IdUse {
@@ -152,7 +176,7 @@ impl OutcomeRecord {
 
     /// The status of a refusal.
     pub(super) fn refusal_status(&self) -> Status {
-        Status::from_byte(self.refusal_status)
+        Status::from_byte(self.code)
             .expect("the status byte was checked when the record was loaded")
     }
 
@@ -206,8 +230,12 @@ impl OutcomeRecord {
 
     /// Whether fields that belong to one state are 0 in all other states.
     pub(super) fn has_valid_fields(&self) -> bool {
-        (self.refusal_status == 0 || self.has_state(ReservationState::Refused))
-            && (self.reason == 0 || self.has_state(ReservationState::Cancelled))
+        (self.code == 0
+            || self.has_state(ReservationState::Refused)
+            || self.kind() == IdUse::Reserve)
+            && (self.detail == 0
+                || self.has_state(ReservationState::Cancelled)
+                || (self.has_state(ReservationState::Held) && self.detail <= self.quantity))
             && (self.is_final == 0
                 || (self.is_final == 1
                     && matches!(
@@ -221,7 +249,7 @@ impl OutcomeRecord {
         let state = ReservationState::from_byte(row.state)?;
         IdUse::ALL.get(usize::from(row.kind))?;
         if state == ReservationState::Refused {
-            Status::from_byte(row.refusal_status)?;
+            Status::from_byte(row.code)?;
         }
         Some(Self {
             id: row.id.to_native(),
@@ -232,9 +260,9 @@ impl OutcomeRecord {
             quantity: row.quantity.to_native(),
             next: row.next.to_native(),
             prev: row.prev.to_native(),
-            reason: row.reason.to_native(),
+            detail: row.detail.to_native(),
             state: row.state,
-            refusal_status: row.refusal_status,
+            code: row.code,
             kind: row.kind,
             is_final: row.is_final,
         })

@@ -21,39 +21,38 @@
 //! after a client has cancelled the hold, or has received the answer that the confirmation failed.
 //! The shop may have refunded the payment by then, so a later retry must not sell the units.
 //!
-//! Deliberately not here: deadlines and sweeps (`expiry`), counters (`product`), and the lag of
-//! consumers (`groups`).
+//! Deliberately not here: whether a user may have the units (`admission`), deadlines and sweeps
+//! (`expiry`), and counters (`product`).
 
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::{
     Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
 };
 
-use super::command::ArchivedReserveCommand;
+use super::command::ReserveCommand;
 use super::effect::{EffectSink, LedgerChange};
 use super::entry_applier::EntryApplier;
-use super::expiry::{self, ExpireOutcome};
+use super::expiry;
 use super::quota::QuotaOverflow;
 use super::record_row::{IdPayload, IdUse, OutcomeRecord};
-use super::settings::SWEEP_RETRY_MS;
 use crate::fault::{self, Mutant};
 
 impl<E: EffectSink> EntryApplier<'_, E> {
-    pub(super) fn reserve(&mut self, command: &ArchivedReserveCommand) -> Answer {
-        let payload = IdPayload {
-            kind: IdUse::Reserve,
-            id: command.id.to_native(),
-            product: command.product.to_native(),
-            user: command.user.to_native(),
-            quantity: command.quantity.to_native(),
-        };
+    pub(super) fn reserve(&mut self, command: &ReserveCommand) -> Answer {
+        let ReserveCommand { id, product, user, quantity, ticket } = *command;
+        let payload = IdPayload { kind: IdUse::Reserve, id, product, user, quantity };
+        if fault::is_on(Mutant::BanHidesOutcome)
+            && let Some(ban) = self.ledger.ban(UserId(user))
+        {
+            return Answer::banned(self.at, &ban.terms);
+        }
         if let Some(answer) = self.check_request(&payload) {
             return answer;
         }
-        match self.check_admission(&payload) {
+        match self.check_admission(&payload, ticket) {
             Ok(product_slot) => self
                 .check_new_record(payload.id)
-                .unwrap_or_else(|| self.hold_units(&payload, product_slot)),
+                .unwrap_or_else(|| self.hold_units(&payload, product_slot, ticket.tier())),
             Err(refusal) => self.refuse(&payload, refusal),
         }
     }
@@ -98,9 +97,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Cancels a hold (held → cancelled). Returns the sequence of the event.
     pub(super) fn cancel_hold(&mut self, slot: u32, reason: u32) -> u64 {
         let change = LedgerChange::Cancelled { reason };
-        let sequence = self.end_hold(slot, ReservationState::Cancelled, change, self.at.time_ms);
-        self.ledger.records.get_mut(slot).reason = reason;
-        sequence
+        self.end_hold(slot, ReservationState::Cancelled, change, self.at.time_ms)
     }
 
     pub(super) fn resolve(&mut self, id: u128) -> Answer {
@@ -139,111 +136,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         self.check_id_time(payload.id)
     }
 
-    /// Returns the product's slot if the units can be held, or the refusal.
-    fn check_admission(&mut self, payload: &IdPayload) -> Result<u32, Answer> {
-        let Some(product_slot) = self.ledger.products.find(payload.product) else {
-            return Err(Answer::status_only(self.at, Status::UnknownProduct));
-        };
-        let product = self.ledger.products.get(product_slot);
-        let terms = product.terms();
-        if self.at.time_ms < terms.opens_ms {
-            return Err(Answer::not_open(self.at, terms.opens_ms));
-        }
-        if product.retired || (terms.closes_ms != 0 && self.at.time_ms >= terms.closes_ms) {
-            return Err(Answer::closed(self.at, terms.closes_ms));
-        }
-        let must_wait = |applier: &Self| {
-            applier
-                .ledger
-                .groups
-                .any_exceeds_lag_limit(ProductId(payload.product), applier.ledger.sequence)
-        };
-        if fault::is_on(Mutant::QueueingBeforeStock) && must_wait(self) {
-            return Err(Answer::queueing());
-        }
-        self.ensure_available(product_slot, payload.user, payload.quantity)?;
-        // Check the lag of the consumer groups last. `Queueing` tells a buyer to try again, which
-        // is useless if the units are not available.
-        if must_wait(self) { Err(Answer::queueing()) } else { Ok(product_slot) }
-    }
-
-    /// Checks that the user may have the units, and that they are free. While a check fails, this
-    /// method expires the next due hold of the product and checks again. So units whose hold has
-    /// expired can always be sold.
-    fn ensure_available(
-        &mut self,
-        product_slot: u32,
-        user: u64,
-        quantity: u32,
-    ) -> Result<(), Answer> {
-        let mut swept = 0;
-        if self.ledger.products.get(product_slot).is_limited_per_user() {
-            loop {
-                let units = self.ledger.quotas.units(user, product_slot);
-                let product = self.ledger.products.get(product_slot);
-                if product.is_within_limit(units, quantity) {
-                    break;
-                }
-                let limit = product.terms().per_user_limit;
-                // If the user has no units, the quantity alone exceeds the limit. Expiring holds
-                // cannot change this.
-                let outcome = if units == 0 {
-                    ExpireOutcome::NothingDue
-                } else {
-                    self.expire_first_due_of(product_slot, &mut swept)
-                };
-                match outcome {
-                    ExpireOutcome::Expired => {}
-                    ExpireOutcome::NothingDue => {
-                        return Err(Answer::limit_reached(self.at, limit, units));
-                    }
-                    ExpireOutcome::SweepLimitReached => return Err(Answer::busy(SWEEP_RETRY_MS)),
-                }
-            }
-        }
-        self.ensure_free(product_slot, quantity, &mut swept).map_err(|outcome| match outcome {
-            ExpireOutcome::SweepLimitReached => Answer::busy(SWEEP_RETRY_MS),
-            _ => self.shortage_answer(product_slot),
-        })
-    }
-
-    /// Expires due holds of the product until enough units are free. Returns an error if no further
-    /// hold can be expired.
-    pub(super) fn ensure_free(
-        &mut self,
-        product_slot: u32,
-        quantity: u32,
-        swept: &mut usize,
-    ) -> Result<(), ExpireOutcome> {
-        while !self.ledger.products.get(product_slot).has_free(quantity) {
-            if fault::is_on(Mutant::RefuseBeforeSweep) {
-                return Err(ExpireOutcome::NothingDue);
-            }
-            match self.expire_first_due_of(product_slot, swept) {
-                ExpireOutcome::Expired => {}
-                outcome => return Err(outcome),
-            }
-        }
-        Ok(())
-    }
-
-    /// The refusal if too few units are free and no further hold can be expired.
-    fn shortage_answer(&self, product_slot: u32) -> Answer {
-        let product = self.ledger.products.get(product_slot);
-        if product.sealed && product.free() == 0 && product.held() == 0 {
-            return Answer::sold_out(self.at);
-        }
-        Answer::insufficient(
-            self.at,
-            product.free(),
-            product.held(),
-            product.earliest_return_ms(self.ledger.grace),
-        )
-    }
-
     /// Holds the units. The caller has already checked that this is allowed.
     #[inline]
-    fn hold_units(&mut self, payload: &IdPayload, product_slot: u32) -> Answer {
+    fn hold_units(&mut self, payload: &IdPayload, product_slot: u32, tier: u8) -> Answer {
         let (product_id, user) = (ProductId(payload.product), UserId(payload.user));
         match self.ledger.quotas.add(payload.user, product_slot, payload.quantity.into()) {
             Ok(true) => self.effects.on_buyer(product_id, user, true),
@@ -258,6 +153,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
         let product = self.ledger.products.get_mut(product_slot);
         product.hold(payload.quantity);
+        let set_aside_units = product.tiers.take(tier, self.at.time_ms, payload.quantity);
         let record = OutcomeRecord::new(
             payload,
             ReservationState::Held,
@@ -265,7 +161,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             sequence,
             deadline_ms,
         );
-        let slot = self.ledger.records.insert(record);
+        let slot = self.ledger.records.insert(record.with_tier(tier, set_aside_units));
         let previous_ms = product.holds.first_deadline_ms();
         product.holds.push(&mut self.ledger.records, hold_ms, slot);
         self.ledger.deadlines.move_deadline(
@@ -313,10 +209,17 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     /// Confirms an expired hold (expired → confirmed), if the units are still available for this
-    /// user. Otherwise the hold can no longer be confirmed later.
+    /// user, and no ban revokes the user's holds. Otherwise the hold can no longer be confirmed.
     fn confirm_expired(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
         let is_retired = self.ledger.products.get(record.product).retired;
-        let added = match self.ensure_available(record.product, record.user, record.quantity) {
+        let (user, tier) = (record.user, record.tier());
+        if self.ledger.bans.revocation_reason(user, self.at.time_ms).is_some()
+            && !fault::is_on(Mutant::RevokedHoldConfirmed)
+        {
+            self.forbid_confirm(slot);
+            return Answer::expired(self.at, record.sequence);
+        }
+        let added = match self.ensure_available(record.product, user, tier, record.quantity) {
             Ok(()) if is_retired && !fault::is_on(Mutant::RetiredProductSells) => None,
             Ok(()) => {
                 self.ledger.quotas.add(record.user, record.product, record.quantity.into()).ok()
@@ -331,6 +234,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         };
         let product = self.ledger.products.get_mut(record.product);
         product.sell_free(record.quantity);
+        product.tiers.take(tier, self.at.time_ms, record.quantity);
         let (product_id, has_stock_limit) = (ProductId(product.id), !product.is_unlimited());
         if are_first_units_of_user {
             self.effects.on_buyer(product_id, UserId(record.user), true);
@@ -347,7 +251,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let quantity = u64::from(record.quantity);
         let sequence = self.emit_event(LedgerChange::Confirmed, record.product, user, quantity, id);
         let record = self.ledger.records.get_mut(slot);
-        record.set_state(ReservationState::Confirmed);
+        record.set_state(ReservationState::Confirmed, 0);
         record.sequence = sequence;
         record.time_ms = self.at.time_ms;
         let records = &mut self.ledger.records;
@@ -401,16 +305,23 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     /// Finds the record of an id. If it is a hold whose deadline has passed, this method expires
-    /// the hold first.
+    /// the hold first. If a ban has revoked the hold, this method cancels it first.
     fn find_current(&mut self, id: u128) -> Option<(u32, OutcomeRecord)> {
         let slot = self.ledger.records.find(id)?;
         let record = *self.ledger.records.get(slot);
         let is_unexpired =
             record.is_held_at(self.ledger.cutoff_ms()) || fault::is_on(Mutant::HeldUntilSwept);
-        if !record.has_state(ReservationState::Held) || is_unexpired {
+        if !record.has_state(ReservationState::Held) {
             return Some((slot, record));
         }
-        self.expire_hold(slot);
+        if !is_unexpired {
+            self.expire_hold(slot);
+        } else if let Some(reason) =
+            self.ledger.bans.revocation_reason(record.user, self.at.time_ms)
+            && !fault::is_on(Mutant::RevokedHoldConfirmed)
+        {
+            self.cancel_hold(slot, reason);
+        }
         Some((slot, *self.ledger.records.get(slot)))
     }
 

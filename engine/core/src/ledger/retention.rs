@@ -27,11 +27,12 @@ use super::settings::{FORGOTTEN_PER_ENTRY_MAX, LedgerSettings};
 use crate::fault::{self, Mutant};
 
 impl Ledger {
-    /// Whether records remain that can be freed now. If so, the leader should propose a time entry,
-    /// which frees more of them.
+    /// Whether records remain that can be freed now, or that the ban sweep must read. If so, the
+    /// leader should propose a time entry, which continues this work.
     pub fn has_due_records(&self) -> bool {
         let lists = &self.records.list_heads;
         lists.retired_totals.len > 0
+            || self.bans.sweep.is_running()
             || self.is_first_due(lists.ended, u64::MAX)
             || self.is_first_due(lists.refused, u64::MAX)
             || self.is_first_due(lists.confirmed, self.groups.last_unneeded(self.sequence))

@@ -27,6 +27,10 @@ pub const SWEEP_RETRY_MS: u32 = 20;
 /// so forgetting keeps up.
 pub const FORGOTTEN_PER_ENTRY_MAX: usize = 4096;
 
+/// The number of record rows that the ban sweep reads in one entry, to find the holds of banned
+/// users. An entry adds fewer rows than this, so the sweep reaches the last row.
+pub const BAN_SWEEP_ROWS_PER_ENTRY: u32 = 4096;
+
 /// The retry delay in a `Full` answer, in milliseconds. Records are forgotten as ledger time
 /// advances.
 pub const FULL_RETRY_MS: u32 = 1000;
@@ -45,7 +49,8 @@ pub const PRODUCTS_MAX: usize = 1 << 20;
 pub struct LedgerSettings {
     /// The largest number of records: reservations, restocks, write-offs, tombstones and buyer
     /// totals. If there are this many, a request that needs a new one is answered with `Full`.
-    /// Refusals count only if a cancel or a resolve has pinned them.
+    /// Refusals count only if a cancel or a resolve has pinned them. The ledger also stores at
+    /// most this many bans.
     pub records_max: u32,
     /// How long the outcome of an id is remembered, in ledger milliseconds. The time starts when a
     /// reservation is confirmed, cancelled, expired or refused, or when the id becomes a tombstone.

@@ -8,12 +8,17 @@
 //!
 //! Deliberately not here: the binary format (`image`).
 
+use std::sync::Arc;
+
 use sluice_protocol::folded::FoldedSales;
 use sluice_protocol::response::{LedgerPosition, ProductView, ReservationReply, ReservationView};
+use sluice_protocol::sale::{SaleName, SaleSettings, SaleView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
 
-use super::Ledger;
+use super::product::LedgerProduct;
 use super::record_row::OutcomeRecord;
+use super::{Ledger, LedgerSale, ProductTiers};
+use crate::fault::{self, Mutant};
 
 /// The state of a product that is published after each entry. The frontend uses it to answer from
 /// committed state.
@@ -27,9 +32,9 @@ pub struct ProductState {
     pub held: u64,
     /// When the first hold expires, in ledger milliseconds. 0 if no units are held.
     pub earliest_return_ms: u64,
-    /// The opening time. See [`sluice_protocol::request::ProductTerms`].
+    /// The later of the opening times of the product and of its sale.
     pub opens_ms: u64,
-    /// The closing time. See [`sluice_protocol::request::ProductTerms`].
+    /// The earlier of the closing times of the product and of its sale. 0 = never.
     pub closes_ms: u64,
     /// The largest number of units per user. See [`sluice_protocol::request::ProductTerms`].
     pub per_user_limit: u32,
@@ -40,6 +45,25 @@ pub struct ProductState {
 }
 
 impl ProductState {
+    /// The state for the users of one tier at this ledger time. It has the tier's opening time and
+    /// limit. Units that are set aside for other tiers count as held, because they can return.
+    #[inline]
+    pub fn for_tier(mut self, tiers: &ProductTiers, tier: u8, time_ms: u64) -> Self {
+        self.opens_ms = tiers.opens_ms(tier, self.opens_ms);
+        self.per_user_limit = tiers.per_user_limit(tier, self.per_user_limit);
+        if let Some(release_ms) = tiers.earliest_release_ms(tier, time_ms) {
+            let set_aside = tiers.set_aside_for_others(tier, time_ms);
+            self.free = self.free.saturating_sub(set_aside);
+            if !fault::is_on(Mutant::SoldOutWhileSetAside) {
+                self.held += set_aside;
+            }
+            if !(1..release_ms).contains(&self.earliest_return_ms) {
+                self.earliest_return_ms = release_ms;
+            }
+        }
+        self
+    }
+
     /// Whether no hold is due at this ledger time. Then `free` is exact. Otherwise a request that
     /// lacks units or exceeds the user's limit must be decided by the log, which sweeps first.
     pub fn has_no_due_holds(&self, now_ms: u64) -> bool {
@@ -52,11 +76,10 @@ impl ProductState {
     /// decide, because the entry with this request moves ledger time forward, and so opens the
     /// sale.
     pub fn window_answer(&self, at: LedgerPosition, clock_ms: u64) -> Option<Answer> {
-        if at.time_ms < self.opens_ms && clock_ms < self.opens_ms {
-            return Some(Answer::not_open(at, self.opens_ms));
+        if (1..=at.time_ms).contains(&self.closes_ms) {
+            return Some(Answer::closed(at, self.closes_ms));
         }
-        (self.closes_ms != 0 && at.time_ms >= self.closes_ms)
-            .then(|| Answer::closed(at, self.closes_ms))
+        (at.time_ms.max(clock_ms) < self.opens_ms).then(|| Answer::not_open(at, self.opens_ms))
     }
 
     /// Whether this many units can be reserved.
@@ -69,6 +92,11 @@ impl ProductState {
         if self.sealed && self.free == 0 && self.held == 0 {
             return Answer::sold_out(at);
         }
+        self.insufficient_answer(at)
+    }
+
+    /// The answer `Insufficient` with the numbers of this state.
+    pub(super) fn insufficient_answer(&self, at: LedgerPosition) -> Answer {
         Answer::insufficient(at, self.free, self.held, self.earliest_return_ms)
     }
 }
@@ -93,6 +121,10 @@ pub struct LedgerTotals {
     pub tombstones: u64,
     /// The number of remembered refusals that are not pinned.
     pub refusals: u64,
+    /// The number of sales.
+    pub sales: u64,
+    /// The number of stored bans.
+    pub bans: u64,
     /// The memory of the tables.
     pub memory: LedgerMemory,
 }
@@ -108,12 +140,14 @@ pub struct LedgerMemory {
     pub quotas: u64,
     /// The products and their index.
     pub products: u64,
+    /// The bans and their indexes.
+    pub bans: u64,
 }
 
 impl LedgerMemory {
     /// The sum of all tables.
     pub fn total(&self) -> u64 {
-        self.records + self.ids + self.quotas + self.products
+        self.records + self.ids + self.quotas + self.products + self.bans
     }
 }
 
@@ -191,7 +225,7 @@ impl Ledger {
             product: ProductId(product),
             user: UserId(record.user),
             quantity: record.quantity,
-            reason: record.reason,
+            reason: record.reason(),
             sequence,
             deadline_ms: 0,
             ended_ms: 0,
@@ -205,22 +239,60 @@ impl Ledger {
 
     /// The published state of a product.
     pub fn product_state(&self, product: ProductId) -> Option<ProductState> {
-        self.products.find(product.0).map(|slot| self.products.get(slot).state(self.grace))
+        self.products.find(product.0).map(|slot| self.state_of(self.products.get(slot)))
+    }
+
+    pub(super) fn state_of(&self, product: &LedgerProduct) -> ProductState {
+        product.state(self.grace, self.sale_settings(product))
+    }
+
+    /// The settings of the product's sale, if it has one.
+    #[inline]
+    pub(super) fn sale_settings(&self, product: &LedgerProduct) -> Option<SaleSettings> {
+        self.sales.get(product.sale).map(|sale| sale.settings())
+    }
+
+    /// The tiers of a product.
+    pub fn tiers(&self, product: ProductId) -> Option<&ProductTiers> {
+        self.products.find(product.0).map(|slot| &self.products.get(slot).tiers)
+    }
+
+    /// The sale to which a product belongs.
+    pub(crate) fn sale_of(&self, product: ProductId) -> Option<&Arc<LedgerSale>> {
+        self.sales.get(self.products.get(self.products.find(product.0)?).sale)
+    }
+
+    /// The sales from this name on, sorted by name.
+    pub fn sales_from(&self, from: SaleName) -> impl Iterator<Item = SaleView> {
+        self.sales.views_from(from)
+    }
+
+    /// The products of a sale from this id on, sorted by id. `None` if there is no such sale.
+    pub fn sale_products_from(
+        &self,
+        name: SaleName,
+        from: ProductId,
+    ) -> Option<impl Iterator<Item = ProductView>> {
+        let slots = self.sales.products(self.sales.by_name(name)?.id).range(from.0..);
+        Some(slots.map(|(_, slot)| self.products.get(*slot).view(self.grace)))
     }
 
     /// Calls `f` for each product whose state may have changed since the last call. After an image
     /// is loaded, these are all products.
     pub fn drain_changed(&mut self, mut f: impl FnMut(ProductState)) {
-        self.products.drain_changed(|product| f(product.state(self.grace)));
+        self.products.drain_changed(|product| {
+            let sale = self.sales.get(product.sale).map(|sale| sale.settings());
+            f(product.state(self.grace, sale));
+        });
     }
 
-    /// The ledger time of the next change that only depends on time: a hold expires, or a sale
-    /// opens or closes. `None` if there is none. The time may already have passed (see
-    /// [`Ledger::has_due_holds`]).
+    /// The ledger time of the next change that only depends on time: a hold expires, a product or a
+    /// sale opens or closes, or set-aside units are released. `None` if there is none. The time may
+    /// already have passed (see [`Ledger::has_due_holds`]).
     pub fn next_time_entry_ms(&self) -> Option<u64> {
         let hold = self.deadlines.first_deadline().map(|(due_ms, _)| self.grace.expiry_ms(due_ms));
         let window = self.deadlines.next_window_ms(self.now_ms);
-        hold.into_iter().chain(window).min()
+        hold.into_iter().chain(window).chain(self.sales.next_window_ms(self.now_ms)).min()
     }
 
     /// Whether due holds remain that were not swept yet. Then another time entry should follow at
@@ -238,11 +310,14 @@ impl Ledger {
             records,
             tombstones: self.records.tombstones().into(),
             refusals: self.records.list_heads.refused.len.into(),
+            sales: self.sales.len() as u64,
+            bans: self.bans.rows.len().into(),
             memory: LedgerMemory {
                 records: self.records.rows.memory_bytes(),
                 ids: self.records.table_bytes(),
                 quotas: self.quotas.table_bytes(),
                 products: self.products.memory_bytes(),
+                bans: self.bans.memory_bytes(),
             },
             ..LedgerTotals::default()
         };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raft::prelude::{Entry, EntryType};
 use sluice_protocol::event::EventRecord;
-use sluice_protocol::{Answer, ProductId};
+use sluice_protocol::{Answer, ProductId, UserId};
 
 use super::publisher::{self, EffectCollector, Publisher};
 use crate::gate::Gate;
@@ -39,13 +39,22 @@ pub(super) struct AppliedLedger {
     credits: Vec<(ProductId, i64)>,
     /// Events of applied entries that are not published yet.
     events: Vec<EventRecord>,
+    /// The users whose ban has changed and is not published yet.
+    ban_changes: Vec<UserId>,
 }
 
 impl AppliedLedger {
     /// Publishes a recovered ledger.
     pub(super) fn new(mut ledger: Ledger, published: Arc<PublishedState>, stripes: usize) -> Self {
         let publisher = Publisher::new(published, stripes, &mut ledger);
-        Self { ledger, publisher, answers: Vec::new(), credits: Vec::new(), events: Vec::new() }
+        Self {
+            ledger,
+            publisher,
+            answers: Vec::new(),
+            credits: Vec::new(),
+            events: Vec::new(),
+            ban_changes: Vec::new(),
+        }
     }
 
     pub(super) fn ledger(&self) -> &Ledger {
@@ -82,6 +91,7 @@ impl AppliedLedger {
             answers: &mut self.answers,
             credits: &mut self.credits,
             events: &mut self.events,
+            ban_changes: &mut self.ban_changes,
         };
         let (previous_ms, previous_sequence) = (self.ledger.now_ms(), self.ledger.sequence());
         let applied = self
@@ -117,8 +127,9 @@ impl AppliedLedger {
         }
     }
 
-    /// Publishes the changed product states and the applied index.
+    /// Publishes the changed bans and product states, and the applied index.
     pub(super) fn publish(&mut self, gate: Option<&Arc<Gate>>) {
+        self.publisher.publish_bans(&self.ledger, &mut self.ban_changes);
         self.publisher.publish_changes(&mut self.ledger, gate);
     }
 

@@ -3,9 +3,13 @@
 //!
 //! Deliberately not here: the ReadIndex that most of these answers require (`answer_reads`).
 
+use sluice_protocol::ban::{BanReply, ListBansItem};
 use sluice_protocol::consumer_response::{DeadLetterReply, GroupReply, MemberReply};
 use sluice_protocol::group::GroupName;
-use sluice_protocol::response::{ProductReply, RefusedField};
+use sluice_protocol::response::{ProductReply, ProductView, RefusedField};
+use sluice_protocol::sale::{SalePageItem, SaleReply};
+use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, FrameKind, ProductId, Status, limits};
 
 use crate::ledger::Ledger;
@@ -27,18 +31,18 @@ pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
             });
             ReplyItems::Products(replies.collect())
         }
-        ReplicaOperation::ListProducts { limit, .. }
-            if !(1..=limits::ITEMS_MAX).contains(limit) =>
-        {
-            let (value, high) = (*limit as u64, limits::ITEMS_MAX as u64);
-            ReplyItems::Answers(vec![Answer::invalid(at, RefusedField::Limit, value, 1, high)])
-        }
         ReplicaOperation::ListProducts { from, limit } => {
-            let page = ledger.products_from(*from).take(*limit);
-            ReplyItems::Products(
-                page.map(|view| ProductReply::from((Answer::done(at, 0), Some(view)))).collect(),
-            )
+            product_page(ledger, ledger.products_from(*from), *limit)
         }
+        ReplicaOperation::ListSales(item) => sales(ledger, item),
+        ReplicaOperation::ListSaleProducts(item) => {
+            match ledger.sale_products_from(item.name, item.first_product()) {
+                Some(products) => product_page(ledger, products, item.limit() as usize),
+                None => ReplyItems::Answers(vec![Answer::status_only(at, Status::UnknownSale)]),
+            }
+        }
+        ReplicaOperation::ListTiers(product) => tiers(ledger, *product),
+        ReplicaOperation::ListBans(item) => bans(ledger, item),
         ReplicaOperation::ListGroups(name) => groups(ledger, *name),
         ReplicaOperation::ListMembers(name) => members(ledger, *name),
         ReplicaOperation::ListDeadLetters { group_id, from, limit } => {
@@ -48,6 +52,52 @@ pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
             unreachable!("commands are not reads")
         }
     };
+}
+
+/// The reply to a request for a page of `limit` items, if this number is not from 1 to `high`.
+fn invalid_limit(ledger: &Ledger, limit: usize, high: usize) -> Option<ReplyItems> {
+    let answer =
+        Answer::invalid(ledger.position(), RefusedField::Limit, limit as u64, 1, high as u64);
+    (!(1..=high).contains(&limit)).then(|| ReplyItems::Answers(vec![answer]))
+}
+
+fn product_page(
+    ledger: &Ledger,
+    products: impl Iterator<Item = ProductView>,
+    limit: usize,
+) -> ReplyItems {
+    invalid_limit(ledger, limit, limits::ITEMS_MAX).unwrap_or_else(|| {
+        let done = Answer::done(ledger.position(), 0);
+        let page = products.take(limit).map(|view| ProductReply::from((done, Some(view))));
+        ReplyItems::Products(page.collect())
+    })
+}
+
+fn sales(ledger: &Ledger, item: &SalePageItem) -> ReplyItems {
+    let (done, limit) = (Answer::done(ledger.position(), 0), item.limit() as usize);
+    invalid_limit(ledger, limit, limits::SALES_PAGE_MAX).unwrap_or_else(|| {
+        let page = ledger.sales_from(item.name).take(limit);
+        ReplyItems::Sales(page.map(|view| SaleReply::new(done, Some(&view))).collect())
+    })
+}
+
+fn tiers(ledger: &Ledger, product: ProductId) -> ReplyItems {
+    let at = ledger.position();
+    let Some(tiers) = ledger.tiers(product) else {
+        return ReplyItems::Answers(vec![Answer::status_only(at, Status::UnknownProduct)]);
+    };
+    let views = tiers.views().iter();
+    ReplyItems::Tiers(
+        views.map(|view| TierReply::new(Answer::done(at, 0), Some((product, *view)))).collect(),
+    )
+}
+
+fn bans(ledger: &Ledger, item: &ListBansItem) -> ReplyItems {
+    let (done, limit) = (Answer::done(ledger.position(), 0), item.limit() as usize);
+    invalid_limit(ledger, limit, limits::ITEMS_MAX).unwrap_or_else(|| {
+        let page = ledger.bans_from(item.first_user()).take(limit);
+        ReplyItems::Bans(page.map(|view| BanReply::new(done, Some(view))).collect())
+    })
 }
 
 fn groups(ledger: &Ledger, name: GroupName) -> ReplyItems {
@@ -83,9 +133,8 @@ fn members(ledger: &Ledger, name: GroupName) -> ReplyItems {
 fn dead_letters(ledger: &Ledger, group: u32, from: u64, limit: usize) -> ReplyItems {
     let at = ledger.position();
     let refused = |answer| ReplyItems::from_answers(FrameKind::ListDeadLetters, vec![answer]);
-    if !(1..=limits::DEAD_LETTERS_PAGE_MAX).contains(&limit) {
-        let high = limits::DEAD_LETTERS_PAGE_MAX as u64;
-        return refused(Answer::invalid(at, RefusedField::Limit, limit as u64, 1, high));
+    if let Some(reply) = invalid_limit(ledger, limit, limits::DEAD_LETTERS_PAGE_MAX) {
+        return reply;
     }
     let Some(group) = ledger.groups().get(group) else {
         return refused(Answer::status_only(at, Status::UnknownGroup));
@@ -112,12 +161,17 @@ pub(super) fn refuse_from_ledger(ledger: &Ledger, request: &mut ReplicaRequest, 
         unreachable!("only reserves are checked against the ledger");
     };
     let (mut remaining, mut item_indexes) = (Vec::new(), Vec::new());
+    let mut limited = request.limited.iter().peekable();
     for (position, (command, item_index)) in commands.iter().zip(&request.item_indexes).enumerate()
     {
         if position % PREFETCH_BATCH == 0 {
             ledger.prefetch_reserves(commands[position..].iter().take(PREFETCH_BATCH).copied());
         }
-        match refusal(ledger, command, clock_ms) {
+        let answer = match limited.next_if(|(limited_index, _)| limited_index == item_index) {
+            Some((_, answer)) => has_no_outcome(ledger, command).then_some(*answer),
+            None => refusal(ledger, command, clock_ms),
+        };
+        match answer {
             Some(answer) => request.answered_early.push((*item_index, answer)),
             None => {
                 remaining.push(*command);
@@ -127,6 +181,12 @@ pub(super) fn refuse_from_ledger(ledger: &Ledger, request: &mut ReplicaRequest, 
     }
     request.operation = ReplicaOperation::Commands(CommandBatch::Reserve(remaining));
     request.item_indexes = item_indexes;
+}
+
+/// Whether the id certainly has no outcome: the ledger has none, and cannot have forgotten one.
+fn has_no_outcome(ledger: &Ledger, command: &ReserveCommand) -> bool {
+    let id = command.id.into();
+    ledger.reservation(id).is_none() && ledger.too_old_answer(id).is_none()
 }
 
 /// The answer to a first attempt that the current state of the ledger does not allow. `None` if the
@@ -147,6 +207,19 @@ fn refusal(ledger: &Ledger, command: &ReserveCommand, clock_ms: u64) -> Option<A
     let Some(state) = ledger.product_state(product) else {
         return Some(Answer::status_only(at, Status::UnknownProduct));
     };
+    let ban = ledger.ban(command.user.into());
+    if let Some(ban) = ban.filter(|ban| ban.terms.is_in_force(clock_ms)) {
+        return Some(Answer::banned(at, &ban.terms));
+    }
+    let requires_ticket =
+        ledger.sale_of(product).is_some_and(|sale| sale.settings().requires_ticket);
+    match command.ticket.fault(requires_ticket) {
+        // The ticket may have expired only by the ledger clock, and not yet by ledger time.
+        Some(TicketFault::Expired) => return None,
+        Some(fault) => return Some(Answer::bad_ticket(at, fault)),
+        None => {}
+    }
+    let state = state.for_tier(ledger.tiers(product)?, command.ticket.tier(), at.time_ms);
     if let Some(answer) = state.window_answer(at, clock_ms) {
         return Some(answer);
     }

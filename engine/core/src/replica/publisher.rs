@@ -1,21 +1,21 @@
 //! Publishes the state of the ledger for the net threads. The net threads rely on the order in
-//! which changes are published: first the gate's tokens, then the product states, then the applied
-//! index.
+//! which changes are published: first the gate's tokens, then the bans and product states, then the
+//! applied index.
 
+use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use hashbrown::HashMap;
 use sluice_protocol::event::EventRecord;
-use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
 use crate::fault::{self, Mutant};
-use crate::gate::{Gate, ProductStateCell, PublishedProductState};
+use crate::gate::{Gate, ProductRules, ProductStateCell, PublishedProductState, PublishedSale};
 use crate::hash_key::HashKey;
 use crate::ledger::command::CommandBatch;
 use crate::ledger::effect::{EffectSink, LedgerEvent};
-use crate::ledger::{Ledger, ProductState};
+use crate::ledger::{Ledger, LedgerSale, ProductState};
 use crate::published::PublishedState;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 use crate::stream::{EventBlock, EventLogStep};
@@ -27,6 +27,10 @@ const RETURN_STRIPE: usize = 0;
 /// Number of tables for product states. A hash table moves all its entries when it grows. With this
 /// many tables and a million products, only a few thousand entries move at a time.
 const PRODUCT_SHARDS: usize = 256;
+
+/// The largest capacity that the buffer for changed products keeps. After a ledger is loaded, all
+/// products count as changed.
+const CHANGED_CAPACITY_MAX: usize = 1024;
 
 /// The published state cells of all products.
 type ProductStateCells = [HashMap<ProductId, Arc<ProductStateCell>, HashKey>; PRODUCT_SHARDS];
@@ -43,6 +47,10 @@ fn product_shard(product: ProductId, hash_key: HashKey) -> usize {
 pub(super) struct Publisher {
     published: Arc<PublishedState>,
     product_states: Box<ProductStateCells>,
+    /// The newest published version of each sale, by its id.
+    sales: BTreeMap<u64, Arc<PublishedSale>>,
+    /// A reused buffer for the products that have changed.
+    changed: Vec<ProductState>,
     stripes: usize,
 }
 
@@ -56,6 +64,8 @@ pub(super) struct EffectCollector<'a> {
     /// effects.
     pub(super) credits: &'a mut Vec<(ProductId, i64)>,
     pub(super) events: &'a mut Vec<EventRecord>,
+    /// The users whose ban may have changed.
+    pub(super) ban_changes: &'a mut Vec<UserId>,
 }
 
 impl EffectSink for EffectCollector<'_> {
@@ -87,6 +97,10 @@ impl EffectSink for EffectCollector<'_> {
         self.published.set_id_horizon(time_ms);
     }
 
+    fn on_ban_change(&mut self, user: UserId) {
+        self.ban_changes.push(user);
+    }
+
     fn prefetch_buyers(&mut self, buyers: impl Iterator<Item = (ProductId, UserId)>) {
         self.published.prefetch_buyers(buyers);
     }
@@ -102,7 +116,13 @@ impl Publisher {
     pub(super) fn new(published: Arc<PublishedState>, stripes: usize, ledger: &mut Ledger) -> Self {
         let hash_key = published.hash_key();
         let product_states = Box::new(std::array::from_fn(|_| HashMap::with_hasher(hash_key)));
-        let mut publisher = Self { published, product_states, stripes };
+        let mut publisher = Self {
+            published,
+            product_states,
+            sales: BTreeMap::new(),
+            changed: Vec::new(),
+            stripes,
+        };
         publisher.replace(ledger);
         publisher
     }
@@ -113,11 +133,14 @@ impl Publisher {
         self.published.stream.recent.reset(ledger.sequence() + 1);
         self.published.stream.replace_groups(ledger.groups());
         self.published.refill_filters(ledger);
+        self.published.bans.clear();
+        let bans = ledger.stored_bans().map(|ban| (ban.user, Some(ban.terms)));
+        self.published.bans.update(bans, ledger.position());
         for view in ledger.products_from(ProductId(0)) {
             let state = ledger
                 .product_state(view.product)
                 .expect("the ledger contains each product that it lists");
-            self.publish_product(state, ledger.position(), None);
+            self.publish_product(state, ledger, None);
         }
         self.publish_changes(ledger, None);
     }
@@ -151,13 +174,25 @@ impl Publisher {
         }
     }
 
+    /// Publishes the current bans of these users. Call it before [`Self::publish_changes`].
+    pub(super) fn publish_bans(&self, ledger: &Ledger, users: &mut Vec<UserId>) {
+        if !users.is_empty() {
+            let bans = users.drain(..).map(|user| (user, ledger.ban(user).map(|ban| ban.terms)));
+            self.published.bans.update(bans, ledger.position());
+        }
+    }
+
     /// Publishes the changed product states and groups, then the applied index.
     pub(super) fn publish_changes(&mut self, ledger: &mut Ledger, gate: Option<&Arc<Gate>>) {
         let at = ledger.position();
         if fault::is_on(Mutant::IndexBeforeProductStates) {
             self.published.set_applied(at);
         }
-        ledger.drain_changed(|state| self.publish_product(state, at, gate));
+        let mut changed = std::mem::take(&mut self.changed);
+        ledger.drain_changed(|state| changed.push(state));
+        changed.drain(..).for_each(|state| self.publish_product(state, ledger, gate));
+        changed.shrink_to(CHANGED_CAPACITY_MAX);
+        self.changed = changed;
         self.published.stream.set_groups(ledger.groups());
         self.published.set_applied(at);
     }
@@ -175,24 +210,46 @@ impl Publisher {
         Some(EventLogStep::Append(block))
     }
 
-    fn publish_product(
-        &mut self,
-        state: ProductState,
-        at: LedgerPosition,
-        gate: Option<&Arc<Gate>>,
-    ) {
-        let published_state = PublishedProductState::new(&state, at);
+    fn publish_product(&mut self, state: ProductState, ledger: &Ledger, gate: Option<&Arc<Gate>>) {
+        let published_state = PublishedProductState::new(&state, ledger.position());
+        let sale = ledger.sale_of(state.product).map(|sale| self.published_sale(sale));
+        let tiers = ledger.tiers(state.product).expect("the ledger contains each changed product");
         let shard =
             &mut self.product_states[product_shard(state.product, self.published.hash_key())];
-        if let Some(cell) = shard.get(&state.product) {
+        let mut is_new = false;
+        let cell = shard.entry(state.product).or_insert_with(|| {
+            is_new = true;
+            Arc::new(ProductStateCell::new(published_state))
+        });
+        if sale.is_some() || !tiers.views().is_empty() || cell.has_rules() {
+            cell.publish_with_rules(ProductRules {
+                state: published_state,
+                sale,
+                tiers: tiers.clone(),
+            });
+        } else {
             cell.publish(published_state);
-            return;
         }
-        let cell = Arc::new(ProductStateCell::new(published_state));
-        if let Some(gate) = gate {
-            gate.add(state.product, Arc::clone(&cell), initial_tokens(&state));
+        // A net thread must not find a new product without its rules, so the gate gets it last.
+        if let Some(gate) = gate.filter(|_| is_new) {
+            gate.add(state.product, Arc::clone(cell), initial_tokens(&state));
         }
-        shard.insert(state.product, cell);
+    }
+
+    /// Returns this version of a sale, prepared for the net threads.
+    fn published_sale(&mut self, sale: &Arc<LedgerSale>) -> Arc<PublishedSale> {
+        let previous = self.sales.get(&sale.id);
+        if let Some(current) = previous.filter(|previous| Arc::ptr_eq(&previous.source, sale)) {
+            return Arc::clone(current);
+        }
+        let hash_key = self.published.hash_key();
+        let published =
+            Arc::new(PublishedSale::new(Arc::clone(sale), previous.map(Arc::as_ref), hash_key));
+        if self.sales.insert(sale.id, Arc::clone(&published)).is_none() {
+            // Drop the sales that no product uses any longer.
+            self.sales.retain(|_, sale| Arc::strong_count(sale) > 1);
+        }
+        published
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Deliberately not here: the meaning of the requests.
 
+use sluice_protocol::ban::{AddBanItem, ListBansItem, UserIdItem};
 use sluice_protocol::consumer_request::{
     AckItem, DeadLetterItem, FetchItem, MemberItem, NakItem, QueryStreamItem,
 };
@@ -13,6 +14,9 @@ use sluice_protocol::request::{
     self, ListProductsItem, ProductIdItem, PutProductItem, RequestItem, ReservationIdItem,
     ReserveItem, StockChangeItem,
 };
+use sluice_protocol::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem};
+use sluice_protocol::ticket::TicketReserveItem;
+use sluice_protocol::tier::PutTierItem;
 use sluice_protocol::{DecodeError, FaultCode, FrameKind, PROTOCOL_VERSION};
 
 use super::SessionFault;
@@ -78,6 +82,38 @@ pub enum RequestItems<'a> {
     QueryQueuePositions(&'a [DeadLetterItem]),
     /// Read the first and last sequence of the stream, or find the sequence at a time.
     QueryStream(&'a QueryStreamItem),
+    /// Reserve units with tickets.
+    ReserveWithTicket(&'a [TicketReserveItem]),
+    /// Create a sale, or change its settings.
+    PutSale(&'a PutSaleItem),
+    /// Open a sale now.
+    OpenSale(&'a SaleName),
+    /// Close a sale now.
+    CloseSale(&'a SaleName),
+    /// Remove a sale.
+    RemoveSale(&'a SaleName),
+    /// List sales.
+    ListSales(&'a SalePageItem),
+    /// Add products to sales.
+    AddSaleProduct(&'a [SaleProductItem]),
+    /// Remove products from sales.
+    RemoveSaleProduct(&'a [SaleProductItem]),
+    /// List the products of a sale.
+    ListSaleProducts(&'a SalePageItem),
+    /// Add a ticket key.
+    AddSaleKey(&'a SaleKeyItem),
+    /// Remove a ticket key.
+    RemoveSaleKey(&'a SaleKeyItem),
+    /// Replace the terms of tiers.
+    PutTier(&'a [PutTierItem]),
+    /// List the tiers of a product.
+    ListTiers(&'a ProductIdItem),
+    /// Ban users.
+    AddBan(&'a [AddBanItem]),
+    /// Remove bans.
+    RemoveBan(&'a [UserIdItem]),
+    /// List bans.
+    ListBans(&'a ListBansItem),
 }
 
 impl RequestItems<'_> {
@@ -97,6 +133,11 @@ impl RequestItems<'_> {
             Self::RedriveDeadLetters(items)
             | Self::DropDeadLetters(items)
             | Self::QueryQueuePositions(items) => items.len(),
+            Self::ReserveWithTicket(items) => items.len(),
+            Self::AddSaleProduct(items) | Self::RemoveSaleProduct(items) => items.len(),
+            Self::PutTier(items) => items.len(),
+            Self::AddBan(items) => items.len(),
+            Self::RemoveBan(items) => items.len(),
             _ => 1,
         }
     }
@@ -111,6 +152,10 @@ impl RequestItems<'_> {
                 | Self::ListGroups(_)
                 | Self::ListMembers(_)
                 | Self::ListDeadLetters(_)
+                | Self::ListSales(_)
+                | Self::ListSaleProducts(_)
+                | Self::ListTiers(_)
+                | Self::ListBans(_)
         )
     }
 
@@ -125,7 +170,23 @@ impl RequestItems<'_> {
             | Self::WriteOff(_)
             | Self::Seal(_)
             | Self::Retire(_)
-            | Self::RaiseLimits(_) => WriteLevel::AllRequests,
+            | Self::RaiseLimits(_)
+            | Self::ReserveWithTicket(_)
+            | Self::PutSale(_)
+            | Self::OpenSale(_)
+            | Self::RemoveSale(_)
+            | Self::AddSaleProduct(_)
+            | Self::RemoveSaleProduct(_)
+            | Self::AddSaleKey(_)
+            | Self::RemoveSaleKey(_)
+            | Self::PutTier(_)
+            | Self::AddBan(_)
+            | Self::RemoveBan(_) => WriteLevel::AllRequests,
+            Self::CloseSale(_) => WriteLevel::ExistingReservations,
+            Self::ListSales(_)
+            | Self::ListSaleProducts(_)
+            | Self::ListTiers(_)
+            | Self::ListBans(_) => WriteLevel::ReadOnly,
             Self::Confirm(_) | Self::Cancel(_) | Self::Resolve(_) => {
                 WriteLevel::ExistingReservations
             }
@@ -190,7 +251,7 @@ pub(super) fn parse_frame<'a>(
 ) -> Result<ParsedFrame<'a>, SessionFault> {
     header.check_body(frame)?;
     let body = &frame[HEADER_LEN..];
-    let items = match header.kind {
+    match header.kind {
         FrameKind::Hello => {
             let hello = Hello::decode(body)?;
             if !(hello.version_min..=hello.version_max).contains(&PROTOCOL_VERSION) {
@@ -201,9 +262,15 @@ pub(super) fn parse_frame<'a>(
             if !hello.credentials.is_empty() {
                 return Err(SessionFault::Closed(FaultCode::CredentialsRefused));
             }
-            return Ok(ParsedFrame::Hello(hello.name.to_owned()));
+            Ok(ParsedFrame::Hello(hello.name.to_owned()))
         }
-        FrameKind::Ping => return Ok(ParsedFrame::Ping),
+        FrameKind::Ping => Ok(ParsedFrame::Ping),
+        kind => Ok(ParsedFrame::Request(parse_request(kind, body)?)),
+    }
+}
+
+fn parse_request(kind: FrameKind, body: &[u8]) -> Result<RequestItems<'_>, DecodeError> {
+    Ok(match kind {
         FrameKind::Reserve => RequestItems::Reserve(request::parse_items(body)?),
         FrameKind::Confirm => RequestItems::Confirm(request::parse_items(body)?),
         FrameKind::Cancel => RequestItems::Cancel(request::parse_items(body)?),
@@ -234,9 +301,28 @@ pub(super) fn parse_frame<'a>(
             RequestItems::QueryQueuePositions(request::parse_items(body)?)
         }
         FrameKind::QueryStream => RequestItems::QueryStream(parse_single_item(body)?),
-        reply => return Err(DecodeError::BadKind { got: reply as u8 }.into()),
-    };
-    Ok(ParsedFrame::Request(items))
+        FrameKind::ReserveWithTicket => {
+            RequestItems::ReserveWithTicket(request::parse_items(body)?)
+        }
+        FrameKind::PutSale => RequestItems::PutSale(parse_single_item(body)?),
+        FrameKind::OpenSale => RequestItems::OpenSale(parse_single_item(body)?),
+        FrameKind::CloseSale => RequestItems::CloseSale(parse_single_item(body)?),
+        FrameKind::RemoveSale => RequestItems::RemoveSale(parse_single_item(body)?),
+        FrameKind::ListSales => RequestItems::ListSales(parse_single_item(body)?),
+        FrameKind::AddSaleProduct => RequestItems::AddSaleProduct(request::parse_items(body)?),
+        FrameKind::RemoveSaleProduct => {
+            RequestItems::RemoveSaleProduct(request::parse_items(body)?)
+        }
+        FrameKind::ListSaleProducts => RequestItems::ListSaleProducts(parse_single_item(body)?),
+        FrameKind::AddSaleKey => RequestItems::AddSaleKey(parse_single_item(body)?),
+        FrameKind::RemoveSaleKey => RequestItems::RemoveSaleKey(parse_single_item(body)?),
+        FrameKind::PutTier => RequestItems::PutTier(request::parse_items(body)?),
+        FrameKind::ListTiers => RequestItems::ListTiers(parse_single_item(body)?),
+        FrameKind::AddBan => RequestItems::AddBan(request::parse_items(body)?),
+        FrameKind::RemoveBan => RequestItems::RemoveBan(request::parse_items(body)?),
+        FrameKind::ListBans => RequestItems::ListBans(parse_single_item(body)?),
+        other => return Err(DecodeError::BadKind { got: other as u8 }),
+    })
 }
 
 /// Returns the only item of a body.

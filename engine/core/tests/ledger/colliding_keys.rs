@@ -6,7 +6,7 @@
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::command::{
-    CancelCommand, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand,
+    CancelCommand, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand, TicketVerdict,
 };
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::published::PublishedState;
@@ -69,6 +69,7 @@ fn ledgers_with_different_hash_keys_have_equal_effects_and_images() {
             product: 1 + n % 101,
             user: n % 700,
             quantity: 1,
+            ticket: TicketVerdict::Absent,
         };
         let cancel = |n| CancelCommand { id: colliding_id(n * 3), reason: 1 };
         batches.push(vec![

@@ -7,7 +7,7 @@ use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::command::{
     AckCommand, CancelCommand, CommandBatch, ConsumerGroupCommand, EntryError, EntryPayload,
     FORMAT, GroupById, GroupByName, NakCommand, PutGroupCommand, PutProductCommand, ReserveCommand,
-    StockChangeCommand, StoredGroupSettings,
+    StockChangeCommand, StoredGroupSettings, TicketVerdict,
 };
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::ledger::{ImageError, Ledger, image};
@@ -74,7 +74,13 @@ fn golden_payloads() -> Vec<EntryPayload> {
         hold_ms: 500,
         flags: 0,
     };
-    let reserve = |id, quantity| ReserveCommand { id, product: 1, user: 3, quantity };
+    let reserve = |id, quantity| ReserveCommand {
+        id,
+        product: 1,
+        user: 3,
+        quantity,
+        ticket: TicketVerdict::Absent,
+    };
     let change = |id, quantity| StockChangeCommand { id, product: 1, quantity };
     let first = vec![
         CommandBatch::PutProduct(vec![put]),

@@ -3,7 +3,7 @@
 
 use sluice_core::ledger::command::{
     AckCommand, CommandBatch, ConsumerGroupCommand, GroupById, GroupByName, NakCommand,
-    PutGroupCommand, PutProductCommand, ReserveCommand, StoredGroupSettings,
+    PutGroupCommand, PutProductCommand, ReserveCommand, StoredGroupSettings, TicketVerdict,
 };
 use sluice_core::ledger::groups::DEAD_LETTERS_MAX;
 use sluice_core::ledger::settings::LedgerSettings;
@@ -120,7 +120,8 @@ fn group_with_full_dead_letters() -> (ObservedLedger, Vec<EventRecord>) {
         flags: 0,
     };
     observed.apply(1000, vec![CommandBatch::PutProduct(vec![put])]);
-    let reserve = |id| ReserveCommand { id, product: 1, user: 1, quantity: 1 };
+    let reserve =
+        |id| ReserveCommand { id, product: 1, user: 1, quantity: 1, ticket: TicketVerdict::Absent };
     observed.apply(
         1000,
         vec![CommandBatch::Reserve((1..=DEAD_LETTERS_MAX as u128 + 1).map(reserve).collect())],

@@ -11,6 +11,7 @@ use proptest::test_runner::TestRunner;
 use sluice_core::ledger::command::{
     AckCommand, CancelCommand, CommandBatch, ConsumerGroupCommand, GroupById, GroupByName,
     NakCommand, PutGroupCommand, PutProductCommand, ReserveCommand, StoredGroupSettings,
+    TicketVerdict,
 };
 use sluice_core::ledger::effect::{LedgerChange, LedgerEvent};
 use sluice_protocol::event::{EVENT_LEN, EventKind, EventRecord, EventView, partition_of};
@@ -181,6 +182,7 @@ fn reserve() -> impl Strategy<Value = ReserveCommand> {
         product: 1 + (id % u128::from(PRODUCTS)) as u64,
         user: (id / 5 % u128::from(USERS)) as u64,
         quantity: 1 + (id % 3) as u32,
+        ticket: TicketVerdict::Absent,
     })
 }
 

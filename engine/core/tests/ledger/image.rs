@@ -3,6 +3,7 @@
 
 use sluice_core::ledger::command::{
     CancelCommand, CommandBatch, PutProductCommand, ReserveCommand, StockChangeCommand,
+    TicketVerdict,
 };
 use sluice_core::ledger::image::IMAGE_FORMAT;
 use sluice_core::ledger::settings::LedgerSettings;
@@ -26,7 +27,7 @@ fn put(product: u64) -> PutProductCommand {
 }
 
 fn reserve(id: u128, product: u64) -> ReserveCommand {
-    ReserveCommand { id, product, user: id as u64 % 5, quantity: 2 }
+    ReserveCommand { id, product, user: id as u64 % 5, quantity: 2, ticket: TicketVerdict::Absent }
 }
 
 /// Returns a ledger with a record in every state, and one unused row.

@@ -3,6 +3,7 @@
 
 use sluice_core::ledger::command::{
     CancelCommand, CommandBatch, PutProductCommand, ReserveCommand, StockChangeCommand,
+    TicketVerdict,
 };
 use sluice_core::ledger::image_reader::{ImageRow, LedgerImageReader};
 use sluice_core::ledger::settings::LedgerSettings;
@@ -29,6 +30,7 @@ fn ledger_in_every_state() -> ObservedLedger {
         product: 1 + id as u64 % 2,
         user: id as u64 % 5,
         quantity: 2,
+        ticket: TicketVerdict::Absent,
     };
     let mut observed = ObservedLedger::new(SETTINGS, 1);
     observed.apply(

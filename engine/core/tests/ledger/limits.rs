@@ -4,6 +4,7 @@
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::command::{
     CommandBatch, EntryError, EntryPayload, PutProductCommand, ReserveCommand, StockChangeCommand,
+    TicketVerdict,
 };
 use sluice_core::ledger::effect::{DiscardEffects, LedgerChange};
 use sluice_core::ledger::settings::{
@@ -32,7 +33,14 @@ fn put(product: u64, stock: u64, hold_ms: u32) -> CommandBatch {
 
 fn reserve(ids: std::ops::Range<u128>, product: u64) -> CommandBatch {
     CommandBatch::Reserve(
-        ids.map(|id| ReserveCommand { id, product, user: id as u64, quantity: 1 }).collect(),
+        ids.map(|id| ReserveCommand {
+            id,
+            product,
+            user: id as u64,
+            quantity: 1,
+            ticket: TicketVerdict::Absent,
+        })
+        .collect(),
     )
 }
 
@@ -92,7 +100,13 @@ fn a_due_hold_is_reported_as_expired_before_it_is_swept() {
 fn a_reserve_gets_the_units_of_due_holds() {
     let count = COMMAND_SWEEPS_PER_ENTRY_MAX as u64;
     let mut observed = ledger_with_holds(count);
-    let all = ReserveCommand { id: u128::MAX, product: 1, user: 7, quantity: count as u32 };
+    let all = ReserveCommand {
+        id: u128::MAX,
+        product: 1,
+        user: 7,
+        quantity: count as u32,
+        ticket: TicketVerdict::Absent,
+    };
     let effects = observed.apply(1100, vec![CommandBatch::Reserve(vec![all])]);
     assert_eq!(effects.answers[0].status(), Some(Status::Reserved));
     assert_eq!(expired_count(&effects), count as usize);
@@ -113,6 +127,7 @@ fn a_reserve_that_needs_more_sweeps_than_an_entry_allows_is_busy() {
             product: 1,
             user: 7,
             quantity: count as u32,
+            ticket: TicketVerdict::Absent,
         }])
     };
     for _ in 0..2 {
@@ -146,12 +161,14 @@ fn the_commands_of_an_entry_share_its_sweep_limit_and_small_ones_still_succeed()
         product: 1,
         user: 7,
         quantity: large_stock as u32,
+        ticket: TicketVerdict::Absent,
     });
     let small = |id| ReserveCommand {
         id,
         product: 2,
         user: id as u64,
         quantity: SWEEPS_PER_COMMAND_MIN as u32,
+        ticket: TicketVerdict::Absent,
     };
     let small = (0..SMALL).map(|id| small((2 << 32) + id as u128));
     let effects = observed.apply(1100, vec![CommandBatch::Reserve(large.chain(small).collect())]);
@@ -178,7 +195,13 @@ fn the_user_limit_ignores_expired_holds_not_yet_swept() {
     observed
         .apply(1000, vec![CommandBatch::PutProduct(vec![limited(1)]), reserve(1..count + 1, 1)]);
     // The hold of the last user is due, but most other holds come before it in the list.
-    let second = ReserveCommand { id: u128::MAX, product: 1, user: count as u64, quantity: 1 };
+    let second = ReserveCommand {
+        id: u128::MAX,
+        product: 1,
+        user: count as u64,
+        quantity: 1,
+        ticket: TicketVerdict::Absent,
+    };
     let effects = observed.apply(1100, vec![CommandBatch::Reserve(vec![second])]);
     assert_eq!(
         (effects.answers[0].status(), expired_count(&effects)),
@@ -203,7 +226,13 @@ fn a_confirm_or_write_off_beyond_the_sweep_limit_changes_nothing() {
     let mut observed = ObservedLedger::new(SETTINGS, 1);
     let due_units = 2 * EXPIRED_PER_COMMAND_AND_ENTRY_MAX as u32;
     let hold = |id, quantity| {
-        CommandBatch::Reserve(vec![ReserveCommand { id, product: 1, user: 9, quantity }])
+        CommandBatch::Reserve(vec![ReserveCommand {
+            id,
+            product: 1,
+            user: 9,
+            quantity,
+            ticket: TicketVerdict::Absent,
+        }])
     };
     observed.apply(1000, vec![put(1, u64::from(due_units), 100), hold(u128::MAX, due_units)]);
     // The large hold expires. Small holds then take all its units, and expire too.
@@ -301,7 +330,13 @@ fn the_units_of_a_user_are_limited_even_if_stock_is_not() {
         flags: 1,
     };
     observed.apply(1000, vec![CommandBatch::PutProduct(vec![unlimited])]);
-    let largest = |id| ReserveCommand { id, product: 1, user: 7, quantity: 1_000_000_000 };
+    let largest = |id| ReserveCommand {
+        id,
+        product: 1,
+        user: 7,
+        quantity: 1_000_000_000,
+        ticket: TicketVerdict::Absent,
+    };
     // A user can have fewer than 2^44 units of a product.
     let count_max = (1_u128 << 44) / 1_000_000_000;
     let effects = observed

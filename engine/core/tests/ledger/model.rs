@@ -11,7 +11,7 @@ use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use sluice_core::ledger::command::{
     CancelCommand, CommandBatch, PutProductCommand, RaiseLimitsCommand, ReserveCommand,
-    StockChangeCommand,
+    StockChangeCommand, TicketVerdict,
 };
 use sluice_protocol::request::PUT_KEEP_TERMS;
 use sluice_protocol::{ReservationId, Status};
@@ -44,9 +44,12 @@ fn reserve() -> impl Strategy<Value = ReserveCommand> {
         product: 1 + (id % u128::from(PRODUCTS)) as u64,
         user: (id / 5 % u128::from(USERS)) as u64,
         quantity: 1 + (id % 3) as u32,
+        ticket: TicketVerdict::Absent,
     });
-    let random = (id(), product(), 0..USERS, quantity())
-        .prop_map(|(id, product, user, quantity)| ReserveCommand { id, product, user, quantity });
+    let random =
+        (id(), product(), 0..USERS, quantity()).prop_map(|(id, product, user, quantity)| {
+            ReserveCommand { id, product, user, quantity, ticket: TicketVerdict::Absent }
+        });
     prop_oneof![3 => derived, 1 => random]
 }
 

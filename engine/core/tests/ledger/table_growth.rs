@@ -8,7 +8,7 @@
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::command::{
-    CancelCommand, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand,
+    CancelCommand, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand, TicketVerdict,
 };
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
@@ -72,7 +72,13 @@ fn id(number: u64) -> u128 {
 }
 
 fn reserve(number: u64) -> ReserveCommand {
-    ReserveCommand { id: id(number), product: 1, user: number, quantity: 1 }
+    ReserveCommand {
+        id: id(number),
+        product: 1,
+        user: number,
+        quantity: 1,
+        ticket: TicketVerdict::Absent,
+    }
 }
 
 /// Creates a ledger with space for `capacity` records, and fills it with `RECORDS` reservations.

@@ -32,7 +32,7 @@ mod group_commands;
 
 use sluice_core::ledger::command::{
     CancelCommand, CommandBatch, PutProductCommand, RaiseLimitsCommand, ReserveCommand,
-    StockChangeCommand,
+    StockChangeCommand, TicketVerdict,
 };
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
@@ -153,7 +153,13 @@ fn parse_command(observed: &ObservedLedger, command: &str) -> CommandBatch {
     match words[0] {
         "reserve" => {
             let (product, user) = (parse_number(words[2]), parse_number(words[3]));
-            CommandBatch::Reserve(vec![ReserveCommand { id, product, user, quantity: quantity(4) }])
+            CommandBatch::Reserve(vec![ReserveCommand {
+                id,
+                product,
+                user,
+                quantity: quantity(4),
+                ticket: TicketVerdict::Absent,
+            }])
         }
         "confirm" => CommandBatch::Confirm(vec![id]),
         "cancel" => {

@@ -286,7 +286,7 @@ pub(crate) fn query_product(product: u64) -> RecordedRequest {
 /// Returns the log command for a request.
 pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
     use sluice_core::ledger::command::{
-        CancelCommand, PutProductCommand, ReserveCommand, StockChangeCommand,
+        CancelCommand, PutProductCommand, ReserveCommand, StockChangeCommand, TicketVerdict,
     };
     let change = |item: &StockChangeItem| StockChangeCommand {
         id: item.id().0,
@@ -299,6 +299,7 @@ pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
             product: item.product().0,
             user: item.user().0,
             quantity: item.quantity(),
+            ticket: TicketVerdict::Absent,
         }]),
         RecordedRequest::Confirm(item) => CommandBatch::Confirm(vec![item.id().0]),
         RecordedRequest::Cancel(item) => {

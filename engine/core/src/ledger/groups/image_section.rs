@@ -24,7 +24,7 @@ use super::partitions::{
 use super::settings_rules;
 use crate::ledger::ImageError::{self, Damaged};
 use crate::ledger::command::StoredGroupSettings;
-use crate::ledger::image_loader::IMAGE_COUNTER_MAX;
+use crate::ledger::image_section::IMAGE_COUNTER_MAX;
 
 /// A section of an image, which contains one group. An image without groups has a single section
 /// without a group, so that `last_id` is still stored.

@@ -11,7 +11,9 @@ use raft::prelude::{
 use sluice_core::formats::Formats;
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
-use sluice_core::ledger::command::{CommandBatch, EntryPayload, PutProductCommand, ReserveCommand};
+use sluice_core::ledger::command::{
+    CommandBatch, EntryPayload, PutProductCommand, ReserveCommand, TicketVerdict,
+};
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::replica::ENTRY_BYTES_MAX;
@@ -164,6 +166,7 @@ fn entry_data(data: Data, term: u64) -> (EntryType, Bytes) {
                 product,
                 user: 7,
                 quantity,
+                ticket: TicketVerdict::Absent,
             };
             (
                 EntryType::EntryNormal,

@@ -1,0 +1,201 @@
+//! Checks whether the user of a reserve request may buy: the ticket, the ban and the rate limits.
+//!
+//! The cheap checks come first, and the signature comes last. So most scripts are rejected without
+//! the cost of a signature. A request takes a token only after its ticket is verified. So a forged
+//! ticket cannot use up the tokens of the user that it names.
+//!
+//! Deliberately not here: when a rejection may be sent (`reserve_decision`).
+
+use std::hash::BuildHasher;
+
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::sale::{RateLimit, RateScope};
+use sluice_protocol::ticket::{Ticket, TicketFault};
+use sluice_protocol::{Answer, ReservationId};
+
+use crate::fault::{self, Mutant};
+use crate::gate::{BucketEmpty, PublishedSale, UserBucket};
+use crate::ledger::command::{ReserveCommand, TicketVerdict};
+use crate::published::PublishedState;
+
+/// One reserve request, with the results of the checks that must not be repeated when the request
+/// was deferred and is decided again.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ReserveAttempt {
+    pub(super) command: ReserveCommand,
+    pub(super) is_retry: bool,
+    /// The fingerprint of the key with which the signature was checked, and whether it matched.
+    signature: Option<(u64, bool)>,
+    has_user_token: bool,
+    has_sale_token: bool,
+}
+
+impl ReserveAttempt {
+    #[inline]
+    pub(super) fn new(command: ReserveCommand, is_retry: bool) -> Self {
+        Self { command, is_retry, signature: None, has_user_token: false, has_sale_token: false }
+    }
+}
+
+/// Why a request may not proceed.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum AccessRejection {
+    /// The user is banned, or the ticket is bad.
+    Refusal(Answer),
+    /// A rate limit is reached.
+    Limited(Answer),
+    /// The ticket has expired by the ledger clock, but not yet by ledger time. A refusal must be
+    /// true at its ledger time, so only a new log entry can refuse the request.
+    JustExpired,
+}
+
+/// What the checks of one request read.
+pub(super) struct AccessCheck<'a> {
+    pub(super) published: &'a PublishedState,
+    /// The sale of the product.
+    pub(super) sale: Option<&'a PublishedSale>,
+    pub(super) ticket: Option<&'a Ticket>,
+    /// The applied position that was loaded before all other state.
+    pub(super) applied: LedgerPosition,
+    /// The position at which the state of the product and of its sale is valid.
+    pub(super) at: LedgerPosition,
+    /// The ledger clock. It is at least the ledger time of `at`.
+    pub(super) clock_ms: u64,
+    pub(super) mono_ms: u64,
+    pub(super) thread: usize,
+}
+
+impl AccessCheck<'_> {
+    /// Makes all checks except that of the sale's rate limit, and takes a token of the user. If the
+    /// request may proceed, its command contains the verdict on the ticket.
+    #[inline]
+    pub(super) fn check_user(&self, attempt: &mut ReserveAttempt) -> Result<(), AccessRejection> {
+        if self.sale.is_none() && self.ticket.is_none() {
+            return self.check_ban(attempt);
+        }
+        self.check_claims(&attempt.command).map_err(|fault| self.bad_ticket(fault))?;
+        self.check_ban(attempt)?;
+        let bucket = self.user_bucket(attempt).filter(|_| !attempt.has_user_token);
+        let limited = |empty| limited(RateScope::User, empty);
+        if let Some(bucket) = bucket.as_ref().filter(|_| self.ticket.is_some()) {
+            bucket.check().map_err(limited)?;
+        }
+        self.record_verdict(attempt);
+        match attempt.command.ticket.fault(false) {
+            Some(TicketFault::Expired) => return Err(AccessRejection::JustExpired),
+            Some(fault) => return Err(self.bad_ticket(fault)),
+            None => {}
+        }
+        if let Some(bucket) = bucket {
+            bucket.take().map_err(limited)?;
+            attempt.has_user_token = true;
+        }
+        Ok(())
+    }
+
+    /// Takes a token of the whole sale. Call it only for a request that may get units, so that the
+    /// other users still learn that the product is closed or sold out.
+    #[inline]
+    pub(super) fn take_sale_token(
+        &self,
+        attempt: &mut ReserveAttempt,
+    ) -> Result<(), AccessRejection> {
+        let bucket = self.sale.and_then(|sale| sale.bucket.as_ref());
+        let is_needed = !attempt.has_sale_token && !fault::is_on(Mutant::SaleRateIgnored);
+        let Some(bucket) = bucket.filter(|_| is_needed) else { return Ok(()) };
+        let Err(empty) = bucket.take(self.mono_ms) else {
+            attempt.has_sale_token = true;
+            return Ok(());
+        };
+        // This request has used a token of its user, and the retry will need another one.
+        let user_empty = self.user_bucket(attempt).and_then(|bucket| bucket.check().err());
+        let wait_ms = user_empty.map_or(0, |empty| empty.wait_ms).max(empty.wait_ms);
+        Err(limited(RateScope::Sale, BucketEmpty { wait_ms }))
+    }
+
+    /// Checks the ticket completely, and stores the verdict in the command. Each command needs it
+    /// before it goes to the replica.
+    #[inline]
+    pub(super) fn record_verdict(&self, attempt: &mut ReserveAttempt) {
+        if let Some(ticket) = self.ticket {
+            attempt.command.ticket = match self.verify(ticket, attempt) {
+                Ok(()) => TicketVerdict::Valid(ticket.claims().tier),
+                Err(fault) => TicketVerdict::Invalid(fault as u8),
+            };
+        }
+    }
+
+    fn verify(&self, ticket: &Ticket, attempt: &mut ReserveAttempt) -> Result<(), TicketFault> {
+        self.check_claims(&attempt.command)?;
+        let key = self.sale.and_then(|sale| sale.key(ticket.key_id()));
+        let (key, fingerprint) = key.ok_or(TicketFault::UnknownKey)?;
+        let is_signed = match attempt.signature {
+            Some((checked_with, is_signed)) if checked_with == *fingerprint => is_signed,
+            _ => key.has_signed(ticket) || fault::is_on(Mutant::SignatureUnchecked),
+        };
+        attempt.signature = Some((*fingerprint, is_signed));
+        if !is_signed {
+            return Err(TicketFault::BadSignature);
+        }
+        // This check comes after the signature, because its refusal may cost a log entry.
+        if has_expired(ticket, self.clock_ms) { Err(TicketFault::Expired) } else { Ok(()) }
+    }
+
+    /// The checks of a ticket that need no key.
+    #[inline]
+    fn check_claims(&self, command: &ReserveCommand) -> Result<(), TicketFault> {
+        let Some(ticket) = self.ticket else {
+            let is_required = self.sale.is_some_and(|sale| sale.settings.requires_ticket);
+            return if is_required { Err(TicketFault::Missing) } else { Ok(()) };
+        };
+        let claims = ticket.claims();
+        let is_other_id = claims.reservation.is_some_and(|id| id != ReservationId(command.id));
+        Err(if !ticket.is_well_formed() {
+            TicketFault::Malformed
+        } else if self.sale.is_none_or(|sale| sale.source.name != claims.sale) {
+            TicketFault::WrongSale
+        } else if claims.user.0 != command.user && !fault::is_on(Mutant::TicketUserUnchecked) {
+            TicketFault::WrongUser
+        } else if is_other_id && !fault::is_on(Mutant::TicketReservationUnchecked) {
+            TicketFault::WrongReservation
+        } else if self.clock_ms < claims.earliest_ms {
+            TicketFault::TooEarly
+        } else if has_expired(ticket, self.at.time_ms) {
+            TicketFault::Expired
+        } else {
+            return Ok(());
+        })
+    }
+
+    #[inline]
+    fn check_ban(&self, attempt: &ReserveAttempt) -> Result<(), AccessRejection> {
+        let user = attempt.command.user.into();
+        let refusal = self.published.bans.refusal(user, self.applied, self.clock_ms);
+        refusal.map_or(Ok(()), |answer| Err(AccessRejection::Refusal(answer)))
+    }
+
+    /// The bucket of the user, if the sale has a limit for users.
+    #[inline]
+    fn user_bucket(&self, attempt: &ReserveAttempt) -> Option<UserBucket<'_>> {
+        let sale = self.sale.filter(|sale| sale.settings.user_rate != RateLimit::NONE)?;
+        let limit = sale.settings.user_rate;
+        let mut hash =
+            self.published.hash_key().hash_one((sale.user_limit_id, attempt.command.user));
+        if fault::is_on(Mutant::RateLimitPerThread) {
+            hash ^= self.thread as u64;
+        }
+        Some(self.published.user_buckets.bucket(hash, limit, self.mono_ms))
+    }
+
+    fn bad_ticket(&self, fault: TicketFault) -> AccessRejection {
+        AccessRejection::Refusal(Answer::bad_ticket(self.at, fault))
+    }
+}
+
+fn has_expired(ticket: &Ticket, time_ms: u64) -> bool {
+    time_ms > ticket.claims().latest_ms && !fault::is_on(Mutant::TicketNeverExpires)
+}
+
+fn limited(scope: RateScope, empty: BucketEmpty) -> AccessRejection {
+    AccessRejection::Limited(Answer::limited(scope, empty.wait_ms))
+}

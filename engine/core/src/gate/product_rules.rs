@@ -1,0 +1,57 @@
+//! The published sale and tiers of a product, which do not fit into its seqlock.
+//!
+//! Deliberately not here: the checks that use them (`frontend`).
+
+use std::hash::BuildHasher;
+use std::sync::Arc;
+
+use sluice_protocol::sale::{RateLimit, SaleSettings};
+use sluice_protocol::ticket::TicketKey;
+
+use super::product_state::PublishedProductState;
+use super::rate_buckets::SaleBucket;
+use crate::hash_key::HashKey;
+use crate::ledger::{LedgerSale, ProductTiers};
+
+/// The whole state of a product that has a sale or tiers. It never changes: the replica replaces it
+/// after each change of the product. So all its parts belong to the same log index.
+#[derive(Debug)]
+pub(crate) struct ProductRules {
+    pub(crate) state: PublishedProductState,
+    pub(crate) sale: Option<Arc<PublishedSale>>,
+    pub(crate) tiers: ProductTiers,
+}
+
+/// One version of a sale, prepared for the net threads. All products of the sale share it.
+#[derive(Debug)]
+pub(crate) struct PublishedSale {
+    pub(crate) source: Arc<LedgerSale>,
+    pub(crate) settings: SaleSettings,
+    /// The keys, each with its fingerprint.
+    keys: Vec<(TicketKey, u64)>,
+    /// Identifies the sale and its limit for users in the hashes of the users' buckets. So all
+    /// users start with a full bucket when the limit changes.
+    pub(crate) user_limit_id: u64,
+    /// `None` if there is no limit for the whole sale.
+    pub(crate) bucket: Option<Arc<SaleBucket>>,
+}
+
+impl PublishedSale {
+    /// Prepares a sale. It keeps the bucket of its `previous` version if the limit is the same.
+    pub(crate) fn new(source: Arc<LedgerSale>, previous: Option<&Self>, hash_key: HashKey) -> Self {
+        let settings = source.settings();
+        let user_limit_id = hash_key.hash_one((source.id, settings.user_rate));
+        let bucket = match previous {
+            Some(sale) if sale.settings.sale_rate == settings.sale_rate => sale.bucket.clone(),
+            _ if settings.sale_rate == RateLimit::NONE => None,
+            _ => Some(Arc::new(SaleBucket::new(settings.sale_rate))),
+        };
+        let keys = source.ticket_keys().map(|key| (key.clone(), key.fingerprint())).collect();
+        Self { source, settings, keys, user_limit_id, bucket }
+    }
+
+    /// The key with this id, and its fingerprint.
+    pub(crate) fn key(&self, id: u32) -> Option<&(TicketKey, u64)> {
+        self.keys.iter().find(|(key, _)| key.id() == id)
+    }
+}

@@ -1,0 +1,96 @@
+//! Loads and checks the sales, tiers and bans of an image.
+//!
+//! Deliberately not here: the other parts of the state (`image_loader`).
+
+use std::collections::BTreeMap;
+
+use rkyv::{deserialize, rancor};
+use sluice_protocol::limits::SALE_PRODUCTS_MAX;
+
+use super::bans::BanRow;
+use super::image::{ArchivedRowSection, ImageError, ImageHeader};
+use super::image_section::check_section_position;
+use super::sales::NO_SALE;
+use super::{Ledger, LedgerSale};
+
+use ImageError::Damaged;
+
+impl Ledger {
+    pub(super) fn load_sales(
+        &mut self,
+        section: &ArchivedRowSection<'_, LedgerSale>,
+    ) -> Result<(), ImageError> {
+        let (index, first) = (section.index.to_native(), section.first.to_native());
+        check_section_position(self.index, self.sales.len() as u32, index, first)?;
+        let mut sales = section.rows.iter().map(deserialize::<LedgerSale, rancor::Failure>);
+        match sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale))) {
+            true => Ok(()),
+            false => Err(Damaged("a sale is invalid")),
+        }
+    }
+
+    pub(super) fn load_bans(
+        &mut self,
+        section: &ArchivedRowSection<'_, BanRow>,
+    ) -> Result<(), ImageError> {
+        let (index, first) = (section.index.to_native(), section.first.to_native());
+        check_section_position(self.index, self.bans.rows.len(), index, first)?;
+        let at = self.position();
+        let mut bans = section.rows.iter().map(deserialize::<BanRow, rancor::Failure>);
+        match bans.all(|ban| ban.is_ok_and(|ban| self.bans.load(ban, at))) {
+            true => Ok(()),
+            false => Err(Damaged("a ban is invalid")),
+        }
+    }
+
+    /// Checks the tiers of a loaded product, and adds the product to its sale.
+    pub(super) fn load_product_rules(&mut self, slot: u32) -> Result<(), ImageError> {
+        let product = self.products.get(slot);
+        if !product.tiers.is_valid(product, self.now_ms) {
+            return Err(Damaged("the tiers of a product are invalid"));
+        }
+        if product.sale == NO_SALE {
+            return Ok(());
+        }
+        if self.sales.get(product.sale).is_none() {
+            return Err(Damaged("a product belongs to a sale that does not exist"));
+        }
+        let products = self.sales.products_mut(product.sale);
+        products.insert(product.id, slot);
+        if products.len() > SALE_PRODUCTS_MAX {
+            return Err(Damaged("a sale has too many products"));
+        }
+        Ok(())
+    }
+
+    /// Makes the last checks of sales, bans and tiers, after all sections are loaded.
+    pub(super) fn finish_access_rules(&mut self, header: &ImageHeader) -> Result<(), ImageError> {
+        if (self.sales.len() as u32, self.bans.rows.len()) != (header.sales_len, header.bans_len) {
+            return Err(Damaged("sales or bans are missing"));
+        }
+        if header.bans_len > self.settings.records_max
+            || !header.ban_sweep.is_valid(header.records_len)
+        {
+            return Err(Damaged("the bans contradict its header"));
+        }
+        self.bans.sweep = header.ban_sweep;
+        self.check_set_aside_holds()
+    }
+
+    /// Checks that each tier has given at least the set-aside units that its holds would return.
+    fn check_set_aside_holds(&self) -> Result<(), ImageError> {
+        let mut held: BTreeMap<(u32, u8), u64> = BTreeMap::new();
+        for hold in self.records.rows.iter().filter(|row| row.set_aside_units() > 0) {
+            *held.entry((hold.product, hold.tier())).or_default() +=
+                u64::from(hold.set_aside_units());
+        }
+        let is_covered = |((product, tier), units): ((u32, u8), u64)| {
+            let tiers = self.products.get(product).tiers.views();
+            tiers.iter().any(|view| view.tier == tier && view.taken >= units)
+        };
+        match held.into_iter().all(is_covered) {
+            true => Ok(()),
+            false => Err(Damaged("the counters of a tier do not match its holds")),
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! The checks of one section of an image, which the loader and the reader share.
+//!
+//! Deliberately not here: the layout of the bytes (`image`), and the checks of the whole state
+//! (`image_loader`).
+
+use rkyv::{access, deserialize, rancor};
+
+use super::image::{
+    ArchivedImageHeader, CHECKSUMMED_PREFIX_LEN, IMAGE_FORMAT, ImageError, ImageHeader, PREFIX_LEN,
+    SectionKind, checksum,
+};
+use crate::formats::Formats;
+
+use ImageError::Damaged;
+
+/// Upper limit for the counters in an image, such as the index and the sequence. No real log
+/// reaches this limit. It ensures that later additions to these numbers do not overflow.
+pub(super) const IMAGE_COUNTER_MAX: u64 = u64::MAX / 2;
+
+/// Decodes and checks the first section of an image.
+pub(super) fn read_header(
+    (kind, archive): (SectionKind, &[u8]),
+) -> Result<ImageHeader, ImageError> {
+    if kind != SectionKind::Header {
+        return Err(Damaged("it does not start with a header"));
+    }
+    let header = access_archive::<ArchivedImageHeader>(archive)?;
+    let header: ImageHeader =
+        deserialize::<_, rancor::Failure>(header).map_err(|_| Damaged("its header is invalid"))?;
+    if header.index.max(header.sequence).max(header.last_sale_id) > IMAGE_COUNTER_MAX {
+        return Err(Damaged("the index or sequence in its header is too large"));
+    }
+    if header.grace.after_ms > header.now_ms.min(header.grace.until_ms) {
+        return Err(Damaged("its grace period starts too late"));
+    }
+    Ok(header)
+}
+
+/// Checks the header of a section. Returns the kind and the archive.
+pub(super) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8]), ImageError> {
+    let Some((prefix, archive)) = section.split_at_checked(PREFIX_LEN) else {
+        return Err(Damaged("a section is shorter than its header"));
+    };
+    if prefix[0] > IMAGE_FORMAT {
+        return Err(ImageError::Newer { got: prefix[0] });
+    }
+    if checksum(section).to_le_bytes() != prefix[CHECKSUMMED_PREFIX_LEN..] {
+        return Err(Damaged("the checksum of a section does not match"));
+    }
+    if prefix[0] < Formats::OLDEST.snapshots || prefix[2..4] != [0; 2] {
+        return Err(Damaged("the header of a section is invalid"));
+    }
+    if prefix[4..CHECKSUMMED_PREFIX_LEN] != (archive.len() as u32).to_le_bytes() {
+        return Err(Damaged("a section has the wrong length"));
+    }
+    let kind = match prefix[1] {
+        1 => SectionKind::Header,
+        2 => SectionKind::Products,
+        3 => SectionKind::Records,
+        4 => SectionKind::Groups,
+        5 => SectionKind::Sales,
+        6 => SectionKind::Bans,
+        _ => return Err(Damaged("the kind of a section is unknown")),
+    };
+    Ok((kind, archive))
+}
+
+pub(super) fn access_archive<T>(archive: &[u8]) -> Result<&T, ImageError>
+where
+    T: rkyv::Portable
+        + for<'a> rkyv::bytecheck::CheckBytes<rkyv::api::high::HighValidator<'a, rancor::Failure>>,
+{
+    access::<T, rancor::Failure>(archive).map_err(|_| Damaged("a section is not a valid archive"))
+}
+
+/// Checks that a section belongs to this image, and follows the rows that are already loaded.
+pub(super) fn check_section_position(
+    index: u64,
+    len: u32,
+    section_index: u64,
+    first: u32,
+) -> Result<(), ImageError> {
+    if section_index != index {
+        return Err(Damaged("a section belongs to another image"));
+    }
+    if first != len {
+        return Err(Damaged("a section is missing or out of order"));
+    }
+    Ok(())
+}

@@ -1,0 +1,170 @@
+//! Commands that change sales: their settings, their products and their ticket keys.
+//!
+//! Repeating a command has no further effect, so these commands need no id. Only a product that
+//! joins or leaves a sale creates an event, because each event belongs to a product.
+//!
+//! Deliberately not here: the table of sales (`sales`).
+
+use sluice_protocol::limits::{SALE_KEYS_MAX, SALE_NAME_MAX, SALE_PRODUCTS_MAX, SALES_MAX};
+use sluice_protocol::sale::{PutSaleItem, SaleKeyItem, SaleSettings};
+use sluice_protocol::ticket::SECRET_LEN;
+use sluice_protocol::{Answer, RefusedField, Status};
+
+use super::command::SaleCommand;
+use super::effect::EffectSink;
+use super::entry_applier::EntryApplier;
+use super::sales::{LedgerSale, NO_SALE, SaleKey, first_out_of_range};
+use crate::fault::{self, Mutant};
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    pub(super) fn apply_sale_command(&mut self, command: &SaleCommand) -> Answer {
+        let name = command.name();
+        if !name.is_valid() {
+            return Answer::invalid(self.at, RefusedField::SaleName, 0, 1, SALE_NAME_MAX as u64);
+        }
+        let Some(sale) = self.ledger.sales.by_name(name).map(|sale| LedgerSale::clone(sale)) else {
+            return match command {
+                SaleCommand::Put(item) => self.create_sale(item),
+                _ => Answer::status_only(self.at, Status::UnknownSale),
+            };
+        };
+        let (settings, now_ms) = (sale.settings(), self.at.time_ms);
+        match command {
+            SaleCommand::Put(item) => self.set_settings(sale, item.change().settings(&settings)),
+            SaleCommand::Open(_) => self.set_settings(sale, opened(settings, now_ms)),
+            SaleCommand::Close(_) => self.set_settings(sale, closed(settings, now_ms)),
+            SaleCommand::Remove(_) => self.remove_sale(sale.id),
+            SaleCommand::AddProduct(item) => self.add_product(sale.id, item.product().0),
+            SaleCommand::RemoveProduct(item) => self.remove_product(sale.id, item.product().0),
+            SaleCommand::AddKey(item) => self.add_key(sale, item),
+            SaleCommand::RemoveKey(item) => self.remove_key(sale, item.key_id()),
+        }
+    }
+
+    fn create_sale(&mut self, item: &PutSaleItem) -> Answer {
+        let settings = item.change().settings(&SaleSettings::default());
+        if let Some((field, value, low, high)) = first_out_of_range(&settings) {
+            return Answer::invalid(self.at, field, value, low, high);
+        }
+        if self.ledger.sales.len() == SALES_MAX {
+            return self.too_many_answer(RefusedField::Sales, SALES_MAX);
+        }
+        self.ledger.sales.last_id += 1;
+        let id = self.ledger.sales.last_id;
+        self.store_sale(LedgerSale { id, name: item.name, settings: settings.into(), keys: vec![] })
+    }
+
+    fn set_settings(&mut self, sale: LedgerSale, settings: SaleSettings) -> Answer {
+        if let Some((field, value, low, high)) = first_out_of_range(&settings) {
+            return Answer::invalid(self.at, field, value, low, high);
+        }
+        self.store_sale(LedgerSale { settings: settings.into(), ..sale })
+    }
+
+    fn add_key(&mut self, mut sale: LedgerSale, item: &SaleKeyItem) -> Answer {
+        let key = SaleKey { id: item.key_id(), secret: item.secret };
+        if key.secret.0 == [0; SECRET_LEN] {
+            return Answer::invalid(self.at, RefusedField::KeySecret, 0, 1, u64::MAX);
+        }
+        match sale.keys.binary_search_by_key(&key.id, |key| key.id) {
+            Ok(position) if sale.keys[position] == key => {}
+            Ok(_) => return Answer::status_only(self.at, Status::IdConflict),
+            Err(_) if sale.keys.len() == SALE_KEYS_MAX => {
+                return self.too_many_answer(RefusedField::SaleKeys, SALE_KEYS_MAX);
+            }
+            Err(_) if fault::is_on(Mutant::NewKeyReplacesOld) => sale.keys = vec![key],
+            Err(position) => sale.keys.insert(position, key),
+        }
+        self.store_sale(sale)
+    }
+
+    fn remove_key(&mut self, mut sale: LedgerSale, key_id: u32) -> Answer {
+        sale.keys.retain(|key| key.id != key_id);
+        self.store_sale(sale)
+    }
+
+    /// Stores a new or changed sale. The published state of a product contains its sale, so all
+    /// products of the sale must be published again.
+    fn store_sale(&mut self, sale: LedgerSale) -> Answer {
+        let id = sale.id;
+        if self.ledger.sales.get(id).is_some_and(|stored| **stored == sale) {
+            return Answer::done_without_event(self.at, false);
+        }
+        self.ledger.sales.put(sale);
+        if !fault::is_on(Mutant::SaleChangeNotPublished) {
+            for slot in self.ledger.sales.products(id).values() {
+                self.ledger.products.mark_changed(*slot);
+            }
+        }
+        Answer::done_without_event(self.at, true)
+    }
+
+    /// Removes a sale whose products are all retired. Any other product would lose the schedule and
+    /// the tickets that protect it.
+    fn remove_sale(&mut self, id: u64) -> Answer {
+        let slots = self.ledger.sales.products(id).values();
+        let in_use = slots.filter(|slot| !self.ledger.products.get(**slot).retired).count();
+        if in_use > 0 {
+            return Answer::sale_in_use(self.at, in_use as u64);
+        }
+        for slot in self.ledger.sales.remove(id).into_values() {
+            self.ledger.products.get_mut(slot).sale = NO_SALE;
+        }
+        Answer::done_without_event(self.at, true)
+    }
+
+    fn add_product(&mut self, id: u64, product: u64) -> Answer {
+        let slot = match self.find_changeable_product(product) {
+            Ok(slot) => slot,
+            Err(answer) => return answer,
+        };
+        match self.ledger.products.get(slot).sale {
+            NO_SALE => {}
+            current if current == id => return Answer::done(self.at, 0),
+            _ => return Answer::status_only(self.at, Status::InOtherSale),
+        }
+        if self.ledger.sales.products(id).len() == SALE_PRODUCTS_MAX {
+            return self.too_many_answer(RefusedField::SaleProducts, SALE_PRODUCTS_MAX);
+        }
+        self.ledger.sales.products_mut(id).insert(product, slot);
+        self.ledger.products.get_mut(slot).sale = id;
+        Answer::done(self.at, self.emit_terms_changed(slot))
+    }
+
+    fn remove_product(&mut self, id: u64, product: u64) -> Answer {
+        let slot = match self.find_product(product) {
+            Ok(slot) => slot,
+            Err(answer) => return answer,
+        };
+        match self.ledger.products.get(slot).sale {
+            NO_SALE => return Answer::done(self.at, 0),
+            current if current == id => {}
+            _ => return Answer::status_only(self.at, Status::InOtherSale),
+        }
+        self.ledger.sales.products_mut(id).remove(&product);
+        let product = self.ledger.products.get_mut(slot);
+        product.sale = NO_SALE;
+        // No event may follow the event `Retired`.
+        let sequence = if product.retired { 0 } else { self.emit_terms_changed(slot) };
+        Answer::done(self.at, sequence)
+    }
+
+    fn too_many_answer(&self, field: RefusedField, max: usize) -> Answer {
+        Answer::invalid(self.at, field, max as u64 + 1, 0, max as u64)
+    }
+}
+
+/// The settings of a sale that is open at `now_ms`. A closing time in the future stays.
+fn opened(settings: SaleSettings, now_ms: u64) -> SaleSettings {
+    let closes_ms = if settings.closes_ms > now_ms { settings.closes_ms } else { 0 };
+    SaleSettings { opens_ms: settings.opens_ms.min(now_ms), closes_ms, ..settings }
+}
+
+/// The settings of a sale that is closed at `now_ms`. An earlier closing time stays.
+fn closed(settings: SaleSettings, now_ms: u64) -> SaleSettings {
+    if (1..=now_ms).contains(&settings.closes_ms) {
+        return settings;
+    }
+    let opens_ms = settings.opens_ms.min(now_ms.saturating_sub(1));
+    SaleSettings { opens_ms, closes_ms: now_ms, ..settings }
+}

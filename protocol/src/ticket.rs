@@ -1,0 +1,295 @@
+//! Admission tickets, and the keys that sign them.
+//!
+//! A *ticket* allows one user to reserve products of one sale during a period. A gateway of the
+//! shop issues it, and the server verifies it. Both know the same secret key. The signature is an
+//! HMAC-SHA-256 (RFC 2104).
+//!
+//! Deliberately not here: which keys a sale has ([`crate::sale`]), and the order of the checks.
+
+use std::fmt;
+use std::str::FromStr;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hmac::{Hmac, KeyInit, Mac};
+use sha2::Sha256;
+use thiserror::Error;
+use zerocopy::little_endian::{U32, U64, U128};
+use zerocopy::{FromBytes, IntoBytes};
+
+use crate::error::DecodeError;
+use crate::ids::{ReservationId, UserId};
+use crate::request::{RequestItem, ReserveItem};
+use crate::sale::SaleName;
+use crate::status::byte_enum;
+use crate::wire_type::wire_type;
+
+/// The length of a ticket in bytes.
+pub const TICKET_LEN: usize = size_of::<Ticket>();
+
+/// The length of the secret of a key in bytes.
+pub const SECRET_LEN: usize = 32;
+
+const VERSION: u8 = 1;
+
+/// The number of bytes that the signature covers.
+const SIGNED_LEN: usize = 80;
+
+/// The message whose signature starts with the fingerprint of a key. It is shorter than the signed
+/// part of a ticket, so a fingerprint is never a part of a ticket's signature.
+const FINGERPRINT_MESSAGE: &[u8] = b"sluice key fingerprint";
+
+byte_enum! {
+    /// Why a request was refused with [`Status::BadTicket`](crate::Status::BadTicket).
+    TicketFault {
+        /// The sale requires a ticket, and the request has none.
+        Missing = 1,
+        /// The bytes are not a ticket of version 1, or its reservation id is not dated at its
+        /// earliest use.
+        Malformed = 2,
+        /// The product does not belong to the sale that the ticket names.
+        WrongSale = 3,
+        /// The ticket names another user.
+        WrongUser = 4,
+        /// The ticket names another reservation id.
+        WrongReservation = 5,
+        /// The time of the earliest use has not come yet.
+        TooEarly = 6,
+        /// The time of the latest use has passed.
+        Expired = 7,
+        /// The sale has no key with the id in the ticket.
+        UnknownKey = 8,
+        /// The signature does not match the ticket.
+        BadSignature = 9,
+    }
+}
+
+/// What a ticket allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TicketClaims {
+    /// The sale.
+    pub sale: SaleName,
+    /// The user who may reserve.
+    pub user: UserId,
+    /// The tier of the user. 0 = none.
+    pub tier: u8,
+    /// The earliest use, in ledger time, in milliseconds since 1970.
+    pub earliest_ms: u64,
+    /// The latest use. The ticket is still valid in this millisecond.
+    pub latest_ms: u64,
+    /// The only reservation id with which the ticket may be used. An id has one outcome, so such a
+    /// ticket buys at most once. The id must be a UUID of version 7 with the time `earliest_ms`.
+    pub reservation: Option<ReservationId>,
+}
+
+wire_type! {
+    /// A signed ticket: 112 bytes. As text, it is in base64url without padding (RFC 4648).
+    ///
+    /// ```text
+    ///  0  1 version       1
+    ///  1  1 tier          0 = none
+    ///  2  2 reserved      zero
+    ///  4  4 key_id
+    ///  8 32 sale          the name, padded with zeros
+    /// 40  8 user
+    /// 48  8 earliest_ms
+    /// 56  8 latest_ms
+    /// 64 16 reservation   0 = any id
+    /// 80 32 signature     HMAC-SHA-256 of bytes 0 to 79
+    /// ```
+    pub struct Ticket {
+        version: u8,
+        tier: u8,
+        reserved: [u8; 2],
+        key_id: U32,
+        sale: SaleName,
+        user: U64,
+        earliest_ms: U64,
+        latest_ms: U64,
+        reservation: U128,
+        signature: [u8; 32],
+    }
+}
+
+impl Ticket {
+    /// Reads a ticket from its bytes, without any check.
+    pub fn from_bytes(bytes: [u8; TICKET_LEN]) -> Self {
+        zerocopy::transmute!(bytes)
+    }
+
+    /// The bytes of the ticket.
+    pub fn to_bytes(self) -> [u8; TICKET_LEN] {
+        zerocopy::transmute!(self)
+    }
+
+    /// The id of the key that has signed the ticket.
+    pub fn key_id(&self) -> u32 {
+        self.key_id.get()
+    }
+
+    /// What the ticket claims to allow. Do not rely on it before [`TicketKey::has_signed`] has
+    /// returned true.
+    #[inline]
+    pub fn claims(&self) -> TicketClaims {
+        let reservation = self.reservation.get();
+        TicketClaims {
+            sale: self.sale,
+            user: UserId(self.user.get()),
+            tier: self.tier,
+            earliest_ms: self.earliest_ms.get(),
+            latest_ms: self.latest_ms.get(),
+            reservation: (reservation != 0).then_some(ReservationId(reservation)),
+        }
+    }
+
+    /// Whether the ticket has the known version, and its reservation id has the right time. The
+    /// ledger recognises a used id by this time, even after it has forgotten the id.
+    #[inline]
+    pub fn is_well_formed(&self) -> bool {
+        let claims = self.claims();
+        (self.version, self.reserved) == (VERSION, [0; 2])
+            && claims.reservation.is_none_or(|id| id.created_ms() == Some(claims.earliest_ms))
+    }
+}
+
+impl fmt::Display for Ticket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&URL_SAFE_NO_PAD.encode(self.as_bytes()))
+    }
+}
+
+/// Omits the signature, so that a log does not contain usable tickets.
+impl fmt::Debug for Ticket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ticket")
+            .field("key_id", &self.key_id())
+            .field("claims", &self.claims())
+            .finish_non_exhaustive()
+    }
+}
+
+impl FromStr for Ticket {
+    type Err = TicketTextError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| TicketTextError::Ticket)?;
+        Self::read_from_bytes(&bytes).map_err(|_| TicketTextError::Ticket)
+    }
+}
+
+/// Why a text is not a ticket or a secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum TicketTextError {
+    /// The text is not a ticket.
+    #[error("expected a ticket: 150 characters of base64url, without padding")]
+    Ticket,
+    /// The text is not the secret of a key.
+    #[error("expected the secret of a key: 64 hexadecimal digits")]
+    Secret,
+}
+
+wire_type! {
+    /// The secret of a ticket key: 32 random bytes. `Debug` does not print it.
+    pub struct KeySecret(pub [u8; SECRET_LEN]);
+}
+
+impl fmt::Debug for KeySecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("KeySecret(hidden)")
+    }
+}
+
+/// Accepts exactly 64 hexadecimal digits.
+impl FromStr for KeySecret {
+    type Err = TicketTextError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let digits: Option<Vec<u32>> = text.chars().map(|digit| digit.to_digit(16)).collect();
+        let digits = digits.filter(|digits| digits.len() == 2 * SECRET_LEN);
+        let digits = digits.ok_or(TicketTextError::Secret)?;
+        Ok(Self(std::array::from_fn(|at| (digits[2 * at] << 4 | digits[2 * at + 1]) as u8)))
+    }
+}
+
+/// A key that signs and verifies tickets. Create it once and keep it, because creating it costs
+/// about as much as one signature.
+#[derive(Clone)]
+pub struct TicketKey {
+    id: u32,
+    hmac: Hmac<Sha256>,
+}
+
+impl TicketKey {
+    /// Creates the key. The sale must have the same secret under the same id.
+    pub fn new(id: u32, secret: &KeySecret) -> Self {
+        let hmac = Hmac::new_from_slice(&secret.0).expect("HMAC accepts keys of any length");
+        Self { id, hmac }
+    }
+
+    /// The id of the key.
+    pub fn id(&self) -> u32 {
+        self.id
+    }
+
+    /// Issues a ticket with these claims.
+    pub fn sign(&self, claims: &TicketClaims) -> Ticket {
+        let mut ticket = Ticket {
+            version: VERSION,
+            tier: claims.tier,
+            reserved: [0; 2],
+            key_id: U32::new(self.id),
+            sale: claims.sale,
+            user: U64::new(claims.user.0),
+            earliest_ms: U64::new(claims.earliest_ms),
+            latest_ms: U64::new(claims.latest_ms),
+            reservation: U128::new(claims.reservation.map_or(0, |id| id.0)),
+            signature: [0; 32],
+        };
+        let signature = self.hmac_of(&ticket.as_bytes()[..SIGNED_LEN]).finalize();
+        ticket.signature = signature.into_bytes().into();
+        ticket
+    }
+
+    /// Whether this key has signed the ticket. The time of the comparison does not depend on the
+    /// signature, so an attacker cannot guess it byte by byte.
+    pub fn has_signed(&self, ticket: &Ticket) -> bool {
+        self.hmac_of(&ticket.as_bytes()[..SIGNED_LEN]).verify_slice(&ticket.signature).is_ok()
+    }
+
+    /// A number that identifies the secret and does not reveal it: the first eight bytes of the
+    /// signature of the text `sluice key fingerprint`, as a big-endian number.
+    pub fn fingerprint(&self) -> u64 {
+        let signature = self.hmac_of(FINGERPRINT_MESSAGE).finalize().into_bytes();
+        u64::from_be_bytes(*signature.first_chunk().expect("a signature has 32 bytes"))
+    }
+
+    fn hmac_of(&self, message: &[u8]) -> Hmac<Sha256> {
+        self.hmac.clone().chain_update(message)
+    }
+}
+
+impl fmt::Debug for TicketKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TicketKey").field("id", &self.id).finish_non_exhaustive()
+    }
+}
+
+wire_type! {
+    /// Reserves units with a ticket: 152 bytes.
+    #[derive(Debug)]
+    pub struct TicketReserveItem {
+        /// The request.
+        pub reserve: ReserveItem,
+        /// The ticket. It may have any bytes: a bad ticket is refused, and does not end the
+        /// connection.
+        pub ticket: Ticket,
+    }
+}
+
+impl RequestItem for TicketReserveItem {
+    fn check(&self) -> Result<(), DecodeError> {
+        self.reserve.check()
+    }
+}
+
+const _: () = assert!(TICKET_LEN == 112 && size_of::<TicketReserveItem>() == 152);
