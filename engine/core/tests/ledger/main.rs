@@ -10,6 +10,7 @@ mod ledger_support;
 #[path = "../mutants/mod.rs"]
 mod mutants;
 
+mod access_limits;
 mod colliding_keys;
 mod formats;
 mod group_limits;
@@ -23,4 +24,6 @@ mod model;
 mod product_scripts;
 mod reservation_scripts;
 mod retention_scripts;
+mod sale_scripts;
 mod table_growth;
+mod tier_scripts;

@@ -26,13 +26,15 @@
 //! ledger may have forgotten ids from before this time.
 //!
 //! The command `t` alone does not move ledger time: the next entry does. `script/group_commands.rs`
-//! describes the commands of consumer groups.
+//! describes the commands of consumer groups, and `script/access_commands.rs` those of sales, tiers
+//! and bans.
 
+mod access_commands;
 mod group_commands;
 
 use sluice_core::ledger::command::{
     CancelCommand, CommandBatch, PutProductCommand, RaiseLimitsCommand, ReserveCommand,
-    StockChangeCommand, TicketVerdict,
+    StockChangeCommand,
 };
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
@@ -90,7 +92,9 @@ pub(crate) fn run(name: &str, script: &str) {
                 .next_time_entry_ms()
                 .map_or("never".to_owned(), |due| due.to_string()),
             "now" => observed.ledger.now_ms().to_string(),
-            _ => match group_commands::read(observed, &words) {
+            _ => match group_commands::read(observed, &words)
+                .or_else(|| access_commands::read(observed, &words))
+            {
                 Some(text) => text,
                 None => apply_commands(observed, time_ms, command),
             },
@@ -105,7 +109,9 @@ fn apply_commands(observed: &mut ObservedLedger, time_ms: u64, commands: &str) -
     let answers = observed.apply(time_ms, batches).answers;
     let answers = commands.split(';').zip(&answers).map(|(command, answer)| {
         let word = command.split_whitespace().next().unwrap();
-        group_commands::render(word, answer).unwrap_or_else(|| render(answer))
+        group_commands::render(word, answer)
+            .or_else(|| access_commands::render(command, answer))
+            .unwrap_or_else(|| render(answer))
     });
     answers.collect::<Vec<_>>().join(" ; ")
 }
@@ -138,7 +144,8 @@ fn parse_number(word: &str) -> u64 {
 
 fn parse_command(observed: &ObservedLedger, command: &str) -> CommandBatch {
     let words: Vec<&str> = command.split_whitespace().collect();
-    if let Some(batch) = group_commands::parse_command(observed, &words) {
+    let batch = group_commands::parse_command(observed, &words);
+    if let Some(batch) = batch.or_else(|| access_commands::parse_command(&words)) {
         return batch;
     }
     let number = parse_number(words[1]);
@@ -158,7 +165,7 @@ fn parse_command(observed: &ObservedLedger, command: &str) -> CommandBatch {
                 product,
                 user,
                 quantity: quantity(4),
-                ticket: TicketVerdict::Absent,
+                ticket: access_commands::parse_verdict(&words),
             }])
         }
         "confirm" => CommandBatch::Confirm(vec![id]),

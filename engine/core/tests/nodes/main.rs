@@ -9,6 +9,8 @@
 mod mutants;
 mod support;
 
+#[cfg(not(loom))]
+mod access;
 mod clocks;
 mod digests;
 mod follower_reads;

@@ -13,7 +13,7 @@ use super::{TestNode, reserve_item};
 
 impl TestNode {
     /// Sends a frame and runs the node until it is answered.
-    fn request(&mut self, kind: FrameKind, items: RequestItems<'_>) -> Vec<Answer> {
+    pub(crate) fn request(&mut self, kind: FrameKind, items: RequestItems<'_>) -> Vec<Answer> {
         let correlation = self.send(kind, items);
         self.run_until_idle();
         self.answers(correlation)
