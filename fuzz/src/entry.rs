@@ -18,6 +18,7 @@ use sluice_core::ledger::settings::LedgerSettings;
 
 use crate::allocations;
 use crate::observed_ledger::ObservedLedger;
+use crate::script::ScriptRule;
 
 /// The term in which the prepared ledger was created.
 const TERM: u64 = 7;
@@ -164,5 +165,26 @@ fn entries() -> Vec<(u64, Vec<CommandBatch>)> {
             ],
         ),
         (2300, vec![CommandBatch::Seal(vec![4]), CommandBatch::Reserve(vec![reserve(15, 1)])]),
+        (2300, rules()),
     ]
+}
+
+/// Creates a sale with a key and a product, a tier with a hold, and a ban.
+fn rules() -> Vec<CommandBatch> {
+    let rules = [
+        ScriptRule::PutSale {
+            sale: 0,
+            opens: Some(0),
+            closes: None,
+            tickets: Some(true),
+            rate: Some([5, 1000, 5]),
+        },
+        ScriptRule::AddKey { sale: 0, id: 1, secret: 1 },
+        ScriptRule::AddProduct { sale: 0, product: 4 },
+        ScriptRule::PutTier { product: 4, tier: 1, early: 1, limit: 3, set_aside: 4, until: 9 },
+        ScriptRule::AddBan { user: 3, until: 9, cancels_holds: true },
+    ];
+    let ticket = TicketVerdict::Valid(1);
+    let hold = ReserveCommand { id: 16, product: 4, user: 1, quantity: 2, ticket };
+    rules.into_iter().map(ScriptRule::to_batch).chain([CommandBatch::Reserve(vec![hold])]).collect()
 }

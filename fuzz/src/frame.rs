@@ -21,6 +21,7 @@ use zerocopy::IntoBytes;
 
 use crate::{allocations, reference};
 
+mod access;
 mod consumers;
 
 /// The fuzz target: compares the parser with the reference implementation.
@@ -125,7 +126,9 @@ fn reencode(kind: FrameKind, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
                 out.extend_from_slice(reencoded.as_bytes());
             }
         }
-        FrameKind::QueryProductReply | FrameKind::ListProductsReply => {
+        FrameKind::QueryProductReply
+        | FrameKind::ListProductsReply
+        | FrameKind::ListSaleProductsReply => {
             for item in reply_items::<ProductReply>(body) {
                 let view = ProductView::from(item.record);
                 // Decoding ignores reserved bytes and flags of later versions, so the encoded
@@ -135,7 +138,11 @@ fn reencode(kind: FrameKind, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
                 out.extend_from_slice(item.as_bytes());
             }
         }
-        // All kinds from `PutGroup` on, and their replies, belong to consumers.
+        FrameKind::ReserveWithTicket => return access::reencode(kind, body),
+        kind if kind as u8 & 0x7f >= FrameKind::PutSale as u8 => {
+            return access::reencode(kind, body);
+        }
+        // The other kinds from `PutGroup` on, and their replies, belong to consumers.
         kind if kind as u8 & 0x7f >= FrameKind::PutGroup as u8 => {
             return consumers::reencode(kind, body);
         }
@@ -201,5 +208,6 @@ fn read_answer(answer: &Answer) -> &Answer {
     );
     assert!(!format!("{answer:?}").is_empty());
     let _ = (answer.state(), answer.refused_with(), answer.refused_field());
+    let _ = (answer.ticket_fault(), answer.rate_scope());
     answer
 }

@@ -85,6 +85,7 @@ impl ObservedLedger {
         let (mut effects, mut second_effects) =
             (RecordedEffects::default(), RecordedEffects::default());
         let digest_before = self.ledger.digest();
+        let had_bans = self.ledger.totals().bans > 0;
         let (time_before, units_before) = (self.ledger.now_ms(), self.user_units());
         let result = self.ledger.apply(index, term, data, &mut effects);
         assert_eq!(result, self.second_ledger.apply(index, term, data, &mut second_effects));
@@ -104,7 +105,7 @@ impl ObservedLedger {
         self.state.observe_entry(&self.ledger, &effects);
         if !applied.voided && !data.is_empty() {
             self.state.release_buyer_totals(&self.ledger);
-            self.check_answers(data, &effects, &units_before);
+            self.check_answers(data, &effects, &units_before, had_bans);
         }
         self.check();
         result
@@ -150,6 +151,7 @@ impl ObservedLedger {
         data: &[u8],
         effects: &RecordedEffects,
         units_before: &[(ProductId, u64, u64)],
+        had_bans: bool,
     ) {
         let payload = decode(data).expect("an applied entry can be decoded");
         let mut answers = effects.answers.iter();
@@ -168,7 +170,14 @@ impl ObservedLedger {
         };
         check_counts(Status::Reserved, |change| matches!(change, LedgerChange::Reserved { .. }));
         check_counts(Status::Confirmed, |change| change == LedgerChange::Confirmed);
-        check_counts(Status::Cancelled, |change| matches!(change, LedgerChange::Cancelled { .. }));
+        // A ban cancels holds without a cancel command.
+        let has_new_bans =
+            payload.batches.iter().any(|batch| matches!(batch, CommandBatch::AddBan(_)));
+        if !has_new_bans && !had_bans {
+            check_counts(Status::Cancelled, |change| {
+                matches!(change, LedgerChange::Cancelled { .. })
+            });
+        }
 
         // An entry that changes the terms may set the limit below the number of units that a user
         // already has. Any other entry must not increase a user's units beyond the limit.
@@ -180,11 +189,22 @@ impl ObservedLedger {
                 .iter()
                 .find(|row| (row.0, row.1) == (product, user))
                 .map_or(0, |row| row.2);
-            let limit = self.ledger.product_state(product).map_or(0, |state| state.per_user_limit);
+            let limit = self.highest_limit(product);
             assert!(
                 limit == 0 || units <= before || units <= u64::from(limit),
                 "a user has {units} units, but the limit is {limit}"
             );
+        }
+    }
+
+    /// The highest per-user limit of the product and its tiers. 0 if some users have no limit.
+    fn highest_limit(&self, product: ProductId) -> u32 {
+        let limit = self.ledger.product_state(product).map_or(0, |state| state.per_user_limit);
+        let tiers = self.ledger.tiers(product).map_or(&[][..], |tiers| tiers.views());
+        if limit == 0 {
+            0
+        } else {
+            tiers.iter().map(|tier| tier.terms.per_user_limit).fold(limit, u32::max)
         }
     }
 

@@ -170,7 +170,10 @@ impl ObservedState {
         if state != ReservationState::Confirmed {
             return;
         }
-        if ledger.product(ProductId(product)).is_some_and(|view| view.terms.per_user_limit > 0) {
+        let tiers = ledger.tiers(ProductId(product)).map_or(&[][..], |tiers| tiers.views());
+        let has_limit =
+            ledger.product(ProductId(product)).is_some_and(|view| view.terms.per_user_limit > 0);
+        if has_limit || tiers.iter().any(|tier| tier.terms.per_user_limit > 0) {
             *self.buyer_totals.entry((product, user)).or_default() += quantity;
         } else {
             self.return_units((product, user), quantity);
@@ -311,6 +314,9 @@ impl ObservedState {
             last_product = Some(view.product);
             product_count += 1;
             self.compare_product(&view);
+            let tiers = ledger.tiers(view.product).expect("the product exists").views();
+            let set_aside: u64 = tiers.iter().map(|tier| tier.free(ledger.now_ms())).sum();
+            assert!(set_aside <= view.free, "{tiers:?} claim units that are not free: {view:?}");
         }
         assert_eq!(product_count, self.products.len());
 

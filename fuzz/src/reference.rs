@@ -62,7 +62,7 @@ const REQUEST_BODY_MAX: usize = 65_536;
 const REPLY_BODY_MAX: usize = 1024 * 128;
 
 /// All kinds, requests first. docs/PROTOCOL.md has the name of each number.
-pub const KINDS: [KindRow; 61] = [
+pub const KINDS: [KindRow; 93] = [
     row(HELLO, 0, (0, 0), 4168, &[]),
     row(PING, 0, (0, 0), 0, &[]),
     row(0x10, 40, (1, 1024), REQUEST_BODY_MAX, &[(37, 40)]),
@@ -71,6 +71,7 @@ pub const KINDS: [KindRow; 61] = [
     row(0x13, 24, (1, 1024), REQUEST_BODY_MAX, &[(20, 24)]),
     row(0x14, 24, (1, 1024), REQUEST_BODY_MAX, &[(20, 24)]),
     row(0x15, 8, (1, 1024), REQUEST_BODY_MAX, &[]),
+    row(0x16, 152, (1, 431), REQUEST_BODY_MAX, &[(37, 40)]),
     row(0x20, 48, (1, 1024), REQUEST_BODY_MAX, &[(44, 48)]),
     row(0x21, 32, (1, 1024), REQUEST_BODY_MAX, &[(29, 32)]),
     row(0x22, 32, (1, 1024), REQUEST_BODY_MAX, &[(29, 32)]),
@@ -93,6 +94,21 @@ pub const KINDS: [KindRow; 61] = [
     row(0x3c, 24, (1, 1024), REQUEST_BODY_MAX, &[]),
     row(0x3d, 24, (1, 1024), REQUEST_BODY_MAX, &[]),
     row(0x3e, 24, (1, 1024), REQUEST_BODY_MAX, &[]),
+    row(0x40, 80, (1, 1), REQUEST_BODY_MAX, &[(76, 80)]),
+    row(0x41, 32, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x42, 32, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x43, 32, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x44, 48, (1, 1), REQUEST_BODY_MAX, &[(44, 48)]),
+    row(0x45, 40, (1, 512), REQUEST_BODY_MAX, &[]),
+    row(0x46, 40, (1, 512), REQUEST_BODY_MAX, &[]),
+    row(0x47, 48, (1, 1), REQUEST_BODY_MAX, &[(44, 48)]),
+    row(0x48, 72, (1, 1), REQUEST_BODY_MAX, &[(36, 40)]),
+    row(0x49, 72, (1, 1), REQUEST_BODY_MAX, &[(36, 40)]),
+    row(0x4a, 40, (1, 1024), REQUEST_BODY_MAX, &[(37, 40)]),
+    row(0x4b, 8, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x4c, 24, (1, 1024), REQUEST_BODY_MAX, &[]),
+    row(0x4d, 8, (1, 1024), REQUEST_BODY_MAX, &[]),
+    row(0x4e, 16, (1, 1), REQUEST_BODY_MAX, &[(12, 16)]),
     row(0x81, 0, (0, 0), 56 + 255, &[]),
     row(0x82, 0, (0, 0), 0, &[]),
     row(0x90, 48, (1, 1024), REPLY_BODY_MAX, &[]),
@@ -101,6 +117,7 @@ pub const KINDS: [KindRow; 61] = [
     row(0x93, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0x94, 112, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0x95, 128, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0x96, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xa0, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xa1, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xa2, 48, (1, 1024), REPLY_BODY_MAX, &[]),
@@ -123,6 +140,21 @@ pub const KINDS: [KindRow; 61] = [
     row(0xbc, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xbd, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xbe, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0xc0, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xc1, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xc2, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xc3, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xc4, 232, (0, 512), REPLY_BODY_MAX, &[]),
+    row(0xc5, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0xc6, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0xc7, 128, (0, 1024), REPLY_BODY_MAX, &[]),
+    row(0xc8, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xc9, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xca, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0xcb, 96, (0, 16), REPLY_BODY_MAX, &[]),
+    row(0xcc, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0xcd, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0xce, 88, (0, 1024), REPLY_BODY_MAX, &[]),
     row(0xff, 0, (0, 0), 520, &[]),
 ];
 
@@ -207,6 +239,8 @@ pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
         0x20 => Some((40, 63)), // PutProduct
         0x30 => Some((44, 1)),  // PutGroup
         0x3a => Some((32, 1)),  // Nak
+        0x40 => Some((72, 63)), // PutSale
+        0x4c => Some((20, 1)),  // AddBan
         _ => None,
     }
 }

@@ -3,14 +3,17 @@
 //!
 //! Deliberately not here: the expected results.
 
+mod access;
+
 use arbitrary::Arbitrary;
 use sluice_core::ledger::command::{
     CancelCommand, CommandBatch, PutProductCommand, ReserveCommand, StockChangeCommand,
-    TicketVerdict,
 };
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::limits::{HOLD_MS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::request::PUT_KEEP_TERMS;
+
+pub use self::access::ScriptRule;
 
 /// Time of the first entry, in milliseconds.
 pub const BEGIN_MS: u64 = 1_000_000;
@@ -112,6 +115,8 @@ pub enum ScriptCommand {
     Seal(Vec<u8>),
     /// Retires a product.
     Retire(u8),
+    /// Changes a sale, a tier or a ban.
+    Rule(ScriptRule),
 }
 
 /// The creation of a product, or a change of its terms.
@@ -139,6 +144,7 @@ impl ScriptCommand {
             Self::WriteOff(items) => {
                 CommandBatch::WriteOff(items.iter().map(stock_change).collect())
             }
+            Self::Rule(rule) => rule.to_batch(),
             Self::Retire(byte) => CommandBatch::Retire(vec![product(*byte)]),
             Self::Seal(products) => {
                 CommandBatch::Seal(products.iter().map(|byte| product(*byte)).collect())
@@ -149,13 +155,13 @@ impl ScriptCommand {
 
 // The following functions convert the bytes of the fuzzer to the fields of commands.
 
-fn reserve((id_byte, product_byte, user, quantity_byte): &(u8, u8, u8, u8)) -> ReserveCommand {
+fn reserve((id_byte, product_byte, user_byte, quantity_byte): &(u8, u8, u8, u8)) -> ReserveCommand {
     ReserveCommand {
         id: id(*id_byte),
         product: product(*product_byte),
-        user: u64::from(*user % 4),
+        user: user(*user_byte),
         quantity: quantity(*quantity_byte),
-        ticket: TicketVerdict::Absent,
+        ticket: access::verdict(*user_byte),
     }
 }
 
@@ -202,6 +208,10 @@ fn product(byte: u8) -> u64 {
         255 => u64::MAX,
         byte => u64::from(byte % 5),
     }
+}
+
+fn user(byte: u8) -> u64 {
+    u64::from(byte % 4)
 }
 
 fn quantity(byte: u8) -> u32 {

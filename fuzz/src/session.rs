@@ -367,6 +367,21 @@ fn request_body(items: &RequestItems<'_>) -> Vec<u8> {
         | RequestItems::DropDeadLetters(items)
         | RequestItems::QueryQueuePositions(items) => items.as_bytes(),
         RequestItems::QueryStream(item) => item.as_bytes(),
+        RequestItems::ReserveWithTicket(items) => items.as_bytes(),
+        RequestItems::PutSale(item) => item.as_bytes(),
+        RequestItems::OpenSale(name)
+        | RequestItems::CloseSale(name)
+        | RequestItems::RemoveSale(name) => name.as_bytes(),
+        RequestItems::ListSales(item) | RequestItems::ListSaleProducts(item) => item.as_bytes(),
+        RequestItems::AddSaleProduct(items) | RequestItems::RemoveSaleProduct(items) => {
+            items.as_bytes()
+        }
+        RequestItems::AddSaleKey(item) | RequestItems::RemoveSaleKey(item) => item.as_bytes(),
+        RequestItems::PutTier(items) => items.as_bytes(),
+        RequestItems::ListTiers(item) => item.as_bytes(),
+        RequestItems::AddBan(items) => items.as_bytes(),
+        RequestItems::RemoveBan(items) => items.as_bytes(),
+        RequestItems::ListBans(item) => item.as_bytes(),
     }
     .to_vec()
 }
