@@ -29,6 +29,7 @@ const REPLICA_FILES: &[&str] = &[
     "propose.rs",
     "ready.rs",
     "receive.rs",
+    "release_entries.rs",
     "reports.rs",
     "role_change.rs",
     "startup.rs",

@@ -1,9 +1,10 @@
 //! The part of the Raft log that is kept in memory. It implements Raft's `Storage`.
 //!
 //! Entries are added when Raft returns them to be written, before they are on disk. Raft itself
-//! tracks which entries are persisted. The caller must compact the log after each snapshot. The log
-//! can contain hundreds of thousands of entries. So it is stored in chunks, and a few entries are
-//! removed with each append. Neither growth nor a snapshot causes a long pause.
+//! tracks which entries are persisted. The caller compacts the log when all members have stored
+//! entries, and after each snapshot. While a member lags, the log can contain hundreds of thousands
+//! of entries. So it is stored in chunks, and a few entries are removed with each append. Neither
+//! growth nor compaction causes a long pause.
 //!
 //! Deliberately not here: the disk.
 
@@ -120,10 +121,10 @@ impl LogCache {
         self.compact_some();
     }
 
-    /// Marks the entries up to `index` as removable, because a durable snapshot includes them. Some
-    /// are removed now, and more with each append.
+    /// Marks the entries up to `index` as removable. They must be applied. Some are removed now,
+    /// and more with each append and each further call.
     pub(super) fn compact(&mut self, index: u64) {
-        assert!(index <= self.last(), "the snapshot extends beyond the log");
+        assert!(index <= self.last(), "only entries of the log can be removed");
         self.compact_to = self.compact_to.max(index);
         self.compact_some();
     }
@@ -141,6 +142,11 @@ impl LogCache {
         self.snapshot = snapshot.clone();
     }
 
+    /// The number of entries in memory.
+    pub(super) fn len(&self) -> usize {
+        self.entries.len
+    }
+
     /// Whether a follower has needed a newer snapshot since the last call.
     pub(super) fn take_newer_snapshot_needed(&self) -> bool {
         self.newer_snapshot_needed.take()
@@ -151,8 +157,7 @@ impl LogCache {
             if self.before_first.0 >= self.compact_to {
                 return;
             }
-            let entry =
-                self.entries.pop_front().expect("a snapshot does not extend beyond the log");
+            let entry = self.entries.pop_front().expect("`compact` has checked the index");
             self.before_first = (entry.index, entry.term);
         }
     }

@@ -31,8 +31,8 @@
 //!
 //! - `startup`: creates it from the state in `recovery`
 //! - `receive`: messages of peers; `tick`: time; `reports`: finished work of the caller
-//! - `role_change`, `keep_time`, `answer_reads`, `propose`, `ready`: the steps of
-//!   [`Replica::drive`]
+//! - `role_change`, `keep_time`, `answer_reads`, `propose`, `ready`, `release_entries`: the steps
+//!   of [`Replica::drive`]
 //! - `change_members`: commands of operators; `status`, `peer_progress`: figures for operators
 //!
 //! The caller has these duties:
@@ -93,6 +93,7 @@ mod read_queue;
 mod ready;
 mod receive;
 mod recovery;
+mod release_entries;
 mod removed_nodes;
 mod reports;
 mod role_change;
@@ -298,6 +299,7 @@ impl Replica {
         }
         self.persist_membership(actions);
         self.start_snapshot_if_due(actions);
+        self.release_replicated_entries();
         self.drain_outbox(actions);
     }
 
@@ -326,7 +328,10 @@ impl Replica {
 
     /// Sends Raft's messages. A message with a snapshot waits until the snapshot file has arrived.
     fn send_raft_messages(&mut self, messages: Vec<Message>) {
-        for message in messages {
+        for mut message in messages {
+            if message.get_msg_type() == MessageType::MsgHeartbeat {
+                self.add_replicated_index(&mut message);
+            }
             match message.get_msg_type() {
                 MessageType::MsgSnapshot => {
                     self.snapshot_transfers.start(message, &mut self.outbox);

@@ -228,6 +228,9 @@ impl Replica {
                 return Ok(());
             }
             MsgTimeoutNow if !self.can_campaign() => return Ok(()),
+            MsgHeartbeat if message.term >= self.node.raft.term => {
+                self.release_entries(message.index);
+            }
             // A new node has no membership yet, and only a snapshot contains it. So the node
             // requests a snapshot instead of accepting entries.
             MsgAppend if self.members.applied().is_empty() => {
@@ -258,16 +261,21 @@ impl Replica {
         // member.
         let _ = self.node.step(message);
         if is_append_response && !is_rejected && self.node.raft.state == StateRole::Leader {
-            let committed = self.node.raft.raft_log.committed;
-            if let Some(progress) = self.node.raft.prs().get(from) {
-                self.peer_identities.record_acknowledged(from, progress.matched.min(committed));
-            }
+            self.record_acknowledged(from);
         }
         if matches!(kind, MsgAppend | MsgHeartbeat | MsgSnapshot) {
             self.hello_sender.record_leader_message();
         }
         self.election_timer.draw_timeout(&mut self.node.raft);
         Ok(())
+    }
+
+    /// On the leader, records up to which index a peer has acknowledged committed entries.
+    fn record_acknowledged(&mut self, from: u64) {
+        let committed = self.node.raft.raft_log.committed;
+        if let Some(progress) = self.node.raft.prs().get(from) {
+            self.peer_identities.record_acknowledged(from, progress.matched.min(committed));
+        }
     }
 
     /// Checks a message against the term and the log of this node. Raft would panic if they did not

@@ -55,7 +55,7 @@ impl Replica {
     pub fn snapshot_saved(&mut self) {
         let Some(meta) = self.snapshots.finish() else { return };
         let log = self.node.mut_store();
-        log.compact(self.snapshots.compact_memory_to(self.members.is_alone()));
+        log.compact(self.snapshots.compact_memory_to());
         log.set_snapshot(meta);
     }
 

@@ -57,11 +57,11 @@ impl SnapshotSchedule {
         self.durable[usize::from(!fault::is_on(Mutant::CompactToNewest))]
     }
 
-    /// The log in memory is retained after this index. If the cluster has other members, this is
-    /// the index of the older snapshot. So a follower that lags a little receives entries and needs
-    /// no snapshot. A single node keeps only the entries after the newest snapshot.
-    pub(super) fn compact_memory_to(&self, is_only_member: bool) -> u64 {
-        self.durable[usize::from(!is_only_member)]
+    /// The entries up to this index are removed from memory, even if a member lacks them. It is the
+    /// index of the older snapshot. So a follower that lags a little receives entries and needs no
+    /// snapshot.
+    pub(super) fn compact_memory_to(&self) -> u64 {
+        self.durable[1]
     }
 
     pub(super) fn log_bytes(&self) -> u64 {

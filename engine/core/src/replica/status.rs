@@ -62,6 +62,8 @@ pub struct ReplicaStatus {
     pub queued_requests: usize,
     /// Entries that were proposed and not yet applied.
     pub pending_entries: usize,
+    /// Log entries that are in memory.
+    pub entries_in_memory: usize,
     /// The time until this node may vote, in milliseconds. 0 if it may vote. A node does not vote
     /// for a short time after its start, and if its disk may have lost entries.
     pub quarantine_ms: u64,
@@ -98,6 +100,7 @@ impl Replica {
             ledger_ms: self.applied.ledger().now_ms(),
             queued_requests: self.proposal_queue.len(),
             pending_entries: self.pending_entries.len(),
+            entries_in_memory: self.node.store().len(),
             quarantine_ms: self.election_timer.quarantine_ms(),
             has_pending_change: self.membership_checks().has_pending_change(),
             snapshot_transfers: self.snapshot_transfers.counts(),

@@ -17,6 +17,7 @@ mod full_disk;
 mod gate;
 mod hostile_peers;
 mod membership;
+mod memory;
 mod peer_messages;
 mod publish_order;
 mod random_crashes;

@@ -87,7 +87,8 @@ pub enum PeerMessage {
         quorum: u64,
     },
     /// A message of Raft. If it announces a snapshot, it contains neither the data nor the
-    /// membership. These were sent before, in chunks.
+    /// membership. These were sent before, in chunks. In a heartbeat, `index` is the index up to
+    /// which all members have stored the log.
     Raft(Box<Message>),
     /// A chunk of a snapshot file.
     SnapshotChunk(SnapshotChunk),

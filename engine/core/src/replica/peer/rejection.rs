@@ -123,7 +123,8 @@ fn used_fields(kind: MessageType) -> &'static [&'static str] {
             &["commit", "commit_term", "reject"]
         }
         MessageType::MsgSnapshot => &["snapshot index", "snapshot term"],
-        MessageType::MsgHeartbeat | MessageType::MsgHeartbeatResponse => &["commit", "context"],
+        MessageType::MsgHeartbeat => &["index", "commit", "context"],
+        MessageType::MsgHeartbeatResponse => &["commit", "context"],
         _ => &[],
     }
 }
@@ -241,7 +242,10 @@ fn check_raft(message: &Message) -> Result<(), Rejection> {
             check_positive("snapshot term", snapshot.term)?;
             ensure(snapshot.term <= message.term, "the snapshot's term is beyond the leader's")
         }
-        _ => check_max("context", message.context.len() as u64, CONTEXT_LEN_MAX as u64),
+        _ => {
+            ensure(message.index <= message.commit, "the replicated index is not committed")?;
+            check_max("context", message.context.len() as u64, CONTEXT_LEN_MAX as u64)
+        }
     }
 }
 

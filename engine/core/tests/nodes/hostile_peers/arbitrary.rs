@@ -299,9 +299,10 @@ impl TestedReplica {
                 let meta = message.mut_snapshot().mut_metadata();
                 (meta.index, meta.term) = (index, log_term);
             }
-            MessageType::MsgHeartbeat | MessageType::MsgHeartbeatResponse => {
-                message.commit = commit;
+            MessageType::MsgHeartbeat => {
+                (message.index, message.commit) = (index.min(commit), commit);
             }
+            MessageType::MsgHeartbeatResponse => message.commit = commit,
             MessageType::MsgTimeoutNow => {}
             _ => {
                 (message.commit, message.commit_term, message.reject) =
