@@ -27,7 +27,7 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct ConsumptionResult {
     /// Number of events that were delivered and acknowledged.
     pub events: u64,
-    /// Seconds from the start of the request that creates the group, until the server has confirmed
+    /// Seconds from the start of the request that joins the group, until the server has confirmed
     /// the last acknowledgement.
     pub seconds: f64,
     /// Events a second.
@@ -66,8 +66,8 @@ impl ConsumptionTimer {
     }
 }
 
-/// Creates a group that starts with the first event, and reads all events that the server has at
-/// that time.
+/// Reads all events that the server has. If the group does not exist, creates it, starting with the
+/// first event.
 ///
 /// # Errors
 /// If the connection to the server is lost, nothing is delivered for 30 seconds, or the server has

@@ -4,9 +4,11 @@
 //! them from files. The files are in the page cache, so the speed of the disk has no influence.
 //! Deliberately not here: the consumer ([`super::consumer`]).
 
-use super::StreamArgs;
+use sluice_client::{Client, GroupSettings, Start};
+
 use super::consumer::{ConsumptionResult, consume_all};
 use super::fill::{fill, put_on_sale};
+use super::{GROUP, StreamArgs, runtime};
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::server::sluice::{SluiceServer, create_data_folder};
@@ -17,6 +19,7 @@ impl StreamArgs {
     pub(super) fn consume_from_memory(&self) -> Result<(ConsumptionResult, f64), BenchError> {
         let ServerBenchArgs { bench, settings } = &self.server;
         let server = SluiceServer::start(&bench.folder, settings)?;
+        create_group(&server)?;
         let reservation_rate =
             fill(&mut put_on_sale(server.address())?, server.address(), self.events)?;
         Ok((consume_all(&server)?, reservation_rate))
@@ -32,4 +35,16 @@ impl StreamArgs {
         drop(server);
         consume_all(&SluiceServer::start_on(&data_folder, settings)?)
     }
+}
+
+/// Creates the group of the consumer. The server keeps only a few events in memory that no group
+/// needs, so the group must exist before the events are made.
+fn create_group(server: &SluiceServer) -> Result<(), BenchError> {
+    runtime()?.block_on(async {
+        let client = Client::connect(&server.url()).await?;
+        match client.create_group(GROUP, Start::Beginning, &GroupSettings::default()).await? {
+            outcome if outcome.is_done() => Ok(()),
+            other => Err(BenchError::Protocol(format!("the group was not created: {other:?}"))),
+        }
+    })
 }

@@ -206,7 +206,7 @@ impl Publisher {
         // The next block probably has a similar size, so its events need not move while it grows.
         let next = Vec::with_capacity(events.len());
         let block = Arc::new(EventBlock::new(std::mem::replace(events, next)));
-        self.published.stream.recent.push(Arc::clone(&block));
+        self.published.stream.push(Arc::clone(&block));
         Some(EventLogStep::Append(block))
     }
 

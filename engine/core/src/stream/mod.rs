@@ -89,6 +89,14 @@ impl EventStream {
         self.groups.load().last_unneeded(last) + 1
     }
 
+    /// Appends the next events, and removes old ones that all groups have acknowledged from memory.
+    /// Only the replica thread calls it.
+    pub(crate) fn push(&self, block: Arc<EventBlock>) {
+        self.recent.push(block);
+        let acked_upto = self.groups.load().iter().map(|group| group.min_cursor()).min();
+        self.recent.release(acked_upto.unwrap_or(u64::MAX));
+    }
+
     /// Publishes the groups of a ledger that has replaced another one. Unlike [`Self::set_groups`],
     /// it does not compare the version counters, because different groups of two ledgers can have
     /// the same version. Only the replica thread calls it.

@@ -3,9 +3,11 @@
 //!
 //! The events are in a ring of blocks. Each slot of the ring is an atomically replaced pointer.
 //! Events that are not yet in files are never removed. The others are removed, oldest first, when
-//! the memory limit is exceeded. A reader may find a newer block in a slot than it expected,
-//! because the replica thread has reused the slot in the meantime. The reader then gets the events
-//! of the old block from files. Deliberately not here: files.
+//! the memory limit is exceeded. Events that all groups have acknowledged have a smaller limit.
+//!
+//! A reader may find a newer block in a slot than it expected, because the replica thread has
+//! reused the slot in the meantime. The reader then gets the events of the old block from files.
+//! Deliberately not here: files.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -18,6 +20,14 @@ use super::event_counts::EventCounts;
 
 /// The memory limit for events that are also in files, in bytes.
 const RECENT_BYTES_MAX: usize = 64 << 20;
+
+/// Events that all groups have acknowledged may use the memory limit divided by this number. They
+/// stay for readers without a group.
+const ACKED_DIVISOR: usize = 16;
+
+/// The largest number of blocks that one call of [`RecentEvents::release`] removes. A group can
+/// acknowledge all blocks of the ring at once.
+const RELEASED_PER_CALL_MAX: usize = 64;
 
 /// The number of blocks in the ring.
 const BLOCKS_MAX: usize = 1 << 15;
@@ -35,7 +45,7 @@ pub struct StreamRange {
     pub last: u64,
 }
 
-/// The ring of the newest events. The replica thread calls `push` and `reset`, the
+/// The ring of the newest events. The replica thread calls `push`, `release` and `reset`, the
 /// thread that writes the event files calls [`Self::set_stored_upto`] and
 /// [`Self::set_first_stored`], and any thread may read.
 #[derive(Debug)]
@@ -115,21 +125,39 @@ impl RecentEvents {
         self.last.store(next - 1, Ordering::Release);
     }
 
+    /// Removes old blocks whose events are in files and not beyond `acked_upto`, while the smaller
+    /// limit is exceeded. Only the replica thread may call this.
+    pub(super) fn release(&self, acked_upto: u64) {
+        for _ in 0..RELEASED_PER_CALL_MAX {
+            let is_small = self.bytes.load(Ordering::Relaxed) <= self.bytes_max / ACKED_DIVISOR;
+            if is_small || !self.remove_oldest(acked_upto) {
+                return;
+            }
+        }
+    }
+
     /// Removes the oldest blocks while the limits are exceeded and their events are in files.
     fn trim(&self) {
-        let stored_upto = self.stored_upto.load(Ordering::Acquire);
-        let mut bytes = self.bytes.load(Ordering::Relaxed);
-        let (mut front, back) =
-            (self.front.load(Ordering::Relaxed), self.back.load(Ordering::Relaxed));
-        while bytes > self.bytes_max || back - front >= self.ring.len() as u64 {
-            let oldest = (front < back).then(|| self.slot(front).load_full()).flatten();
-            let Some(oldest) = oldest.filter(|block| block.last() <= stored_upto) else { break };
-            bytes -= oldest.byte_len();
-            self.front.store(front + 1, Ordering::Release);
-            self.slot(front).store(None);
-            front += 1;
-        }
-        self.bytes.store(bytes, Ordering::Relaxed);
+        let exceeds_limits = || {
+            let blocks = self.back.load(Ordering::Relaxed) - self.front.load(Ordering::Relaxed);
+            self.bytes.load(Ordering::Relaxed) > self.bytes_max || blocks >= self.ring.len() as u64
+        };
+        while exceeds_limits() && self.remove_oldest(u64::MAX) {}
+    }
+
+    /// Removes the oldest block if its events are in files and not beyond `upto`. Returns whether
+    /// it was removed.
+    fn remove_oldest(&self, upto: u64) -> bool {
+        let upto = upto.min(self.stored_upto.load(Ordering::Acquire));
+        let front = self.front.load(Ordering::Relaxed);
+        // If the ring has no blocks, all its slots are empty.
+        let Some(oldest) = self.block(front).filter(|block| block.last() <= upto) else {
+            return false;
+        };
+        self.bytes.fetch_sub(oldest.byte_len(), Ordering::Relaxed);
+        self.front.store(front + 1, Ordering::Release);
+        self.slot(front).store(None);
+        true
     }
 
     /// Reports that events up to this sequence can be read from files.
@@ -273,6 +301,21 @@ mod tests {
             "event 12 does not exist yet"
         );
         assert_eq!(recent_events.range(), StreamRange { first: 1, last: 11 });
+    }
+
+    #[test]
+    fn only_a_few_events_stay_that_are_stored_and_acknowledged() {
+        let recent_events = RecentEvents::new(2 * ACKED_DIVISOR * EVENT_LEN, 64);
+        (1..=20).for_each(|first| recent_events.push(block(first, 1)));
+        let oldest_after_release = |acked_upto| {
+            recent_events.release(acked_upto);
+            (1..).find(|sequence| recent_events.blocks_from(*sequence, 1).is_some()).unwrap()
+        };
+        recent_events.set_stored_upto(5);
+        assert_eq!(oldest_after_release(10), 6, "event 6 is not in a file");
+        recent_events.set_stored_upto(20);
+        assert_eq!(oldest_after_release(10), 11, "a group needs event 11");
+        assert_eq!(oldest_after_release(u64::MAX), 19, "the smaller limit allows two events");
     }
 
     #[test]

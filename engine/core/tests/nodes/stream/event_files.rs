@@ -14,7 +14,7 @@ use sluice_protocol::event::EventRecord;
 use sluice_protocol::{FrameKind, Status};
 
 use super::{TestMember, delivery, join, node_with_group};
-use crate::support::{reserve_item, status};
+use crate::support::{TERMS, TestNode, reserve_item, status};
 
 #[test]
 fn older_events_are_read_from_files() {
@@ -61,6 +61,31 @@ fn older_events_are_read_from_files() {
     node.run_until_idle();
     let (header, _) = delivery(&mut node, frame).expect("the fetch was answered");
     assert_eq!(status(header.answer), Status::Busy);
+}
+
+/// Makes a little more than 4 MiB of events, which count as written to the files. Returns the file
+/// reads that a reader without a group causes if it starts with the first of them.
+fn file_reads_after_a_sale(mut node: TestNode) -> Vec<EventFileRead> {
+    node.put(2, 100_000, TERMS);
+    let before = node.replica.ledger().sequence();
+    for first in (1..54_000).step_by(1_000) {
+        let items: Vec<_> =
+            (first..first + 1_000).map(|user| reserve_item(user.into(), 2, user, 1)).collect();
+        let frame = node.send(FrameKind::Reserve, RequestItems::Reserve(&items));
+        node.run_until_idle();
+        assert!(node.answers(frame).into_iter().all(|answer| status(answer) == Status::Reserved));
+        node.published.stream.recent.set_stored_upto(node.replica.ledger().sequence());
+    }
+    let fetch = FetchItem::new(MemberItem::new(0, 0), 0).starting_after(before, 0);
+    node.send(FrameKind::Fetch, RequestItems::Fetch(&fetch));
+    node.run_until_idle();
+    node.frontend.drain_file_reads().collect()
+}
+
+#[test]
+fn old_events_stay_in_memory_only_if_a_group_needs_them() {
+    assert_eq!(file_reads_after_a_sale(node_with_group().0), []);
+    assert_eq!(file_reads_after_a_sale(TestNode::new()).len(), 1);
 }
 
 #[test]
