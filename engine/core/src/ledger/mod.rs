@@ -62,6 +62,7 @@ mod retention;
 mod sale_commands;
 mod sales;
 pub mod settings;
+mod shard_lines;
 mod sharded_table;
 #[cfg(test)]
 mod tests;

@@ -19,8 +19,7 @@
 
 use std::hash::{BuildHasher, Hash};
 
-use prefetch_index::prefetch_index;
-
+use super::shard_lines::ShardLines;
 use crate::hash_key::HashKey;
 
 /// A shard grows when `LOAD_NUMERATOR / LOAD_DENOMINATOR` of its places are in use.
@@ -92,14 +91,14 @@ impl<E: TableEntry, const N: usize> CacheLine<E, N> {
 
 /// One shard: a hash table that grows independently of the other shards.
 struct TableShard<E, const N: usize> {
-    lines: Box<[CacheLine<E, N>]>,
+    lines: ShardLines<CacheLine<E, N>>,
     len: u32,
 }
 
 impl<E: TableEntry, const N: usize> TableShard<E, N> {
     fn new(lines: usize) -> Self {
         const { assert!(size_of::<CacheLine<E, N>>() == 64) }
-        Self { lines: vec![CacheLine([E::default(); N]); lines].into_boxed_slice(), len: 0 }
+        Self { lines: ShardLines::new(lines, CacheLine([E::default(); N])), len: 0 }
     }
 
     /// The home line of an entry. A multiplication and a shift map the hash to a line, so the
@@ -132,7 +131,7 @@ impl<E: TableEntry, const N: usize> TableShard<E, N> {
         may_match: impl Fn(&E) -> bool,
         is_match: impl Fn(&E) -> bool,
     ) -> Option<(usize, usize)> {
-        if self.lines.is_empty() {
+        if self.len == 0 {
             return None;
         }
         let mut line_number = self.home_line(position_hash);
@@ -260,7 +259,7 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
     #[inline]
     pub(super) fn prefetch(&self, hash: u64) {
         let shard = &self.shards[self.shard_of(hash)];
-        prefetch_index(&shard.lines, shard.home_line(position_hash(hash)));
+        shard.lines.prefetch(shard.home_line(position_hash(hash)));
     }
 
     /// Finds the entry with this hash for which `is_match` returns true. `may_match` excludes most
@@ -310,7 +309,7 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
 
     /// All entries, in no particular order.
     pub(super) fn iter(&self) -> impl Iterator<Item = &E> {
-        let lines = self.shards.iter().flat_map(|shard| &shard.lines);
+        let lines = self.shards.iter().flat_map(|shard| shard.lines.iter());
         lines.flat_map(|line| line.0.iter().take_while(|entry| !entry.is_free()))
     }
 
@@ -338,14 +337,13 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
         let shard = &mut self.shards[number];
         let lines = shard.lines.len();
         let extra_lines = lines * (GROWTH_STEPS + 2 * (number % GROWTH_STEPS)) / (4 * GROWTH_STEPS);
-        let mut grown = TableShard::new(lines + extra_lines + 1);
-        self.moved_entries += u64::from(shard.len);
+        let old = shard.lines.grow_and_take(lines + extra_lines + 1, CacheLine([E::default(); N]));
+        self.moved_entries += u64::from(std::mem::take(&mut shard.len));
         // The entries are in nearly the same order in the new shard. So both shards are accessed
         // from front to back.
-        for entry in shard.lines.iter().flat_map(|line| &line.0).filter(|entry| !entry.is_free()) {
-            grown.add(entry.position_hash(&self.hash_key), *entry);
+        for entry in old.iter().flat_map(|line| &line.0).filter(|entry| !entry.is_free()) {
+            shard.add(entry.position_hash(&self.hash_key), *entry);
         }
-        *shard = grown;
     }
 }
 
