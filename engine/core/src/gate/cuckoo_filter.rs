@@ -133,6 +133,11 @@ impl CuckooFilter {
         (hash >> bucket_bits.saturating_sub(u8::BITS)) as u8
     }
 
+    /// The number of whole memory pages that the buckets use.
+    pub(super) fn page_count(&self) -> u64 {
+        self.buckets.len() as u64 / PAGE_BUCKETS
+    }
+
     /// Writes to one memory page of the filter, so that the operating system allocates the page
     /// now. Does nothing if the filter has fewer pages. Only the writer may call this.
     pub(super) fn prefault_page(&self, page: u64) {

@@ -188,10 +188,12 @@ impl GrowingFilter {
         Some(next.get_or_init(|| FilterLayer::new(usize::try_from(keys).unwrap_or(usize::MAX))))
     }
 
-    /// Writes to one page of the next layer, if the newest layer is at least three quarters full.
+    /// Writes to one page of the next layer, if the newest layer is nearly full. The last page is
+    /// written when the newest layer becomes full. An earlier start would only use memory.
     fn prefault_next(&self, newest: &FilterLayer) {
-        let capacity = newest.filter.capacity();
-        let Some(extra_keys) = newest.keys().checked_sub(capacity - capacity / 4) else { return };
+        let next_pages = 2 * newest.filter.page_count();
+        let start = newest.filter.capacity().saturating_sub(next_pages * INSERTS_PER_PAGE);
+        let Some(extra_keys) = newest.keys().checked_sub(start) else { return };
         if let Some(next) = self.next_layer() {
             next.filter.prefault_page(extra_keys / INSERTS_PER_PAGE);
         }
