@@ -1,12 +1,14 @@
 //! Tests the binary format byte by byte, with at least one frame of every kind. The frames show a
-//! short sale (`example_session/sale.rs`), and an order system that reads its events
-//! (`example_session/consumers.rs`).
+//! short sale (`example_session/sale.rs`), an order system that reads its events
+//! (`example_session/consumers.rs`), and a sale with tickets (`example_session/access.rs`).
 //!
 //! Each frame is given three times: as values, as hexadecimal digits, and in a code block of
 //! `docs/PROTOCOL.md` with the language `hex` and the frame's name. All three must agree, so
 //! neither the code nor the documentation can change alone. Deliberately not here: invalid frames
 //! (`malformed.rs`).
 
+mod access;
+mod access_bytes;
 mod capacity;
 mod consumers;
 mod sale;
@@ -62,14 +64,15 @@ fn encode<T: IntoBytes + Immutable>(kind: FrameKind, correlation: u64, items: &[
 }
 
 /// All frames of the example: connect, create a product, sell one unit, return two, read, change
-/// the stock, and close. Then an order system reads the events.
-fn example_frames() -> Vec<(&'static str, Vec<u8>)> {
+/// the stock, and close. Then an order system reads the events, and the shop sells with tickets.
+fn example_frames() -> Vec<(String, Vec<u8>)> {
     let mut frames = sale::greetings();
     frames.extend(sale::sale());
     frames.extend(sale::stock_keeping());
     frames.extend(consumers::example_frames());
     frames.extend(capacity::example_frames());
-    frames
+    let frames = frames.into_iter().map(|(name, bytes)| (name.to_owned(), bytes));
+    frames.chain(access::example_frames()).collect()
 }
 
 /// The *golden* frames: the expected bytes of each frame, by name. They define version 1 of the
@@ -217,7 +220,7 @@ const GOLDEN: &[(&str, &str)] = &[
 
 /// Names and digits of all golden frames.
 fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
-    GOLDEN.iter().chain(consumers::GOLDEN).chain(capacity::GOLDEN).copied()
+    GOLDEN.iter().chain(consumers::GOLDEN).chain(capacity::GOLDEN).chain(access_bytes::GOLDEN).copied()
 }
 
 fn golden(name: &str) -> Vec<u8> {
@@ -235,7 +238,7 @@ fn values_encode_to_the_golden_bytes() {
     let names: Vec<_> = example_frames().into_iter().map(|(name, _)| name).collect();
     assert_eq!(names, all().map(|(name, _)| name).collect::<Vec<_>>());
     for (name, bytes) in example_frames() {
-        assert_eq!(page::digits_of(&bytes), page::digits_of(&golden(name)), "{name}");
+        assert_eq!(page::digits_of(&bytes), page::digits_of(&golden(&name)), "{name}");
     }
 }
 

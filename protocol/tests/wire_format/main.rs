@@ -8,3 +8,4 @@ mod example_session;
 mod ids;
 mod malformed;
 mod tables;
+mod tickets;

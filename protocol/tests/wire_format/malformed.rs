@@ -4,9 +4,11 @@
 //! Most tests create a valid frame with [`write_header`] and change one thing.
 //!
 //! Deliberately not here: valid frames (`example_session.rs`), the bodies of the handshake
-//! (`malformed/handshake.rs`), the items of consumers (`malformed/consumers.rs`), and valid frames
-//! that a connection rejects, for example because of their order or version.
+//! (`malformed/handshake.rs`), the items of consumers (`malformed/consumers.rs`), the items of
+//! sales, tiers and bans (`malformed/access.rs`), and valid frames that a connection rejects, for
+//! example because of their order or version.
 
+mod access;
 mod consumers;
 mod handshake;
 
@@ -84,7 +86,7 @@ fn read(kind: FrameKind, body: &[u8]) -> Result<(), DecodeError> {
             response::parse_items::<ProductReply>(body).expect("the length must have been checked");
             Ok(())
         }
-        _ => consumers::read(kind, body),
+        _ => access::read(kind, body),
     }
 }
 

@@ -10,23 +10,28 @@ pub(crate) fn text() -> String {
     std::fs::read_to_string(PAGE).unwrap_or_else(|error| panic!("{PAGE}: {error}"))
 }
 
-/// All code blocks whose language is `hex`, by name. Within a block, a comment starts with `#` and
-/// ends with the line.
+/// The example frames, by name.
 pub(crate) fn frames() -> BTreeMap<String, Vec<u8>> {
-    let text = text();
-    let mut frames = BTreeMap::new();
+    blocks("hex")
+}
+
+/// The bytes of all named code blocks in this language, by name. Within a block, a comment starts
+/// with `#` and ends with the line.
+pub(crate) fn blocks(language: &str) -> BTreeMap<String, Vec<u8>> {
+    let (text, start) = (text(), format!("```{language} "));
+    let mut blocks = BTreeMap::new();
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
-        let Some(name) = line.strip_prefix("```hex ") else { continue };
+        let Some(name) = line.strip_prefix(&start) else { continue };
         let digits: String = lines
             .by_ref()
             .take_while(|line| !line.starts_with("```"))
             .map(|line| line.split('#').next().unwrap_or_default())
             .collect();
-        let earlier = frames.insert(name.trim().to_owned(), bytes_of(&digits));
-        assert!(earlier.is_none(), "duplicate block `hex {name}`");
+        let earlier = blocks.insert(name.trim().to_owned(), bytes_of(&digits));
+        assert!(earlier.is_none(), "duplicate block `{language} {name}`");
     }
-    frames
+    blocks
 }
 
 /// The rows of the table whose first header cell is `title`. Each row is a list of trimmed cells

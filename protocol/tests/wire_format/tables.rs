@@ -5,6 +5,7 @@
 use sluice_protocol::event::EventKind;
 use sluice_protocol::handshake::{FAULT_BODY_MAX, HELLO_BODY_MAX, WELCOME_BODY_MAX};
 use sluice_protocol::limits;
+use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{FaultCode, FrameKind, RefusedField, ReservationState, Status};
 
 use crate::page;
@@ -83,6 +84,13 @@ fn every_refused_field_is_documented() {
 }
 
 #[test]
+fn every_ticket_fault_is_documented() {
+    let expected: Vec<_> =
+        TicketFault::ALL.iter().map(|fault| debug_name(*fault as u64, fault)).collect();
+    assert_eq!(table_rows("ticket fault"), expected);
+}
+
+#[test]
 fn every_kind_of_event_is_documented() {
     let expected: Vec<_> =
         EventKind::ALL.iter().map(|kind| debug_name(*kind as u64, kind)).collect();
@@ -128,6 +136,14 @@ fn every_limit_is_documented() {
         ("SESSION_TIMEOUT_MS_MIN", u64::from(limits::SESSION_TIMEOUT_MS_MIN)),
         ("SESSION_TIMEOUT_MS_MAX", u64::from(limits::SESSION_TIMEOUT_MS_MAX)),
         ("RETRY_DELAY_MS_MAX", u64::from(limits::RETRY_DELAY_MS_MAX)),
+        ("SALE_NAME_MAX", limits::SALE_NAME_MAX as u64),
+        ("SALES_MAX", limits::SALES_MAX as u64),
+        ("SALES_PAGE_MAX", limits::SALES_PAGE_MAX as u64),
+        ("SALE_PRODUCTS_MAX", limits::SALE_PRODUCTS_MAX as u64),
+        ("SALE_PRODUCTS_PER_FRAME_MAX", limits::SALE_PRODUCTS_PER_FRAME_MAX as u64),
+        ("SALE_KEYS_MAX", limits::SALE_KEYS_MAX as u64),
+        ("PRODUCT_TIERS_MAX", limits::PRODUCT_TIERS_MAX as u64),
+        ("RATE_PERIOD_MS_MAX", u64::from(limits::RATE_PERIOD_MS_MAX)),
     ];
     let shown: Vec<_> = page::table("limit")
         .into_iter()

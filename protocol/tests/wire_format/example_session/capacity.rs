@@ -1,4 +1,4 @@
-//! The end of the example session: the shop retires its product, and raises a limit.
+//! A part of the example session: the shop retires its product, and raises a limit.
 
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::request::ProductIdItem;
