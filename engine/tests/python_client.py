@@ -2,15 +2,19 @@
 
 It needs only the standard library.
 
-    python_client.py HOST:PORT           Run a small sale and print each answer as a line of JSON
+    python_client.py HOST:PORT           Run two small sales, the second with tickets, and print
+                                         each answer as a line of JSON
     python_client.py --page PROTOCOL.md  Compare this client's requests with the examples in the
                                          document, and parse the example replies
 
 Deliberately not here: retries and reconnecting. The document describes both.
 """
 
+import base64
+import hmac
 import json
 import re
+import secrets
 import socket
 import struct
 import sys
@@ -45,6 +49,14 @@ ACK = struct.Struct("<I4xQQQQ8x")
 NAK = struct.Struct("<I4xQQIII12x80s")
 DEAD_LETTER = struct.Struct("<IIQQ")
 TIME = struct.Struct("<Q8x")
+PUT_SALE = struct.Struct("<32sQQ3I3II4x")
+SALE_PRODUCT = struct.Struct("<32sQ")
+SALE_KEY = struct.Struct("<32sI4x32s")
+SALE_PAGE = struct.Struct("<32sQI4x")
+PUT_TIER = struct.Struct("<QQQQIB3x")
+BAN = struct.Struct("<QQII")
+BY_USER = struct.Struct("<Q")
+TICKET_CLAIMS = struct.Struct("<BB2xI32sQQQ16s")
 
 REPLY_BODY_MAX = 131072
 KINDS = {
@@ -53,7 +65,11 @@ KINDS = {
     "seal": 0x23, "list-products": 0x24, "put-group": 0x30, "remove-group": 0x31, "list-groups": 0x32,
     "list-members": 0x33, "seek-group": 0x34, "query-stream": 0x35, "join": 0x36, "leave": 0x37, "fetch": 0x38,
     "ack": 0x39, "nak": 0x3A, "list-dead-letters": 0x3B, "redrive": 0x3C, "drop-dead-letter": 0x3D,
-    "query-queue-position": 0x3E, "retire": 0x25, "raise-limits": 0x26,
+    "query-queue-position": 0x3E, "retire": 0x25, "raise-limits": 0x26, "reserve-with-ticket": 0x16,
+    "put-sale": 0x40, "open-sale": 0x41, "close-sale": 0x42, "remove-sale": 0x43, "list-sales": 0x44,
+    "add-sale-product": 0x45, "remove-sale-product": 0x46, "list-sale-products": 0x47, "add-sale-key": 0x48,
+    "remove-sale-key": 0x49, "put-tier": 0x4A, "list-tiers": 0x4B, "add-ban": 0x4C, "remove-ban": 0x4D,
+    "list-bans": 0x4E,
 }
 REPLY, FAULT_KIND = 0x80, 0xFF
 STATUSES = {
@@ -61,8 +77,8 @@ STATUSES = {
     16: "Insufficient", 17: "SoldOut", 18: "LimitReached", 19: "NotOpen", 20: "Closed", 21: "UnknownProduct",
     22: "IdConflict", 23: "UnknownReservation", 24: "Sealed", 25: "StockDiffers", 26: "AlreadyConfirmed",
     27: "Invalid", 28: "Full", 29: "UnknownGroup", 30: "NotMember", 31: "Gap", 32: "UnknownDeadLetter",
-    33: "TooOld", 34: "Retired", 35: "InUse", 48: "Busy",
-    49: "NotLeader", 50: "OutcomeUnknown", 51: "Queueing",
+    33: "TooOld", 34: "Retired", 35: "InUse", 36: "Banned", 37: "BadTicket", 38: "UnknownSale", 39: "InOtherSale",
+    40: "SaleInUse", 48: "Busy", 49: "NotLeader", 50: "OutcomeUnknown", 51: "Queueing", 52: "Limited",
 }
 STATES = ["None", "Held", "Confirmed", "Cancelled", "Expired", "Tombstone", "Refused", "Applied"]
 RESERVATION_FIELDS = ["id", "product", "user", "quantity", "reason", "sequence", "deadline_ms", "ended_ms"]
@@ -211,6 +227,52 @@ def new_id():
     return time.time_ns() // 1_000_000 << 80 | 7 << 76 | uuid.uuid4().int % 2**76
 
 
+def issue_ticket(secret, key_id, sale_name, user, earliest_ms, latest_ms, tier=0, reservation=0):
+    """Returns the text of a ticket. A gateway needs no other code, and no connection."""
+    claims = TICKET_CLAIMS.pack(1, tier, key_id, sale_name, user, earliest_ms, latest_ms, id_bytes(reservation))
+    ticket = claims + hmac.digest(secret, claims, "sha256")
+    return base64.urlsafe_b64encode(ticket).decode().rstrip("=")
+
+
+def ticket_bytes(text):
+    return base64.urlsafe_b64decode(text + "==")
+
+
+def sale_with_tickets(address):
+    """Prepares a sale that requires tickets, and reserves with good and bad ones."""
+    host, port = address.rsplit(":", 1)
+    server = Connection(host, int(port))
+    product, anna, ben = uuid.uuid4().int >> 65, 7, 8
+    name, key_id, secret = uuid.uuid4().hex.encode(), 1, secrets.token_bytes(32)
+
+    def ask(step, kind, item):
+        print_step(step, **server.ask(kind, item)[0])
+
+    def reserve(id_, user, attempt=0):
+        return RESERVE.pack(id_bytes(id_), product, user, 1, attempt)
+
+    def ticket(secret, user):
+        now_ms = server.welcome["time_ms"]
+        return ticket_bytes(issue_ticket(secret, key_id, name, user, now_ms - 5_000, now_ms + 600_000))
+
+    one_request_a_day, no_limit, requires_ticket = (1, 86_400_000, 1), (0, 0, 0), 1
+    ask("put for tickets", "put-product", PUT.pack(product, 3, 0, 0, 0, 900_000, 0))
+    ask("put sale", "put-sale", PUT_SALE.pack(name, 0, 0, *one_request_a_day, *no_limit, requires_ticket))
+    ask("add key", "add-sale-key", SALE_KEY.pack(name, key_id, secret))
+    ask("add product", "add-sale-product", SALE_PRODUCT.pack(name, product))
+    annas, annas_ticket = new_id(), ticket(secret, anna)
+    ask("no ticket", "reserve", reserve(new_id(), anna))
+    ask("forged ticket", "reserve-with-ticket", reserve(new_id(), anna) + ticket(b"guessed", anna))
+    ask("copied ticket", "reserve-with-ticket", reserve(new_id(), ben) + annas_ticket)
+    ask("valid ticket", "reserve-with-ticket", reserve(annas, anna) + annas_ticket)
+    ask("too many", "reserve-with-ticket", reserve(new_id(), anna) + annas_ticket)
+    ask("retry at the limit", "reserve-with-ticket", reserve(annas, anna, 1) + annas_ticket)
+    ask("ban", "add-ban", BAN.pack(anna, 0, 5, 0))
+    ask("banned", "reserve-with-ticket", reserve(new_id(), anna) + annas_ticket)
+    ask("retry when banned", "reserve-with-ticket", reserve(annas, anna, 2) + annas_ticket)
+    ask("remove ban", "remove-ban", BY_USER.pack(anna))
+
+
 def sale(address):
     """Sends each kind of sales request, tests the rules for ids, then sends a damaged frame."""
     host, port = address.rsplit(":", 1)
@@ -291,6 +353,7 @@ def requests_of_page():
         **consumers_requests_of_page(cleos),
         "retire": frame(KINDS["retire"], [BY_PRODUCT.pack(42)], 31),
         "raise-limits": frame(KINDS["raise-limits"], [struct.pack("<QQ", 20_000_000, 0)], 32),
+        **access_requests_of_page(),
     }
 
 
@@ -323,6 +386,51 @@ def consumers_requests_of_page(cleos):
     return {step: frame(KINDS[kind], [item], 14 + at) for at, (step, kind, item) in enumerate(steps)}
 
 
+def access_requests_of_page():
+    """Builds the requests for the sale with tickets in the example session, in order."""
+    name, secret, noon = b"launch", bytes(range(32)), 1_794_398_400_000
+    first_id = noon << 80 | 7 << 76 | 2 << 62
+
+    def ticket(user, **claims):
+        return ticket_bytes(issue_ticket(secret, 3, name, user, noon, noon + 600_000, **claims))
+
+    def reserve(id_end, user, quantity, ticket):
+        return RESERVE.pack(id_bytes(first_id + id_end), 43, user, quantity, 0) + ticket
+
+    annas, bens, cleos = ticket(7, tier=2, reservation=first_id + 0xA1), ticket(8), ticket(9)
+    rejected = [
+        reserve(0xB2, 8, 1, bens), reserve(0xC3, 9, 1, annas), reserve(0xC4, 9, 1, cleos), reserve(0xC5, 9, 1, cleos),
+    ]
+    steps = {
+        "put-second-product": [PUT.pack(43, 10, 0, 0, 1, 900_000, 0)],
+        "put-sale": [PUT_SALE.pack(name, noon + 3_600_000, 0, 2, 60_000, 1, 5_000, 1_000, 500, 0b101)],
+        "add-sale-key": [SALE_KEY.pack(name, 3, secret)],
+        "add-sale-product": [SALE_PRODUCT.pack(name, 43)],
+        "put-tier": [PUT_TIER.pack(43, 600_000, 4, noon + 5_400_000, 3, 2)],
+        "add-ban": [BAN.pack(8, noon + 86_400_000, 5, 1)],
+        "open-sale": [NAME.pack(name)],
+        "reserve-with-ticket": [reserve(0xA1, 7, 2, annas)],
+        "reserve-rejected": rejected,
+        "list-tiers": [BY_PRODUCT.pack(43)],
+        "list-bans": [LIST.pack(0, 100)],
+        "close-sale": [NAME.pack(name)],
+        "list-sales": [SALE_PAGE.pack(b"", 0, 100)],
+        "list-sale-products": [SALE_PAGE.pack(name, 0, 100)],
+        "remove-ban": [BY_USER.pack(8)],
+        "remove-sale-key": [SALE_KEY.pack(name, 3, b"")],
+        "remove-sale": [NAME.pack(name)],
+        "remove-sale-product": [SALE_PRODUCT.pack(name, 43)],
+        "remove-sale-again": [NAME.pack(name)],
+    }
+    kinds = {
+        "put-second-product": "put-product", "reserve-rejected": "reserve-with-ticket",
+        "remove-sale-again": "remove-sale",
+    }
+    return {
+        step: frame(KINDS[kinds.get(step, step)], items, 33 + at) for at, (step, items) in enumerate(steps.items())
+    }
+
+
 def compare_with_page(path):
     with open(path, encoding="utf-8") as page:
         blocks = re.findall(r"^```hex (\S+)\n(.*?)^```", page.read(), re.MULTILINE | re.DOTALL)
@@ -352,5 +460,6 @@ if __name__ == "__main__":
         compare_with_page(sys.argv[2])
     elif len(sys.argv) == 2:
         sale(sys.argv[1])
+        sale_with_tickets(sys.argv[1])
     else:
         sys.exit(__doc__)

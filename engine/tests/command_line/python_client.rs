@@ -34,7 +34,7 @@ fn step<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
 fn the_client_builds_the_requests_of_the_document() {
     let lines = run(&["--page", PAGE]);
     let built: Vec<_> = lines.iter().filter(|line| line.get("equal").is_some()).collect();
-    assert_eq!(built.len(), 33, "number of requests in the document's session");
+    assert_eq!(built.len(), 52, "number of requests in the document's session");
     for line in built {
         assert_eq!(line["equal"], true, "{line}");
     }
@@ -68,7 +68,7 @@ fn the_client_parses_the_replies_of_the_document() {
     assert_eq!(item("fault", 0)["text"], "idle");
 }
 
-/// The expected answer to each step of the client's sale: step, status, state. The letters `a` to
+/// The expected answer to each step of the client's sales: step, status, state. The letters `a` to
 /// `e` in the steps are names of reservations.
 const SALE: &[(&str, &str, &str)] = &[
     ("put", "Done", "None"),
@@ -96,12 +96,28 @@ const SALE: &[(&str, &str, &str)] = &[
     ("reserve e", "SoldOut", "None"),
     ("list", "Done", "None"),
     ("query before ping", "Done", "None"),
+    ("put for tickets", "Done", "None"),
+    ("put sale", "Done", "None"),
+    ("add key", "Done", "None"),
+    ("add product", "Done", "None"),
+    ("no ticket", "BadTicket", "None"),
+    ("forged ticket", "BadTicket", "None"),
+    ("copied ticket", "BadTicket", "None"),
+    ("valid ticket", "Reserved", "Held"),
+    ("too many", "Limited", "None"),
+    ("retry at the limit", "Already", "Held"),
+    ("ban", "Done", "None"),
+    ("banned", "Banned", "None"),
+    ("retry when banned", "Already", "Held"),
+    ("remove ban", "Done", "None"),
 ];
 
 #[test]
 #[ignore = "needs python3"]
 fn the_client_sells_with_a_real_server() {
     use sluice_protocol::FaultCode;
+    use sluice_protocol::sale::RateScope;
+    use sluice_protocol::ticket::TicketFault;
 
     let server = sluice_testkit::TestServer::start();
     let lines = run(&[&server.address().to_string()]);
@@ -141,4 +157,10 @@ fn the_client_sells_with_a_real_server() {
     );
     assert_eq!(step(&lines, "query a and b")[1]["record"]["reason"], 17);
     assert_eq!(step(&lines, "damaged frame")[0]["fault"], FaultCode::BadChecksum as u16);
+
+    assert_eq!(step(&lines, "no ticket")[0]["aux"], TicketFault::Missing as u8);
+    assert_eq!(step(&lines, "forged ticket")[0]["aux"], TicketFault::BadSignature as u8);
+    assert_eq!(step(&lines, "copied ticket")[0]["aux"], TicketFault::WrongUser as u8);
+    assert_eq!(step(&lines, "too many")[0]["a"], RateScope::User as u8);
+    assert_eq!(step(&lines, "banned")[0]["b"], 5, "the reason of the ban");
 }
