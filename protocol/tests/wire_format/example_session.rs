@@ -220,7 +220,12 @@ const GOLDEN: &[(&str, &str)] = &[
 
 /// Names and digits of all golden frames.
 fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
-    GOLDEN.iter().chain(consumers::GOLDEN).chain(capacity::GOLDEN).chain(access_bytes::GOLDEN).copied()
+    GOLDEN
+        .iter()
+        .chain(consumers::GOLDEN)
+        .chain(capacity::GOLDEN)
+        .chain(access_bytes::GOLDEN)
+        .copied()
 }
 
 fn golden(name: &str) -> Vec<u8> {

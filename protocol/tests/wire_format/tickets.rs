@@ -14,7 +14,8 @@ use sluice_protocol::{ReservationId, UserId};
 use crate::page;
 
 pub(crate) const KEY_ID: u32 = 3;
-pub(crate) const RESERVATION: ReservationId = ReservationId(0x01a1_ca7a_ae00_7000_8000_0000_0000_00a1);
+pub(crate) const RESERVATION: ReservationId =
+    ReservationId(0x01a1_ca7a_ae00_7000_8000_0000_0000_00a1);
 const SECRET: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 const FINGERPRINT: u64 = 0xe85c_269b_e99e_64ca;
 const DIGITS: &str = "\

@@ -102,7 +102,9 @@ fn truncated_items_of_consumers_are_refused() {
 /// Tests each bit of an item: parses two items of zeros, with only this bit set in the second item.
 /// If `reserved` returns a position for the bit, the item must be rejected with this position.
 /// Otherwise it must be accepted.
-pub(super) fn assert_only_reserved_rejected<T: RequestItem>(reserved: impl Fn(usize, u32) -> Option<usize>) {
+pub(super) fn assert_only_reserved_rejected<T: RequestItem>(
+    reserved: impl Fn(usize, u32) -> Option<usize>,
+) {
     let len = size_of::<T>();
     for (at, bit) in (0..len).flat_map(|at| (0..8).map(move |bit| (at, bit))) {
         let mut row = vec![0; 2 * len];
