@@ -245,7 +245,7 @@ byte_enum! {
         Tier = 30,
         /// The number of tiers that the product would have.
         ProductTiers = 31,
-        /// The end of the time for which units are set aside. It must not be 0.
+        /// The time until which units are set aside. It must not be 0 if there are such units.
         SetAsideUntilMs = 32,
         /// The end of a ban. It must be 0, or after ledger time.
         BanUntilMs = 33,

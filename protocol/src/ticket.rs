@@ -35,8 +35,8 @@ const VERSION: u8 = 1;
 /// The number of bytes that the signature covers.
 const SIGNED_LEN: usize = 80;
 
-/// The message whose signature starts with the fingerprint of a key. It is shorter than the signed
-/// part of a ticket, so a fingerprint is never a part of a ticket's signature.
+/// A key signs this message to compute its fingerprint. The signed part of a ticket has another
+/// length. So a fingerprint does not help an attacker to forge a ticket.
 const FINGERPRINT_MESSAGE: &[u8] = b"sluice key fingerprint";
 
 byte_enum! {
@@ -44,8 +44,8 @@ byte_enum! {
     TicketFault {
         /// The sale requires a ticket, and the request has none.
         Missing = 1,
-        /// The bytes are not a ticket of version 1, or its reservation id is not dated at its
-        /// earliest use.
+        /// The bytes are not a ticket of version 1, or the time in its reservation id differs from
+        /// its earliest use.
         Malformed = 2,
         /// The product does not belong to the sale that the ticket names.
         WrongSale = 3,
@@ -142,8 +142,9 @@ impl Ticket {
         }
     }
 
-    /// Whether the ticket has the known version, and its reservation id has the right time. The
-    /// ledger recognises a used id by this time, even after it has forgotten the id.
+    /// Whether the ticket has version 1, its reserved bytes are zero, and the time in its
+    /// reservation id equals its earliest use. The id needs a time, so that the ledger answers
+    /// `TooOld` after it has forgotten the id. Otherwise the ticket could buy again.
     #[inline]
     pub fn is_well_formed(&self) -> bool {
         let claims = self.claims();

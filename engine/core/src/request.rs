@@ -221,8 +221,8 @@ pub struct ReplicaRequest {
     pub has_tokens: Vec<bool>,
     /// The gate that the tokens were taken from. They can only be returned there.
     pub gate: Option<Arc<Gate>>,
-    /// Items of a ledger check that have reached a rate limit, in order, each with its `Limited`
-    /// answer. They get this answer unless their id has an outcome.
+    /// The items that have reached a rate limit: the item index and the `Limited` answer of each,
+    /// in the order of `item_indexes`. An item gets this answer unless its id has an outcome.
     pub limited: Vec<(u16, Answer)>,
     /// Items that the replica refused after a check of the ledger, and their answers. They are no
     /// longer in `item_indexes`. The other items are proposed to the log. All of them return

@@ -18,8 +18,8 @@ use crate::gate::{BucketEmpty, PublishedSale, UserBucket};
 use crate::ledger::command::{ReserveCommand, TicketVerdict};
 use crate::published::PublishedState;
 
-/// One reserve request, with the results of the checks that must not be repeated when the request
-/// was deferred and is decided again.
+/// One reserve request, with the results of its checks so far. A deferred request is decided again
+/// later. Then it must not take a second token, and its signature is not computed again.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReserveAttempt {
     pub(super) command: ReserveCommand,
@@ -44,8 +44,9 @@ pub(super) enum AccessRejection {
     Refusal(Answer),
     /// A rate limit is reached.
     Limited(Answer),
-    /// The ticket has expired by the ledger clock, but not yet by ledger time. A refusal must be
-    /// true at its ledger time, so only a new log entry can refuse the request.
+    /// The ledger clock has passed the ticket's latest use, but ledger time has not. A refusal must
+    /// be true at the ledger time in its answer. So the request goes to the log, where its entry
+    /// moves ledger time forward.
     JustExpired,
 }
 
@@ -93,8 +94,9 @@ impl AccessCheck<'_> {
         Ok(())
     }
 
-    /// Takes a token of the whole sale. Call it only for a request that may get units, so that the
-    /// other users still learn that the product is closed or sold out.
+    /// Takes a token of the whole sale. For a first attempt, call it after the checks of the
+    /// product. Then users learn that the product is closed or sold out, even while the bucket is
+    /// empty.
     #[inline]
     pub(super) fn take_sale_token(
         &self,
@@ -107,14 +109,15 @@ impl AccessCheck<'_> {
             attempt.has_sale_token = true;
             return Ok(());
         };
-        // This request has used a token of its user, and the retry will need another one.
+        // The retry also needs a token of its user, and this request may have taken the last one.
+        // So the client must wait for both buckets.
         let user_empty = self.user_bucket(attempt).and_then(|bucket| bucket.check().err());
         let wait_ms = user_empty.map_or(0, |empty| empty.wait_ms).max(empty.wait_ms);
         Err(limited(RateScope::Sale, BucketEmpty { wait_ms }))
     }
 
-    /// Checks the ticket completely, and stores the verdict in the command. Each command needs it
-    /// before it goes to the replica.
+    /// Checks the ticket completely, and stores the verdict in the command. Call it before any
+    /// command goes to the replica. Otherwise the ledger treats the ticket as absent.
     #[inline]
     pub(super) fn record_verdict(&self, attempt: &mut ReserveAttempt) {
         if let Some(ticket) = self.ticket {
@@ -137,7 +140,8 @@ impl AccessCheck<'_> {
         if !is_signed {
             return Err(TicketFault::BadSignature);
         }
-        // This check comes after the signature, because its refusal may cost a log entry.
+        // A ticket that has just expired is refused through the log. This check comes after the
+        // signature, so that a forged ticket cannot cause this log entry.
         if has_expired(ticket, self.clock_ms) { Err(TicketFault::Expired) } else { Ok(()) }
     }
 

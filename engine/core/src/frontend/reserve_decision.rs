@@ -7,8 +7,8 @@
 //! completed. The gate alone never refuses a request.
 //!
 //! No check hides an outcome. A rejection is sent only if the filter of known ids excludes the id.
-//! A retry is never refused here, because an earlier attempt may still be in flight. It can only be
-//! `Limited`, which is not a final answer.
+//! A retry is never refused here, because an earlier attempt may still be in flight. But a retry
+//! can get `Limited` here, because this answer is not final.
 
 use std::sync::Arc;
 
@@ -76,8 +76,8 @@ pub(super) struct DecisionContext<'a> {
 }
 
 impl DecisionContext<'_> {
-    /// Decides one request. `rules` keeps the rules of the product for the next call. It must be
-    /// `None` if the previous call had another product.
+    /// Decides one request. `rules` caches the sale and the tiers of the product between calls. The
+    /// caller must set it to `None` if the previous call was for another product.
     #[inline]
     pub(super) fn decide(
         &self,
@@ -177,8 +177,9 @@ impl DecisionContext<'_> {
         if !attempt.is_retry && state.per_user_limit != 0 && self.may_have_units(command) {
             return ReserveDecision::CheckLedger;
         }
-        // The gate has tokens for set-aside units too. They must stay there, or the ledger would
-        // refuse as many requests as there are such units.
+        // The gate also has tokens for the units that are set aside for other tiers. This user must
+        // not take them. Otherwise each of these tokens would admit a request that the ledger then
+        // refuses.
         let leaves_enough =
             set_aside == 0 || tokens.available() >= set_aside + u64::from(command.quantity);
         if leaves_enough && tokens.try_take(self.stripe, command.quantity) {

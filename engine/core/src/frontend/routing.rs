@@ -18,7 +18,8 @@ pub(super) struct RoutedRequests {
     pub(super) has_tokens: Vec<bool>,
     pub(super) ledger_checks: Vec<ReserveCommand>,
     pub(super) ledger_check_indexes: Vec<u16>,
-    /// The ledger checks that have reached a rate limit, each with its answer.
+    /// The requests in `ledger_checks` that have reached a rate limit: the item index and the
+    /// `Limited` answer of each.
     pub(super) limited: Vec<(u16, Answer)>,
 }
 

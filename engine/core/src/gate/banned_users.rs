@@ -13,8 +13,8 @@ use sluice_protocol::{Answer, UserId};
 
 use crate::hash_key::HashKey;
 
-/// The bans by user, each with a log position at which the ledger had it. Only the replica thread
-/// writes, and any number of threads read.
+/// The bans by user. Each ban is stored with the log position at which it was published. Only the
+/// replica thread writes, and any number of threads read.
 pub struct BannedUsers {
     bans: HashMap<UserId, (BanTerms, LedgerPosition), HashKey>,
     /// Without bans, a lookup reads only this flag.
@@ -32,8 +32,9 @@ impl BannedUsers {
         Self { bans: HashMap::with_hasher(hash_key), has_bans: AtomicBool::new(false) }
     }
 
-    /// The refusal for a banned user. The caller must have loaded `applied` before this call. A ban
-    /// that has ended by the ledger clock (`clock_ms`) is left to the ledger.
+    /// The refusal for a banned user. The caller must have loaded `applied` before this call.
+    /// Returns `None` if the ledger clock (`clock_ms`) has reached the end of the ban, even if
+    /// ledger time has not. Then the ledger decides.
     #[inline]
     pub(crate) fn refusal(
         &self,
@@ -49,7 +50,7 @@ impl BannedUsers {
         terms.is_in_force(at.time_ms.max(clock_ms)).then(|| Answer::banned(at, &terms))
     }
 
-    /// Publishes the bans that these users have at `at`. `None` means that the user has none.
+    /// Publishes the ban of each user at the log position `at`. `None` removes the user's ban.
     pub(crate) fn update(
         &self,
         bans: impl Iterator<Item = (UserId, Option<BanTerms>)>,

@@ -29,8 +29,8 @@ pub(crate) struct PublishedSale {
     pub(crate) settings: SaleSettings,
     /// The keys, each with its fingerprint.
     keys: Vec<(TicketKey, u64)>,
-    /// Identifies the sale and its limit for users in the hashes of the users' buckets. So all
-    /// users start with a full bucket when the limit changes.
+    /// A hash of the sale's id and its rate limit for each user. Together with the user id, it
+    /// selects a user's bucket. So all users get a new, full bucket when the limit changes.
     pub(crate) user_limit_id: u64,
     /// `None` if there is no limit for the whole sale.
     pub(crate) bucket: Option<Arc<SaleBucket>>,

@@ -59,7 +59,8 @@ pub struct PublishedProductState {
 #[derive(Debug)]
 pub struct ProductStateCell {
     state: Seqlock<9>,
-    /// The sale and the tiers. Once a product has had rules, they are published with each state.
+    /// The sale and the tiers. After the first call of [`Self::publish_with_rules`], the replica
+    /// replaces them with each new state, even if the product has left its sale.
     rules: ArcSwapOption<ProductRules>,
 }
 

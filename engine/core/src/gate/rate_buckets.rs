@@ -29,8 +29,8 @@ const TIME_MASK: u64 = (1 << TIME_BITS) - 1;
 /// How far the time of one net thread can lag behind that of another, in microseconds.
 const CLOCK_LAG_US_MAX: u64 = 60_000_000;
 
-/// No bucket needs longer than this to fill, in microseconds: 38 hours. A time that seems to be
-/// further ahead is a past time that has wrapped.
+/// No bucket needs longer than this to fill, in microseconds: 38 hours. If a stored time seems to
+/// be further ahead, it is really in the past, and the time has wrapped since then.
 const FILL_US_MAX: u64 = 1 << 37;
 
 /// The bucket has no token.
@@ -57,8 +57,8 @@ impl BucketShape {
         Self { units_per_ms, interval, fill_time: interval * u64::from(limit.burst) }
     }
 
-    /// Takes a token from a bucket that is full in `until_full`. Returns the new time until it is
-    /// full.
+    /// Takes a token. `until_full` is the time that the bucket needs to become full. Returns this
+    /// time after the token is taken.
     #[inline]
     fn take(&self, until_full: u64) -> Result<u64, BucketEmpty> {
         let until_full = until_full + self.interval;
@@ -101,11 +101,11 @@ impl SaleBucket {
 
 /// The buckets of all users of all sales, in a table of fixed size.
 ///
-/// A full bucket needs no place, so the table contains only users with recent requests. The hash
-/// of a user selects a *set* of eight places. If all of them are in use, a new bucket replaces the
-/// one that is closest to full. So a full table lets additional requests pass, and the users with
-/// the most requests stay limited. Two users of one set share a bucket if they have the same tag,
-/// which happens to one pair in a million.
+/// A full bucket needs no place, so the table contains only users with recent requests. The hash of
+/// a user selects a *set* of eight places. If all of them are in use, a new bucket replaces the one
+/// that is closest to full. So a full table lets additional requests pass, and the users with the
+/// most requests stay limited. Two users of one set share a bucket if they have the same tag. The
+/// probability of this is one in a million.
 pub struct UserBuckets {
     places: Box<[AtomicU64]>,
 }

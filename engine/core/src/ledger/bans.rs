@@ -3,10 +3,11 @@
 //! A ban takes effect with its command, and ends when ledger time reaches its end. The ledger
 //! deletes an ended ban a little later, and ignores it until then.
 //!
-//! While a ban that cancels holds is in force, each hold of its user is *revoked*: any command that
-//! uses the hold cancels it first, so it can never be confirmed. The ledger has no index from users
-//! to holds, because it would cost memory for every reservation. So the *ban sweep* reads all
-//! records, a limited number in each entry, and cancels the revoked holds that it finds.
+//! A ban can cancel holds. While such a ban is in force, each hold of its user is *revoked*: any
+//! command that uses the hold cancels it first. So a revoked hold cannot be confirmed. The ledger
+//! has no index from users to holds, because it would cost memory for every reservation. So the
+//! *ban sweep* reads all records, a limited number in each entry, and cancels the revoked holds
+//! that it finds. If the ban ends before the sweep reaches a hold, this hold stays.
 //!
 //! Deliberately not here: the copy of the bans that the net threads read (`gate::banned_users`).
 
@@ -70,7 +71,7 @@ impl BanSweep {
         self.passes_left > 0
     }
 
-    /// Whether the sweep of a loaded ledger with this many record rows is possible.
+    /// Whether this progress is valid for a loaded ledger with this many record rows.
     pub(super) fn is_valid(self, rows: u32) -> bool {
         self.passes_left <= 2 && (self.next_slot == 0 || self.is_running() && self.next_slot < rows)
     }

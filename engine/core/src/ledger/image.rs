@@ -18,8 +18,9 @@
 //! group id that was assigned.
 //!
 //! Tables that can be rebuilt from the rows are not part of an image. So the same state has the
-//! same bytes with any hash key, and [`Ledger::digest`] is computed from these bytes. Only the
-//! secrets of ticket keys are replaced first, so that a digest cannot reveal them.
+//! same bytes with any hash key, and [`Ledger::digest`] is computed from these bytes. For a digest,
+//! the secrets of ticket keys are first replaced with their fingerprints, so that the digest cannot
+//! reveal them.
 //!
 //! Deliberately not here: files, and decoding (`image_loader`).
 

@@ -77,7 +77,8 @@ impl Ledger {
         self.check_set_aside_holds()
     }
 
-    /// Checks that each tier has given at least the set-aside units that its holds would return.
+    /// Checks that the counter `taken` of each tier includes all set-aside units of its holds.
+    /// Otherwise it would underflow when these holds end.
     fn check_set_aside_holds(&self) -> Result<(), ImageError> {
         let mut held: BTreeMap<(u32, u8), u64> = BTreeMap::new();
         for hold in self.records.rows.iter().filter(|row| row.set_aside_units() > 0) {

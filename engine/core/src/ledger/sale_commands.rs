@@ -99,8 +99,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         Answer::done_without_event(self.at, true)
     }
 
-    /// Removes a sale whose products are all retired. Any other product would lose the schedule and
-    /// the tickets that protect it.
+    /// Removes a sale whose products are all retired. A product that is not retired would otherwise
+    /// be open to all users, without the schedule and the tickets of the sale.
     fn remove_sale(&mut self, id: u64) -> Answer {
         let slots = self.ledger.sales.products(id).values();
         let in_use = slots.filter(|slot| !self.ledger.products.get(**slot).retired).count();

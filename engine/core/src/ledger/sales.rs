@@ -54,8 +54,8 @@ impl LedgerSale {
         self.keys.iter().map(|key| TicketKey::new(key.id, &key.secret))
     }
 
-    /// Replaces each secret with its fingerprint. Digests are computed from the result, because
-    /// operators can read them and their hash function does not protect a secret.
+    /// Replaces each secret with its fingerprint. Call it before computing a digest. Operators can
+    /// read digests, and the hash function of a digest is not cryptographic.
     pub(super) fn hide_secrets(&mut self) {
         for key in &mut self.keys {
             let fingerprint = TicketKey::new(key.id, &key.secret).fingerprint().to_le_bytes();

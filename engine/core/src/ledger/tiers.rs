@@ -2,8 +2,8 @@
 //!
 //! Set-aside units stay in the product's counter of free units. A tier only says how many of the
 //! free units other users must leave. So the counters match as without tiers, and a product is not
-//! sold out while a set-aside unit exists. When the time of a tier has passed, it claims no units
-//! any longer. No command and no sweep is necessary for this.
+//! sold out while a set-aside unit exists. From `set_aside_until_ms` on, other users no longer have
+//! to leave any units. No command and no sweep is necessary for this.
 //!
 //! Invariant: the free set-aside units of all tiers together are at most the product's free units.
 //!
@@ -81,7 +81,7 @@ impl ProductTiers {
         self.0.iter().filter(move |view| view.tier != tier)
     }
 
-    /// Takes as many of these units as possible from the tier's own units. Returns their number.
+    /// Takes up to `units` of the tier's free set-aside units. Returns how many it has taken.
     #[inline]
     pub(super) fn take(&mut self, tier: u8, time_ms: u64, units: u32) -> u32 {
         let Some(view) = self.0.iter_mut().find(|view| view.tier == tier) else { return 0 };
@@ -178,7 +178,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 }
 
-/// Whether a tier must be stored. A tier without terms stays while it has given units.
+/// Whether a tier must be stored. A tier without terms stays while any of its set-aside units are
+/// held or sold.
 fn is_in_use(view: &TierView) -> bool {
     view.terms != TierTerms::default() || view.taken > 0
 }

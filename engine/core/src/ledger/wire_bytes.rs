@@ -1,5 +1,6 @@
 //! Stores an item of the protocol in a log entry or an image, with the bytes that it has on the
-//! wire. These layouts never change, so a rare command needs no second layout.
+//! wire. The wire layouts never change. So commands that are rare use them, and need no layout of
+//! their own.
 
 use rkyv::rancor::Fallible;
 use rkyv::with::{ArchiveWith, DeserializeWith, SerializeWith};
