@@ -129,6 +129,9 @@ fn main_fields(stats: &Stats) -> OutputFields {
         let rates = format!("{granted:.1}/s granted, {refused:.1}/s refused");
         fields.push(("reservations", Text(rates)));
     }
+    if stats.rates.limited_per_second > 0.0 {
+        fields.push(("rate_limited", Text(format!("{:.1}/s", stats.rates.limited_per_second))));
+    }
     let members = stats.cluster.members.len();
     if members > 1 {
         fields.push(("nodes", Text(format!("{connected} of {members} connected"))));
@@ -158,6 +161,9 @@ fn internals(stats: &Stats) -> CommandOutput {
         .field("condition", Text(node.condition.replace('_', " ")))
         .field("role", Text(format!("{} in term {}", node.role, node.term)))
         .field("records", Number(ledger.records))
+        .field("sales", Number(ledger.sales))
+        .field("bans", Number(ledger.bans))
+        .field("rejections", Text(rejections_text(stats)))
         .field("connections", Number(stats.connections.open))
         .field("deferred_requests", Number(stats.connections.deferred_requests))
         .field("requests", Text(quantiles_text(&stats.latency.request)))
@@ -181,6 +187,13 @@ fn group_fields(group: &GroupStats) -> OutputFields {
         ("members", Number(group.members)),
         ("dead_letters", Number(group.dead_letters)),
     ]
+}
+
+/// The rejected reserve requests since the start, by reason.
+fn rejections_text(stats: &Stats) -> String {
+    let text = |(reason, count): (&String, &u64)| format!("{count} {}", reason.replace('_', " "));
+    let texts: Vec<String> = stats.rejections.iter().map(text).collect();
+    if texts.is_empty() { "none yet".to_owned() } else { texts.join(", ") }
 }
 
 /// Each other member and its replication progress.
@@ -243,6 +256,19 @@ mod tests {
         assert!(!text.contains("fsyncs"), "{text}");
         let text = status_text(&stats, &[], true);
         assert!(text.contains("\n  fsyncs "), "{text}");
+        assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    }
+
+    #[test]
+    fn rejections_are_printed_with_their_reasons() {
+        let mut stats = Stats::read(&Metrics::new(), &NodeHealth::new());
+        assert!(!status_text(&stats, &[], false).contains("rate limited"));
+        stats.rates.limited_per_second = 12.0;
+        let reasons = ["banned", "ticket_bad_signature", "ticket_wrong_reservation", "user_rate"];
+        stats.rejections = reasons.map(|reason| (reason.to_owned(), 1_000_000)).into();
+        let text = status_text(&stats, &[], true);
+        assert!(text.contains("rate limited") && text.contains(" 12.0/s\n"), "{text}");
+        assert!(text.contains("1000000 banned, 1000000 ticket bad signature"), "{text}");
         assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
     }
 

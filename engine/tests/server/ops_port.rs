@@ -6,7 +6,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use sluice_protocol::ban::BanTerms;
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::sale::RateScope;
+use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, ClusterId, FaultCode, FrameKind, NodeId, Status};
 use sluice_server::config::{Config, ConfigArgs};
 use sluice_server::http_client;
@@ -128,7 +131,17 @@ fn fill_metrics(metrics: &Metrics) {
     let at = LedgerPosition { index: 9, time_ms: 1 };
     let answers = [Answer::reserved(at, 1, 2), Answer::reserved(at, 2, 2), Answer::sold_out(at)];
     metrics.identity.set(NodeIdentity { cluster: ClusterId(7), node: NodeId(1) }).unwrap();
-    metrics.answers.count(FrameKind::Reserve, &answers);
+    metrics.count_answers(FrameKind::Reserve, &answers);
+    let rejections = [
+        Answer::bad_ticket(at, TicketFault::BadSignature),
+        Answer::bad_ticket(at, TicketFault::BadSignature),
+        Answer::bad_ticket(at, TicketFault::WrongUser),
+        Answer::banned(at, &BanTerms::default()),
+        Answer::limited(RateScope::User, 5),
+        Answer::limited(RateScope::Sale, 5),
+        Answer::limited(RateScope::User, 5),
+    ];
+    metrics.count_answers(FrameKind::ReserveWithTicket, &rejections);
     metrics.answers.add(FrameKind::Confirm, Status::Confirmed, 5);
     metrics.faults.get_or_create(&FaultLabel(FaultCode::IdleTimeout)).inc();
     metrics.gate_not_admitted.get_or_create(&GateOutcome::SentToLedger).inc_by(4);
@@ -144,6 +157,8 @@ fn fill_metrics(metrics: &Metrics) {
         index: 9,
         products: 1,
         records: 2,
+        sales: 3,
+        bans: 4,
         stock: 10,
         free: 7,
         held: 2,
@@ -162,6 +177,17 @@ fn the_metrics_contain_the_counted_values() {
         "sluice_answers_total{kind=\"reserve\",status=\"sold_out\"} 1",
         "sluice_answers_total{kind=\"reserve\",status=\"busy\"} 0",
         "sluice_answers_total{kind=\"confirm\",status=\"confirmed\"} 5",
+        "sluice_answers_total{kind=\"reserve_with_ticket\",status=\"bad_ticket\"} 3",
+        "sluice_answers_total{kind=\"reserve_with_ticket\",status=\"limited\"} 3",
+        "sluice_answers_total{kind=\"reserve_with_ticket\",status=\"reserved\"} 0",
+        "sluice_rejections_total{reason=\"ticket_bad_signature\"} 2",
+        "sluice_rejections_total{reason=\"ticket_wrong_user\"} 1",
+        "sluice_rejections_total{reason=\"ticket_missing\"} 0",
+        "sluice_rejections_total{reason=\"banned\"} 1",
+        "sluice_rejections_total{reason=\"user_rate\"} 2",
+        "sluice_rejections_total{reason=\"sale_rate\"} 1",
+        "sluice_ledger_sales 3",
+        "sluice_ledger_bans 4",
         "sluice_faults_total{code=\"idle_timeout\"} 1",
         "sluice_gate_not_admitted_total{outcome=\"sent_to_ledger\"} 4",
         "sluice_queue_depth{queue=\"log_steps\"} 3",
@@ -261,6 +287,8 @@ fn the_statistics_are_one_json_object() {
     assert_eq!(stats.node.cluster, format!("{:032x}", 7));
     assert_eq!((stats.ledger.free, stats.ledger.conservation_error), (7, 1));
     assert_eq!(stats.answers["reserve"]["reserved"], 2);
+    assert_eq!((stats.rejections["user_rate"], stats.rejections.len()), (2, 5));
+    assert_eq!((stats.ledger.sales, stats.ledger.bans), (3, 4));
     assert_eq!(stats.latency.fsync.count, 1);
     assert!((stats.latency.fsync.p50_seconds - 0.000_12).abs() < 0.000_03);
 }

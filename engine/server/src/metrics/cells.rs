@@ -10,14 +10,17 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering::Relaxed};
 use parking_lot::Mutex;
 use sluice_protocol::{Answer, FrameKind, Status};
 
-use super::labels::Role;
+use super::labels::{RejectionReason, Role};
+
+/// The kinds of requests that reserve units.
+pub const RESERVE_KINDS: [FrameKind; 2] = [FrameKind::Reserve, FrameKind::ReserveWithTicket];
 
 /// The number of columns for each request kind. Each status number is smaller than this, so the
 /// status number is the index of its column.
 const STATUS_COLUMNS: usize = 64;
 
-const _: () =
-    assert!((Status::Queueing as usize) < STATUS_COLUMNS, "Queueing has the highest number");
+// `Status::ALL` is in ascending order.
+const _: () = assert!((Status::ALL[Status::ALL.len() - 1] as usize) < STATUS_COLUMNS);
 
 /// Answers by request kind and status. Each reply frame updates these counts, so they must be fast.
 /// In this flat table, an addition takes 2 ns, or 5 ns if two threads count at the same time. With
@@ -44,25 +47,39 @@ impl AnswerCounts {
         self.cells[row(kind) * STATUS_COLUMNS + status as usize].fetch_add(n, Relaxed);
     }
 
-    /// Counts the answers of one reply frame. Consecutive answers with the same status cost only
-    /// one addition together. In a sale, this is the usual case.
-    ///
-    /// # Panics
-    /// As [`AnswerCounts::add`].
-    pub fn count(&self, kind: FrameKind, answers: &[Answer]) {
-        for run in answers.chunk_by(|answer, next| answer.status_byte() == next.status_byte()) {
-            if let Some(status) = run[0].status() {
-                self.add(kind, status, run.len() as u64);
-            }
-        }
-    }
-
     /// The number of answers with this status to requests of `kind`.
     ///
     /// # Panics
     /// As [`AnswerCounts::add`].
     pub fn get(&self, kind: FrameKind, status: Status) -> u64 {
         self.cells[row(kind) * STATUS_COLUMNS + status as usize].load(Relaxed)
+    }
+
+    /// The number of answers with this status to reserve requests, with or without a ticket.
+    pub fn of_reserves(&self, status: Status) -> u64 {
+        RESERVE_KINDS.into_iter().map(|kind| self.get(kind, status)).sum()
+    }
+}
+
+/// Rejected reserve requests by reason. During an attack most answers are rejections, so this is a
+/// flat table like [`AnswerCounts`].
+#[derive(Debug, Default)]
+pub struct RejectionCounts([AtomicU64; RejectionReason::ALL.len()]);
+
+impl RejectionCounts {
+    /// Counts the rejections among these answers. Consecutive answers with the same reason cost
+    /// only one addition together.
+    pub(super) fn count(&self, answers: &[Answer]) {
+        let mut reasons = answers.iter().filter_map(RejectionReason::of).peekable();
+        while let Some(reason) = reasons.next() {
+            let repeats = std::iter::from_fn(|| reasons.next_if_eq(&reason)).count();
+            self.0[reason as usize].fetch_add(1 + repeats as u64, Relaxed);
+        }
+    }
+
+    /// The number of rejections with this reason.
+    pub fn get(&self, reason: RejectionReason) -> u64 {
+        self.0[reason as usize].load(Relaxed)
     }
 }
 
@@ -114,6 +131,10 @@ pub struct StockTotals {
     pub products: u64,
     /// The number of records: reservations in any state, restocks, write-offs and tombstones.
     pub records: u64,
+    /// The number of sales.
+    pub sales: u64,
+    /// The number of stored bans.
+    pub bans: u64,
     /// Units that were ever added, minus the units written off. Products without a stock limit are
     /// not counted in any of the four unit totals.
     pub stock: u64,

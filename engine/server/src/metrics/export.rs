@@ -13,9 +13,9 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use sluice_protocol::{FrameKind, Status};
 
-use super::cells::{AnswerCounts, RoleCell};
+use super::cells::{AnswerCounts, RESERVE_KINDS, RejectionCounts, RoleCell};
 use super::histogram::{DurationHistogram, SizeHistogram};
-use super::labels::{Role, snake_case};
+use super::labels::{RejectionReason, Role, snake_case};
 
 /// The exponent of the highest power of two that has its own histogram bucket. 2²⁴ means 16.8 s for
 /// a duration in microseconds, or 16.8 million items.
@@ -67,7 +67,7 @@ impl EncodeMetric for AnswerCounts {
         for kind in FrameKind::ITEM_REQUESTS {
             for status in Status::ALL {
                 let answers = self.get(kind, *status);
-                if answers > 0 || kind == FrameKind::Reserve {
+                if answers > 0 || RESERVE_KINDS.contains(&kind) {
                     let labels = [
                         ("kind", snake_case(&format!("{kind:?}"))),
                         ("status", snake_case(&format!("{status:?}"))),
@@ -75,6 +75,19 @@ impl EncodeMetric for AnswerCounts {
                     ConstCounter::new(answers).encode(encoder.encode_family(&labels)?)?;
                 }
             }
+        }
+        Ok(())
+    }
+
+    fn metric_type(&self) -> MetricType {
+        MetricType::Counter
+    }
+}
+
+impl EncodeMetric for RejectionCounts {
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> Result {
+        for reason in RejectionReason::ALL {
+            ConstCounter::new(self.get(*reason)).encode(encoder.encode_family(reason)?)?;
         }
         Ok(())
     }

@@ -4,7 +4,9 @@
 use std::fmt;
 
 use prometheus_client::encoding::{EncodeLabelSet, LabelSetEncoder};
-use sluice_protocol::FaultCode;
+use sluice_protocol::sale::RateScope;
+use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{Answer, FaultCode, Status};
 
 macro_rules! label {
     ($(#[$doc:meta])* $name:ident as $label:literal { $($(#[$vdoc:meta])* $variant:ident,)* }) => {
@@ -55,6 +57,61 @@ label! {
         /// Sent to the ledger, because the user may have reached the limit of units, or the ledger
         /// may already know the request id.
         SentToLedger,
+    }
+}
+
+label! {
+    /// Why the user of a reserve request was not allowed to buy.
+    RejectionReason as "reason" {
+        /// The sale requires a ticket, and the request had none.
+        TicketMissing,
+        /// The bytes were not a ticket.
+        TicketMalformed,
+        /// The ticket named another sale.
+        TicketWrongSale,
+        /// The ticket named another user.
+        TicketWrongUser,
+        /// The ticket named another reservation id.
+        TicketWrongReservation,
+        /// The ticket was not valid yet.
+        TicketTooEarly,
+        /// The ticket was no longer valid.
+        TicketExpired,
+        /// The sale did not have the key of the ticket.
+        TicketUnknownKey,
+        /// The signature did not match the ticket.
+        TicketBadSignature,
+        /// The user was banned.
+        Banned,
+        /// The rate limit for each user was reached.
+        UserRate,
+        /// The rate limit of the whole sale was reached.
+        SaleRate,
+    }
+}
+
+impl RejectionReason {
+    /// The reason in an answer. `None` if the answer is not a rejection.
+    pub(super) fn of(answer: &Answer) -> Option<Self> {
+        Some(match answer.status()? {
+            Status::BadTicket => match answer.ticket_fault()? {
+                TicketFault::Missing => Self::TicketMissing,
+                TicketFault::Malformed => Self::TicketMalformed,
+                TicketFault::WrongSale => Self::TicketWrongSale,
+                TicketFault::WrongUser => Self::TicketWrongUser,
+                TicketFault::WrongReservation => Self::TicketWrongReservation,
+                TicketFault::TooEarly => Self::TicketTooEarly,
+                TicketFault::Expired => Self::TicketExpired,
+                TicketFault::UnknownKey => Self::TicketUnknownKey,
+                TicketFault::BadSignature => Self::TicketBadSignature,
+            },
+            Status::Banned => Self::Banned,
+            Status::Limited => match answer.rate_scope()? {
+                RateScope::User => Self::UserRate,
+                RateScope::Sale => Self::SaleRate,
+            },
+            _ => return None,
+        })
     }
 }
 

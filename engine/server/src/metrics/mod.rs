@@ -18,7 +18,7 @@
 //! - [`health`]: the condition of the node and its reason
 //! - [`stats`]: the main numbers as JSON; `export`: all of them in the OpenMetrics format
 //!
-//! Deliberately not here: HTTP, and metrics per product. A sale may have a million products, and
+//! Deliberately not here: HTTP, and metrics per product. A shop may have a million products, and
 //! one time series for each would overload the monitoring system. Clients can request the figures
 //! of a product through the protocol.
 
@@ -41,9 +41,9 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
-use sluice_protocol::{ClusterId, FaultCode, NodeId};
+use sluice_protocol::{Answer, ClusterId, FaultCode, FrameKind, NodeId, Status};
 
-use self::cells::{AnswerCounts, RoleCell, StockTotals, StockTotalsCell};
+use self::cells::{AnswerCounts, RejectionCounts, RoleCell, StockTotals, StockTotalsCell};
 use self::export::export;
 use self::groups::GroupsCell;
 use self::histogram::{DurationHistogram, SizeHistogram};
@@ -117,6 +117,8 @@ metrics! {
     frame_items: SizeHistogram = "sluice_frame_items",
     /// Answers sent, by request kind and status.
     answers: AnswerCounts = "sluice_answers",
+    /// Reserve requests that were rejected because of a ticket, a ban or a rate limit, by reason.
+    rejections: RejectionCounts = "sluice_rejections",
     /// Time from the arrival of a frame to its reply, counted once per item.
     request_duration: DurationHistogram = "sluice_request_duration_seconds",
 
@@ -218,7 +220,7 @@ metrics! {
     clock_offset: SecondsGauge = "sluice_clock_offset_seconds",
     /// Remaining time of the grace period after an outage, in which no hold expires.
     grace_left: SecondsGauge = "sluice_grace_left_seconds",
-    /// How full the fullest table of the ledger is: records, tombstones or products.
+    /// How full the fullest table of the ledger is: records, tombstones, bans or products.
     ledger_fill_ratio: Gauge<f64, AtomicU64> = "sluice_ledger_fill_ratio",
     /// Refusals that the ledger remembers.
     ledger_refusals: UnsignedGauge = "sluice_ledger_refusals",
@@ -233,13 +235,15 @@ type TotalsMetric = (&'static str, &'static str, fn(&StockTotals) -> i64);
 
 /// The metrics of [`StockTotals`]. All of them are read from one copy, so they belong to the same
 /// log index.
-const TOTALS_METRICS: [TotalsMetric; 7] = [
+const TOTALS_METRICS: [TotalsMetric; 9] = [
     ("sluice_ledger_products", "Products in the ledger.", |t| t.products as i64),
     (
         "sluice_ledger_records",
         "Reservations, restocks, write-offs, tombstones and buyer totals.",
         |t| t.records as i64,
     ),
+    ("sluice_ledger_sales", "Sales in the ledger.", |t| t.sales as i64),
+    ("sluice_ledger_bans", "Bans that the ledger stores.", |t| t.bans as i64),
     ("sluice_ledger_stock_units", "Units added, less the units written off.", |t| t.stock as i64),
     ("sluice_ledger_free_units", "Units that can be reserved.", |t| t.free as i64),
     ("sluice_ledger_held_units", "Units held by unconfirmed reservations.", |t| t.held as i64),
@@ -268,6 +272,22 @@ impl Metrics {
         create_series(&metrics.gate_not_admitted, GateOutcome::ALL.iter().copied());
         create_series(&metrics.queue_depth, Queue::ALL.iter().copied());
         Arc::new(metrics)
+    }
+
+    /// Counts the answers of one reply frame. Consecutive answers with the same status cost only
+    /// one addition together. In a sale, this is the usual case. Only rejections are read a second
+    /// time, for their reason.
+    ///
+    /// # Panics
+    /// As [`AnswerCounts::add`].
+    pub fn count_answers(&self, kind: FrameKind, answers: &[Answer]) {
+        for run in answers.chunk_by(|answer, next| answer.status_byte() == next.status_byte()) {
+            let Some(status) = run[0].status() else { continue };
+            self.answers.add(kind, status, run.len() as u64);
+            if matches!(status, Status::BadTicket | Status::Banned | Status::Limited) {
+                self.rejections.count(run);
+            }
+        }
     }
 }
 

@@ -20,7 +20,7 @@ struct AnswerSamples {
     /// The monotonic time of the last sample.
     at_ms: u64,
     /// The counts of the last sample, as `count_answers` returns them.
-    counts: [u64; 3],
+    counts: [u64; 4],
     rates: AnswerRates,
 }
 
@@ -33,6 +33,8 @@ pub struct AnswerRates {
     pub reserved: f64,
     /// Reservations refused. Temporary answers such as `Busy` do not count.
     pub refused: f64,
+    /// Reserve requests that have reached a rate limit.
+    pub limited: f64,
 }
 
 impl AnswerRatesCell {
@@ -48,8 +50,12 @@ impl AnswerRatesCell {
             let increase = counts[index].saturating_sub(samples.counts[index]);
             (increase * 1000 / elapsed_ms) as f64
         };
-        let rates =
-            AnswerRates { answers: per_second(0), reserved: per_second(1), refused: per_second(2) };
+        let rates = AnswerRates {
+            answers: per_second(0),
+            reserved: per_second(1),
+            refused: per_second(2),
+            limited: per_second(3),
+        };
         *samples = AnswerSamples { at_ms: now_ms, counts, rates };
     }
 
@@ -59,8 +65,8 @@ impl AnswerRatesCell {
     }
 }
 
-/// Returns three counts: all answers, granted reservations, and refused reservations.
-fn count_answers(answers: &AnswerCounts) -> [u64; 3] {
+/// Returns four counts: all answers, and the granted, refused and limited reserve requests.
+fn count_answers(answers: &AnswerCounts) -> [u64; 4] {
     let all = |kind: FrameKind| -> u64 {
         Status::ALL.iter().map(|status| answers.get(kind, *status)).sum()
     };
@@ -69,8 +75,9 @@ fn count_answers(answers: &AnswerCounts) -> [u64; 3] {
     let refusals = Status::ALL.iter().filter(|status| (16..48).contains(&(**status as u8)));
     [
         FrameKind::ITEM_REQUESTS.into_iter().map(all).sum(),
-        answers.get(FrameKind::Reserve, Status::Reserved),
-        refusals.map(|status| answers.get(FrameKind::Reserve, *status)).sum(),
+        answers.of_reserves(Status::Reserved),
+        refusals.map(|status| answers.of_reserves(*status)).sum(),
+        answers.of_reserves(Status::Limited),
     ]
 }
 
@@ -85,11 +92,17 @@ mod tests {
         answers.add(FrameKind::Reserve, Status::Reserved, 300);
         answers.add(FrameKind::Reserve, Status::Insufficient, 500);
         answers.add(FrameKind::Reserve, Status::Busy, 100);
+        answers.add(FrameKind::ReserveWithTicket, Status::Reserved, 20);
+        answers.add(FrameKind::ReserveWithTicket, Status::BadTicket, 40);
+        answers.add(FrameKind::ReserveWithTicket, Status::Limited, 60);
         answers.add(FrameKind::Confirm, Status::Confirmed, 100);
         cell.sample(&answers, 1500);
         assert_eq!(cell.get(), AnswerRates::default(), "the second sample came too early");
         cell.sample(&answers, 3000);
-        assert_eq!(cell.get(), AnswerRates { answers: 500.0, reserved: 150.0, refused: 250.0 });
+        assert_eq!(
+            cell.get(),
+            AnswerRates { answers: 560.0, reserved: 160.0, refused: 270.0, limited: 30.0 }
+        );
         cell.sample(&answers, 4000);
         assert_eq!(
             cell.get(),

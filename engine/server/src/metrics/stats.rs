@@ -15,7 +15,7 @@ use super::cells::AnswerCounts;
 use super::groups::GroupStats;
 use super::health::NodeHealth;
 use super::histogram::{DurationHistogram, SizeHistogram};
-use super::labels::{Queue, snake_case};
+use super::labels::{Queue, RejectionReason, snake_case};
 use super::members::ClusterStatus;
 
 const MICROS_PER_SECOND: f64 = 1e6;
@@ -35,6 +35,9 @@ pub struct Stats {
     pub queues: BTreeMap<String, u64>,
     /// The number of answers since the start, by request kind and status. Zeros are omitted.
     pub answers: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The number of reserve requests since the start that were rejected because of a ticket, a ban
+    /// or a rate limit, by reason. Zeros are omitted.
+    pub rejections: BTreeMap<String, u64>,
     /// Latencies.
     pub latency: LatencyStats,
     /// The log and the snapshots.
@@ -106,6 +109,10 @@ pub struct LedgerStats {
     pub products: u64,
     /// Reservations, restocks, write-offs, tombstones and buyer totals.
     pub records: u64,
+    /// The number of sales.
+    pub sales: u64,
+    /// The number of stored bans.
+    pub bans: u64,
     /// Units added, minus the units written off.
     pub stock: u64,
     /// Units that can be reserved.
@@ -146,6 +153,8 @@ pub struct RateStats {
     pub reserved_per_second: f64,
     /// Reservations refused. Temporary answers such as `Busy` do not count.
     pub refused_per_second: f64,
+    /// Reserve requests that have reached a rate limit.
+    pub limited_per_second: f64,
 }
 
 /// Latencies since the start.
@@ -240,6 +249,8 @@ impl Stats {
                 warning: health.warning(),
                 products: totals.products,
                 records: totals.records,
+                sales: totals.sales,
+                bans: totals.bans,
                 stock: totals.stock,
                 free: totals.free,
                 held: totals.held,
@@ -247,24 +258,19 @@ impl Stats {
                 conservation_error: totals.conservation_error(),
                 memory_bytes: metrics.ledger_memory_bytes.get(),
             },
-            connections: ConnectionStats {
-                open: unsigned(&metrics.connections_open),
-                accepted: metrics.connections_accepted.get(),
-                refused: metrics.connections_refused.get(),
-                deferred_requests: unsigned(&metrics.deferred_requests),
-                frames: metrics.frames.get(),
-                items: metrics.items.get(),
-            },
+            connections: connections(metrics),
             rates: RateStats {
                 answers_per_second: rates.answers,
                 reserved_per_second: rates.reserved,
                 refused_per_second: rates.refused,
+                limited_per_second: rates.limited,
             },
             queues: Queue::ALL
                 .iter()
                 .map(|queue| (queue.text(), metrics.queue_depth.get_or_create(queue).get()))
                 .collect(),
             answers: answers(&metrics.answers),
+            rejections: rejections(metrics),
             latency: LatencyStats {
                 request: quantiles(&metrics.request_duration),
                 log_persist: quantiles(&metrics.persist_duration),
@@ -300,6 +306,17 @@ impl Stats {
 /// so a negative value is returned as 0.
 fn unsigned(gauge: &Gauge) -> u64 {
     gauge.get().try_into().unwrap_or(0)
+}
+
+fn connections(metrics: &Metrics) -> ConnectionStats {
+    ConnectionStats {
+        open: unsigned(&metrics.connections_open),
+        accepted: metrics.connections_accepted.get(),
+        refused: metrics.connections_refused.get(),
+        deferred_requests: unsigned(&metrics.deferred_requests),
+        frames: metrics.frames.get(),
+        items: metrics.items.get(),
+    }
 }
 
 fn events(metrics: &Metrics) -> EventStats {
@@ -347,6 +364,12 @@ fn answers(counts: &AnswerCounts) -> BTreeMap<String, BTreeMap<String, u64>> {
         }
     }
     kinds
+}
+
+fn rejections(metrics: &Metrics) -> BTreeMap<String, u64> {
+    let reasons = RejectionReason::ALL.iter();
+    let counts = reasons.map(|reason| (reason.text(), metrics.rejections.get(*reason)));
+    counts.filter(|(_, count)| *count > 0).collect()
 }
 
 fn quantiles(durations: &DurationHistogram) -> LatencyQuantiles {

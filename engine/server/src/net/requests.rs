@@ -245,7 +245,7 @@ impl RequestExchange {
         let ReplyTarget { kind, arrived_us, .. } = reply.target;
         let mut items = 0;
         reply.items.visit_answers(|answers| {
-            metrics.answers.count(kind, answers);
+            metrics.count_answers(kind, answers);
             items += answers.len();
         });
         if kind == FrameKind::Fetch {

@@ -15,6 +15,7 @@ const RECORDS_ADVICE: &str = "Run `sluice limits --records-max`, retire finished
     let lagging consumer groups catch up";
 const TOMBSTONES_ADVICE: &str = "Run `sluice limits --records-max`, and find the client that \
     cancels unknown or refused ids";
+const BANS_ADVICE: &str = "Run `sluice limits --records-max`, or remove bans";
 const PRODUCTS_ADVICE: &str = "Plan another cluster for new products";
 
 /// Updates the metric and the warning of the ops port. Logs when the warning starts or ends.
@@ -22,6 +23,7 @@ pub(super) fn report_capacity(shared: &NodeShared, totals: &LedgerTotals, limits
     let tables = [
         (totals.products, PRODUCTS_MAX as u64, "products", PRODUCTS_ADVICE),
         (totals.tombstones, limits.tombstones_max().into(), "tombstones", TOMBSTONES_ADVICE),
+        (totals.bans, limits.records_max.into(), "bans", BANS_ADVICE),
         (totals.records, limits.records_max.into(), "records", RECORDS_ADVICE),
     ];
     let fills = tables.map(|(used, max, name, advice)| (100 * used / max.max(1), name, advice));

@@ -420,6 +420,8 @@ impl ReplicaLoop {
             index: status.applied,
             products: totals.products,
             records: totals.records,
+            sales: totals.sales,
+            bans: totals.bans,
             stock: totals.stock,
             free: totals.free,
             held: totals.held,
