@@ -46,6 +46,9 @@ pub enum BenchError {
         /// Number of wrong answers.
         answers: usize,
     },
+    /// The flags contradict each other, or one is out of range. The text says what to change.
+    #[error("{0}")]
+    Usage(&'static str),
     /// The address of a server cannot be parsed or resolved.
     #[error("{0:?} is not a server address: write sluice://host:port")]
     Address(String),

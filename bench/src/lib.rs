@@ -6,6 +6,7 @@
 //! - [`connection`], [`driver`]: the load generator, with many connections on one thread. Its
 //!   latencies include the time for which a slow server has delayed the sending of a request
 //! - [`callers`]: sends the same workloads through the client crate
+//! - [`bots`]: measures honest buyers while scripts attack a sale
 //! - [`server`]: starts and stops servers for a measurement; [`process`]: reads how much processor
 //!   time and memory they use
 //! - [`measure`]: the results of a measurement; [`machine`]: the machine on which it ran;
@@ -13,11 +14,12 @@
 //! - [`load`], [`restart`], [`idle`], [`soak`], [`failover`], [`catch_up`], [`stream`], [`relay`],
 //!   [`postgres`], [`compare`]: the commands of the binary; [`args`]: the arguments that they share
 //!
-//! Benchmarks of single stages (codec, gate, ledger, log) are in `benches/`. Deliberately not here:
-//! the correctness of the answers, which other tests check. The rates of a system that gives wrong
-//! answers have no value.
+//! Benchmarks of single stages (codec, ticket, gate, ledger, log) are in `benches/`. Deliberately
+//! not here: the correctness of the answers, which other tests check. The rates of a system that
+//! gives wrong answers have no value.
 
 pub mod args;
+pub mod bots;
 pub mod callers;
 pub mod catch_up;
 pub mod chart;

@@ -6,11 +6,12 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use indicatif::ProgressBar;
 use serde::Serialize;
 
 use crate::args::ServerBenchArgs;
+use crate::bots::{self, BotsPlan};
 use crate::callers::{self, CallerPlan};
 use crate::chart;
 use crate::connection::connect;
@@ -27,7 +28,7 @@ use crate::workload::{Workload, WorkloadKind};
 pub struct LoadArgs {
     /// Send requests of this workload
     #[arg(long, value_enum, default_value = "hot")]
-    workload: WorkloadKind,
+    workload: LoadWorkload,
     /// Send this many requests a second in an open loop, even if the server is slow
     #[arg(long, default_value_t = 50_000.0)]
     rate: f64,
@@ -58,8 +59,29 @@ pub struct LoadArgs {
     /// Write a chart of latency by percentile and of the rate over time to this SVG file
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
+    /// Workload bots: ban this many users [default: 1000000]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    bans: Option<u64>,
+    /// Workload bots: repeat each measurement this many times [default: 5]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: Option<u32>,
     #[command(flatten)]
     started_server: ServerBenchArgs,
+}
+
+/// The values of `--workload`.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum LoadWorkload {
+    /// One product with enough stock for all buyers
+    Hot,
+    /// A thousand products, with demand that follows Zipf's law
+    Zipf,
+    /// One product that is sold out
+    SoldOut,
+    /// One product; three of four reservations are confirmed, and one is cancelled
+    Mixed,
+    /// A sale with tickets, in which 95 % of the requests come from scripts
+    Bots,
 }
 
 /// The result, and the settings that are necessary to interpret it.
@@ -81,6 +103,10 @@ struct LoadReport<'a> {
 /// Default number of connections of the load generator.
 const CONNECTIONS: usize = 50;
 
+/// The defaults of `--bans` and `--rounds`.
+const BANS: u64 = 1_000_000;
+const ROUNDS: u32 = 5;
+
 /// What a single node guarantees. It has no peers, so it waits only for its own disk.
 const DURABILITY: &str = "every outcome is on disk (fdatasync) before the server answers";
 
@@ -90,6 +116,20 @@ impl LoadArgs {
     /// # Errors
     /// If the server cannot be started or reached, or the connection to it is lost.
     pub fn run(self) -> Result<(), BenchError> {
+        let kind = match self.workload {
+            LoadWorkload::Hot => WorkloadKind::Hot,
+            LoadWorkload::Zipf => WorkloadKind::Zipf,
+            LoadWorkload::SoldOut => WorkloadKind::SoldOut,
+            LoadWorkload::Mixed => WorkloadKind::Mixed,
+            LoadWorkload::Bots => return bots::run(&self.bots_plan()?, &self.started_server),
+        };
+        if self.bans.is_some() || self.rounds.is_some() {
+            return Err(BenchError::Usage("--bans and --rounds need --workload bots"));
+        }
+        self.run_workload(kind)
+    }
+
+    fn run_workload(&self, kind: WorkloadKind) -> Result<(), BenchError> {
         let ServerBenchArgs { bench, settings } = &self.started_server;
         let started = match &self.server {
             Some(_) => None,
@@ -103,7 +143,7 @@ impl LoadArgs {
         };
         let process = started.as_ref().map(SluiceServer::process);
         let address = resolve(&url)?;
-        let workload = Workload::new(self.workload);
+        let workload = Workload::new(kind);
         let mut adapter = SluiceAdapter::new(workload.clone());
         adapter.prepare(&mut connect(address)?)?;
         let bar = ProgressBar::new_spinner();
@@ -134,7 +174,7 @@ impl LoadArgs {
             durability: DURABILITY,
             server,
             settings,
-            workload: self.workload,
+            workload: kind,
             plan,
             callers: caller_plan,
             measured,
@@ -169,6 +209,17 @@ impl LoadArgs {
         }
     }
 
+    fn bots_plan(&self) -> Result<BotsPlan, BenchError> {
+        if self.closed || self.client.is_some() || self.server.is_some() || self.svg.is_some() {
+            return Err(BenchError::Usage(
+                "--workload bots starts its own servers and runs several measurements: \
+                 remove --closed, --client, --server and --svg",
+            ));
+        }
+        let (bans, rounds) = (self.bans.unwrap_or(BANS), self.rounds.unwrap_or(ROUNDS));
+        BotsPlan::new(self.plan(), self.rate, bans, rounds)
+    }
+
     fn caller_plan(&self, callers: usize) -> CallerPlan {
         let LoadPlan { warm_up, measure, .. } = self.plan();
         // The client crate packs the calls of all callers into frames, so the callers can share one
@@ -193,8 +244,7 @@ impl LoadArgs {
                 )
             }
         };
-        let workload =
-            clap::ValueEnum::to_possible_value(&self.workload).expect("all kinds have a name");
+        let workload = self.workload.to_possible_value().expect("all kinds have a name");
         format!("{}, {load}: {:.0} outcomes a second", workload.get_name(), measured.rate)
     }
 }

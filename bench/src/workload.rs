@@ -26,16 +26,16 @@ const ZIPF_PRODUCTS: u64 = 1000;
 const ZIPF_RANKS: usize = 1 << 16;
 
 /// The kind of requests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WorkloadKind {
-    /// One product with enough stock for all buyers
+    /// One product with enough stock for all buyers.
     Hot,
-    /// A thousand products, with demand that follows Zipf's law
+    /// A thousand products, with demand that follows Zipf's law.
     Zipf,
-    /// One product that is sold out
+    /// One product that is sold out.
     SoldOut,
-    /// One product; three of four reservations are confirmed, and one is cancelled
+    /// One product; three of four reservations are confirmed, and one is cancelled.
     Mixed,
 }
 
@@ -88,7 +88,7 @@ impl Workload {
         (0..count).map(move |rank| (self.product_of(rank), stock))
     }
 
-    /// The sale terms: one unit for each user, open from the start, without an end.
+    /// The terms of the products: one unit for each user, open from the start, without an end.
     pub fn terms(&self) -> ProductTerms {
         let hold_ms = HOLD.as_millis() as u32;
         ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false }
@@ -115,7 +115,7 @@ impl Workload {
 
 /// Scatters numbers over the whole range of `u64`, in no visible order. Different numbers have
 /// different results. This is one step of the random number generator splitmix64.
-fn scatter(number: u64) -> u64 {
+pub(crate) fn scatter(number: u64) -> u64 {
     let number = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -4,6 +4,7 @@
 //! A *burst* is a group of requests that are sent together: one frame of Sluice, or a pipeline of
 //! Redis commands. Deliberately not here: sockets and time.
 
+pub(crate) mod frames;
 pub mod redis;
 pub mod sluice;
 

@@ -1,29 +1,21 @@
 //! Protocol adapter for Sluice.
 //!
-//! A burst is one frame. The adapter verifies the checksum of each reply, as every client must.
-//! Deliberately not here: retries. A request that is answered with `Busy` is counted as busy.
+//! A burst is one frame. Deliberately not here: retries. A request that is answered with `Busy` is
+//! counted as busy.
 
 use std::collections::VecDeque;
-use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use sluice_protocol::handshake::{Hello, ProtocolFault};
 use sluice_protocol::header::write_header;
 use sluice_protocol::limits::ITEMS_MAX;
 use sluice_protocol::request::{PutProductItem, ReservationIdItem, ReserveItem};
-use sluice_protocol::{
-    Answer, DecodeError, FrameHeader, FrameKind, HEADER_LEN, PROTOCOL_VERSION, ReservationId,
-    Status, response,
-};
+use sluice_protocol::{Answer, FrameKind, PROTOCOL_VERSION, ReservationId, Status};
 use zerocopy::IntoBytes;
 
+use super::frames::{append_empty_header, call_expecting, read_answer_frames, send_hello};
 use super::{ProtocolAdapter, ReceivedAnswers, ResponseCounts, SentBurst};
 use crate::error::BenchError;
 use crate::workload::{self, Workload};
-
-/// Version in the headers of `Hello` and `Welcome` frames, which are sent before a version is
-/// negotiated.
-const NO_VERSION: u8 = 0;
 
 /// This bit marks the tags of frames that confirm or cancel. The tag of a reserve frame is the
 /// number of its first request, which is always smaller.
@@ -31,9 +23,6 @@ const CONFIRM_OR_CANCEL_TAG: u64 = 1 << 63;
 
 /// Workload `mixed`: of this many frames that confirm or cancel, one cancels.
 const CANCEL_EVERY: u64 = 4;
-
-/// Size of the buffer for reading from a blocking connection.
-const READ_BYTES: usize = 64 * 1024;
 
 /// Writes the requests of a workload as frames, and counts the answers. Call
 /// [`prepare`](Self::prepare) once for each server to put the products on sale.
@@ -87,18 +76,7 @@ impl SluiceAdapter {
             .products()
             .map(|(product, stock)| PutProductItem::new(product, Some(stock), terms))
             .collect();
-        for items in items.chunks(ITEMS_MAX) {
-            let frame = encode_frame(FrameKind::PutProduct, 0, items.as_bytes(), items.len());
-            stream.write_all(&frame).map_err(BenchError::io("sending the products"))?;
-            let reply = read_frame(stream)?;
-            let answers = parse_answers(&reply[HEADER_LEN..])?;
-            if let Some(refused) =
-                answers.iter().find(|answer| answer.status() != Some(Status::Done))
-            {
-                return Err(BenchError::Protocol(format!("a product was refused: {refused:?}")));
-            }
-        }
-        Ok(())
+        call_expecting(stream, FrameKind::PutProduct, &items, Status::Done).map(drop)
     }
 
     fn write_reserves(&mut self, items: u32, out: &mut Vec<u8>) -> SentBurst {
@@ -154,17 +132,7 @@ impl SluiceAdapter {
 
 impl ProtocolAdapter for SluiceAdapter {
     fn handshake(&mut self, stream: &mut TcpStream) -> Result<(), BenchError> {
-        let mut hello = vec![0; HEADER_LEN];
-        Hello {
-            version_min: PROTOCOL_VERSION,
-            version_max: PROTOCOL_VERSION,
-            name: "sluice-bench",
-            credentials: &[],
-        }
-        .encode(&mut hello);
-        write_header(&mut hello, FrameKind::Hello, NO_VERSION, 0, 0, 0);
-        stream.write_all(&hello).map_err(BenchError::io("sending the hello frame"))?;
-        read_frame(stream).map(drop)
+        send_hello(stream)
     }
 
     fn write_burst(&mut self, items: u32, out: &mut Vec<u8>) -> SentBurst {
@@ -180,73 +148,10 @@ impl ProtocolAdapter for SluiceAdapter {
         bytes: &[u8],
         answers: &mut Vec<ReceivedAnswers>,
     ) -> Result<usize, BenchError> {
-        let mut consumed = 0;
-        while let Some(header) = FrameHeader::parse(&bytes[consumed..])? {
-            let Some(frame) = bytes[consumed..].get(..header.frame_len()) else { break };
-            check_reply(&header, frame)?;
-            let parsed = parse_answers(&frame[HEADER_LEN..])?;
-            self.count(header.correlation, parsed);
-            answers.push(ReceivedAnswers {
-                tag: Some(header.correlation),
-                items: parsed.len() as u32,
-            });
-            consumed += frame.len();
-        }
-        Ok(consumed)
+        read_answer_frames(bytes, answers, |header, parsed| self.count(header.correlation, parsed))
     }
 
     fn response_counts(&self) -> ResponseCounts {
         self.counts
-    }
-}
-
-/// Appends space for a header, and returns its offset.
-fn append_empty_header(out: &mut Vec<u8>) -> usize {
-    let start = out.len();
-    out.resize(start + HEADER_LEN, 0);
-    start
-}
-
-fn encode_frame(kind: FrameKind, correlation: u64, body: &[u8], items: usize) -> Vec<u8> {
-    let mut frame = vec![0; HEADER_LEN];
-    frame.extend_from_slice(body);
-    write_header(&mut frame, kind, PROTOCOL_VERSION, items as u16, 0, correlation);
-    frame
-}
-
-/// Checks that a reply has a valid body, and that the server has not closed the connection with a
-/// fault.
-fn check_reply(header: &FrameHeader, frame: &[u8]) -> Result<(), BenchError> {
-    header.check_body(frame)?;
-    if header.kind == FrameKind::Fault {
-        let fault = ProtocolFault::decode(&frame[HEADER_LEN..])?;
-        return Err(BenchError::Protocol(format!(
-            "the server closed the connection with fault {}: {}",
-            fault.code, fault.text
-        )));
-    }
-    Ok(())
-}
-
-fn parse_answers(body: &[u8]) -> Result<&[Answer], BenchError> {
-    response::parse_items::<Answer>(body)
-        .ok_or(BenchError::Frame(DecodeError::BadLength { got: body.len() as u32, expected: 0 }))
-}
-
-/// Reads one complete frame from a blocking connection on which no other frame is in flight.
-fn read_frame(stream: &mut TcpStream) -> Result<Vec<u8>, BenchError> {
-    let mut bytes = Vec::new();
-    let mut chunk = vec![0; READ_BYTES];
-    loop {
-        if let Some(header) = FrameHeader::parse(&bytes)?
-            && bytes.len() >= header.frame_len()
-        {
-            check_reply(&header, &bytes)?;
-            return Ok(bytes);
-        }
-        match stream.read(&mut chunk).map_err(BenchError::io("reading a reply"))? {
-            0 => return Err(BenchError::Protocol("the server closed the connection".to_owned())),
-            got => bytes.extend_from_slice(&chunk[..got]),
-        }
     }
 }

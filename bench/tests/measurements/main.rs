@@ -8,6 +8,7 @@
 
 mod report;
 
+mod bots;
 mod cluster;
 mod soak;
 mod stream;

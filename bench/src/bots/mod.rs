@@ -1,0 +1,229 @@
+//! `sluice-bench load --workload bots`: the latency of honest buyers while scripts attack a sale,
+//! and the processor time that each kind of rejection needs.
+//!
+//! Each round measures the honest buyers three times in an open loop: alone on a server without
+//! bans, alone on a server with bans, and on that server during the attack. The scripts have their
+//! own connections and their own thread. After the rounds, a closed loop for each kind of sender
+//! measures the processor time of the server.
+//!
+//! - `sender`: the kinds of senders, and their answers; `shop`: the server, and the requests
+//! - `adapter`: sends the requests and checks the answers; `report`: the result
+//!
+//! Deliberately not here: clusters. There, each rejection also waits for a ReadIndex.
+
+mod adapter;
+mod report;
+mod sender;
+mod shop;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use indicatif::ProgressBar;
+use serde::Serialize;
+
+use self::adapter::{AnswerClass, BotsAdapter};
+use self::report::{BotsReport, BotsResults, BotsRound, CostSamples};
+use self::sender::SenderKind;
+use self::shop::BotsShop;
+use crate::args::ServerBenchArgs;
+use crate::driver::{LoadPlan, RequestPacing, drive};
+use crate::error::BenchError;
+use crate::machine::Machine;
+use crate::measure::Measurement;
+
+/// The share of the requests that come from honest buyers.
+const HONEST_SHARE: f64 = 0.05;
+
+/// The largest number of requests in one open loop. Each prepared request needs 154 bytes.
+const REQUESTS_MAX: f64 = 20e6;
+
+/// A closed loop lasts this part of an open loop.
+const COST_TIME_DIVISOR: u32 = 5;
+
+/// A closed loop gets this many different requests for each second. With fewer, the bans of its
+/// users would fit into the processor's cache.
+const COST_REQUESTS_PER_SECOND: f64 = 250_000.0;
+
+/// The senders whose processor time is measured on the server with bans. The first is the
+/// reference. Replays are measured separately.
+const COST_SENDERS: [SenderKind; 10] = [
+    SenderKind::PlainSoldOut,
+    SenderKind::NoTicket,
+    SenderKind::PlainBanned,
+    SenderKind::PlainTooMany,
+    SenderKind::OtherUser,
+    SenderKind::OtherId,
+    SenderKind::Banned,
+    SenderKind::TooMany,
+    SenderKind::Forged,
+    SenderKind::SoldOut,
+];
+
+/// What the measurement does.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct BotsPlan {
+    /// The load of one open loop. The honest buyers and the scripts each get this number of
+    /// connections, and their part of the rate.
+    load: LoadPlan,
+    /// The requests a second of the honest buyers and the scripts together.
+    rate: f64,
+    bans: u64,
+    rounds: u32,
+}
+
+impl BotsPlan {
+    /// Creates the plan. `bans` and `rounds` must be at least 1.
+    ///
+    /// # Errors
+    /// If a round would have no honest buyer, or more requests than fit into memory.
+    pub fn new(load: LoadPlan, rate: f64, bans: u64, rounds: u32) -> Result<Self, BenchError> {
+        let honest_buyers = rate * HONEST_SHARE * load.measure.as_secs_f64();
+        let requests = rate * (load.warm_up + load.measure).as_secs_f64();
+        if honest_buyers >= 1.0 && requests <= REQUESTS_MAX {
+            return Ok(Self { load, rate, bans, rounds });
+        }
+        Err(BenchError::Usage(
+            "--workload bots needs 20 to 20 million requests in a round: change --rate or --seconds",
+        ))
+    }
+
+    fn honest_rate(&self) -> f64 {
+        self.rate * HONEST_SHARE
+    }
+
+    fn cost_load(&self) -> LoadPlan {
+        LoadPlan {
+            pacing: RequestPacing::Closed,
+            connections: 8,
+            frame: 400,
+            pipeline: 2,
+            warm_up: self.load.warm_up / COST_TIME_DIVISOR,
+            measure: self.load.measure / COST_TIME_DIVISOR,
+        }
+    }
+}
+
+/// Runs the measurement and prints the report.
+///
+/// # Errors
+/// If a server cannot be started, a connection is lost, or an answer is wrong.
+pub fn run(plan: &BotsPlan, args: &ServerBenchArgs) -> Result<(), BenchError> {
+    let bar = ProgressBar::new_spinner().with_message("loading the bans");
+    bar.enable_steady_tick(Duration::from_millis(500));
+    let mut without_bans = BotsShop::open(args, 0)?;
+    let mut with_bans = BotsShop::open(args, plan.bans)?;
+    let mut results = BotsResults::default();
+    for round in 1..=plan.rounds {
+        bar.set_message(format!("latency: round {round} of {}", plan.rounds));
+        let mut alone = |shop: &mut BotsShop| {
+            OpenLoop::new(plan, shop, true).run(shop).map(|outcome| results.add(outcome))
+        };
+        // The first measurement of a round follows an attack, so the two servers take turns.
+        let (no_bans, bans) = if round % 2 == 1 {
+            (alone(&mut without_bans)?, alone(&mut with_bans)?)
+        } else {
+            let bans = alone(&mut with_bans)?;
+            (alone(&mut without_bans)?, bans)
+        };
+        let [attack, scripts] = attack(plan, &mut with_bans)?.map(|outcome| results.add(outcome));
+        results.rounds.push(BotsRound::new(&no_bans, &bans, &attack, &scripts));
+    }
+    bar.set_message("processor time of each answer");
+    measure_costs(plan, &mut without_bans, &mut with_bans, &mut results)?;
+    let held_units = without_bans.held_units()? + with_bans.held_units()?;
+    let new_units = held_units.saturating_sub(2 * BotsShop::UNITS_AT_OPENING);
+    bar.finish_and_clear();
+    let report = BotsReport::new(Machine::here(&args.bench.folder), args, plan, results, new_units);
+    args.bench.print_report(&report, BotsReport::text);
+    match report.wrong_answers + report.unexplained_units {
+        0 => Ok(()),
+        answers => Err(BenchError::WrongAnswers { answers: answers as usize }),
+    }
+}
+
+/// An open loop whose requests are prepared.
+struct OpenLoop {
+    are_honest: bool,
+    load: LoadPlan,
+    rate: f64,
+    adapter: BotsAdapter,
+}
+
+/// The result of an open loop.
+struct OpenLoopOutcome {
+    are_honest: bool,
+    offered_rate: f64,
+    measured: Measurement,
+    answers: BTreeMap<AnswerClass, u64>,
+}
+
+impl OpenLoop {
+    /// Prepares the requests of the honest buyers, or those of the scripts.
+    fn new(plan: &BotsPlan, shop: &mut BotsShop, are_honest: bool) -> Self {
+        let (rate, sender_of): (f64, fn(u64) -> SenderKind) = match are_honest {
+            true => (plan.honest_rate(), |_| SenderKind::Honest),
+            false => (plan.rate - plan.honest_rate(), SenderKind::script),
+        };
+        let load = LoadPlan { pacing: RequestPacing::Open { per_second: rate }, ..plan.load };
+        let count = (rate * (load.warm_up + load.measure).as_secs_f64()) as u64 + 1;
+        Self { are_honest, load, rate, adapter: BotsAdapter::new(shop.prepare(count, sender_of)) }
+    }
+
+    fn run(mut self, shop: &BotsShop) -> Result<OpenLoopOutcome, BenchError> {
+        let (address, process) = (shop.server.address(), shop.server.process());
+        let measured = drive(&mut self.adapter, address, &self.load, Some(&process), &mut |_| {})?;
+        Ok(OpenLoopOutcome {
+            are_honest: self.are_honest,
+            offered_rate: self.rate,
+            measured,
+            answers: self.adapter.answers,
+        })
+    }
+}
+
+/// Runs the honest buyers and the scripts at the same time. Returns their results in this order.
+fn attack(plan: &BotsPlan, shop: &mut BotsShop) -> Result<[OpenLoopOutcome; 2], BenchError> {
+    let honest = OpenLoop::new(plan, shop, true);
+    let scripts = OpenLoop::new(plan, shop, false);
+    let shop = &*shop;
+    std::thread::scope(|scope| {
+        let scripts = scope.spawn(move || scripts.run(shop));
+        Ok([honest.run(shop)?, scripts.join().expect("the load generator does not panic")?])
+    })
+}
+
+fn measure_costs(
+    plan: &BotsPlan,
+    without_bans: &mut BotsShop,
+    with_bans: &mut BotsShop,
+    results: &mut BotsResults,
+) -> Result<(), BenchError> {
+    let mut rows = COST_SENDERS.map(|sender| CostSamples::new(sender, true));
+    let mut no_bans = CostSamples::new(SenderKind::PlainSoldOut, false);
+    let mut replays = CostSamples::new(SenderKind::Replay, true);
+    for _ in 0..plan.rounds {
+        measure_cost(plan, without_bans, &mut no_bans)?;
+        rows.iter_mut().try_for_each(|row| measure_cost(plan, with_bans, row))?;
+    }
+    // Replays fill the log. They come last, so that no other sender pays for the next snapshot.
+    (0..plan.rounds).try_for_each(|_| measure_cost(plan, with_bans, &mut replays))?;
+    results.costs = rows.into_iter().chain([replays, no_bans]).collect();
+    Ok(())
+}
+
+/// Adds one sample of the processor time that the server needs for a request of this sender.
+fn measure_cost(
+    plan: &BotsPlan,
+    shop: &mut BotsShop,
+    samples: &mut CostSamples,
+) -> Result<(), BenchError> {
+    let load = plan.cost_load();
+    let count = (load.measure.as_secs_f64() * COST_REQUESTS_PER_SECOND) as u64 + 1;
+    let mut adapter = BotsAdapter::new(shop.prepare(count, |_| samples.sender));
+    let (address, process) = (shop.server.address(), shop.server.process());
+    let measured = drive(&mut adapter, address, &load, Some(&process), &mut |_| {})?;
+    samples.cpu_us.extend(measured.cpu_seconds_per_million.filter(|cpu| cpu.is_normal()));
+    samples.wrong.extend(adapter.answers.into_iter().filter(|(class, _)| class.is_wrong));
+    Ok(())
+}

@@ -1,0 +1,136 @@
+//! Writes and reads the frames of Sluice. It verifies the checksum of each reply, as every client
+//! must.
+//!
+//! Deliberately not here: which requests are sent, and what their answers mean.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use sluice_protocol::handshake::{Hello, ProtocolFault};
+use sluice_protocol::header::write_header;
+use sluice_protocol::{
+    Answer, DecodeError, FrameHeader, FrameKind, HEADER_LEN, PROTOCOL_VERSION, Status, response,
+};
+use zerocopy::{Immutable, IntoBytes};
+
+use super::ReceivedAnswers;
+use crate::error::BenchError;
+
+/// Version in the headers of `Hello` and `Welcome` frames, which are sent before a version is
+/// negotiated.
+const NO_VERSION: u8 = 0;
+
+/// Size of the buffer for reading from a blocking connection.
+const READ_BYTES: usize = 64 * 1024;
+
+/// Does the handshake on a new, blocking connection.
+pub(crate) fn send_hello(stream: &mut TcpStream) -> Result<(), BenchError> {
+    let mut hello = vec![0; HEADER_LEN];
+    Hello {
+        version_min: PROTOCOL_VERSION,
+        version_max: PROTOCOL_VERSION,
+        name: "sluice-bench",
+        credentials: &[],
+    }
+    .encode(&mut hello);
+    write_header(&mut hello, FrameKind::Hello, NO_VERSION, 0, 0, 0);
+    stream.write_all(&hello).map_err(BenchError::io("sending the hello frame"))?;
+    read_frame(stream).map(drop)
+}
+
+/// Sends one frame on a blocking connection, and returns the body of its reply.
+pub(crate) fn call<T: IntoBytes + Immutable>(
+    stream: &mut TcpStream,
+    kind: FrameKind,
+    items: &[T],
+) -> Result<Vec<u8>, BenchError> {
+    let mut frame = vec![0; HEADER_LEN];
+    frame.extend_from_slice(items.as_bytes());
+    write_header(&mut frame, kind, PROTOCOL_VERSION, items.len() as u16, 0, 0);
+    stream.write_all(&frame).map_err(BenchError::io("sending a request"))?;
+    Ok(read_frame(stream)?.split_off(HEADER_LEN))
+}
+
+/// Sends the items on a blocking connection, in as many frames as necessary. Fails unless each
+/// answer has the status `expected`. Returns the ledger time of the last answer.
+pub(crate) fn call_expecting<T: IntoBytes + Immutable>(
+    stream: &mut TcpStream,
+    kind: FrameKind,
+    items: &[T],
+    expected: Status,
+) -> Result<u64, BenchError> {
+    let mut time_ms = 0;
+    for items in items.chunks(kind.item_count_range().1) {
+        for answer in parse_answers(&call(stream, kind, items)?)? {
+            if answer.status() != Some(expected) {
+                return Err(BenchError::Protocol(format!("{kind:?} was refused: {answer:?}")));
+            }
+            time_ms = answer.as_of().time_ms;
+        }
+    }
+    Ok(time_ms)
+}
+
+/// Parses the complete reply frames at the front of `bytes`. Calls `on_frame` for each, and appends
+/// its answers to `received`. Returns the number of parsed bytes.
+pub(crate) fn read_answer_frames(
+    bytes: &[u8],
+    received: &mut Vec<ReceivedAnswers>,
+    mut on_frame: impl FnMut(&FrameHeader, &[Answer]),
+) -> Result<usize, BenchError> {
+    let mut consumed = 0;
+    while let Some(header) = FrameHeader::parse(&bytes[consumed..])? {
+        let Some(frame) = bytes[consumed..].get(..header.frame_len()) else { break };
+        check_reply(&header, frame)?;
+        let answers = parse_answers(&frame[HEADER_LEN..])?;
+        on_frame(&header, answers);
+        let (tag, items) = (Some(header.correlation), answers.len() as u32);
+        received.push(ReceivedAnswers { tag, items });
+        consumed += frame.len();
+    }
+    Ok(consumed)
+}
+
+/// Appends space for a header, and returns its offset.
+pub(crate) fn append_empty_header(out: &mut Vec<u8>) -> usize {
+    let start = out.len();
+    out.resize(start + HEADER_LEN, 0);
+    start
+}
+
+/// Checks that a reply has a valid body, and that the server has not closed the connection with a
+/// fault.
+fn check_reply(header: &FrameHeader, frame: &[u8]) -> Result<(), BenchError> {
+    header.check_body(frame)?;
+    if header.kind == FrameKind::Fault {
+        let fault = ProtocolFault::decode(&frame[HEADER_LEN..])?;
+        return Err(BenchError::Protocol(format!(
+            "the server closed the connection with fault {}: {}",
+            fault.code, fault.text
+        )));
+    }
+    Ok(())
+}
+
+fn parse_answers(body: &[u8]) -> Result<&[Answer], BenchError> {
+    response::parse_items::<Answer>(body)
+        .ok_or(BenchError::Frame(DecodeError::BadLength { got: body.len() as u32, expected: 0 }))
+}
+
+/// Reads one complete frame from a blocking connection on which no other frame is in flight.
+fn read_frame(stream: &mut TcpStream) -> Result<Vec<u8>, BenchError> {
+    let mut bytes = Vec::new();
+    let mut chunk = vec![0; READ_BYTES];
+    loop {
+        if let Some(header) = FrameHeader::parse(&bytes)?
+            && bytes.len() >= header.frame_len()
+        {
+            check_reply(&header, &bytes)?;
+            return Ok(bytes);
+        }
+        match stream.read(&mut chunk).map_err(BenchError::io("reading a reply"))? {
+            0 => return Err(BenchError::Protocol("the server closed the connection".to_owned())),
+            got => bytes.extend_from_slice(&chunk[..got]),
+        }
+    }
+}
