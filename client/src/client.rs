@@ -4,7 +4,7 @@
 //! this process. The methods for the calls are in other modules:
 //!
 //! - `retry_loop`: sends a request until it has a final answer
-//! - `sales`: the requests about products and reservations
+//! - `stock`: the requests about products and reservations
 //! - `groups`: the requests about consumer groups and the event stream
 
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::url::ServerAddress;
 
 pub(crate) mod groups;
 pub(crate) mod retry_loop;
-mod sales;
+mod stock;
 
 /// The shortest deadline of a call.
 pub(crate) const TIME_MIN: Duration = Duration::from_millis(1);

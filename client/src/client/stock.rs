@@ -331,7 +331,7 @@ impl Client {
         reply.answer().and_then(|answer| SealOutcome::from_answer(&answer)).ok_or(Error::Unanswered)
     }
 
-    /// Ends the sale of a product permanently, and frees its records. The product keeps its id and
+    /// Stops selling a product permanently, and frees its records. The product keeps its id and
     /// its final counters. Repeating the call has no further effect.
     ///
     /// # Errors
