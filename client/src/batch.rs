@@ -43,15 +43,13 @@ impl Client {
     /// # }
     /// ```
     ///
-    /// Each result is the same as that of [`Client::reserve_with`].
+    /// Each result is the same as that of [`Client::reserve_with`]. Orders with and without a
+    /// ticket can be in the same call.
     pub async fn reserve_many(&self, orders: &[Reserve]) -> Vec<Result<ReserveOutcome, Error>> {
-        // An id that may have been sent before starts with attempt 1, and a new id with attempt 0.
-        let attempts = orders
-            .iter()
-            .map(|order| Attempts::new(Idempotency::ById, u8::from(!order.has_new_id())));
+        let attempts =
+            orders.iter().map(|order| Attempts::new(Idempotency::ById, order.first_attempt()));
         let mut batch = CallBatch::new(attempts.collect());
-        self.retry_batch(FrameKind::Reserve, &reserve_batch(orders), &mut batch, self.deadline())
-            .await;
+        self.retry_reserves(orders, &mut batch, self.deadline()).await;
         let in_doubt: Vec<usize> = batch.in_doubt().collect();
         let mut resolved = self.resolve_many_in_doubt(orders, &in_doubt, &batch).await.into_iter();
         let results = batch.results.into_iter().zip(orders).map(|(result, order)| {
@@ -133,19 +131,12 @@ impl Client {
             .collect();
         let compared_orders: Vec<Reserve> =
             compared.iter().map(|nth| orders[in_doubt[*nth]]).collect();
-        let attempts = compared.iter().map(|nth| {
-            let number = batch.attempts[in_doubt[*nth]].number().max(1);
-            Attempts::new(Idempotency::Inherent, number)
-        });
+        let attempts = compared
+            .iter()
+            .map(|nth| Attempts::after_resolve(batch.attempts[in_doubt[*nth]].number()));
         let mut comparison = CallBatch::new(attempts.collect());
         let remaining = deadline.saturating_duration_since(Instant::now());
-        self.retry_batch(
-            FrameKind::Reserve,
-            &reserve_batch(&compared_orders),
-            &mut comparison,
-            remaining,
-        )
-        .await;
+        self.retry_reserves(&compared_orders, &mut comparison, remaining).await;
         for (nth, result) in compared.into_iter().zip(comparison.results) {
             let unresolved = Error::Unresolved { id: ids[nth] };
             results[nth] = result.and_then(Result::ok).ok_or(unresolved);
@@ -161,42 +152,82 @@ impl Client {
         reason: u32,
         time: Duration,
     ) -> Vec<Result<Answer, Error>> {
-        let mut batch = CallBatch::new(vec![Attempts::new(Idempotency::Inherent, 0); ids.len()]);
-        let make_request = |indexes: &[usize], _: &[Attempts]| {
-            RequestBody::IdBatch(
-                indexes
-                    .iter()
-                    .map(|index| ReservationIdItem::with_reason(ids[*index], reason))
-                    .collect(),
-            )
+        let items: Vec<_> =
+            ids.iter().map(|id| ReservationIdItem::with_reason(*id, reason)).collect();
+        let results = self.send_items(kind, &items, RequestBody::IdBatch, time).await;
+        let to_result = |(result, id): (Result<Answer, NoFinalAnswer>, &ReservationId)| match result
+        {
+            Ok(answer) => Ok(answer),
+            Err(NoFinalAnswer::NotDone(error)) => Err(error),
+            Err(NoFinalAnswer::InDoubt) => Err(Error::Unresolved { id: *id }),
         };
-        self.retry_batch(kind, &make_request, &mut batch, time).await;
-        let to_result =
-            |(result, id): (Option<Result<Answer, NoFinalAnswer>>, &ReservationId)| match result {
-                Some(Ok(answer)) => Ok(answer),
-                Some(Err(NoFinalAnswer::NotDone(error))) => Err(error),
-                Some(Err(NoFinalAnswer::InDoubt)) | None => Err(Error::Unresolved { id: *id }),
-            };
-        batch.results.into_iter().zip(ids).map(to_result).collect()
+        results.into_iter().zip(ids).map(to_result).collect()
+    }
+
+    /// Sends items that can be repeated and have no id, until each has a final answer. `decode`
+    /// converts an answer to its outcome.
+    pub(crate) async fn send_repeatable_batch<I: Copy, T>(
+        &self,
+        kind: FrameKind,
+        items: &[I],
+        to_body: fn(Vec<I>) -> RequestBody,
+        decode: fn(&Answer) -> Option<T>,
+    ) -> Vec<Result<T, Error>> {
+        let results = self.send_items(kind, items, to_body, self.deadline()).await;
+        let to_outcome = |result| match result {
+            Ok(answer) => decode(&answer).ok_or(Error::Unanswered),
+            Err(NoFinalAnswer::NotDone(error)) => Err(error),
+            Err(NoFinalAnswer::InDoubt) => Err(Error::Unanswered),
+        };
+        results.into_iter().map(to_outcome).collect()
+    }
+
+    /// Sends items that are the same in each attempt.
+    async fn send_items<I: Copy>(
+        &self,
+        kind: FrameKind,
+        items: &[I],
+        to_body: fn(Vec<I>) -> RequestBody,
+        time: Duration,
+    ) -> Vec<Result<Answer, NoFinalAnswer>> {
+        let mut batch = CallBatch::new(vec![Attempts::new(Idempotency::Inherent, 0); items.len()]);
+        let make_request = |indexes: &[usize], _: &[Attempts]| {
+            to_body(indexes.iter().map(|index| items[*index]).collect())
+        };
+        self.retry_batch(&|_| kind, &make_request, &mut batch, time).await;
+        let results = batch.results.into_iter();
+        results.map(|result| result.unwrap_or(Err(NoFinalAnswer::InDoubt))).collect()
+    }
+
+    /// Sends the orders until each has a result in `batch`.
+    async fn retry_reserves(&self, orders: &[Reserve], batch: &mut CallBatch, time: Duration) {
+        let make_request =
+            |indexes: &[usize], attempts: &[Attempts]| reserve_batch(orders, indexes, attempts);
+        self.retry_batch(&|index| orders[index].kind(), &make_request, batch, time).await;
     }
 
     /// Sends all items without a result, pauses, and repeats this until each item has a result.
-    /// `make_request` encodes the items with the given indexes.
+    /// `kind_of` returns the kind of frame for the item with an index. `make_request` encodes the
+    /// items with the given indexes, which all have the same kind.
     async fn retry_batch(
         &self,
-        kind: FrameKind,
+        kind_of: &impl Fn(usize) -> FrameKind,
         make_request: &impl Fn(&[usize], &[Attempts]) -> RequestBody,
         batch: &mut CallBatch,
         time: Duration,
     ) {
         let deadline = Instant::now() + time;
         let mut open: Vec<usize> = (0..batch.results.len()).collect();
+        open.sort_by_key(|index| kind_of(*index) as u8);
         while !open.is_empty() {
             let leader_generation = self.leader_generation();
             let mut frames = Vec::new();
-            for indexes in open.chunks(self.batch_items_max()) {
-                let request = make_request(indexes, &batch.attempts);
-                frames.push((indexes, self.enqueue(kind, request, deadline).await));
+            for same_kind in open.chunk_by(|first, second| kind_of(*first) == kind_of(*second)) {
+                let kind = kind_of(same_kind[0]);
+                for indexes in same_kind.chunks(self.batch_items_max(kind)) {
+                    let request = make_request(indexes, &batch.attempts);
+                    frames.push((indexes, self.enqueue(kind, request, deadline).await));
+                }
             }
             let mut still_open = Vec::new();
             let mut longest_pause = Duration::ZERO;
@@ -262,13 +293,15 @@ impl CallBatch {
     }
 }
 
-/// Returns a function that encodes the orders with the given indexes, each with the number of its
-/// attempt.
-fn reserve_batch(orders: &[Reserve]) -> impl Fn(&[usize], &[Attempts]) -> RequestBody {
-    move |indexes, attempts| {
-        RequestBody::ReserveBatch(
-            indexes.iter().map(|index| orders[*index].item(attempts[*index].number())).collect(),
-        )
+/// Encodes the orders with the given indexes, each with the number of its attempt. Either all of
+/// them have a ticket, or none has.
+fn reserve_batch(orders: &[Reserve], indexes: &[usize], attempts: &[Attempts]) -> RequestBody {
+    let numbered = indexes.iter().map(|index| (&orders[*index], attempts[*index].number()));
+    match numbered.clone().map(|(order, number)| order.ticket_item(number)).collect() {
+        Some(items) => RequestBody::TicketReserveBatch(items),
+        None => {
+            RequestBody::ReserveBatch(numbered.map(|(order, number)| order.item(number)).collect())
+        }
     }
 }
 

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use sluice_protocol::Answer;
+use sluice_protocol::ban::{AddBanItem, BanReply, ListBansItem, UserIdItem};
 use sluice_protocol::consumer_request::{
     AckItem, DeadLetterItem, FetchItem, MemberItem, NakItem, QueryStreamItem,
 };
@@ -20,8 +21,14 @@ use sluice_protocol::request::{
     StockChangeItem,
 };
 use sluice_protocol::response::{ProductReply, ReservationReply};
+use sluice_protocol::sale::{
+    PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply,
+};
+use sluice_protocol::ticket::TicketReserveItem;
+use sluice_protocol::tier::{PutTierItem, TierReply};
 
-/// The items of a request, in the format of the protocol.
+/// The items of a request, in the format of the protocol. Large items are boxed, so that the other
+/// calls need less space in the queues.
 #[derive(Clone, Debug)]
 pub(crate) enum RequestBody {
     Empty,
@@ -44,6 +51,17 @@ pub(crate) enum RequestBody {
     DeadLetters(Vec<DeadLetterItem>),
     Stream(QueryStreamItem),
     Limits(RaiseLimitsItem),
+    TicketReserve(Box<TicketReserveItem>),
+    TicketReserveBatch(Vec<TicketReserveItem>),
+    PutSale(Box<PutSaleItem>),
+    Sale(SaleName),
+    SalePage(SalePageItem),
+    SaleKey(Box<SaleKeyItem>),
+    SaleProductBatch(Vec<SaleProductItem>),
+    PutTier(PutTierItem),
+    BanBatch(Vec<AddBanItem>),
+    UserBatch(Vec<UserIdItem>),
+    ListBans(ListBansItem),
 }
 
 impl RequestBody {
@@ -56,6 +74,10 @@ impl RequestBody {
             Self::Acks(items) => items.len(),
             Self::Naks(items) => items.len(),
             Self::DeadLetters(items) => items.len(),
+            Self::TicketReserveBatch(items) => items.len(),
+            Self::SaleProductBatch(items) => items.len(),
+            Self::BanBatch(items) => items.len(),
+            Self::UserBatch(items) => items.len(),
             Self::Reserve(_)
             | Self::Id(_)
             | Self::Product(_)
@@ -69,6 +91,13 @@ impl RequestBody {
             | Self::Fetch(_)
             | Self::DeadLetter(_)
             | Self::Limits(_)
+            | Self::TicketReserve(_)
+            | Self::PutSale(_)
+            | Self::Sale(_)
+            | Self::SalePage(_)
+            | Self::SaleKey(_)
+            | Self::PutTier(_)
+            | Self::ListBans(_)
             | Self::Stream(_) => 1,
         }
     }
@@ -82,6 +111,10 @@ impl RequestBody {
                 | Self::Acks(_)
                 | Self::Naks(_)
                 | Self::DeadLetters(_)
+                | Self::TicketReserveBatch(_)
+                | Self::SaleProductBatch(_)
+                | Self::BanBatch(_)
+                | Self::UserBatch(_)
         )
     }
 
@@ -117,6 +150,17 @@ impl RequestBody {
             Self::DeadLetters(items) => items.iter().for_each(|item| write(out, item)),
             Self::Limits(item) => write(out, item),
             Self::Stream(item) => write(out, item),
+            Self::TicketReserve(item) => write(out, &**item),
+            Self::TicketReserveBatch(items) => items.iter().for_each(|item| write(out, item)),
+            Self::PutSale(item) => write(out, &**item),
+            Self::Sale(item) => write(out, item),
+            Self::SalePage(item) => write(out, item),
+            Self::SaleKey(item) => write(out, &**item),
+            Self::SaleProductBatch(items) => items.iter().for_each(|item| write(out, item)),
+            Self::PutTier(item) => write(out, item),
+            Self::BanBatch(items) => items.iter().for_each(|item| write(out, item)),
+            Self::UserBatch(items) => items.iter().for_each(|item| write(out, item)),
+            Self::ListBans(item) => write(out, item),
         }
     }
 }
@@ -147,6 +191,12 @@ pub(crate) enum CallReply {
     Members(Vec<MemberReply>),
     /// A page of dead letters.
     DeadLetters(Vec<DeadLetterReply>),
+    /// A page of sales.
+    Sales(Vec<SaleReply>),
+    /// The tiers of a product.
+    Tiers(Vec<TierReply>),
+    /// A page of bans.
+    Bans(Vec<BanReply>),
     /// The reply to a fetch.
     Delivery(Box<DeliveryHeader>, Vec<EventRecord>),
 }
@@ -163,6 +213,9 @@ impl CallReply {
             Self::Groups(rows) => rows.first().map(|reply| reply.answer),
             Self::Members(rows) => rows.first().map(|reply| reply.answer),
             Self::DeadLetters(rows) => rows.first().map(|reply| reply.answer),
+            Self::Sales(page) => page.first().map(|reply| reply.answer),
+            Self::Tiers(rows) => rows.first().map(|reply| reply.answer),
+            Self::Bans(page) => page.first().map(|reply| reply.answer),
             Self::Delivery(header, _) => Some(header.answer),
             Self::Pong(_) | Self::Answers(_) => None,
         }

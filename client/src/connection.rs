@@ -8,12 +8,11 @@
 //! Deliberately not here: sending and receiving ([`crate::connection_loop`]), the search for the
 //! leader ([`crate::leader_search`]), and retries ([`crate::retry_policy`]).
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use sluice_protocol::FrameKind;
-use sluice_protocol::limits::ITEMS_MAX;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -28,11 +27,8 @@ use crate::reply_channel::{self, ReplyReceiver};
 use crate::router::KnownServer;
 use crate::send_queues::QueuedCall;
 use crate::server_failure::ServerFailure;
+use crate::session::ServerLimits;
 use crate::url::ServerAddress;
-
-/// Of the frame kinds that [`crate::batch`] sends, this one has the largest items. If a frame of
-/// this kind has space for N items, a frame of each other kind has space for N items too.
-const LARGEST_BATCH_KIND: FrameKind = FrameKind::Reserve;
 
 /// If the search for a leader takes longer than this, new calls prefer other connections. During
 /// the search, the task also checks at this interval whether a call is still waiting.
@@ -66,7 +62,8 @@ pub(crate) struct ConnectionHandle {
 #[derive(Debug)]
 struct SharedConnectionState {
     is_failing: AtomicBool,
-    batch_items_max: AtomicUsize,
+    /// The limits of the last server, or those of the protocol before the first connection.
+    limits: Mutex<ServerLimits>,
     server: Mutex<Option<ServerAddress>>,
 }
 
@@ -100,7 +97,7 @@ impl ConnectionHandle {
         let (queue, call_queue) = CallQueue::new();
         let state = Arc::new(SharedConnectionState {
             is_failing: AtomicBool::new(false),
-            batch_items_max: AtomicUsize::new(ITEMS_MAX),
+            limits: Mutex::new(ServerLimits::OF_PROTOCOL),
             server: Mutex::new(None),
         });
         let task = ConnectionTask { context, route, state: Arc::clone(&state), call_queue };
@@ -139,10 +136,10 @@ impl ConnectionHandle {
         self.state.is_failing.load(Ordering::Relaxed)
     }
 
-    /// Returns how many items of a batch fit into one frame. The limit holds for all batches of
-    /// [`crate::batch`].
-    pub(crate) fn batch_items_max(&self) -> usize {
-        self.state.batch_items_max.load(Ordering::Relaxed)
+    /// Returns how many items of a batch fit into one frame of this kind.
+    pub(crate) fn batch_items_max(&self, kind: FrameKind) -> usize {
+        let limits = self.state.limits.lock().unwrap_or_else(PoisonError::into_inner);
+        limits.items_max_of(kind).expect("batches have items")
     }
 
     /// Returns the server to which the task is connected now.
@@ -271,9 +268,7 @@ impl ConnectionTask {
         server: &KnownServer,
     ) -> (DisconnectReason, bool) {
         let EstablishedConnection { transport, session, inbound, server: welcome, .. } = connection;
-        let batch_items_max =
-            welcome.limits.items_max_of(LARGEST_BATCH_KIND).expect("batches have items");
-        self.state.batch_items_max.store(batch_items_max, Ordering::Relaxed);
+        *self.state.limits.lock().unwrap_or_else(PoisonError::into_inner) = welcome.limits;
         let context = Arc::clone(&self.context);
         let needs_leader = matches!(self.route, Route::Leader);
         let watchdog = match needs_leader {

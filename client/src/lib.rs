@@ -37,8 +37,8 @@
 //! - **Calls share frames.** Calls that arrive while the socket is busy are sent together
 //!   afterwards, with many calls of one kind in each frame. A single call is sent at once. There is
 //!   no batching timer, and an idle client does no work.
-//! - **Sales are available as a stream.** A [consumer](consume) gets each change in order and at
-//!   least once, also after a crash. `examples/consumer.rs` is a small order system.
+//! - **Changes are available as a stream.** A [consumer](consume) gets each change in order and
+//!   at least once, also after a crash. `examples/consumer.rs` is a small order system.
 //! - **Everything has a limit**: the queue, the frames in flight, and the duration of a call.
 //!
 //! The client works on the current-thread and the multi-thread runtime of tokio.
@@ -46,6 +46,8 @@
 //! # Overview
 //! - [`Client`], [`Builder`]: the requests, and the settings
 //! - [`Reserve`], [`StockChange`]: requests with an id
+//! - [`Client::put_sale`], [`Client::put_tier`], [`Client::add_bans`], [`TicketIssuer`]: who may
+//!   buy. `examples/tickets.rs` prepares a sale, and sells with tickets
 //! - [`consume`]: the event stream; [`ReservationWatch`]: the changes of one reservation
 //! - [`statement`]: the stock of a server at one sequence, for auditors
 //! - [`outcome`]: final answers; [`view`]: results of queries
@@ -76,10 +78,12 @@
 //!    - `client`: the shared state of a client, its retries, and one method for each request
 //! 4. The rest of the public client
 //!    - `batch`, `products`, `tail`, `watch`: calls that consist of several requests
+//!    - `sales`, `bans`, `ticket_issuer`: the rules on who may buy
 //!    - [`consume`]: consumers. Each has its own task and its own connection
 //!    - `node_events`: the events of one particular node, for the other nodes of its cluster
 //!    - `builder`: the settings of a client, and its creation
 
+mod bans;
 mod batch;
 mod builder;
 mod call;
@@ -105,6 +109,7 @@ mod reply_channel;
 mod request;
 mod retry_policy;
 mod router;
+mod sales;
 mod send_queues;
 mod server_failure;
 mod session;
@@ -112,6 +117,7 @@ pub mod statement;
 mod tail;
 #[cfg(test)]
 mod tests;
+mod ticket_issuer;
 mod url;
 mod utc;
 pub mod view;
@@ -128,23 +134,32 @@ pub use consume::{
 pub use error::Error;
 pub use ids::{IdGenerator, new_reservation_id};
 pub use outcome::{
-    CancelOutcome, ConfirmOutcome, DeadLetterOutcome, GroupOutcome, HoldOutcome, InvalidField,
-    LedgerPosition, LimitsOutcome, PutProductOutcome, ReserveOutcome, Resolution, RetireOutcome,
-    SealOutcome, StockChangeOutcome,
+    BanOutcome, CancelOutcome, ConfirmOutcome, DeadLetterOutcome, GroupOutcome, HoldOutcome,
+    InvalidField, LedgerPosition, LimitsOutcome, PutProductOutcome, ReserveOutcome, Resolution,
+    RetireOutcome, SaleOutcome, SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use products::Products;
 pub use read_router::ReadFrom;
 pub use request::{ProductPut, Reserve, StockChange};
 pub use server_failure::{ServerAttempt, ServerFailure};
+pub use sluice_protocol::ban::BanTerms;
 pub use sluice_protocol::event::{EventKind, EventView};
 pub use sluice_protocol::group::{GroupName, GroupSettings, GroupSettingsChange};
 pub use sluice_protocol::request::{ProductTerms, TermsChange};
+pub use sluice_protocol::sale::{
+    KeyView, NOT_SCHEDULED, RateLimit, RateScope, SaleChange, SaleName, SaleSettings,
+};
+pub use sluice_protocol::ticket::{KeySecret, Ticket, TicketClaims, TicketFault, TicketTextError};
+pub use sluice_protocol::tier::TierTerms;
 pub use sluice_protocol::{
     ClusterId, FaultCode, IdError, NodeId, ProductId, RefusedField, ReservationId,
     ReservationState, Status, UserId,
 };
 pub use tail::{Tail, TailBatch};
+pub use ticket_issuer::{TicketIssuer, new_key_secret};
 pub use url::{ADDRESSES_MAX, ServerAddress, UrlError};
 pub use utc::Utc;
-pub use view::{DeadLetter, Group, Member, Product, QueuePosition, Reservation, StreamBounds};
+pub use view::{
+    Ban, DeadLetter, Group, Member, Product, QueuePosition, Reservation, Sale, StreamBounds, Tier,
+};
 pub use watch::ReservationWatch;

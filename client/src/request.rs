@@ -6,6 +6,7 @@
 //! decided in the log. Deliberately not here: the outcomes of these requests ([`crate::outcome`]).
 
 use sluice_protocol::request::{PutProductItem, ReserveItem, StockChangeItem, TermsChange};
+use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 use sluice_protocol::{FrameKind, ProductId, ReservationId, UserId};
 
 use crate::call::RequestBody;
@@ -17,10 +18,26 @@ use crate::ids::new_reservation_id;
 #[must_use = "a reservation request does nothing until a client sends it"]
 pub struct Reserve {
     id: ReservationId,
-    id_is_new: bool,
+    id_origin: IdOrigin,
     product: ProductId,
     user: UserId,
     quantity: u32,
+    ticket: Option<Ticket>,
+}
+
+/// Where the id of a [`Reserve`] comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum IdOrigin {
+    /// [`Reserve::new`] has generated it.
+    Generated,
+    /// The caller has set it, and says that it was never sent before.
+    New,
+    /// The caller has set it, and may have sent it before.
+    Reused,
+    /// A single-use ticket names it. The user may have copied or forged the ticket, so the id does
+    /// not count as new. But it starts with attempt 0. Otherwise each forged ticket would cost a
+    /// log entry, and each refusal would be stored and make the ticket useless.
+    Ticket,
 }
 
 impl Reserve {
@@ -28,17 +45,34 @@ impl Reserve {
     pub fn new(product: impl Into<ProductId>, user: impl Into<UserId>, quantity: u32) -> Self {
         Self {
             id: new_reservation_id(),
-            id_is_new: true,
+            id_origin: IdOrigin::Generated,
             product: product.into(),
             user: user.into(),
             quantity,
+            ticket: None,
         }
+    }
+
+    /// Presents a ticket. [`TicketIssuer`](crate::TicketIssuer) creates tickets.
+    ///
+    /// The request gets the id of a single-use ticket, unless you set the id yourself. You can
+    /// present such a ticket any number of times, and it reserves at most once. A refusal does not
+    /// say what another call with the same ticket gets, now or later. If you need an outcome that
+    /// never changes, also pass the id of the ticket to [`Reserve::with_id`].
+    pub fn with_ticket(mut self, ticket: Ticket) -> Self {
+        if let (Some(id), IdOrigin::Generated | IdOrigin::Ticket) =
+            (ticket.claims().reservation, self.id_origin)
+        {
+            (self.id, self.id_origin) = (id, IdOrigin::Ticket);
+        }
+        self.ticket = Some(ticket);
+        self
     }
 
     /// Sets an id that this process or another one may have sent before. Use it for an id that your
     /// database stores with the order. The outcome does not change if the id is sent again.
     pub fn with_id(mut self, id: ReservationId) -> Self {
-        (self.id, self.id_is_new) = (id, false);
+        (self.id, self.id_origin) = (id, IdOrigin::Reused);
         self
     }
 
@@ -46,7 +80,7 @@ impl Reserve {
     /// than one with [`Reserve::with_id`]. If the id *was* sent before, the earlier request and
     /// this one could get different refusals.
     pub fn with_new_id(mut self, id: ReservationId) -> Self {
-        (self.id, self.id_is_new) = (id, true);
+        (self.id, self.id_origin) = (id, IdOrigin::New);
         self
     }
 
@@ -75,6 +109,11 @@ impl Reserve {
         let mut item = ReserveItem::new(self.id, self.product, self.user, self.quantity);
         item.attempt = attempt;
         item
+    }
+
+    /// Encodes the request with its ticket for one attempt. `None` if it has no ticket.
+    pub(crate) fn ticket_item(&self, attempt: u8) -> Option<TicketReserveItem> {
+        self.ticket.map(|ticket| TicketReserveItem { reserve: self.item(attempt), ticket })
     }
 }
 
@@ -177,6 +216,10 @@ pub(crate) trait IdempotentRequest {
     /// Returns whether the id was never sent before this call.
     fn has_new_id(&self) -> bool;
 
+    /// Returns the number of the first attempt. The server may refuse attempt 0 without a log
+    /// entry.
+    fn first_attempt(&self) -> u8;
+
     fn kind(&self) -> FrameKind;
 
     fn body(&self, attempt: u8) -> RequestBody;
@@ -188,15 +231,22 @@ impl IdempotentRequest for Reserve {
     }
 
     fn has_new_id(&self) -> bool {
-        self.id_is_new
+        matches!(self.id_origin, IdOrigin::Generated | IdOrigin::New)
+    }
+
+    fn first_attempt(&self) -> u8 {
+        u8::from(self.id_origin == IdOrigin::Reused)
     }
 
     fn kind(&self) -> FrameKind {
-        FrameKind::Reserve
+        if self.ticket.is_some() { FrameKind::ReserveWithTicket } else { FrameKind::Reserve }
     }
 
     fn body(&self, attempt: u8) -> RequestBody {
-        RequestBody::Reserve(self.item(attempt))
+        match self.ticket_item(attempt) {
+            Some(item) => RequestBody::TicketReserve(Box::new(item)),
+            None => RequestBody::Reserve(self.item(attempt)),
+        }
     }
 }
 
@@ -213,6 +263,10 @@ impl IdempotentRequest for StockChangeRequest {
 
     fn has_new_id(&self) -> bool {
         self.change.id_is_new
+    }
+
+    fn first_attempt(&self) -> u8 {
+        u8::from(!self.change.id_is_new)
     }
 
     fn kind(&self) -> FrameKind {

@@ -10,8 +10,11 @@
 //! - After an attempt with an unknown outcome, the call can no longer end with "nothing was done".
 //!   It ends with a final answer, or as `InDoubt`. For a request with an id, the caller then
 //!   resolves the id.
-//! - After `Queueing` nothing was done either, but the caller gets this answer and decides how long
-//!   to wait.
+//! - After `Queueing` and `Limited` nothing was done either, but the caller gets this answer and
+//!   decides how long to wait.
+//! - `Limited` says nothing about an earlier attempt that is still in flight. So after an attempt
+//!   with an unknown outcome, the client itself waits and retries. Resolving the id at once would
+//!   also be correct, but the tombstone would make a single-use ticket useless.
 //!
 //! Deliberately not here: sending and sleeping.
 
@@ -51,7 +54,7 @@ pub(crate) struct Attempts {
     number: u8,
     /// Whether any attempt so far may have been executed without a final answer.
     in_doubt: bool,
-    /// The number of pauses after the answers `Busy`, `Full` and `OutcomeUnknown`.
+    /// The number of pauses after the answers `Busy`, `Full`, `Limited` and `OutcomeUnknown`.
     busy_pauses: u32,
     /// The number of pauses after the answer `NotLeader`, and after attempts without an answer.
     leader_pauses: u32,
@@ -82,10 +85,16 @@ pub(crate) enum NotDoneReason {
 }
 
 impl Attempts {
-    /// Creates the record of an item that was not sent yet. `number` is 0 only if its id was never
-    /// sent before.
+    /// Creates the record of an item that was not sent yet. `number` is that of its first
+    /// attempt.
     pub(crate) fn new(idempotency: Idempotency, number: u8) -> Self {
         Self { idempotency, number, in_doubt: false, busy_pauses: 0, leader_pauses: 0 }
+    }
+
+    /// Creates the record of an item that is sent again after a resolve has found an outcome of its
+    /// id. The call can no longer end with "nothing was done".
+    pub(crate) fn after_resolve(number: u8) -> Self {
+        Self { in_doubt: true, ..Self::new(Idempotency::Inherent, number.max(1)) }
     }
 
     /// Returns the number of the next attempt.
@@ -151,6 +160,10 @@ impl Attempts {
                 }
             }
             Some(Status::Queueing) if self.in_doubt => RetryDecision::InDoubt,
+            Some(Status::Limited) if self.in_doubt => {
+                // The reason `NotSent` is never reported here, because `in_doubt` is set.
+                self.pause_for_server(NotDoneReason::NotSent, retry_after_ms, time_left, jitter)
+            }
             // An unknown status comes from a later version of the server. It may mean that
             // something was done.
             None => {
@@ -165,7 +178,7 @@ impl Attempts {
         self.number = self.number.saturating_add(1);
     }
 
-    /// Pauses after the answer `Busy`, `Full` or `OutcomeUnknown`. The pause grows up to
+    /// Pauses after the answer `Busy`, `Full`, `Limited` or `OutcomeUnknown`. The pause grows up to
     /// `CALL_PAUSE_MS_MAX`.
     fn pause_for_server(
         &mut self,

@@ -58,6 +58,13 @@ pub(crate) struct ServerLimits {
 }
 
 impl ServerLimits {
+    /// The highest limits that the protocol allows.
+    pub(crate) const OF_PROTOCOL: Self = Self {
+        items_max: ITEMS_MAX,
+        body_max: REQUEST_BODY_MAX,
+        frames_in_flight_max: FRAMES_IN_FLIGHT_MAX,
+    };
+
     /// Returns how many items a frame of this kind may have, or `None` for kinds without items.
     pub(crate) fn items_max_of(&self, kind: FrameKind) -> Option<usize> {
         let (_, count_max) = kind.item_count_range();

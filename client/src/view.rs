@@ -9,8 +9,10 @@ use sluice_protocol::response::{
 };
 use sluice_protocol::{ProductId, ReservationId, ReservationState, Status, UserId};
 
+mod access;
 mod groups;
 
+pub use access::{Ban, Sale, Tier};
 pub use groups::{DeadLetter, Group, Member, QueuePosition, StreamBounds};
 
 /// A product as of `at`. For a limited product `stock = free + held + sold`. For an unlimited
@@ -28,7 +30,7 @@ pub struct Product {
     pub held: u64,
     /// Units of confirmed reservations.
     pub sold: u64,
-    /// The terms of the sale.
+    /// The terms on which the product is sold.
     pub terms: ProductTerms,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,

@@ -35,8 +35,7 @@ impl Client {
         &self,
         request: &impl IdempotentRequest,
     ) -> Result<Answer, Error> {
-        // An id that may have been sent before starts with attempt 1, and a new id with attempt 0.
-        let mut attempts = Attempts::new(Idempotency::ById, u8::from(!request.has_new_id()));
+        let mut attempts = Attempts::new(Idempotency::ById, request.first_attempt());
         let deadline = Instant::now() + self.deadline;
         let make_request = |attempt| request.body(attempt);
         match self.retry_until_final(request.kind(), make_request, &mut attempts, deadline).await {
@@ -75,7 +74,7 @@ impl Client {
         // The id has an outcome. But the id is not new, so the outcome may belong to an earlier
         // request with other parameters. So the client sends the original request again. It cannot
         // take units a second time, and the ledger compares its parameters with the stored ones.
-        let mut attempts = Attempts::new(Idempotency::Inherent, attempt.max(1));
+        let mut attempts = Attempts::after_resolve(attempt);
         let make_request = |attempt| request.body(attempt);
         match self.retry_until_final(request.kind(), make_request, &mut attempts, deadline).await {
             Ok(reply) => reply.answer().ok_or(Error::Unresolved { id }),
@@ -229,12 +228,13 @@ impl Client {
         self.shared.resolve_budget
     }
 
-    /// Returns the number of items that the servers of all connections accept in one frame.
-    pub(crate) fn batch_items_max(&self) -> usize {
+    /// Returns the number of items that the servers of all connections accept in one frame of this
+    /// kind.
+    pub(crate) fn batch_items_max(&self, kind: FrameKind) -> usize {
         self.shared
             .connections
             .iter()
-            .map(ConnectionHandle::batch_items_max)
+            .map(|connection| connection.batch_items_max(kind))
             .min()
             .expect("a client has at least one connection")
     }

@@ -22,7 +22,7 @@ use crate::request::{ProductPut, Reserve, StockChange, StockChangeRequest};
 use crate::view::{Product, Reservation};
 
 impl Client {
-    /// The maximum number of products in a page.
+    /// The maximum number of products or bans in a page.
     pub const PAGE_MAX: u32 = sluice_protocol::limits::ITEMS_MAX as u32;
 
     /// Reserves units of a product for a user, under a new id. [`Client::reserve_with`] has more
@@ -179,13 +179,7 @@ impl Client {
         from: impl Into<ProductId>,
         limit: u32,
     ) -> Result<Vec<Product>, Error> {
-        if limit == 0 || limit > Self::PAGE_MAX {
-            return Err(Error::InvalidSetting {
-                setting: "limit",
-                got: limit.to_string(),
-                allowed: "1 to 1024",
-            });
-        }
+        Self::check_page_limit(limit)?;
         match self
             .send_read(
                 FrameKind::ListProducts,
@@ -196,6 +190,15 @@ impl Client {
             CallReply::Products(page) => Ok(page.iter().filter_map(Product::from_reply).collect()),
             _ => Err(Error::Unanswered),
         }
+    }
+
+    /// Checks the number of items that a caller requests for a page.
+    pub(crate) fn check_page_limit(limit: u32) -> Result<(), Error> {
+        if (1..=Self::PAGE_MAX).contains(&limit) {
+            return Ok(());
+        }
+        let got = limit.to_string();
+        Err(Error::InvalidSetting { setting: "limit", got, allowed: "1 to 1024" })
     }
 
     /// Creates a product with this stock and these terms. If the product exists and was created

@@ -205,7 +205,7 @@ impl SealOutcome {
 /// The result of retiring a product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[must_use = "only Retired means that the sale has ended"]
+#[must_use = "only Retired means that the product is retired"]
 pub enum RetireOutcome {
     /// The product is retired.
     Retired {
@@ -214,7 +214,7 @@ pub enum RetireOutcome {
         /// The log index and ledger time at which this was true.
         at: LedgerPosition,
     },
-    /// The product cannot be retired yet. Close its sale, wait, and try again.
+    /// The product cannot be retired yet. Close it, wait, and try again.
     InUse {
         /// The number of held units.
         held: u64,

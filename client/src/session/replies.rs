@@ -80,6 +80,10 @@ pub(super) fn has_variable_rows(kind: FrameKind) -> bool {
             | FrameKind::ListGroupsReply
             | FrameKind::ListMembersReply
             | FrameKind::ListDeadLettersReply
+            | FrameKind::ListSalesReply
+            | FrameKind::ListSaleProductsReply
+            | FrameKind::ListTiersReply
+            | FrameKind::ListBansReply
             | FrameKind::FetchReply
     )
 }
@@ -87,7 +91,7 @@ pub(super) fn has_variable_rows(kind: FrameKind) -> bool {
 /// Decodes a reply with a variable number of rows. Returns `None` if the body is malformed.
 fn decode_rows(kind: FrameKind, body: &[u8]) -> Option<CallReply> {
     Some(match kind {
-        FrameKind::ListProductsReply => {
+        FrameKind::ListProductsReply | FrameKind::ListSaleProductsReply => {
             CallReply::Products(response::parse_items::<ProductReply>(body)?.to_vec())
         }
         FrameKind::ListGroupsReply => {
@@ -99,6 +103,9 @@ fn decode_rows(kind: FrameKind, body: &[u8]) -> Option<CallReply> {
         FrameKind::ListDeadLettersReply => {
             CallReply::DeadLetters(response::parse_items::<DeadLetterReply>(body)?.to_vec())
         }
+        FrameKind::ListSalesReply => CallReply::Sales(response::parse_items(body)?.to_vec()),
+        FrameKind::ListTiersReply => CallReply::Tiers(response::parse_items(body)?.to_vec()),
+        FrameKind::ListBansReply => CallReply::Bans(response::parse_items(body)?.to_vec()),
         _ => {
             let (header, events) = body.split_at_checked(DELIVERY_ROW_LEN)?;
             let header = response::parse_items::<DeliveryHeader>(header)?.first()?;

@@ -1,0 +1,65 @@
+//! The requests of a [`Client`] about bans. A banned user cannot reserve any product.
+//!
+//! All of them can be repeated safely. Deliberately not here: the packing of items into frames
+//! ([`crate::batch`]).
+
+use sluice_protocol::ban::{AddBanItem, BanTerms, ListBansItem, UserIdItem};
+use sluice_protocol::{FrameKind, UserId};
+
+use crate::call::{CallReply, RequestBody};
+use crate::client::Client;
+use crate::error::Error;
+use crate::outcome::BanOutcome;
+use crate::view::Ban;
+
+impl Client {
+    /// Bans users, or replaces the terms of their bans. The results are in the order of `bans`.
+    ///
+    /// The servers may execute the items in another order, so name each user only once. All items
+    /// share the deadline of the call. Divide a long list into calls of some thousand items.
+    ///
+    /// # Errors
+    /// After [`Error::Unanswered`] the reply was lost: repeat the item. After any other error the
+    /// item has changed nothing. [`Error::Full`] if there are too many bans.
+    pub async fn add_bans(&self, bans: &[(UserId, BanTerms)]) -> Vec<Result<BanOutcome, Error>> {
+        let items: Vec<_> =
+            bans.iter().map(|(user, terms)| AddBanItem::new(*user, *terms)).collect();
+        let decode = BanOutcome::from_answer;
+        self.send_repeatable_batch(FrameKind::AddBan, &items, RequestBody::BanBatch, decode).await
+    }
+
+    /// Removes the bans of users. Holds that a ban has cancelled stay cancelled. The results are in
+    /// the order of `users`.
+    ///
+    /// # Errors
+    /// As [`Client::add_bans`].
+    pub async fn remove_bans(&self, users: &[UserId]) -> Vec<Result<BanOutcome, Error>> {
+        let items: Vec<_> = users.iter().copied().map(UserIdItem::new).collect();
+        let (kind, decode) = (FrameKind::RemoveBan, BanOutcome::from_answer);
+        self.send_repeatable_batch(kind, &items, RequestBody::UserBatch, decode).await
+    }
+
+    /// Returns the ban of a user, or `None` if no ban is in force.
+    ///
+    /// # Errors
+    /// No answer arrived in time. You can repeat the call, because it changes nothing.
+    pub async fn ban_of(&self, user: impl Into<UserId>) -> Result<Option<Ban>, Error> {
+        let user = user.into();
+        Ok(self.list_bans(user, 1).await?.pop().filter(|ban| ban.user == user))
+    }
+
+    /// Returns up to `limit` bans in force, in the order of their users, starting at the user
+    /// `from`. `limit` is 1 to [`Client::PAGE_MAX`]. After the last ban the page is empty.
+    ///
+    /// # Errors
+    /// `limit` is out of range, or no answer arrived in time. You can repeat the call, because it
+    /// changes nothing.
+    pub async fn list_bans(&self, from: impl Into<UserId>, limit: u32) -> Result<Vec<Ban>, Error> {
+        Self::check_page_limit(limit)?;
+        let request = RequestBody::ListBans(ListBansItem::new(from.into(), limit));
+        let CallReply::Bans(rows) = self.send_read(FrameKind::ListBans, &request).await? else {
+            return Err(Error::Unanswered);
+        };
+        rows.iter().map(|row| Ban::from_reply(row).ok_or(Error::Unanswered)).collect()
+    }
+}

@@ -1,0 +1,235 @@
+//! The requests of a [`Client`] about sales, their products and keys, and the tiers of products.
+//!
+//! All of them can be repeated safely. `docs/SALES.md` says in which order to prepare a sale.
+//! Deliberately not here: tickets ([`crate::ticket_issuer`]) and bans ([`crate::bans`]).
+
+use sluice_protocol::limits::SALES_PAGE_MAX;
+use sluice_protocol::request::ProductIdItem;
+use sluice_protocol::sale::{
+    PutSaleItem, SaleChange, SaleKeyItem, SaleName, SalePageItem, SaleProductItem,
+};
+use sluice_protocol::ticket::KeySecret;
+use sluice_protocol::tier::{PutTierItem, TierTerms};
+use sluice_protocol::{FrameKind, ProductId};
+
+use crate::call::{CallReply, RequestBody};
+use crate::client::Client;
+use crate::error::Error;
+use crate::outcome::{SaleOutcome, SaleProductOutcome, TierOutcome};
+use crate::view::{Product, Sale, Tier};
+
+impl Client {
+    /// Creates a sale, or changes a part of its settings. The other settings stay unchanged. A new
+    /// sale is not open until it gets an opening time, or until [`Client::open_sale`].
+    ///
+    /// # Errors
+    /// After [`Error::Unanswered`] the reply was lost: repeat the call. After any other error
+    /// nothing was done. [`Error::InvalidSetting`] if the name is invalid. A name has 1 to 32
+    /// characters of a–z, 0–9, `-`, `_` and `.`.
+    pub async fn put_sale(&self, name: &str, change: SaleChange) -> Result<SaleOutcome, Error> {
+        let item = Box::new(PutSaleItem::new(parse_sale_name(name)?, change));
+        self.send_sale_command(FrameKind::PutSale, RequestBody::PutSale(item)).await
+    }
+
+    /// Opens a sale now, even if it has closed. A closing time in the future stays.
+    ///
+    /// # Errors
+    /// As [`Client::put_sale`].
+    pub async fn open_sale(&self, name: &str) -> Result<SaleOutcome, Error> {
+        self.send_sale_command(FrameKind::OpenSale, RequestBody::Sale(parse_sale_name(name)?)).await
+    }
+
+    /// Closes a sale now. Its holds can still be confirmed and cancelled.
+    ///
+    /// # Errors
+    /// As [`Client::put_sale`].
+    pub async fn close_sale(&self, name: &str) -> Result<SaleOutcome, Error> {
+        let request = RequestBody::Sale(parse_sale_name(name)?);
+        self.send_sale_command(FrameKind::CloseSale, request).await
+    }
+
+    /// Removes a sale with its keys. All its products must be retired. If the client repeats the
+    /// request after a lost reply, the outcome is [`SaleOutcome::UnknownSale`].
+    ///
+    /// # Errors
+    /// As [`Client::put_sale`].
+    pub async fn remove_sale(&self, name: &str) -> Result<SaleOutcome, Error> {
+        let request = RequestBody::Sale(parse_sale_name(name)?);
+        self.send_sale_command(FrameKind::RemoveSale, request).await
+    }
+
+    /// Adds a ticket key to a sale. The other keys stay valid. The secret is sent without
+    /// encryption, and the servers store it in their logs and snapshots.
+    ///
+    /// # Errors
+    /// As [`Client::put_sale`].
+    pub async fn add_sale_key(
+        &self,
+        name: &str,
+        key_id: u32,
+        secret: &KeySecret,
+    ) -> Result<SaleOutcome, Error> {
+        let item = Box::new(SaleKeyItem::new(parse_sale_name(name)?, key_id, *secret));
+        self.send_sale_command(FrameKind::AddSaleKey, RequestBody::SaleKey(item)).await
+    }
+
+    /// Removes a ticket key from a sale. The servers then refuse the tickets that it has signed.
+    ///
+    /// # Errors
+    /// As [`Client::put_sale`].
+    pub async fn remove_sale_key(&self, name: &str, key_id: u32) -> Result<SaleOutcome, Error> {
+        let item = Box::new(SaleKeyItem::without_secret(parse_sale_name(name)?, key_id));
+        self.send_sale_command(FrameKind::RemoveSaleKey, RequestBody::SaleKey(item)).await
+    }
+
+    /// Adds products to a sale. The results are in the order of `products`, and independent of each
+    /// other.
+    ///
+    /// # Errors
+    /// Each result has the errors of [`Client::put_sale`].
+    pub async fn add_sale_products(
+        &self,
+        name: &str,
+        products: &[ProductId],
+    ) -> Vec<Result<SaleProductOutcome, Error>> {
+        self.send_sale_products(FrameKind::AddSaleProduct, name, products).await
+    }
+
+    /// Removes products from a sale. From then on only their own terms apply, so they may be open
+    /// to all users at once. The results are in the order of `products`.
+    ///
+    /// # Errors
+    /// Each result has the errors of [`Client::put_sale`].
+    pub async fn remove_sale_products(
+        &self,
+        name: &str,
+        products: &[ProductId],
+    ) -> Vec<Result<SaleProductOutcome, Error>> {
+        self.send_sale_products(FrameKind::RemoveSaleProduct, name, products).await
+    }
+
+    /// Returns a sale, or `None` if it does not exist.
+    ///
+    /// # Errors
+    /// The name is invalid, or no answer arrived in time. You can repeat the call, because it
+    /// changes nothing.
+    pub async fn sale(&self, name: &str) -> Result<Option<Sale>, Error> {
+        let name = parse_sale_name(name)?;
+        Ok(self.list_sales(name, 1).await?.pop().filter(|sale| sale.name == name))
+    }
+
+    /// Returns all sales, sorted by name. The client reads them page by page, and the pages may
+    /// describe different moments.
+    ///
+    /// # Errors
+    /// No answer arrived in time. You can repeat the call, because it changes nothing.
+    pub async fn sales(&self) -> Result<Vec<Sale>, Error> {
+        let mut sales: Vec<Sale> = Vec::new();
+        loop {
+            // A page starts with the last sale of the page before it.
+            let last = sales.last().map_or(SaleName::NONE, |sale| sale.name);
+            let page = self.list_sales(last, SALES_PAGE_MAX as u32).await?;
+            let is_last_page = page.len() < SALES_PAGE_MAX;
+            sales.extend(page.into_iter().filter(|sale| sale.name > last));
+            if is_last_page {
+                return Ok(sales);
+            }
+        }
+    }
+
+    /// Returns the products of a sale, sorted by id. `None` if the sale does not exist. The client
+    /// reads them page by page, and the pages may describe different moments.
+    ///
+    /// # Errors
+    /// As [`Client::sale`].
+    pub async fn sale_products(&self, name: &str) -> Result<Option<Vec<Product>>, Error> {
+        let (name, mut products) = (parse_sale_name(name)?, Vec::new());
+        let mut next = Some(ProductId(0));
+        while let Some(first) = next {
+            let request = RequestBody::SalePage(SalePageItem::new(name, first, Self::PAGE_MAX));
+            let CallReply::Products(rows) =
+                self.send_read(FrameKind::ListSaleProducts, &request).await?
+            else {
+                return Err(Error::Unanswered);
+            };
+            let Some(page) = rows.iter().map(Product::from_reply).collect::<Option<Vec<_>>>()
+            else {
+                return Ok(None);
+            };
+            let last_of_full_page = page.get(Self::PAGE_MAX as usize - 1);
+            next = last_of_full_page.and_then(|last| last.id.0.checked_add(1)).map(ProductId);
+            products.extend(page);
+        }
+        Ok(Some(products))
+    }
+
+    /// Replaces what a product gives to a tier. `tier` is 1 to 255. [`TierTerms::default`] removes
+    /// the tier.
+    ///
+    /// # Errors
+    /// After [`Error::Unanswered`] the reply was lost: repeat the call. After any other error
+    /// nothing was done.
+    pub async fn put_tier(
+        &self,
+        product: impl Into<ProductId>,
+        tier: u8,
+        terms: TierTerms,
+    ) -> Result<TierOutcome, Error> {
+        let request = RequestBody::PutTier(PutTierItem::new(product.into(), tier, terms));
+        let answer = self.send_repeatable(FrameKind::PutTier, &request).await?.answer();
+        answer.as_ref().and_then(TierOutcome::from_answer).ok_or(Error::Unanswered)
+    }
+
+    /// Returns the tiers of a product, sorted by number. `None` if the product does not exist. A
+    /// removed tier stays in the list while units that were set aside for it are held or sold.
+    ///
+    /// # Errors
+    /// No answer arrived in time. You can repeat the call, because it changes nothing.
+    pub async fn tiers(&self, product: impl Into<ProductId>) -> Result<Option<Vec<Tier>>, Error> {
+        let request = RequestBody::Product(ProductIdItem::new(product.into()));
+        match self.send_read(FrameKind::ListTiers, &request).await? {
+            CallReply::Tiers(rows) => Ok(rows.iter().map(Tier::from_reply).collect()),
+            _ => Err(Error::Unanswered),
+        }
+    }
+
+    async fn send_sale_command(
+        &self,
+        kind: FrameKind,
+        request: RequestBody,
+    ) -> Result<SaleOutcome, Error> {
+        let answer = self.send_repeatable(kind, &request).await?.answer();
+        answer.as_ref().and_then(SaleOutcome::from_answer).ok_or(Error::Unanswered)
+    }
+
+    async fn send_sale_products(
+        &self,
+        kind: FrameKind,
+        name: &str,
+        products: &[ProductId],
+    ) -> Vec<Result<SaleProductOutcome, Error>> {
+        let items: Vec<_> = match parse_sale_name(name) {
+            Ok(name) => products.iter().map(|id| SaleProductItem::new(name, *id)).collect(),
+            Err(error) => return vec![Err(error); products.len()],
+        };
+        let decode = SaleProductOutcome::from_answer;
+        self.send_repeatable_batch(kind, &items, RequestBody::SaleProductBatch, decode).await
+    }
+
+    async fn list_sales(&self, first: SaleName, limit: u32) -> Result<Vec<Sale>, Error> {
+        let request = RequestBody::SalePage(SalePageItem::new(first, ProductId(0), limit));
+        let CallReply::Sales(rows) = self.send_read(FrameKind::ListSales, &request).await? else {
+            return Err(Error::Unanswered);
+        };
+        rows.iter().map(|row| Sale::from_reply(row).ok_or(Error::Unanswered)).collect()
+    }
+}
+
+/// Checks the name of a sale.
+pub(crate) fn parse_sale_name(name: &str) -> Result<SaleName, Error> {
+    SaleName::new(name).ok_or_else(|| Error::InvalidSetting {
+        setting: "name of a sale",
+        got: format!("{name:?}"),
+        allowed: "1 to 32 characters: a-z, 0-9, '-', '_' and '.'",
+    })
+}
