@@ -272,7 +272,9 @@ fn check_answer_against_state(
 ) -> Option<&'static str> {
     let Some(reservation) = reservation else {
         return match answer.claim {
-            OutcomeClaim::Refused { .. } | OutcomeClaim::NoEffect => None,
+            OutcomeClaim::Refused { .. } | OutcomeClaim::BadTicket(_) | OutcomeClaim::NoEffect => {
+                None
+            }
             OutcomeClaim::Tombstoned => Some("its answer says tombstone, but it does not exist"),
             _ => Some("its answer says that it took units, but it does not exist"),
         };
@@ -312,7 +314,7 @@ fn check_answer_against_state(
             reservation.state == ReservationState::Tombstone,
             "its answer says tombstone, but it has none",
         ),
-        OutcomeClaim::Refused { .. } | OutcomeClaim::NoEffect => (
+        OutcomeClaim::Refused { .. } | OutcomeClaim::BadTicket(_) | OutcomeClaim::NoEffect => (
             matches!(reservation.state, ReservationState::Refused | ReservationState::Tombstone),
             "its answer says no effect, but it took units",
         ),

@@ -7,7 +7,7 @@
 
 use sluice_client::{
     CancelOutcome, ConfirmOutcome, HoldOutcome, LedgerPosition, ReserveOutcome, Resolution, Status,
-    StockChangeOutcome,
+    StockChangeOutcome, TicketFault,
 };
 
 /// What an answer claims about an id.
@@ -31,6 +31,8 @@ pub enum OutcomeClaim {
     /// held units. For `LimitReached`, it contains the limit and the user's units. It is `None` for
     /// other statuses, and if the answer repeats an earlier refusal.
     Refused { status: Status, figures: Option<(u64, u64)> },
+    /// The id took nothing, because its request had no valid ticket.
+    BadTicket(TicketFault),
     /// The id has a tombstone: it took nothing and never will.
     Tombstoned,
     /// The call failed, but the client guarantees that the request had no effect.
@@ -40,7 +42,10 @@ pub enum OutcomeClaim {
 impl OutcomeClaim {
     /// Whether the answer claims that the id took units or changed the stock at some time.
     pub fn claims_effect(self) -> bool {
-        !matches!(self, Self::Refused { .. } | Self::Tombstoned | Self::NoEffect)
+        !matches!(
+            self,
+            Self::Refused { .. } | Self::BadTicket(_) | Self::Tombstoned | Self::NoEffect
+        )
     }
 
     /// Whether the answer claims that the units are held.
@@ -88,6 +93,9 @@ impl From<&ReserveOutcome> for OutcomeClaim {
             ReserveOutcome::Closed { .. } => Self::refused(Status::Closed),
             ReserveOutcome::UnknownProduct { .. } => Self::refused(Status::UnknownProduct),
             ReserveOutcome::IdConflict { .. } => Self::refused(Status::IdConflict),
+            ReserveOutcome::Banned { .. } => Self::refused(Status::Banned),
+            ReserveOutcome::BadTicket { fault, .. } => Self::BadTicket(fault),
+            ReserveOutcome::Limited { .. } => Self::refused(Status::Limited),
             ReserveOutcome::Tombstone { .. } => Self::Tombstoned,
             _ => Self::refused(UNEXPECTED_STATUS),
         }

@@ -9,8 +9,8 @@ use std::cell::{Ref, RefCell};
 use std::rc::Rc;
 
 use sluice_client::{
-    Client, Error, LedgerPosition, ProductId, ReservationId, Reserve, ReserveOutcome, StockChange,
-    UserId, new_reservation_id,
+    Client, Error, LedgerPosition, ProductId, ReservationId, Reserve, ReserveOutcome, Status,
+    StockChange, Ticket, UserId, new_reservation_id,
 };
 
 use super::outcome_claim::{self, OutcomeClaim};
@@ -54,7 +54,16 @@ impl RecordingClient {
     /// Sends a reservation for the first time. If the caller drops the future, it must send the id
     /// again or resolve it. The audit log allows both.
     pub async fn reserve(&self, index: RequestIndex) -> Option<OutcomeClaim> {
-        let request = self.reserve_request(index);
+        self.reserve_with_ticket(index, None).await
+    }
+
+    /// Does the same as [`RecordingClient::reserve`], and presents the ticket if there is one.
+    pub async fn reserve_with_ticket(
+        &self,
+        index: RequestIndex,
+        ticket: Option<Ticket>,
+    ) -> Option<OutcomeClaim> {
+        let request = self.reserve_request(index, ticket);
         let first_attempt = request.with_new_id(request.reservation_id());
         let result = self.client.reserve_with(first_attempt).await;
         self.record_first(
@@ -65,7 +74,16 @@ impl RecordingClient {
 
     /// Sends a reservation again, under the same id.
     pub async fn retry_reserve(&self, index: RequestIndex) -> Option<OutcomeClaim> {
-        let request = self.reserve_request(index);
+        self.retry_with_ticket(index, None).await
+    }
+
+    /// Sends a reservation again, under the same id, and presents the ticket if there is one.
+    pub async fn retry_with_ticket(
+        &self,
+        index: RequestIndex,
+        ticket: Option<Ticket>,
+    ) -> Option<OutcomeClaim> {
+        let request = self.reserve_request(index, ticket);
         let result = self.client.reserve_with(request.with_id(request.reservation_id())).await;
         self.record_retry(
             index,
@@ -76,7 +94,7 @@ impl RecordingClient {
     /// Sends many reservations for the first time, in one batch.
     pub async fn reserve_many(&self, indexes: &[RequestIndex]) -> Vec<Option<OutcomeClaim>> {
         let first_attempt = |index: &RequestIndex| {
-            let request = self.reserve_request(*index);
+            let request = self.reserve_request(*index, None);
             request.with_new_id(request.reservation_id())
         };
         let requests: Vec<Reserve> = indexes.iter().map(first_attempt).collect();
@@ -192,9 +210,11 @@ impl RecordingClient {
         self.log().request(index).id
     }
 
-    fn reserve_request(&self, index: RequestIndex) -> Reserve {
+    fn reserve_request(&self, index: RequestIndex, ticket: Option<Ticket>) -> Reserve {
         let request = self.log().request(index);
-        Reserve::new(request.product, request.user, request.quantity).with_id(request.id)
+        let reserve =
+            Reserve::new(request.product, request.user, request.quantity).with_id(request.id);
+        ticket.map_or(reserve, |ticket| reserve.with_ticket(ticket))
     }
 
     /// Records the result of the first call under an id. The errors `Aborted` and `Unresolved` mean
@@ -223,13 +243,15 @@ impl RecordingClient {
     }
 
     /// Records the result of a repeated call under an id. If this call fails without an effect, an
-    /// earlier call may still have taken units. So such an error is not recorded.
+    /// earlier call may still have taken units. So such an error is not recorded. The same holds
+    /// for the answer `Limited`.
     fn record_retry(
         &self,
         index: RequestIndex,
         result: &Result<(OutcomeClaim, LedgerPosition), Error>,
     ) -> Option<OutcomeClaim> {
         match result {
+            Ok((OutcomeClaim::Refused { status: Status::Limited, .. }, _)) => None,
             Err(Error::Aborted { .. } | Error::Unresolved { .. }) | Ok(_) => {
                 self.record_first(index, result)
             }

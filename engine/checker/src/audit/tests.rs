@@ -1,7 +1,9 @@
 //! Tests of the audit with a small consistent sale. Each test case changes its requests, answers or
 //! final state so that they contradict each other, and the audit must report the contradiction.
 
-use sluice_client::{LedgerPosition, ProductId, ReservationId, ReservationState, Status, UserId};
+use sluice_client::{
+    LedgerPosition, ProductId, ReservationId, ReservationState, Status, TicketFault, UserId,
+};
 
 use super::{
     AuditLog, FinalProduct, FinalReservation, FinalState, InitialTerms, OutcomeClaim, RequestIndex,
@@ -200,6 +202,13 @@ const FALSE_ANSWER_CASES: &[FalseAnswerCase] = &[
     }),
     ("its answer says no effect, but it took units", |sale| {
         sale.set_final(RequestIndex(7), ReservationState::Held, 13, 0);
+    }),
+    ("its answer says no effect, but it took units", |sale| {
+        sale.log.record_answer(
+            RequestIndex(8),
+            OutcomeClaim::BadTicket(TicketFault::Missing),
+            at(60),
+        );
     }),
     ("one answer says that it took units, another that it took none", |sale| {
         sale.log.record_answer(RequestIndex(0), OutcomeClaim::Tombstoned, at(60));
