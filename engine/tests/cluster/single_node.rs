@@ -134,5 +134,23 @@ fn two_demos_at_the_same_time_sell_exactly_their_stock() {
         );
         assert_eq!(report["sold"], report["units"]);
         assert_eq!(report["units"].to_string(), size[1]);
+        assert_eq!(report["units_of_bots"], 0);
+        check_funnel(&report);
+    }
+}
+
+/// Checks that the numbers of the demo's funnel add up, and that a large crowd has all bots.
+fn check_funnel(report: &Value) {
+    let (funnel, number) = (&report["funnel"], |value: &Value| value.as_u64().unwrap());
+    let sum = |names: &[&str]| names.iter().map(|name| number(&funnel[name])).sum::<u64>();
+    let ends = ["rejected", "limit_reached", "sold_out", "gave_up", "reserved"];
+    assert_eq!(funnel["asked"], sum(&ends), "{funnel:#}");
+    assert!(sum(&["asked"]) > number(&report["buyers"]), "{report:#}");
+    assert_eq!(funnel["reserved"], sum(&["not_paid", "paid"]), "{funnel:#}");
+    assert_eq!(funnel["paid"], report["sold"]);
+    let reasons = funnel["rejected_by_reason"].as_object().unwrap();
+    assert_eq!(funnel["rejected"], reasons.values().map(number).sum::<u64>(), "{funnel:#}");
+    for reason in ["no_ticket", "forged_ticket", "copied_ticket", "banned"] {
+        assert!(number(&report["buyers"]) < 5000 || number(&reasons[reason]) > 0, "{funnel:#}");
     }
 }

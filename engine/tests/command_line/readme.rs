@@ -1,4 +1,5 @@
-//! Runs the commands of the README's first sale against a real server.
+//! Runs the commands of the README's first sale against a real server, and compares its sample of
+//! the demo's funnel with a real one.
 //!
 //! The test expects that each command in the README is a line that starts with `sluice`, and that
 //! comments start with `#`. Deliberately not here: all other outputs of the commands; see
@@ -63,4 +64,27 @@ fn the_first_sale_in_the_readme_works() {
             }
         }
     }
+}
+
+#[test]
+fn the_demo_prints_the_funnel_that_the_readme_shows() {
+    let output = Command::new(env!("CARGO_BIN_EXE_sluice"))
+        .args(["demo", "--nodes", "1", "--stock", "5", "--buyers", "200"])
+        .output()
+        .expect("the binary has been built");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    let sample = funnel_names(README);
+    assert_eq!(sample.last(), Some(&"      paid"));
+    assert_eq!(funnel_names(&text), sample);
+}
+
+/// The lines of a funnel without their numbers. The demo prints the line "other bad ticket" only
+/// in some runs, so it is left out.
+fn funnel_names(text: &str) -> Vec<&str> {
+    let lines = text.lines().skip_while(|line| !line.starts_with("  asked"));
+    let lines = lines.take_while(|line| line.ends_with(|last: char| last.is_ascii_digit()));
+    let names = lines.map(|line| line.trim_end_matches(|c: char| !c.is_alphabetic()));
+    names.filter(|name| !name.contains("other bad ticket")).collect()
 }

@@ -10,16 +10,15 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use sluice_checker::audit::{OutcomeClaim, RecordingClient, RequestIndex};
-use sluice_client::{Error, Product, ProductId, UserId};
+use sluice_client::{Error, Product, Ticket, UserId};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{sleep, timeout};
 
+use super::funnel::DemoFunnel;
 use super::measurements::DemoMeasurements;
+use super::sale::{DemoSale, PRODUCT};
 use super::workload::{BuyerAttempt, BuyerDecision, DemoWorkload, SendPattern};
-
-/// The product on sale.
-pub(super) const PRODUCT: ProductId = ProductId(1);
 
 /// Maximum number of buyers that wait for an answer at the same time.
 const BUYERS_IN_FLIGHT: u64 = 1024;
@@ -35,16 +34,24 @@ const QUEUE_POLL: Duration = Duration::from_millis(20);
 /// The shop's own reason code for "changed my mind".
 const CANCEL_REASON: u32 = 1;
 
+/// The clients through which the buyers call.
+#[derive(Debug)]
+pub(super) struct DemoClients {
+    /// The client of the buyers that wait for their answers.
+    pub(super) waiting: RecordingClient,
+    /// The client of the buyers that do not wait: their calls are dropped before the answer.
+    pub(super) abandoning: RecordingClient,
+}
+
 /// Runs the buyers and measures their calls. One thread uses it. Call [`DemoBuyers::run_attempts`],
 /// then [`DemoBuyers::sell_remaining`], then [`DemoBuyers::wait_for_decisions`].
 #[derive(Debug)]
 pub(super) struct DemoBuyers {
     pub(super) workload: DemoWorkload,
     pub(super) measurements: DemoMeasurements,
-    /// The client of the buyers that wait for their answers.
-    waiting_client: RecordingClient,
-    /// The client of the buyers that do not wait: their calls are dropped before the answer.
-    abandoning_client: RecordingClient,
+    pub(super) funnel: Rc<RefCell<DemoFunnel>>,
+    sale: DemoSale,
+    clients: DemoClients,
     next_attempt: Cell<u64>,
     next_queued_buyer: Cell<u64>,
     /// The tasks of buyers that hold units and have not yet paid or cancelled.
@@ -55,16 +62,13 @@ pub(super) struct DemoBuyers {
 }
 
 impl DemoBuyers {
-    pub(super) fn new(
-        workload: DemoWorkload,
-        waiting_client: RecordingClient,
-        abandoning_client: RecordingClient,
-    ) -> Self {
+    pub(super) fn new(workload: DemoWorkload, sale: DemoSale, clients: DemoClients) -> Self {
         Self {
             workload,
             measurements: DemoMeasurements::new(),
-            waiting_client,
-            abandoning_client,
+            funnel: Rc::default(),
+            sale,
+            clients,
             next_attempt: Cell::new(0),
             next_queued_buyer: Cell::new(0),
             pending_decisions: RefCell::default(),
@@ -101,7 +105,7 @@ impl DemoBuyers {
     /// Lets buyers from the waiting queue buy the remaining units, including returned ones. Returns
     /// when all units are sold.
     pub(super) async fn sell_remaining(self: &Rc<Self>) -> Result<(), Error> {
-        while let Some(product) = self.waiting_client.client().product(PRODUCT).await? {
+        while let Some(product) = self.clients.waiting.client().product(PRODUCT).await? {
             if product.sold >= self.workload.units {
                 break;
             }
@@ -110,7 +114,7 @@ impl DemoBuyers {
                 continue;
             }
             let purchases = (0..product.free.min(QUEUED_BUYERS_IN_FLIGHT)).map(|_| {
-                let (buyers, client) = (Rc::clone(self), self.waiting_client.clone());
+                let (buyers, client) = (Rc::clone(self), self.clients.waiting.clone());
                 spawn_local(async move { buyers.buy_and_pay(&client).await })
             });
             for purchase in purchases.collect::<Vec<_>>() {
@@ -132,26 +136,21 @@ impl DemoBuyers {
     /// without an effect. Then the caller should try again.
     pub(super) async fn buy_and_pay(&self, client: &RecordingClient) -> bool {
         let number = self.next_queued_buyer.replace(self.next_queued_buyer.get() + 1);
-        let request = client.new_reservation(PRODUCT, UserId(self.workload.queued_user(number)), 1);
-        let sent_at = Instant::now();
-        let answer = client.reserve(request).await;
-        self.measurements.record_answer(sent_at, answer);
-        let claim = match answer {
-            Some(claim) => claim,
-            None => resolve_until_known(client, request).await,
-        };
+        let user = self.workload.queued_user(number);
+        self.funnel.borrow_mut().asked += 1;
+        let request = client.new_reservation(PRODUCT, UserId(user), 1);
+        let claim = self.reserve_and_wait(client, request, self.sale.ticket(user, None)).await;
+        self.funnel.borrow_mut().record_end(claim, false);
         if claim.is_held() {
-            spawn_decision(
-                &self.pending_decisions,
-                confirm_until_answered(client.clone(), request),
-            );
+            let payment = pay(client.clone(), request, Rc::clone(&self.funnel));
+            spawn_decision(&self.pending_decisions, payment);
         }
         claim != OutcomeClaim::NoEffect
     }
 
     /// Reads the product, if the server answers within `deadline`.
     pub(super) async fn fetch_product(&self, deadline: Duration) -> Option<Product> {
-        self.waiting_client.client().with_deadline(deadline).product(PRODUCT).await.ok().flatten()
+        self.clients.waiting.client().with_deadline(deadline).product(PRODUCT).await.ok().flatten()
     }
 
     fn take_next_attempt(&self) -> Option<BuyerAttempt> {
@@ -175,54 +174,75 @@ impl DemoBuyers {
     /// Makes one attempt and returns after its answer. If units are held, a separate task pays or
     /// cancels later.
     async fn run_attempt(self: &Rc<Self>, attempt: BuyerAttempt) {
+        self.funnel.borrow_mut().asked += 1;
+        let ticket = self.sale.ticket(attempt.user, attempt.bot);
         // If a call had no effect, the buyer tries again. It uses a new id, because the audit
         // checks that the old id never takes units.
         let (request, claim) = loop {
-            let request = self.waiting_client.new_reservation(PRODUCT, UserId(attempt.user), 1);
-            let claim = self.send_reservation(request, attempt.send_pattern).await;
+            let request = self.clients.waiting.new_reservation(PRODUCT, UserId(attempt.user), 1);
+            let claim = self.send_reservation(request, ticket, attempt.send_pattern).await;
             if claim != OutcomeClaim::NoEffect {
                 break (request, claim);
             }
         };
+        self.funnel.borrow_mut().record_end(claim, attempt.bot.is_some());
         if attempt.send_pattern == SendPattern::SendTwice && claim.is_held() {
             // The audit compares the two answers.
-            self.waiting_client.retry_reserve(request).await;
+            self.clients.waiting.retry_with_ticket(request, ticket).await;
         }
         if claim.is_held() {
-            let (client, hold) = (self.waiting_client.clone(), self.workload.hold);
+            let (client, hold) = (self.clients.waiting.clone(), self.workload.hold);
             spawn_decision(
                 &self.pending_decisions,
-                carry_out_decision(client, request, attempt.decision, hold),
+                carry_out_decision(
+                    client,
+                    request,
+                    attempt.decision,
+                    hold,
+                    Rc::clone(&self.funnel),
+                ),
             );
         }
     }
 
-    async fn send_reservation(&self, request: RequestIndex, pattern: SendPattern) -> OutcomeClaim {
-        let sent_at = Instant::now();
-        let answer = match pattern {
-            SendPattern::WaitForAnswer | SendPattern::SendTwice => {
-                self.waiting_client.reserve(request).await
-            }
-            SendPattern::AbandonThenResolve(wait) => {
-                match timeout(wait, self.abandoning_client.reserve(request)).await {
-                    Ok(answer) => answer,
-                    Err(_) => return resolve_until_known(&self.waiting_client, request).await,
-                }
-            }
-            SendPattern::AbandonThenRetry(wait) => {
-                match timeout(wait, self.abandoning_client.reserve(request)).await {
-                    Ok(answer) => answer,
-                    Err(_) => match self.waiting_client.retry_reserve(request).await {
-                        Some(claim) => return claim,
-                        None => return resolve_until_known(&self.waiting_client, request).await,
-                    },
-                }
-            }
+    async fn send_reservation(
+        &self,
+        request: RequestIndex,
+        ticket: Option<Ticket>,
+        pattern: SendPattern,
+    ) -> OutcomeClaim {
+        let DemoClients { waiting, abandoning } = &self.clients;
+        let (SendPattern::AbandonThenResolve(wait) | SendPattern::AbandonThenRetry(wait)) = pattern
+        else {
+            return self.reserve_and_wait(waiting, request, ticket).await;
         };
+        let sent_at = Instant::now();
+        let answer = match timeout(wait, abandoning.reserve_with_ticket(request, ticket)).await {
+            Ok(answer) => {
+                self.measurements.record_answer(sent_at, answer);
+                answer
+            }
+            Err(_) if pattern == SendPattern::AbandonThenResolve(wait) => None,
+            Err(_) => waiting.retry_with_ticket(request, ticket).await,
+        };
+        match answer {
+            Some(claim) => claim,
+            None => resolve_until_known(waiting, request).await,
+        }
+    }
+
+    async fn reserve_and_wait(
+        &self,
+        client: &RecordingClient,
+        request: RequestIndex,
+        ticket: Option<Ticket>,
+    ) -> OutcomeClaim {
+        let sent_at = Instant::now();
+        let answer = client.reserve_with_ticket(request, ticket).await;
         self.measurements.record_answer(sent_at, answer);
         match answer {
             Some(claim) => claim,
-            None => resolve_until_known(&self.waiting_client, request).await,
+            None => resolve_until_known(client, request).await,
         }
     }
 }
@@ -241,11 +261,12 @@ async fn carry_out_decision(
     request: RequestIndex,
     decision: BuyerDecision,
     hold: Duration,
+    funnel: Rc<RefCell<DemoFunnel>>,
 ) {
     match decision {
         BuyerDecision::Pay(after) => {
             sleep(after).await;
-            confirm_until_answered(client, request).await;
+            pay(client, request, funnel).await;
         }
         BuyerDecision::Cancel(after) => {
             sleep(after).await;
@@ -253,14 +274,20 @@ async fn carry_out_decision(
         }
         BuyerDecision::PayLate(after) => {
             sleep(hold + after).await;
-            confirm_until_answered(client, request).await;
+            pay(client, request, funnel).await;
         }
         BuyerDecision::LetExpire => {}
     }
 }
 
-async fn confirm_until_answered(client: RecordingClient, request: RequestIndex) {
-    while client.confirm(request).await.is_none() {}
+/// Sends a confirm until it is answered.
+async fn pay(client: RecordingClient, request: RequestIndex, funnel: Rc<RefCell<DemoFunnel>>) {
+    loop {
+        if let Some(claim) = client.confirm(request).await {
+            funnel.borrow_mut().paid += u64::from(matches!(claim, OutcomeClaim::Confirmed { .. }));
+            return;
+        }
+    }
 }
 
 fn spawn_decision(

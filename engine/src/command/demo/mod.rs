@@ -2,24 +2,28 @@
 //! the audit checks every answer.
 //!
 //! 1. The demo starts a cluster of real servers, each in its own process.
-//! 2. Buyers reserve units. Some pay, others cancel, let the hold expire, pay too late, send a
-//!    request twice, or stop waiting for the answer.
+//! 2. People with tickets reserve units. Some pay, others cancel, let the hold expire, pay too
+//!    late, send a request twice, or stop waiting for the answer. Bots try it without a ticket,
+//!    with a forged or a copied one, or although they are banned.
 //! 3. The leader is killed with SIGKILL. Another node becomes the leader and continues the sale.
 //!    The killed node is restarted with its existing data. If there is only one node, it is
 //!    restarted at once.
-//! 4. The audit looks for answers that the final state contradicts.
+//! 4. The audit looks for answers that the final state contradicts, and for units of bots.
 //!
-//! - `cluster`: the servers; `workload`: the buyers and their behaviour, derived from the seed;
-//!   `buyers`: runs them
-//! - `measurements`: rates and latencies; `display`: the progress; `report`: the result
+//! - `cluster`: the servers; `sale`: the product, the rules and the tickets
+//! - `workload`: the people and the bots, derived from the seed; `buyers`: runs them
+//! - `measurements`: rates and latencies; `funnel`: how the attempts ended
+//! - `display`: the progress; `report`: the result
 //!
 //! Deliberately not here: the checks of the answers ([`sluice_checker::audit`]).
 
 mod buyers;
 mod cluster;
 mod display;
+mod funnel;
 mod measurements;
 mod report;
+mod sale;
 mod workload;
 
 use std::cell::RefCell;
@@ -28,8 +32,8 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use sluice_checker::audit::{AuditLog, InitialTerms, RecordingClient, read_final_state};
-use sluice_client::{Client, Error, ProductTerms, PutProductOutcome};
+use sluice_checker::audit::{AuditLog, FinalState, RecordingClient, read_final_state};
+use sluice_client::{Client, Error};
 use sluice_testkit::server_process::LaunchError;
 use tempfile::TempDir;
 use thiserror::Error as ThisError;
@@ -37,11 +41,12 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{sleep, timeout};
 
-use self::buyers::{DemoBuyers, PRODUCT};
+use self::buyers::{DemoBuyers, DemoClients};
 use self::cluster::DemoCluster;
 use self::display::DemoDisplay;
 use self::report::{DemoReport, LeaderFailover};
-use self::workload::DemoWorkload;
+use self::sale::{DemoSale, PRODUCT};
+use self::workload::{DemoWorkload, is_bot};
 use super::arguments::{parse_count, parse_number};
 use super::exit::Exit;
 use super::printer::{self, CommandError};
@@ -85,7 +90,7 @@ pub struct DemoArgs {
     /// Number of units to sell
     #[arg(long, value_name = "UNITS", default_value = "10000", value_parser = parse_demo_stock)]
     stock: u64,
-    /// Number of attempts to buy
+    /// Number of attempts to buy. Four of ten come from bots
     #[arg(long, value_name = "N", default_value = "1000000", value_parser = parse_buyers)]
     buyers: u64,
     /// Number that determines the behaviour of the buyers. The same seed gives the same buyers
@@ -113,8 +118,8 @@ enum DemoError {
     Launch(#[from] LaunchError),
     #[error("the server did not answer: {0}")]
     Client(#[from] Error),
-    #[error("the product could not be created: {0:?}")]
-    PutProduct(PutProductOutcome),
+    #[error("the sale could not be prepared: {0}")]
+    Preparation(String),
     #[error("the sale did not end within {} s", .0.as_secs())]
     TimedOut(Duration),
     #[error("interrupted")]
@@ -185,14 +190,13 @@ async fn run_sale(args: &DemoArgs, dir: &TempDir) -> Result<DemoReport, DemoErro
     let audit_log = Rc::new(RefCell::new(AuditLog::with_capacity(
         (args.buyers * ANSWERS_PER_ATTEMPT_PERCENT / 100) as usize,
     )));
-    let waiting_client =
-        RecordingClient::new(connect(&url, CONNECTIONS).await?, Rc::clone(&audit_log));
-    let abandoning_client = RecordingClient::new(connect(&url, 1).await?, Rc::clone(&audit_log));
-    create_product(args, waiting_client.client(), &audit_log).await?;
+    let clients = connect_clients(&url, &audit_log).await?;
+    let sale = DemoSale::open(clients.waiting.client(), args.stock, HOLD).await?;
+    audit_log.borrow_mut().add_product(PRODUCT, sale.terms);
 
     let workload =
         DemoWorkload { seed: args.seed, units: args.stock, attempts: args.buyers, hold: HOLD };
-    let buyers = Rc::new(DemoBuyers::new(workload, waiting_client, abandoning_client));
+    let buyers = Rc::new(DemoBuyers::new(workload, sale, clients));
     let display = Rc::new(RefCell::new(display));
     let display_task = spawn_local(update_display(Rc::clone(&buyers), Rc::clone(&display)));
     let phase = |name: &str| display.borrow_mut().phase(name);
@@ -225,12 +229,15 @@ async fn run_sale(args: &DemoArgs, dir: &TempDir) -> Result<DemoReport, DemoErro
     let caught_up_replicas = cluster.count_caught_up().await?;
     display_task.abort();
     display.borrow_mut().close();
+    let funnel = *buyers.funnel.borrow();
     Ok(DemoReport {
         units: args.stock,
         buyers: args.buyers,
         seed: args.seed,
         counts: buyers.measurements.counts(),
+        funnel,
         findings,
+        units_of_bots: units_of_bots(&final_state),
         granted_per_s: buyers.measurements.granted_per_s(),
         refused_per_s: buyers.measurements.refused_per_s(),
         latencies: buyers.measurements.latencies(),
@@ -279,24 +286,22 @@ async fn connect(url: &str, connections: usize) -> Result<Client, Error> {
     builder.deadline(BUYER_TIMEOUT).resolve_budget(BUYER_TIMEOUT).connect(url).await
 }
 
-async fn create_product(
-    args: &DemoArgs,
-    client: &Client,
+async fn connect_clients(
+    url: &str,
     audit_log: &Rc<RefCell<AuditLog>>,
-) -> Result<(), DemoError> {
-    let hold_ms = HOLD.as_millis() as u32;
-    let terms =
-        ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false };
-    let put = client.put_product(PRODUCT, args.stock, terms).await?;
-    if !put.is_done() {
-        return Err(DemoError::PutProduct(put));
-    }
-    // A sealed product gets no further units. So "sold out" is final at the end of the sale.
-    let _sealed = client.seal(PRODUCT).await?;
-    let initial_terms =
-        InitialTerms { stock: args.stock, per_user_limit: terms.per_user_limit, hold_ms };
-    audit_log.borrow_mut().add_product(PRODUCT, initial_terms);
-    Ok(())
+) -> Result<DemoClients, Error> {
+    let recording = |client| RecordingClient::new(client, Rc::clone(audit_log));
+    Ok(DemoClients {
+        waiting: recording(connect(url, CONNECTIONS).await?),
+        abandoning: recording(connect(url, 1).await?),
+    })
+}
+
+/// The units that bots have held at any time, according to the engine's own records.
+fn units_of_bots(final_state: &FinalState) -> u64 {
+    let of_bots = final_state.reservations.iter().flatten().filter(|record| is_bot(record.user.0));
+    let with_units = of_bots.filter(|record| !record.state.took_nothing());
+    with_units.map(|record| u64::from(record.quantity)).sum()
 }
 
 /// Connects again and again until a live server has answered one buyer.

@@ -9,6 +9,7 @@ use serde_json::{Value as Json, json};
 use sluice_checker::audit::Findings;
 
 use super::cluster::CaughtUpReplicas;
+use super::funnel::DemoFunnel;
 use super::measurements::{AttemptCounts, LatencyHistogram};
 use crate::command::command_output::grouped;
 use crate::command::layout::wrap_after;
@@ -22,7 +23,10 @@ pub(super) struct DemoReport {
     pub(super) buyers: u64,
     pub(super) seed: u64,
     pub(super) counts: AttemptCounts,
+    pub(super) funnel: DemoFunnel,
     pub(super) findings: Findings,
+    /// The units that bots have held at any time. Must be 0.
+    pub(super) units_of_bots: u64,
     pub(super) granted_per_s: f64,
     pub(super) refused_per_s: f64,
     /// The latencies of granted reservations, of refusals, and of calls during the outage.
@@ -87,6 +91,13 @@ impl DemoReport {
             },
             must_be_zero("oversold", findings.oversold(), "at any moment".to_owned()),
             must_be_zero("undersold", self.undersold(), "although buyers were waiting".to_owned()),
+            must_be_zero("units for bots", self.units_of_bots, "at any moment".to_owned()),
+            must_be_zero(
+                "people rejected",
+                self.funnel.people_rejected,
+                "for their ticket, or as banned".to_owned(),
+            ),
+            self.funnel_line(),
             must_be_zero(
                 "answers contradicted",
                 findings.contradiction_count as u64,
@@ -106,6 +117,16 @@ impl DemoReport {
         ];
         lines.extend(self.replicas_line());
         lines
+    }
+
+    fn funnel_line(&self) -> AuditLine {
+        let DemoFunnel { asked, paid, .. } = self.funnel;
+        let is_ok = self.funnel.ended() == asked && paid == self.sold();
+        let remark = match is_ok {
+            true => "each in one line; paid = sold".to_owned(),
+            false => format!("of {}; {} paid", grouped(asked), grouped(paid)),
+        };
+        AuditLine { name: "attempts in funnel", value: grouped(self.funnel.ended()), remark, is_ok }
     }
 
     fn failover_line(&self) -> AuditLine {
@@ -154,6 +175,9 @@ impl DemoReport {
             "sold": self.sold(),
             "oversold": self.findings.oversold(),
             "undersold": self.undersold(),
+            "units_of_bots": self.units_of_bots,
+            "people_rejected": self.funnel.people_rejected,
+            "funnel": self.funnel.json(),
             "contradicted": self.findings.contradiction_count,
             "answers": self.findings.answers,
             "refusals_checked": self.findings.refusals,
@@ -191,6 +215,8 @@ impl DemoReport {
         let mut put =
             |line: String| writeln!(page, "{line}").expect("writing to a string does not fail");
         put(format!("\n  {units} units, {buyers} attempts, seed {}, {seconds:.1} s", self.seed));
+        put(format!("  {}", "─".repeat(RULE_WIDTH)));
+        self.funnel.lines().into_iter().for_each(&mut put);
         put(format!("  {}", "─".repeat(RULE_WIDTH)));
         for AuditLine { name, value, remark, is_ok } in self.audit() {
             let mark = if is_ok { "✓" } else { "✗" };

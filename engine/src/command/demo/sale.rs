@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use sluice_checker::audit::InitialTerms;
 use sluice_client::{
-    BanTerms, Client, ProductId, ProductTerms, RateLimit, SaleChange, Ticket, TicketIssuer, UserId,
-    new_key_secret,
+    BanTerms, Client, ProductId, ProductTerms, RateLimit, SaleChange, SaleOutcome, Ticket,
+    TicketIssuer, UserId, new_key_secret,
 };
 
 use super::DemoError;
@@ -70,9 +70,10 @@ impl DemoSale {
         for ban in client.add_bans(&bans).await {
             ban.map(|ban| require(ban.is_done(), &ban))??;
         }
-        let opened = client.open_sale(SALE).await?;
-        require(opened.is_done(), &opened)?;
-        let opened_ms = opened.at().time_ms;
+        let opened_ms = match client.open_sale(SALE).await? {
+            SaleOutcome::Done { at, .. } => at.time_ms,
+            refusal => return Err(DemoError::Preparation(format!("{refusal:?}"))),
+        };
         Ok(Self {
             terms: InitialTerms { stock, per_user_limit, hold_ms },
             issuer: TicketIssuer::new(SALE, KEY_ID, &secret)?,

@@ -1,10 +1,30 @@
-//! The workload of the demo: the buyers and their behaviour, as a pure function of the seed.
+//! The workload of the demo: the people, the bots and their behaviour, as a pure function of the seed.
 //!
 //! The outcome of the sale still depends on timing, as in a real sale.
 //!
 //! Deliberately not here: clocks, and random numbers from the operating system.
 
+use std::ops::Range;
 use std::time::Duration;
+
+/// The user ids of bots start here, and those of people are smaller. The engine does not know this.
+const FIRST_BOT_USER: u64 = 1 << 40;
+
+/// The bots that the shop has banned before the sale.
+pub(super) const BANNED_USERS: Range<u64> = FIRST_BOT_USER..FIRST_BOT_USER + 1000;
+
+/// Attempts by each kind of bot, per thousand attempts. The other shares in this file refer only to
+/// the attempts of people.
+const BOTS_PER_MILLE: [(BotKind, u64); 4] = [
+    (BotKind::NoTicket, 160),
+    (BotKind::ForgedTicket, 110),
+    (BotKind::CopiedTicket, 80),
+    (BotKind::Banned, 50),
+];
+
+/// Repeated attempts come from at least this many users. After the kill, the client waits for the
+/// rate limit to learn the outcome of each call, so many calls of one user would delay the demo.
+const REPEATING_USERS_MIN: u64 = 500;
 
 /// Attempts by users who have tried before, per thousand attempts.
 const REPEATED_PER_MILLE: u64 = 120;
@@ -20,6 +40,24 @@ const PAY_LATE_PER_MILLE: u64 = 40;
 
 /// Maximum time that an impatient buyer waits before it abandons the request, in microseconds.
 const IMPATIENCE_US_MAX: u64 = 8_000;
+
+/// How a bot tries to get a unit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum BotKind {
+    /// Has no ticket.
+    NoTicket,
+    /// Signs a ticket with a guessed secret.
+    ForgedTicket,
+    /// Presents the ticket of a person.
+    CopiedTicket,
+    /// Has a valid ticket, and is banned.
+    Banned,
+}
+
+/// Whether the user is a bot.
+pub(super) fn is_bot(user: u64) -> bool {
+    user >= FIRST_BOT_USER
+}
 
 /// How one attempt is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +89,8 @@ pub(super) enum BuyerDecision {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BuyerAttempt {
     pub(super) user: u64,
+    /// `None` for a person.
+    pub(super) bot: Option<BotKind>,
     pub(super) send_pattern: SendPattern,
     pub(super) decision: BuyerDecision,
 }
@@ -69,15 +109,25 @@ impl DemoWorkload {
     /// The user and the behaviour of the attempt with this number.
     pub(super) fn attempt(&self, number: u64) -> BuyerAttempt {
         let mut rng = AttemptRng::new(self.seed, number);
+        if let Some(bot) = bot_kind(&mut rng) {
+            let user = match bot {
+                BotKind::Banned => BANNED_USERS.start + rng.below(BANNED_USERS.count() as u64),
+                _ => BANNED_USERS.end + number,
+            };
+            let (send_pattern, decision) =
+                (SendPattern::WaitForAnswer, BuyerDecision::Pay(Duration::ZERO));
+            return BuyerAttempt { user, bot: Some(bot), send_pattern, decision };
+        }
         let user = if rng.per_mille() < REPEATED_PER_MILLE && number > 0 {
             // Repeated attempts come from the first users. These users probably have units, so the
-            // attempts test the limit per user.
-            first_time_user(rng.below(number.min(2 * self.units)))
+            // attempts test the limit per user and the rate limit.
+            first_time_user(rng.below(number.min(REPEATING_USERS_MIN.max(2 * self.units))))
         } else {
             first_time_user(number)
         };
         BuyerAttempt {
             user,
+            bot: None,
             send_pattern: send_pattern(&mut rng),
             decision: self.decision(&mut rng),
         }
@@ -103,6 +153,17 @@ impl DemoWorkload {
             _ => BuyerDecision::Pay(soon),
         }
     }
+}
+
+fn bot_kind(rng: &mut AttemptRng) -> Option<BotKind> {
+    let mut draw = rng.per_mille();
+    for (kind, per_mille) in BOTS_PER_MILLE {
+        if draw < per_mille {
+            return Some(kind);
+        }
+        draw -= per_mille;
+    }
+    None
 }
 
 fn send_pattern(rng: &mut AttemptRng) -> SendPattern {
@@ -173,11 +234,11 @@ mod tests {
 
     #[test]
     fn buyer_kinds_have_the_configured_frequencies() {
-        let attempts: Vec<BuyerAttempt> =
-            (0..WORKLOAD.attempts).map(|number| WORKLOAD.attempt(number)).collect();
+        let all = (0..WORKLOAD.attempts).map(|number| (number, WORKLOAD.attempt(number)));
+        let attempts: Vec<_> = all.filter(|(_, attempt)| attempt.bot.is_none()).collect();
+        let people = attempts.len() as u64;
         let share = |condition: fn(&BuyerAttempt) -> bool| {
-            attempts.iter().filter(|attempt| condition(attempt)).count() as u64 * 1000
-                / WORKLOAD.attempts
+            attempts.iter().filter(|(_, attempt)| condition(attempt)).count() as u64 * 1000 / people
         };
         let assert_near = |share: u64, expected: u64| {
             assert!(share.abs_diff(expected) <= 10, "{share} instead of {expected}");
@@ -206,17 +267,28 @@ mod tests {
             share(|attempt| matches!(attempt.send_pattern, SendPattern::AbandonThenRetry(_))),
             IMPATIENT_PER_MILLE / 2,
         );
-        let repeated = attempts
-            .iter()
-            .enumerate()
-            .filter(|(number, attempt)| attempt.user != *number as u64 + 1)
-            .count();
-        assert_near(repeated as u64 * 1000 / WORKLOAD.attempts, REPEATED_PER_MILLE);
+        let repeated =
+            attempts.iter().filter(|(number, attempt)| attempt.user != number + 1).count();
+        assert_near(repeated as u64 * 1000 / people, REPEATED_PER_MILLE);
+    }
+
+    #[test]
+    fn bots_have_the_configured_frequencies_and_their_own_users() {
+        let attempts = || (0..WORKLOAD.attempts).map(|number| WORKLOAD.attempt(number));
+        for (kind, per_mille) in BOTS_PER_MILLE {
+            let count = attempts().filter(|attempt| attempt.bot == Some(kind)).count() as u64;
+            assert!((count * 1000 / WORKLOAD.attempts).abs_diff(per_mille) <= 10, "{kind:?}");
+        }
+        for BuyerAttempt { user, bot, .. } in attempts() {
+            assert_eq!(is_bot(user), bot.is_some());
+            assert_eq!(BANNED_USERS.contains(&user), bot == Some(BotKind::Banned));
+        }
     }
 
     #[test]
     fn queued_buyers_are_new_users() {
-        let last = (0..WORKLOAD.attempts).map(|number| WORKLOAD.attempt(number).user).max();
+        let users = (0..WORKLOAD.attempts).map(|number| WORKLOAD.attempt(number).user);
+        let last = users.filter(|user| !is_bot(*user)).max();
         assert!(Some(WORKLOAD.queued_user(0)) > last);
     }
 }
