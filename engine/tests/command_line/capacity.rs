@@ -2,7 +2,7 @@
 //! and retire products.
 
 use rustix::process::Signal;
-use sluice_client::{Client, Reserve};
+use sluice_client::{BanTerms, Client, Reserve, UserId};
 use sluice_server::http_client;
 use sluice_testkit::{TIMEOUT, until};
 
@@ -38,6 +38,23 @@ async fn a_full_ledger_warns_and_sells_again_after_its_limit_was_raised() {
     until("the end of the warning", async || !page("/readyz").contains("warning")).await;
     assert_eq!(server.stop(Signal::TERM), 0);
     assert_eq!(start().run_command("limits").1["records_max"], 5000);
+}
+
+#[tokio::test]
+async fn bans_appear_in_the_metrics_and_start_the_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let flags = [FREE_PORTS, &["--records-max", "1000"]].concat();
+    let server = ServingProcess::wait_until_ready(spawn_server(dir.path(), &flags));
+    let client = Client::builder().deadline(TIMEOUT / 2).connect(&server.url).await.unwrap();
+    let page = |path| http_client::get(&server.ops["http://".len()..], path, TIMEOUT).unwrap().1;
+    let bans: Vec<_> = (1..=800).map(|user| (UserId(user), BanTerms::default())).collect();
+    assert!(client.add_bans(&bans).await.into_iter().all(|ban| ban.unwrap().is_done()));
+    assert_eq!(server.outcome("product put 1 --stock 1").0, 0);
+    assert!(!client.reserve_with(Reserve::new(1, 800, 1)).await.unwrap().is_reserved());
+    until("the warning", async || page("/readyz").contains("80 % of its bans")).await;
+    for line in ["sluice_ledger_bans 800\n", "sluice_rejections_total{reason=\"banned\"} 1\n"] {
+        until(line, async || page("/metrics").contains(line)).await;
+    }
 }
 
 #[tokio::test]
