@@ -1,4 +1,4 @@
-//! The workload of the demo: the people, the bots and their behaviour, as a pure function of the seed.
+//! The workload of the demo: the people and the bots, as a pure function of the seed.
 //!
 //! The outcome of the sale still depends on timing, as in a real sale.
 //!
