@@ -5,10 +5,10 @@
 
 use std::ops::RangeInclusive;
 
-use sluice_client::{ProductId, ReservationId, UserId};
+use sluice_client::{ProductId, ReservationId, SaleName, Ticket, UserId};
 use sluice_protocol::IdError;
 use sluice_protocol::group::GroupName;
-use sluice_protocol::limits::{GROUP_NAME_MAX, QUANTITY_MAX, STOCK_MAX};
+use sluice_protocol::limits::{GROUP_NAME_MAX, QUANTITY_MAX, SALE_NAME_MAX, STOCK_MAX};
 use sluice_server::config::address::split_host_and_port;
 
 /// Parses a whole number without a sign. If the text is not a number, the error is `rule`. If the
@@ -27,7 +27,11 @@ pub(super) fn parse_number(
 }
 
 /// Same as [`parse_number`], for numbers of 32 bits.
-fn parse_small(text: &str, range: RangeInclusive<u32>, rule: &str) -> Result<u32, String> {
+pub(super) fn parse_small(
+    text: &str,
+    range: RangeInclusive<u32>,
+    rule: &str,
+) -> Result<u32, String> {
     let range = u64::from(*range.start())..=u64::from(*range.end());
     parse_number(text, range, rule).map(|number| number as u32)
 }
@@ -102,6 +106,25 @@ pub(super) fn parse_group(text: &str) -> Result<String, String> {
             example order-system"
         )
     })
+}
+
+pub(super) fn parse_sale(text: &str) -> Result<String, String> {
+    SaleName::new(text).map(|_| text.to_owned()).ok_or_else(|| {
+        format!(
+            "the name of a sale has 1 to {SALE_NAME_MAX} characters of a-z, 0-9, '-', '_' and '.', \
+            for example black-friday"
+        )
+    })
+}
+
+/// Parses the number of a tier. No tier has the number 0.
+pub(super) fn parse_tier(text: &str) -> Result<u8, String> {
+    let rule = "a tier is a number that your shop defines, for example 1";
+    parse_number(text, 1..=u8::MAX.into(), rule).map(|tier| tier as u8)
+}
+
+pub(super) fn parse_ticket(text: &str) -> Result<Ticket, String> {
+    text.parse().map_err(|error| format!("{error}; `sluice sale ticket` prints one"))
 }
 
 /// Parses the address of an ops port: `host:port`, or `http://host:port/` as `sluice serve` prints

@@ -52,6 +52,8 @@ pub(super) enum FieldValue {
     Named(Box<Self>, String),
     /// A value that only the JSON format contains.
     JsonOnly(Box<Self>),
+    /// A list or an object, which only the JSON format contains.
+    Structure(Json),
 }
 
 impl FieldValue {
@@ -72,7 +74,7 @@ impl FieldValue {
     }
 
     fn is_in_text(&self) -> bool {
-        !matches!(self, Self::JsonOnly(_))
+        !matches!(self, Self::JsonOnly(_) | Self::Structure(_))
     }
 
     /// Whether the value is aligned to the right in a table.
@@ -126,6 +128,13 @@ impl CommandOutput {
     #[must_use]
     pub(super) fn field(mut self, name: &'static str, value: FieldValue) -> Self {
         self.fields.push((name, value));
+        self
+    }
+
+    /// Adds several fields.
+    #[must_use]
+    pub(super) fn fields(mut self, fields: OutputFields) -> Self {
+        self.fields.extend(fields);
         self
     }
 
@@ -262,6 +271,11 @@ pub(super) fn invalid_output(refused: &InvalidField) -> CommandOutput {
             "The id is a UUID of version 7 from the future. Check the clocks."
         }
         RefusedField::PerUserLimit => "The earlier buyers are forgotten. Use a new product.",
+        RefusedField::ClosesMs => "The closing time must be after the opening time.",
+        RefusedField::RateBurst => "An empty bucket must fill within one day. Use a lower burst.",
+        RefusedField::SaleKeys => "Remove an old key with `sluice sale key remove`.",
+        RefusedField::Sales => "Remove a finished sale with `sluice sale remove`.",
+        RefusedField::BanUntilMs => "The end of the ban has passed.",
         RefusedField::RecordsMax | RefusedField::RetentionMs => "A limit can only be raised.",
         _ => return output,
     };
@@ -306,6 +320,7 @@ fn insert(object: &mut Map<String, Json>, name: &str, value: &FieldValue) {
         }
         FieldValue::Text(text) => (name.to_owned(), json!(text)),
         FieldValue::Command(command) => (name.to_owned(), json!(command.to_string())),
+        FieldValue::Structure(structure) => (name.to_owned(), structure.clone()),
         FieldValue::Missing => (name.to_owned(), Json::Null),
         FieldValue::Number(number) | FieldValue::Units(number) | FieldValue::Limit(number) => {
             (name.to_owned(), json!(number))
@@ -329,6 +344,7 @@ fn format_value(value: &FieldValue, now_ms: Option<u64>) -> String {
         FieldValue::Text(text) | FieldValue::Named(_, text) => text.clone(),
         FieldValue::Command(command) => command.to_string(),
         FieldValue::JsonOnly(value) => format_value(value, now_ms),
+        FieldValue::Structure(structure) => structure.to_string(),
         FieldValue::Number(number) => number.to_string(),
         FieldValue::Limit(0) => "none".to_owned(),
         FieldValue::Units(1) | FieldValue::Limit(1) => "1 unit".to_owned(),

@@ -1,10 +1,11 @@
-//! The command line, with one file for each subcommand.
+//! The command line, with one file or folder for each subcommand.
 //!
 //! These modules are shared:
 //!
 //! - [`exit`]: exit codes and their meaning
 //! - `command_output`: the result of a command, formatted as text or JSON
 //! - `layout`: lines and tables that fit the terminal
+//! - `input_file`: opens a file or standard input
 //! - `printer`: writes to standard output and standard error
 //! - `arguments`: parses ids, numbers and addresses
 //! - `shell_command`: commands that messages suggest to the operator
@@ -15,12 +16,14 @@
 //! - `signals`: waits for the signal to stop
 //! - [`time`]: parses and formats times
 //!
-//! `diagnosis` is a part of `sluice status`, and `promotion` is a part of `sluice node`.
+//! `diagnosis` is a part of `sluice status`, `promotion` of `sluice node`, and `tier` of
+//! `sluice product`.
 //!
 //! Deliberately not here: the work itself. Commands call the node, the client crate or the
 //! configuration.
 
 mod arguments;
+mod ban;
 mod bootstrap;
 mod check_config;
 mod command_output;
@@ -32,6 +35,7 @@ mod diagnosis;
 mod digest;
 pub mod exit;
 mod group;
+mod input_file;
 mod layout;
 mod limits;
 mod manual;
@@ -45,17 +49,20 @@ mod promotion;
 mod reconcile;
 mod relay;
 mod reservation;
+mod sale;
 mod serve;
 mod server_client;
 mod shell_command;
 mod signals;
 mod status;
 mod tail;
+mod tier;
 pub mod time;
 mod usage;
 
 use clap::{Parser, Subcommand};
 
+pub use ban::BanSubcommand;
 pub use bootstrap::{InitArgs, JoinArgs};
 pub use check_config::CheckConfigArgs;
 pub use completions::CompletionsArgs;
@@ -73,6 +80,7 @@ pub use product::ProductCommand;
 pub use reconcile::ReconcileArgs;
 pub use relay::RelayArgs;
 pub use reservation::{CancelArgs, ConfirmArgs, ReserveArgs, ResolveArgs, ShowArgs};
+pub use sale::SaleSubcommand;
 pub use serve::ServeArgs;
 pub use status::StatusArgs;
 pub use tail::TailArgs;
@@ -112,8 +120,14 @@ pub enum SluiceCommand {
     /// Create, change, show and list products; add and remove stock
     #[command(subcommand)]
     Product(ProductCommand),
+    /// Prepare, check, open and close sales: schedule, tickets and rate limits
+    #[command(subcommand)]
+    Sale(SaleSubcommand),
+    /// Ban users, remove bans, and list them
+    #[command(subcommand)]
+    Ban(BanSubcommand),
     /// Reserve units of a product for a user
-    Reserve(ReserveArgs),
+    Reserve(Box<ReserveArgs>),
     /// Confirm a reservation after the payment. Its units are sold permanently
     Confirm(ConfirmArgs),
     /// Cancel a reservation, or prevent it if it does not exist yet
@@ -126,7 +140,7 @@ pub enum SluiceCommand {
     Watch(WatchArgs),
     /// Show how many events an order system must process until it reaches a reservation
     Position(PositionArgs),
-    /// Print the events of all sales when they happen
+    /// Print the events of all products when they happen
     Tail(TailArgs),
     /// Maintain a table of orders in PostgreSQL, with one row for each reservation
     PostgresSink(PostgresSinkArgs),
@@ -168,6 +182,8 @@ impl SluiceCli {
             SluiceCommand::Digest(args) => args.run(),
             SluiceCommand::Reconcile(args) => args.run(),
             SluiceCommand::Product(command) => command.run(),
+            SluiceCommand::Sale(command) => command.run(),
+            SluiceCommand::Ban(command) => command.run(),
             SluiceCommand::Reserve(args) => args.run(),
             SluiceCommand::Confirm(args) => args.run(),
             SluiceCommand::Cancel(args) => args.run(),

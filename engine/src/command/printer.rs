@@ -42,6 +42,23 @@ impl CommandError {
         Self { exit, ..self }
     }
 
+    /// Appends a sentence to the message.
+    #[must_use]
+    pub(super) fn with_advice(self, advice: &str) -> Self {
+        Self { message: format!("{}. {advice}", self.message), ..self }
+    }
+
+    /// Converts the error of one item to that of a command with many items, which can be repeated.
+    /// `progress` says how many items are done.
+    #[must_use]
+    pub(super) fn after_progress(self, progress: &str) -> Self {
+        let message = format!(
+            "{progress}. You can safely repeat the command. One of the others failed with: {}",
+            self.message
+        );
+        Self { message, ..self }
+    }
+
     /// Returns whether the error has this code.
     pub(super) fn is(&self, code: &str) -> bool {
         self.code == code

@@ -1,6 +1,6 @@
-//! `sluice product …`: manages products, their sale terms and their stock.
+//! `sluice product …`: manages products, their terms and their stock.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand};
 use sluice_client::{
@@ -19,7 +19,8 @@ use super::command_output::{
 use super::exit::Exit;
 use super::printer::CommandError;
 use super::server_client::ServerArgs;
-use super::time::{TimeArg, millis_saturating, parse_duration, parse_time};
+use super::tier::{TierSubcommand, with_tiers};
+use super::time::{TimeArg, millis_saturating, now_ms, parse_duration, parse_time};
 
 /// The three ways to call `sluice product put`.
 const PUT_USAGE: &str = "\
@@ -38,9 +39,9 @@ Examples:
 /// Manage products.
 #[derive(Debug, Subcommand)]
 pub enum ProductCommand {
-    /// Create a product, or change the sale terms of an existing one
+    /// Create a product, or change the terms of an existing one
     Put(ProductPutArgs),
-    /// Show the stock and the sale terms of a product
+    /// Show the stock, the terms and the tiers of a product
     Show(ProductIdArgs),
     /// List products, ordered by id
     List(ProductListArgs),
@@ -50,18 +51,19 @@ pub enum ProductCommand {
     WriteOff(ProductStockArgs),
     /// Promise that no stock will ever be added, so that "sold out" is final
     Seal(ProductIdArgs),
-    /// End the sale permanently and free its memory. The id and the final sums stay
+    /// Stop selling a product permanently and free its memory. The id and the final sums stay
     Retire(ProductIdArgs),
+    /// Give a tier of users an earlier opening, its own limit, or units that are set aside
+    #[command(subcommand)]
+    Tier(TierSubcommand),
 }
 
 impl ProductCommand {
     pub(super) fn run(&self) -> Exit {
         match self {
             Self::Put(args) => args.remote.run(async |client| args.put(&client).await),
-            Self::Show(args) => args.remote.run(async |client| {
-                let product = client.product(args.product).await?;
-                Ok(product.as_ref().map_or_else(|| unknown_product(args.product), product_output))
-            }),
+            Self::Show(args) => args.remote.run(async |client| show(&client, args.product).await),
+            Self::Tier(command) => command.run(),
             Self::List(args) => args.remote.run(async |client| args.list(&client).await),
             Self::Restock(args) => args.remote.run(async |client| {
                 Ok(args.stock_output(&client.restock_with(args.change()).await?))
@@ -89,7 +91,7 @@ pub struct ProductIdArgs {
     remote: ServerArgs,
 }
 
-/// Create a product, or change the sale terms of an existing one. Terms that are not given stay
+/// Create a product, or change the terms of an existing one. Terms that are not given stay
 /// unchanged. A new product gets their defaults.
 #[derive(Debug, Args)]
 #[command(
@@ -107,7 +109,7 @@ pub struct ProductPutArgs {
     /// Sell with unlimited stock
     #[arg(long)]
     unlimited: bool,
-    /// Change only the sale terms of an existing product
+    /// Change only the terms of an existing product
     #[arg(long)]
     keep_stock: bool,
     /// Maximum units for each user, held and sold together. 0 = no limit [default: 0]
@@ -116,11 +118,11 @@ pub struct ProductPutArgs {
     /// How long units are held for the payment, such as 10m [default: 15m]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     hold: Option<Duration>,
-    /// Start of the sale, such as +10m or 2026-11-27T20:00Z. With `never`, the sale has no start
+    /// When the product opens, such as +10m or 2026-11-27T20:00Z. With `never`, it has no opening
     /// time and is open at once [default: never]
     #[arg(long, value_name = "WHEN", value_parser = parse_time)]
     opens: Option<TimeArg>,
-    /// End of the sale, such as +2h or 2026-11-28T20:00Z. With `never`, the sale does not end
+    /// When the product closes, such as +2h or 2026-11-28T20:00Z. With `never`, it does not close
     /// [default: never]
     #[arg(long, value_name = "WHEN", value_parser = parse_time)]
     closes: Option<TimeArg>,
@@ -157,10 +159,9 @@ impl ProductPutArgs {
         put.terms(change)
     }
 
-    /// Returns the sale terms that were given on the command line.
+    /// Returns the terms that were given on the command line.
     fn change(&self) -> TermsChange {
-        let now_ms =
-            SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_millis() as u64);
+        let now_ms = now_ms();
         TermsChange {
             opens_ms: self.opens.map(|when| when.resolve_ms(now_ms)),
             closes_ms: self.closes.map(|when| when.resolve_ms(now_ms)),
@@ -170,7 +171,7 @@ impl ProductPutArgs {
     }
 }
 
-/// Formats the result. For a new product, it lists all sale terms. For an existing one, it lists
+/// Formats the result. For a new product, it lists all terms. For an existing one, it lists
 /// only the terms that this command has changed. `before` is `None` for a new product. `sequence`
 /// is that of the change's event, or 0 if the request created no event.
 fn put_output(
@@ -184,9 +185,7 @@ fn put_output(
         _ => CommandOutput::success(word).field("sequence", Number(sequence)),
     };
     let Some(before) = before else {
-        return terms_fields(&after)
-            .into_iter()
-            .fold(success("done"), |output, (name, value)| output.field(name, value));
+        return success("done").fields(terms_fields(&after));
     };
     // Another client may have changed other terms at the same time. They are not part of this
     // result.
@@ -252,7 +251,7 @@ async fn retire(client: &Client, product: ProductId) -> Result<CommandOutput, Co
         }
         RetireOutcome::InUse { held, at, .. } => {
             let note = format!(
-                "Units are still held. Close the sale with `sluice product put {product} \
+                "Units are still held. Close the product with `sluice product put {product} \
                 --keep-stock --closes +1s`, and wait until the holds have ended."
             );
             CommandOutput::refusal("in_use").field("held", Units(held)).note(note).at(at)
@@ -265,25 +264,26 @@ async fn retire(client: &Client, product: ProductId) -> Result<CommandOutput, Co
 }
 
 fn retired_output() -> CommandOutput {
-    CommandOutput::refusal("retired").note("A new sale needs a new product id.".into())
+    CommandOutput::refusal("retired").note("To sell the goods again, use a new product id.".into())
 }
 
 fn unknown_product(product: ProductId) -> CommandOutput {
     CommandOutput::refusal("unknown_product").field("product", Number(product.0))
 }
 
+async fn show(client: &Client, id: ProductId) -> Result<CommandOutput, CommandError> {
+    let Some(product) = client.product(id).await? else { return Ok(unknown_product(id)) };
+    Ok(with_tiers(product_output(&product), &client.tiers(id).await?.unwrap_or_default()))
+}
+
 fn product_output(product: &Product) -> CommandOutput {
     let output = CommandOutput::success("product").at(product.at);
     let terms = terms_fields(&product.terms);
     let earliest_return = ("earliest_return", Time(product.earliest_return_ms));
-    product_fields(product)
-        .into_iter()
-        .chain(terms)
-        .chain([earliest_return])
-        .fold(output, |output, (name, value)| output.field(name, value))
+    output.fields(product_fields(product)).fields(terms).fields(vec![earliest_return])
 }
 
-/// Formats sale terms.
+/// Formats terms.
 fn terms_fields(terms: &ProductTerms) -> OutputFields {
     vec![
         ("per_user_limit", Limit(u64::from(terms.per_user_limit))),
@@ -294,7 +294,7 @@ fn terms_fields(terms: &ProductTerms) -> OutputFields {
 }
 
 /// Formats the stock of a product. This is also one row of a list.
-fn product_fields(product: &Product) -> OutputFields {
+pub(super) fn product_fields(product: &Product) -> OutputFields {
     vec![
         ("product", Number(product.id.0)),
         ("stock", Units(product.stock)),

@@ -3,22 +3,25 @@
 //!
 //! Deliberately not here: many reservations at once. Use the client crate for that.
 
+use std::time::Duration;
+
 use clap::Args;
 use sluice_client::{
-    CancelOutcome, ConfirmOutcome, HoldOutcome, ProductId, Reservation, ReservationId, Reserve,
-    ReserveOutcome, Resolution, UserId,
+    CancelOutcome, ConfirmOutcome, HoldOutcome, NOT_SCHEDULED, ProductId, RateScope, Reservation,
+    ReservationId, Reserve, ReserveOutcome, Resolution, Ticket, UserId,
 };
 
 use super::arguments::{
-    parse_product, parse_quantity, parse_reason, parse_reservation, parse_user,
+    parse_product, parse_quantity, parse_reason, parse_reservation, parse_ticket, parse_user,
 };
-use super::command_output::FieldValue::{Flag, Number, Text, Time, Units};
+use super::command_output::FieldValue::{Flag, Named, Number, Text, Time, Units};
 use super::command_output::{
     CommandOutput, insufficient_output, invalid_output, snake_case_name, unknown_outcome,
 };
 use super::exit::Exit;
 use super::printer::CommandError;
 use super::server_client::ServerArgs;
+use super::time::HumanDuration;
 
 /// Reserve units of a product for a user.
 #[derive(Debug, Args)]
@@ -33,9 +36,12 @@ pub struct ReserveArgs {
     #[arg(long, value_name = "UNITS", default_value = "1", value_parser = parse_quantity)]
     quantity: u32,
     /// Id of this request, 32 hexadecimal digits. If you repeat the request with the same id, it
-    /// takes effect only once [default: a new id]
+    /// takes effect only once [default: the id of a single-use ticket, or a new id]
     #[arg(long, value_parser = parse_reservation)]
     id: Option<ReservationId>,
+    /// Ticket of the user, as `sluice sale ticket` or your gateway issued it
+    #[arg(long, value_name = "TICKET", value_parser = parse_ticket)]
+    ticket: Option<Ticket>,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -46,7 +52,11 @@ impl ReserveArgs {
         // An id from `--id` may have been sent before. So the client crate treats a request with a
         // given id as a possible retry.
         let request = self.id.map_or(request, |id| request.with_id(id));
+        let request = self.ticket.map_or(request, |ticket| request.with_ticket(ticket));
         self.remote.run(async |client| match client.reserve_with(request).await? {
+            ReserveOutcome::Limited { id, scope, retry_after } => {
+                Err(limited_error(id, scope, retry_after))
+            }
             ReserveOutcome::Queueing { id } => Err(queueing_error(id)),
             outcome => Ok(reserve_output(&request, &outcome)),
         })
@@ -62,6 +72,21 @@ fn queueing_error(id: ReservationId) -> CommandError {
     );
     CommandError::new(Exit::Unavailable, "queueing", message)
         .field("id", id.to_string())
+        .field("retryable", true)
+}
+
+/// Creates the error for the outcome `Limited`. Like `Queueing`, it is not a final answer.
+fn limited_error(id: ReservationId, scope: RateScope, retry_after: Duration) -> CommandError {
+    let (scope, ms) = (snake_case_name(scope), retry_after.as_millis() as u64);
+    // The text omits fractions of a second, so the time is rounded up.
+    let wait = HumanDuration { ms: if ms < 1000 { ms } else { ms.next_multiple_of(1000) } };
+    let message = format!(
+        "the rate limit of the {scope} is reached: nothing was done. Repeat the command in {wait}"
+    );
+    CommandError::new(Exit::Unavailable, "limited", message)
+        .field("id", id.to_string())
+        .field("scope", scope)
+        .field("retry_after_ms", ms)
         .field("retryable", true)
 }
 
@@ -88,8 +113,18 @@ fn reserve_output(request: &Reserve, outcome: &ReserveOutcome) -> CommandOutput 
                 .field("limit", Units(limit))
                 .field("user_units", Units(user_units))
         }
+        ReserveOutcome::NotOpen { opens_ms: NOT_SCHEDULED, .. } => {
+            CommandOutput::refusal("not_open")
+                .field("opens", Named(Box::new(Time(0)), "not scheduled".to_owned()))
+        }
         ReserveOutcome::NotOpen { opens_ms, .. } => {
             CommandOutput::refusal("not_open").field("opens", Time(opens_ms))
+        }
+        ReserveOutcome::Banned { until_ms, reason, .. } => CommandOutput::refusal("banned")
+            .field("until", Time(until_ms))
+            .field("reason", Number(reason.into())),
+        ReserveOutcome::BadTicket { fault, .. } => {
+            CommandOutput::refusal("bad_ticket").field("fault", Text(snake_case_name(fault)))
         }
         ReserveOutcome::Closed { closed_ms, .. } => {
             CommandOutput::refusal("closed").field("closed", Time(closed_ms))

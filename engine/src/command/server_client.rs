@@ -48,6 +48,19 @@ impl ServerArgs {
         printer::print_result(self.connect_and_run(request), self.json)
     }
 
+    /// Same as `run`, for commands that read or check an input first. If that has failed, the
+    /// command prints the error and does not connect.
+    pub(super) fn run_with<T>(
+        &self,
+        input: Result<T, CommandError>,
+        request: impl AsyncFnOnce(Client, T) -> Result<CommandOutput, CommandError>,
+    ) -> Exit {
+        match input {
+            Ok(input) => self.run(async |client| request(client, input).await),
+            Err(error) => printer::print_result(Err(error), self.json),
+        }
+    }
+
     /// Same as `run`, for commands that print lines themselves and return the exit code.
     pub(super) fn run_lines(
         &self,

@@ -25,7 +25,7 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval between retries while no server answers.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Print the events of all sales when they happen. The command needs no consumer group.
+/// Print the events of all products when they happen. The command needs no consumer group.
 #[derive(Debug, Args)]
 pub struct TailArgs {
     /// First event to print: `beginning`, `end`, a sequence, a time such as 2026-11-27T20:00Z, or

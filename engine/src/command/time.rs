@@ -37,11 +37,16 @@ pub(super) fn millis_saturating(span: Duration) -> u32 {
     u32::try_from(span.as_millis()).unwrap_or(u32::MAX)
 }
 
+/// The time of this machine, in milliseconds since 1970.
+pub(super) fn now_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_millis() as u64)
+}
+
 /// A point in time on the command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimeArg {
-    /// `never`. As the opening time, it means that the sale is open from the start. As the closing
-    /// time, it means that the sale never closes.
+    /// `never`: there is no such time. A product without an opening time is open from the start,
+    /// and a sale without one is not open.
     Never,
     /// A fixed time, in milliseconds since 1970.
     At(u64),
