@@ -1,6 +1,7 @@
 //! Tests of the client over real sockets, against a fake server that each test controls. Whatever
 //! the server and the connection do, each call must end with the result that the ledger has, or
-//! with an error that says what is unknown. The tests check no durations.
+//! with an error that says what is unknown. The tests check no durations. The tests in `sales` use
+//! a real server.
 
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
@@ -13,3 +14,5 @@ mod failover;
 mod packing;
 mod random_faults;
 mod retries;
+mod sales;
+mod tickets;
