@@ -21,6 +21,7 @@ mod node_faults;
 mod random_kills;
 mod rejected_nodes;
 mod rolling_restarts;
+mod sales;
 mod single_node;
 mod stale_answers;
 mod statements;

@@ -179,6 +179,34 @@ fn valid_arguments_of_stream_commands_are_accepted_and_others_refused() {
 }
 
 #[test]
+fn valid_arguments_of_sales_tiers_and_bans_are_accepted_and_others_refused() {
+    parse(&[
+        ("sale put drop", true),
+        ("sale put Drop", false),
+        ("sale put drop --tickets optional --sale-rate 3/10m --sale-burst 9 --opens never", true),
+        ("sale put drop --user-burst 9", false),
+        ("sale put drop --user-rate 5", false),
+        ("sale product add drop 1 2", true),
+        ("sale product add drop", false),
+        ("sale key add drop 1 --key-file -", true),
+        ("sale key add drop 1 --generate", false),
+        ("sale ticket drop --user 7 --key 1 --key-file f --tier 255 --earliest +1h", true),
+        ("sale ticket drop --user 7 --key 1 --key-file f --earliest never", false),
+        ("reserve 7 --user 42 --ticket abc", false),
+        ("product tier set 7 1 --early 1h --per-user-limit 2", true),
+        ("product tier set 7 1", false),
+        ("product tier set 7 0 --early 1h", false),
+        ("product tier set 7 256 --early 1h", false),
+        ("product tier set 7 1 --set-aside 5", false),
+        ("product tier set 7 1 --set-aside 5 --set-aside-until never", false),
+        ("ban add 7 8 --until +1h --reason 3 --cancel", true),
+        ("ban add", false),
+        ("ban add 7 --file f", false),
+        ("ban remove --file -", true),
+    ]);
+}
+
+#[test]
 fn the_help_lists_the_exit_codes() {
     let output = sluice(&["--help"]);
     assert_eq!(output.status.code(), Some(0));

@@ -14,11 +14,15 @@ mod command;
 mod process;
 
 mod arguments;
+mod bans;
 mod capacity;
 mod python_client;
 mod readme;
 mod reconcile;
+mod sale_check;
+mod sales;
 mod serve;
+mod shop;
 mod stream;
 
 /// Runs asynchronous code to its end.

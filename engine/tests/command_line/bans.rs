@@ -1,0 +1,72 @@
+//! Tests `sluice ban` against a real server.
+
+use serde_json::{Value, json};
+
+use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
+use crate::shop::TestShop;
+
+#[test]
+fn only_a_ban_with_cancel_ends_the_holds_of_its_user() {
+    let shop = TestShop::start();
+    shop.run("sluice product put 42 --stock 10");
+    let reserve = |user| format!("sluice reserve 42 --user {user}");
+    let [kept, cancelled, sold] = [1, 2, 2].map(|user| shop.expect(&reserve(user), 0, "reserved"));
+    let confirm = |reservation: &Value| format!("sluice confirm {}", reservation["id"]);
+    shop.run(&confirm(&sold));
+    shop.expect("sluice ban add 1 --until +1h --reason 3", 0, "banned");
+    let ban = shop.expect("sluice ban add 2 --cancel --reason 4", 0, "banned");
+    assert_eq!(shop.expect("sluice ban show 2", 0, "banned")["since_index"], ban["index"]);
+    let refusal = shop.expect(&reserve(1), 1, "banned");
+    assert!(refusal["reason"] == 3 && refusal["until_ms"] != 0, "{refusal}");
+    shop.expect(&confirm(&kept), 0, "confirmed");
+    let shown = shop.expect(&format!("sluice show {}", cancelled["id"]), 0, "reservation");
+    assert_eq!((&shown["state"], &shown["reason"]), (&json!("cancelled"), &json!(4)));
+    shop.expect(&confirm(&sold), 0, "confirmed");
+
+    assert_eq!(shop.expect("sluice ban remove 2 3", 0, "unbanned")["changed"], 1);
+    shop.expect("sluice ban show 2", 1, "not_banned");
+    shop.expect(&confirm(&cancelled), 1, "cancelled");
+    shop.expect(&reserve(2), 0, "reserved");
+}
+
+#[test]
+fn a_hundred_thousand_bans_are_imported_and_listed() {
+    let shop = TestShop::start();
+    let import = shop.shell("seq 100000 | sluice ban add --file - --deadline 60s --json");
+    let result: Value = serde_json::from_slice(&import.stdout).unwrap();
+    assert_eq!((&result["users"], &result["changed"]), (&json!(100_000), &json!(100_000)));
+    let progress = "50,000 of 100,000 users are banned\n100,000 of 100,000 users are banned\n";
+    assert_eq!(String::from_utf8(import.stderr).unwrap(), progress);
+    let list = shop.run("sluice ban list");
+    let user = |line: &str| line.split_whitespace().next().unwrap().parse::<u64>().unwrap();
+    assert!(list.lines().skip(1).map(user).eq(1..=100_000));
+    let page = shop.run("sluice ban list --first-user 500 --limit 1030 --json");
+    let user = |line: &str| serde_json::from_str::<Value>(line).unwrap()["user"].as_u64().unwrap();
+    assert!(page.lines().map(user).eq(500..1_530));
+    shop.run("seq 100000 | sluice ban remove --file - --deadline 60s");
+    assert_eq!(shop.run("sluice ban list"), "no bans\n");
+}
+
+#[test]
+fn a_wrong_input_bans_no_user() {
+    let shop = TestShop::start();
+    let error = shop.expect("(seq 6000; echo alice) | sluice ban add --file -", 2, "usage");
+    assert_eq!(error["lines"][0]["line"], 6_001);
+    for arguments in ["--file -", "--file missing.txt", "7 --until 2020-01-01T00:00Z"] {
+        shop.expect(&format!("sluice ban add {arguments}"), 2, "usage");
+    }
+    assert_eq!(shop.run("sluice ban list"), "no bans\n");
+}
+
+#[test]
+fn an_import_into_a_full_ledger_says_how_many_users_are_banned() {
+    let dir = tempfile::tempdir().unwrap();
+    let child =
+        spawn_server(&dir.path().join("data"), &[FREE_PORTS, &["--records-max", "1000"]].concat());
+    let shop = TestShop { server: ServingProcess::wait_until_ready(child), dir };
+    let import = "seq 1001 | sluice ban add --file -";
+    let error = shop.expect(import, 3, "full");
+    assert!(error["message"].as_str().unwrap().starts_with("at least 1,000 of 1,001"), "{error}");
+    shop.run("sluice limits --records-max 2000");
+    assert_eq!(shop.expect(import, 0, "banned")["changed"], 1);
+}
