@@ -60,6 +60,20 @@ fn a_prepared_sale_serves_members_first_and_then_all_users() {
 }
 
 #[test]
+fn units_of_an_unused_tier_stay_for_the_public_opening() {
+    let shop = TestShop::start();
+    shop.run(&format!(
+        "{OPEN_SALE}
+        sluice sale put drop --opens +1h
+        sluice product tier set 42 1 --early 2h
+        sluice product tier set 42 255 --early 2h --set-aside 7 --set-aside-until +1h
+        sluice sale check drop"
+    ));
+    let member = format!("{} --quantity 4", shop.reserve_command(1, 1, "--tier 1"));
+    assert_eq!(shop.expect(&member, 1, "insufficient")["free"], 3);
+}
+
+#[test]
 fn put_changes_only_the_settings_that_it_names() {
     let shop = TestShop::start();
     let put =
@@ -168,7 +182,9 @@ fn no_output_contains_a_secret() {
         commands.iter().flat_map(|command| ["", " --json"].map(|flag| format!("{command}{flag}")))
     {
         let printed = shop.shell(&command);
-        assert_ne!(printed.status.code(), Some(3), "{command}: {printed:?}");
+        let has_wrong_input = command.starts_with("cut") || command.starts_with("sluice ban");
+        let codes = if has_wrong_input { 2..=2 } else { 0..=1 };
+        assert!(codes.contains(&printed.status.code().unwrap()), "{command}: {printed:?}");
         output.extend([printed.stdout, printed.stderr].concat());
     }
     for path in ["/metrics", "/stats", "/readyz", "/digest", "/statement"] {

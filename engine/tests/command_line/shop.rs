@@ -95,6 +95,8 @@ fn start_server(dir: &Path) -> ServingProcess {
     let log = fs::File::options().create(true).append(true).open(dir.join("server.log")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
     command.args(["serve", "--data", "data", "--disk-free-min", "0"]).args(FREE_PORTS);
+    // A test searches the log for secrets, so it contains all messages.
+    command.args(["--log-filter", "trace"]);
     command.current_dir(dir).stdout(Stdio::piped()).stderr(log);
     ServingProcess::wait_until_ready(command.spawn().unwrap())
 }

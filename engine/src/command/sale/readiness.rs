@@ -55,7 +55,8 @@ const SALE_RULES: &[ReadinessRule<SaleFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "closed",
-        message: "The sale has closed. To sell again, set a later --closes with `sluice sale put`.",
+        message: "The sale has closed. To sell again, set --opens and --closes with \
+            `sluice sale put`.",
         applies: |sale| (1..=sale.now_ms).contains(&sale.settings.closes_ms),
     },
     ReadinessRule {
