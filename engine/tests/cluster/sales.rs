@@ -42,7 +42,7 @@ fn a_new_leader_enforces_tickets_bans_and_tiers() {
         let mut harness = ClusterHarness::start(seed(), &[]).await;
         let [member, guest, banned] = prepare(&harness);
         let id = expect(&harness, &member, (0, "reserved"))["id"].clone();
-        expect(&harness, "sale put drop --user-rate 1/d", (0, "done"));
+        expect(&harness, "sale put drop --user-rate 90/d", (0, "done"));
 
         let killed = harness.leader().await;
         harness.kill(killed);
@@ -59,7 +59,7 @@ fn a_new_leader_enforces_tickets_bans_and_tiers() {
         let client = builder.connect(&harness.url).await.unwrap();
         // Successive reads start at successive nodes.
         for _ in harness.cluster.ids() {
-            assert_eq!(client.sale("drop").await.unwrap().unwrap().settings.user_rate.requests, 1);
+            assert_eq!(client.sale("drop").await.unwrap().unwrap().settings.user_rate.requests, 90);
             assert_eq!(client.sale_products("drop").await.unwrap().unwrap()[0].held, 1);
             assert_eq!(client.tiers(42).await.unwrap().unwrap()[0].free, 4);
             assert!(client.ban_of(3).await.unwrap().is_some());

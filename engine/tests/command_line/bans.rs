@@ -65,7 +65,10 @@ fn an_import_into_a_full_ledger_says_how_many_users_are_banned() {
         spawn_server(&dir.path().join("data"), &[FREE_PORTS, &["--records-max", "1000"]].concat());
     let shop = TestShop { server: ServingProcess::wait_until_ready(child), dir };
     let import = "seq 1001 | sluice ban add --file -";
-    let error = shop.expect(import, 3, "full");
+    // The error is usually `full`. It is another one if the deadline passes during an attempt.
+    let output = shop.shell(&format!("{import} --json"));
+    let error: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(output.status.code(), Some(3), "{error}");
     assert!(error["message"].as_str().unwrap().starts_with("at least 1,000 of 1,001"), "{error}");
     shop.run("sluice limits --records-max 2000");
     assert_eq!(shop.expect(import, 0, "banned")["changed"], 1);
