@@ -59,6 +59,7 @@ struct FileSystemState {
     open: Vec<Inode>,
     faults: FileFaults,
     has_crashed: bool,
+    has_log_error: bool,
     failed_operations: u64,
     random: SimRng,
 }
@@ -93,6 +94,11 @@ impl SimFileSystem {
         self.0.lock().has_crashed
     }
 
+    /// Returns whether an operation of the process on its log has failed with an I/O error.
+    pub fn has_log_error(&self) -> bool {
+        self.0.lock().has_log_error
+    }
+
     /// Returns how many operations have failed because of a fault.
     pub fn failed_operations(&self) -> u64 {
         self.0.lock().failed_operations
@@ -101,7 +107,7 @@ impl SimFileSystem {
     /// Prepares the file system for the next process. Unsynced data stays in the page cache.
     pub fn end_process(&self) {
         let mut state = self.0.lock();
-        (state.has_crashed, state.faults.crash_at) = (false, None);
+        (state.has_crashed, state.has_log_error, state.faults.crash_at) = (false, false, None);
     }
 
     /// Loses, tears and corrupts unsynced data at random. Returns whether anything was lost.
@@ -127,6 +133,7 @@ impl SimFileSystem {
             open: Vec::new(),
             faults: FileFaults::default(),
             has_crashed: false,
+            has_log_error: false,
             failed_operations: 0,
             random: SimRng::new(seed),
         })))
@@ -268,6 +275,7 @@ impl FileSystemState {
             || self.faults.failing_dir.is_some_and(|dir| path.starts_with(dir))
         {
             self.failed_operations += 1;
+            self.has_log_error |= path.starts_with(super::LOG_DIR);
             return Err(io::Error::other("simulated I/O error"));
         }
         Ok(&mut self.tree)

@@ -360,6 +360,11 @@ impl World {
             self.hosts[host].disk_faults = DiskFaults::default();
             *self.hosts[host].disk.files.faults() = FileFaults::default();
             self.hosts[host].start_blocks = 0;
+            // The log creates its next segment in advance, and reports an error only when it needs
+            // the segment. This would stop the process after the faults have ended.
+            if self.hosts[host].disk.files.has_log_error() {
+                self.kill(host);
+            }
             if self.hosts[host].down == DownReason::Stopped {
                 self.schedule.after(1000, WorldEvent::Start { host });
             }
