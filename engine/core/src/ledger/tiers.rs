@@ -195,7 +195,8 @@ fn first_out_of_range(
         true => (RefusedField::Unlimited, 0),
         false => (RefusedField::Stock, STOCK_MAX),
     };
-    let limit_max = if product.has_forgotten_buyers { 0 } else { u32::MAX };
+    // A retired product forgets its buyers, and its tiers keep their limits.
+    let limit_max = if product.has_forgotten_buyers && !product.retired { 0 } else { u32::MAX };
     let ranges = [
         (RefusedField::Tier, tier.into(), 1, u8::MAX.into()),
         (stock_field, set_aside, 0, stock_max),

@@ -9,6 +9,7 @@ use sluice_core::ledger::image::IMAGE_FORMAT;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::ledger::{Image, ImageError, Ledger};
 use sluice_protocol::ProductId;
+use sluice_protocol::tier::{PutTierItem, TierTerms};
 
 use crate::ledger_support::{ObservedLedger, fix_checksum, load, sections};
 
@@ -271,6 +272,25 @@ fn a_loaded_ledger_reports_all_products_as_changed() {
     ledger.drain_changed(|state| products.push(state.product.0));
     assert_eq!(products, [1, 2]);
     ledger.drain_changed(|state| panic!("{state:?} was reported twice"));
+}
+
+/// A retired product forgets its buyers, although a tier has a limit for each user.
+#[test]
+fn a_retired_product_with_a_tier_limit_loads_after_its_buyers_are_forgotten() {
+    let mut observed = ObservedLedger::new(SETTINGS, 1);
+    let terms = TierTerms { per_user_limit: 2, ..TierTerms::default() };
+    let batches = vec![
+        CommandBatch::PutProduct(vec![put(1)]),
+        CommandBatch::PutTier(vec![PutTierItem::new(ProductId(1), 1, terms)]),
+        CommandBatch::Reserve(vec![reserve(1, 1)]),
+        CommandBatch::Confirm(vec![1]),
+        CommandBatch::Retire(vec![1]),
+    ];
+    observed.apply(100, batches);
+    assert!(observed.ledger.product(ProductId(1)).unwrap().retired);
+    observed.apply(100 + SETTINGS.retention_ms, Vec::new());
+    assert_eq!(observed.ledger.totals().records, 0, "the reservation must be folded");
+    observed.reload();
 }
 
 /// The ledger is loaded on one thread and moves to the replica thread.
