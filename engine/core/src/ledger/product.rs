@@ -189,10 +189,11 @@ impl LedgerProduct {
         (self.opens_ms.max(sale.opens_ms), closes_ms)
     }
 
-    /// The times at which its own terms or its tiers change what users can reserve.
+    /// The times at which its own terms or its tiers change what users can reserve. A retired
+    /// product has none.
     pub(super) fn window_times(&self) -> impl Iterator<Item = u64> {
         let times = [self.opens_ms, self.closes_ms].into_iter().chain(self.tiers.release_times());
-        times.filter(|time_ms| *time_ms != 0)
+        times.filter(|time_ms| *time_ms != 0 && !self.retired)
     }
 
     /// Moves units from free to held.

@@ -265,6 +265,18 @@ fn two_images_may_exist_at_once() {
 }
 
 #[test]
+fn the_tier_of_a_retired_product_needs_no_time_entry_after_a_load() {
+    let mut observed = ObservedLedger::new(SETTINGS, 1);
+    let terms = TierTerms { set_aside_until_ms: 5000, ..TierTerms::default() };
+    let tier = CommandBatch::PutTier(vec![PutTierItem::new(ProductId(1), 1, terms)]);
+    observed.apply(100, vec![CommandBatch::PutProduct(vec![put(1)]), tier]);
+    assert_eq!(observed.ledger.next_time_entry_ms(), Some(5000));
+    observed.apply(100, vec![CommandBatch::Retire(vec![1])]);
+    observed.reload();
+    assert_eq!(observed.ledger.next_time_entry_ms(), None);
+}
+
+#[test]
 fn a_loaded_ledger_reports_all_products_as_changed() {
     let sections = sections(&mut ledger_in_every_state().ledger);
     let mut ledger: Ledger = load(&sections, 1).unwrap();
