@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use sluice_protocol::ban::BanReply;
 use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
@@ -13,8 +14,12 @@ use sluice_protocol::request::{
     ReservationIdItem, ReserveItem, StockChangeItem,
 };
 use sluice_protocol::response::{ProductReply, ReservationReply};
+use sluice_protocol::sale::SaleReply;
+use sluice_protocol::ticket::TicketReserveItem;
+use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, Status};
 
+use crate::access_operation::{AccessOperation, AccessQuery};
 use crate::group_operation::GroupOperation;
 use crate::log_command::{CommandKind, LogCommand};
 
@@ -27,6 +32,8 @@ pub struct CallId(pub u32);
 pub enum RecordedRequest {
     /// Reserve units.
     Reserve(ReserveItem),
+    /// Reserve units with a ticket.
+    TicketReserve(TicketReserveItem),
     /// Confirm a reservation after its payment.
     Confirm(ReservationIdItem),
     /// Cancel a reservation. An unknown id gets a tombstone.
@@ -51,6 +58,10 @@ pub enum RecordedRequest {
     ListProducts(ListProductsItem),
     /// An operation on a consumer group.
     Group(GroupOperation),
+    /// A change of a sale, a tier or a ban.
+    Access(AccessOperation),
+    /// A read of sales, tiers or bans.
+    AccessQuery(AccessQuery),
 }
 
 /// The reply to one item.
@@ -64,6 +75,12 @@ pub enum RecordedReply {
     Product(ProductReply),
     /// A page of products, or a single answer if the page could not be read.
     Products(Vec<ProductReply>),
+    /// A page of sales, or a single answer.
+    Sales(Vec<SaleReply>),
+    /// The tiers of a product, or a single answer.
+    Tiers(Vec<TierReply>),
+    /// A page of bans, or a single answer.
+    Bans(Vec<BanReply>),
     /// Events for a consumer.
     Delivery(Box<RecordedDelivery>),
 }
@@ -99,16 +116,15 @@ pub struct RecordedCall {
 impl RecordedRequest {
     /// The command that this request writes to the log. `None` for queries.
     pub fn log_command(&self) -> Option<LogCommand> {
-        if let Self::Group(operation) = self {
-            return Some(operation.log_command());
-        }
         let kind = self.command_kind()?;
         let stock_change_command = |item: &StockChangeItem| {
             let payload = [item.product().0, u64::from(item.quantity())];
             LogCommand::new(kind, item.id().0, payload)
         };
         Some(match self {
-            Self::Reserve(item) => {
+            Self::Group(operation) => operation.log_command(),
+            Self::Access(operation) => operation.log_command(),
+            Self::Reserve(item) | Self::TicketReserve(TicketReserveItem { reserve: item, .. }) => {
                 let payload = [item.product().0, item.user().0, u64::from(item.quantity())];
                 LogCommand::new(kind, item.id().0, payload)
             }
@@ -136,16 +152,31 @@ impl RecordedRequest {
             Self::QueryReservation(_)
             | Self::QueryProduct(_)
             | Self::ListProducts(_)
-            | Self::Group(_) => {
+            | Self::AccessQuery(_) => {
                 return None;
             }
         })
+    }
+
+    /// The request to reserve units, without its ticket. `None` for other requests.
+    pub fn reserve_item(&self) -> Option<&ReserveItem> {
+        match self {
+            Self::Reserve(item) => Some(item),
+            Self::TicketReserve(item) => Some(&item.reserve),
+            _ => None,
+        }
+    }
+
+    /// The tier that the ticket of the request names. 0 without a ticket.
+    pub fn tier(&self) -> u8 {
+        if let Self::TicketReserve(item) = self { item.ticket.claims().tier } else { 0 }
     }
 
     /// The id of the reservation or of the stock change. `None` if the request contains no such id.
     pub fn id(&self) -> Option<u128> {
         match self {
             Self::Reserve(item) => Some(item.id().0),
+            Self::TicketReserve(item) => Some(item.reserve.id().0),
             Self::Confirm(item)
             | Self::Cancel(item)
             | Self::Resolve(item)
@@ -156,7 +187,9 @@ impl RecordedRequest {
             | Self::Retire(_)
             | Self::QueryProduct(_)
             | Self::ListProducts(_)
-            | Self::Group(_) => None,
+            | Self::Group(_)
+            | Self::Access(_)
+            | Self::AccessQuery(_) => None,
         }
     }
 
@@ -164,6 +197,7 @@ impl RecordedRequest {
     pub fn product(&self) -> Option<u64> {
         match self {
             Self::Reserve(item) => Some(item.product().0),
+            Self::TicketReserve(item) => Some(item.reserve.product().0),
             Self::Restock(item) | Self::WriteOff(item) => Some(item.product().0),
             Self::PutProduct(item) => Some(item.product().0),
             Self::Seal(item) | Self::Retire(item) | Self::QueryProduct(item) => {
@@ -176,7 +210,7 @@ impl RecordedRequest {
     /// The kind of command that this request writes to the log. `None` for queries.
     pub fn command_kind(&self) -> Option<CommandKind> {
         Some(match self {
-            Self::Reserve(_) => CommandKind::Reserve,
+            Self::Reserve(_) | Self::TicketReserve(_) => CommandKind::Reserve,
             Self::Confirm(_) => CommandKind::Confirm,
             Self::Cancel(_) => CommandKind::Cancel,
             Self::Resolve(_) => CommandKind::Resolve,
@@ -187,7 +221,11 @@ impl RecordedRequest {
             Self::Retire(_) => CommandKind::Retire,
             Self::Group(GroupOperation::Leave(..)) => CommandKind::LeaveGroup,
             Self::Group(_) => CommandKind::Group,
-            Self::QueryReservation(_) | Self::QueryProduct(_) | Self::ListProducts(_) => {
+            Self::Access(_) => CommandKind::Access,
+            Self::QueryReservation(_)
+            | Self::QueryProduct(_)
+            | Self::ListProducts(_)
+            | Self::AccessQuery(_) => {
                 return None;
             }
         })
@@ -196,10 +234,7 @@ impl RecordedRequest {
     /// Whether the server may answer the request without a log entry. This is true for first
     /// attempts to reserve, and for queries.
     pub fn may_bypass_log(&self) -> bool {
-        match self {
-            Self::Reserve(item) => item.attempt == 0,
-            request => request.command_kind().is_none(),
-        }
+        self.reserve_item().map_or(self.command_kind().is_none(), |item| item.attempt == 0)
     }
 }
 
@@ -211,6 +246,9 @@ impl RecordedReply {
             Self::Reservation(reply) => vec![reply.answer],
             Self::Product(reply) => vec![reply.answer],
             Self::Products(replies) => replies.iter().map(|reply| reply.answer).collect(),
+            Self::Sales(replies) => replies.iter().map(|reply| reply.answer).collect(),
+            Self::Tiers(replies) => replies.iter().map(|reply| reply.answer).collect(),
+            Self::Bans(replies) => replies.iter().map(|reply| reply.answer).collect(),
             Self::Delivery(delivery) => vec![delivery.head.answer],
         }
     }
@@ -222,6 +260,9 @@ impl RecordedReply {
             Self::Reservation(reply) => Some(reply.answer),
             Self::Product(reply) => Some(reply.answer),
             Self::Products(replies) => replies.first().map(|reply| reply.answer),
+            Self::Sales(replies) => replies.first().map(|reply| reply.answer),
+            Self::Tiers(replies) => replies.first().map(|reply| reply.answer),
+            Self::Bans(replies) => replies.first().map(|reply| reply.answer),
             Self::Delivery(delivery) => Some(delivery.head.answer),
         }
     }
@@ -240,7 +281,7 @@ impl RecordedReply {
 pub fn reserve_requests_by_id(calls: &[RecordedCall]) -> BTreeMap<u128, ReserveItem> {
     let mut requests: BTreeMap<u128, Option<ReserveItem>> = BTreeMap::new();
     for call in calls {
-        let RecordedRequest::Reserve(item) = &call.request else { continue };
+        let Some(item) = call.request.reserve_item() else { continue };
         let first = requests.entry(item.id().0).or_insert(Some(*item));
         let is_same = |first: &ReserveItem| {
             (first.product(), first.user(), first.quantity())

@@ -4,6 +4,7 @@
 //!
 //! - [`history`]: the requests and replies of clients
 //! - [`group_operation`]: the requests about consumer groups
+//! - [`access_operation`]: the requests about sales, tiers and bans
 //! - [`log_command`]: the commands in the log, in a form that can be compared with requests
 //! - [`model`]: a simple model of the whole service
 //! - [`checkers`]: one file for each invariant. The checkers check a run while it is in progress.
@@ -15,6 +16,7 @@
 //! Deliberately not here: the runs themselves. The simulator and the engine's tests with real
 //! clusters produce them.
 
+pub mod access_operation;
 pub mod audit;
 pub mod checkers;
 pub mod group_operation;

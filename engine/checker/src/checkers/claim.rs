@@ -98,6 +98,7 @@ impl Claim {
         let can_store_refusal = matches!(
             call.request,
             RecordedRequest::Reserve(_)
+                | RecordedRequest::TicketReserve(_)
                 | RecordedRequest::Restock(_)
                 | RecordedRequest::WriteOff(_)
         );

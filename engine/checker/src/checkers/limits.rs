@@ -1,7 +1,8 @@
 //! Invariant 7: no user gets more units than the per-user limit, held and confirmed together.
 //!
 //! If a limit is lowered, the users keep the units that they have. So only users who get additional
-//! units are checked.
+//! units are checked. A user can have tickets of several tiers, so this checker applies the highest
+//! limit of the product and its tiers. The model checks each reservation against its own tier.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +12,7 @@ use sluice_protocol::{ProductId, ReservationState, UserId};
 use super::Violation;
 use super::replicas::AppliedEntries;
 use super::setup::violation;
+use crate::access_operation::AccessOperation;
 use crate::history::{RecordedCall, RecordedRequest, reserve_requests_by_id};
 use crate::log_command::{CommandKind, LogCommand};
 use crate::model::Timeline;
@@ -40,12 +42,16 @@ impl LimitChecker {
                 continue;
             }
             let (product, user) = (record.product, record.user);
-            // If one of these entries changed the terms of the product, it is not known which limit
-            // applied to this reservation. Then it is not checked.
-            let limit_at =
-                |index| timeline.product(product, index).map(|view| view.terms.per_user_limit);
+            // If one of these entries may have changed the terms or the tiers of the product, it is
+            // not known which limit applied to this reservation. Then it is not checked.
+            let limit_at = |index| {
+                let limit = timeline.product(product, index)?.terms.per_user_limit;
+                let tiers = timeline.tiers(product, index).iter();
+                Some(tiers.map(|tier| tier.terms.per_user_limit).fold(limit, with_tier_limit))
+            };
             let is_put = |command: &LogCommand| {
                 command.kind == CommandKind::Put && command.subject == u128::from(product)
+                    || command.kind == CommandKind::Access
             };
             let was_put = (entries.after + 1..=entries.last)
                 .filter_map(|index| timeline.applied_entry(index))
@@ -83,7 +89,7 @@ impl LimitChecker {
     }
 
     /// Adds up the units that replies report as sold to each user, and compares them with the
-    /// highest limit that clients have ever requested for the product.
+    /// highest limit that clients have ever requested for the product or one of its tiers.
     ///
     /// # Errors
     /// [`Violation`]
@@ -105,6 +111,13 @@ impl LimitChecker {
                 confirmed_ids.insert(id);
             }
         }
+        for call in calls {
+            if let RecordedRequest::Access(AccessOperation::PutTier(item)) = &call.request
+                && let Some(highest) = limits.get_mut(&item.product().0)
+            {
+                *highest = with_tier_limit(*highest, item.terms().per_user_limit);
+            }
+        }
         let mut units: BTreeMap<(u64, u64), u64> = BTreeMap::new();
         for item in confirmed_ids.iter().filter_map(|id| reserve_requests.get(id)) {
             *units.entry((item.product().0, item.user().0)).or_default() +=
@@ -123,4 +136,10 @@ impl LimitChecker {
         }
         Ok(())
     }
+}
+
+/// The higher of a product's limit and a tier's limit. If the product has no limit (0), users
+/// without a tier have none. If the tier has no limit of its own (0), that of the product applies.
+fn with_tier_limit(limit: u32, tier_limit: u32) -> u32 {
+    if limit == 0 { 0 } else { limit.max(tier_limit) }
 }

@@ -5,6 +5,7 @@
 //! are checked in O(n log n). The checker relies on the index in the answers. For small runs,
 //! `search` checks the answers without this index.
 
+use sluice_core::ledger::command::TicketVerdict;
 use sluice_protocol::Status;
 
 use super::Violation;
@@ -56,21 +57,7 @@ impl LinearizabilityChecker {
         if source == AnswerSource::NoSource {
             return Ok(source);
         }
-        // An empty page contains no index that could be compared below. The page is stale if a
-        // product that belongs on it already existed at `lowest_index`.
-        if let (RecordedRequest::ListProducts(item), RecordedReply::Products(page)) =
-            (&call.request, reply)
-            && page.is_empty()
-            && let Some(product) = timeline.products_from(item.first_id().0, lowest_index).next()
-        {
-            return violation!(
-                "linearizability",
-                "an empty page from {} to client {}, although product {} was visible at index {lowest_index}",
-                item.first_id(),
-                call.client,
-                product.product
-            );
-        }
+        check_empty_page(call, reply, lowest_index, timeline)?;
         for answer in reply.answers() {
             let index = answer.as_of().index;
             // "Sold out" is final, because the product is sealed. So any node may return it, even
@@ -87,6 +74,64 @@ impl LinearizabilityChecker {
             }
             self.highest_seen_index = self.highest_seen_index.max(index);
         }
+        if source == AnswerSource::State {
+            check_ticket_fault(call, reply, lowest_index, timeline)?;
+        }
         Ok(source)
     }
+}
+
+/// Checks an empty page, which contains no index. It must be correct at some index from
+/// `lowest_index` on.
+fn check_empty_page(
+    call: &RecordedCall,
+    reply: &RecordedReply,
+    lowest_index: u64,
+    timeline: &Timeline,
+) -> Result<(), Violation> {
+    let is_correct = match &call.request {
+        _ if reply.answer().is_some() => true,
+        // Products are never deleted, so the lowest index has the fewest.
+        RecordedRequest::ListProducts(item) => {
+            timeline.products_from(item.first_id().0, lowest_index).next().is_none()
+        }
+        RecordedRequest::AccessQuery(query) => (lowest_index..=timeline.last_index())
+            .any(|index| timeline.access_reply(query, index) == *reply),
+        _ => false,
+    };
+    if is_correct {
+        return Ok(());
+    }
+    violation!(
+        "linearizability",
+        "client {} got an empty page for {:?}, which is wrong at index {lowest_index} and later",
+        call.client,
+        call.request
+    )
+}
+
+/// Checks the fault in a `BadTicket` that is not in the log. It must be true for the ticket at an
+/// index from `lowest_index` to that of the answer.
+fn check_ticket_fault(
+    call: &RecordedCall,
+    reply: &RecordedReply,
+    lowest_index: u64,
+    timeline: &Timeline,
+) -> Result<(), Violation> {
+    let answer = reply.answer().filter(|answer| answer.status() == Some(Status::BadTicket));
+    let (request @ RecordedRequest::TicketReserve(_), Some(answer)) = (&call.request, answer)
+    else {
+        return Ok(());
+    };
+    let at = answer.as_of();
+    let verdict = TicketVerdict::Invalid(answer.ticket_fault().map_or(0, |fault| fault as u8));
+    let times_ms = timeline.at(lowest_index).time_ms..=at.time_ms;
+    if timeline.is_verdict_possible(verdict, request, lowest_index..=at.index, &times_ms) {
+        return Ok(());
+    }
+    violation!(
+        "linearizability",
+        "{answer:?} names a fault that the ticket has at no index from {lowest_index} on: \
+         {request:?}"
+    )
 }

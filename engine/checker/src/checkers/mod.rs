@@ -19,6 +19,8 @@
 //! - 13, [`quorum`]: an entry is applied only after a quorum has synced it.
 //! - 14, [`exclusion`]: a node that has stopped or lost data does not act as a member.
 //! - 15, [`liveness`]: without faults, every call is answered in time.
+//! - 16, `tickets`: each ticket verdict in the log is true for a ticket that a client has sent.
+//! - 17, `rates`: rate limits hold, and `Limited` is true.
 //! - [`groups`]: each member of a consumer group receives the correct events.
 //!
 //! The other modules:
@@ -27,6 +29,7 @@
 //!   ([`crate::recorded_run`])
 //! - `events`: the methods of [`Checkers`] for the event stream
 //! - `node_disks`: the synced data on each disk
+//! - `call_window`: the indexes whose state may have decided a call
 //! - `claim`: what an answer says about an id
 //! - `sequential`: the simple server that `search` uses
 //! - `setup`: the settings of the checkers, and their results
@@ -36,6 +39,7 @@
 //! data, acknowledged changes can be lost. Then ledgers, logs and answers are not compared with
 //! each other ([`CheckerSetup::disks_are_reliable`]).
 
+mod call_window;
 mod claim;
 pub mod conservation;
 mod events;
@@ -52,17 +56,21 @@ pub mod outcome;
 pub mod oversell;
 pub mod quorum;
 pub mod raft;
+mod rates;
 pub mod replicas;
 mod run_checkers;
 pub mod search;
 mod sequential;
 mod setup;
 pub mod stream;
+mod tickets;
 pub mod time;
 
 use sluice_core::ledger::Ledger;
 use sluice_core::replica::disk::{LogEntry, LogStep, Membership};
+use sluice_protocol::Status;
 
+use self::call_window::CallWindows;
 pub use self::claim::Claim;
 pub use self::events::OpenedEventFiles;
 use self::node_disks::NodeDisks;
@@ -86,6 +94,9 @@ pub struct Checkers {
     liveness: liveness::LivenessChecker,
     stream: stream::StreamChecker,
     groups: groups::GroupChecker,
+    windows: CallWindows,
+    tickets: tickets::TicketChecker,
+    rates: rates::RateChecker,
 }
 
 impl Checkers {
@@ -100,6 +111,9 @@ impl Checkers {
             liveness: liveness::LivenessChecker::new(setup.wait_us_max),
             stream: stream::StreamChecker::default(),
             groups: groups::GroupChecker::default(),
+            windows: CallWindows::default(),
+            tickets: tickets::TicketChecker::default(),
+            rates: rates::RateChecker::new(setup.drift_ppm_max),
             setup,
         }
     }
@@ -111,7 +125,10 @@ impl Checkers {
 
     /// Reports that a client sends an item.
     pub fn on_request(&mut self, call: RecordedCall) -> CallId {
-        self.run_checkers.on_request(call)
+        self.windows.on_request(self.run_checkers.timeline.last_index());
+        let id = self.run_checkers.on_request(call);
+        self.tickets.on_request(id, &self.run_checkers.history.get(id).request);
+        id
     }
 
     /// Checks the answer to an item when the client receives it. Do not call this if the answer is
@@ -142,6 +159,13 @@ impl Checkers {
             return Ok(());
         }
         self.quorum.check_reply(call.node, reply)?;
+        self.windows.on_reply(&call.request, reply);
+        if let Some(answer) = reply.answer()
+            && answer.status() == Some(Status::Limited)
+        {
+            let (window, timeline) = (self.windows.get(id), &self.run_checkers.timeline);
+            self.rates.check_limited((id, call), &answer, window, timeline)?;
+        }
         self.run_checkers.check_reply(id, reply).into_iter().next().map_or(Ok(()), Err)
     }
 
@@ -217,6 +241,8 @@ impl Checkers {
                 return violation!("replicas", "node {node}: {error}");
             }
             self.run_checkers.replicas.on_committed(entry);
+            let RunCheckers { history, timeline, .. } = &self.run_checkers;
+            self.tickets.check_entry(history, &self.windows, timeline)?;
         }
         self.run_checkers.raft.check_applied(node, entry, &self.run_checkers.timeline)?;
         self.quorum.check_applied(node, entry, is_first, &self.disks)?;
@@ -357,8 +383,9 @@ impl Checkers {
             for result in self.run_checkers.check_totals() {
                 result?;
             }
+            let RunCheckers { history, timeline, .. } = &self.run_checkers;
+            self.rates.finish(history.calls(), &self.windows, timeline)?;
             if self.setup.searches_order {
-                let RunCheckers { history, timeline, .. } = &self.run_checkers;
                 sequential_search.run(history.calls(), timeline, self.setup.settings)?;
             }
         }
@@ -372,6 +399,8 @@ impl Checkers {
             ("liveness", self.liveness.checks),
             ("stream", self.stream.checks),
             ("groups", self.groups.checks),
+            ("tickets", self.tickets.checks),
+            ("rates", self.rates.checks),
         ]);
         Ok(counts)
     }

@@ -154,6 +154,14 @@ impl ReplicaChecker {
                     "node {node}, index {index}: the product is {actual:?}, but the model has {expected:?}"
                 );
             }
+            if let Err(difference) = timeline.compare_tiers(*product, ledger) {
+                return violation!("replicas", "node {node}: {difference}");
+            }
+        }
+        if (entries.after + 1..=index).any(|index| timeline.changes_access(index))
+            && let Err(difference) = timeline.compare_access(ledger)
+        {
+            return violation!("replicas", "node {node}: {difference}");
         }
         for id in &entries.ids {
             if let Err(difference) = timeline.compare_record(*id, ledger) {

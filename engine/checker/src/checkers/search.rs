@@ -7,18 +7,21 @@
 //! expired. A call without an answer may have been executed at any time after it was sent, or
 //! never. If its command is in the log, the search uses the ledger time of the log entry. Otherwise
 //! the search omits the call. The calls are divided into *sets*, so that calls of different sets
-//! share no product and no id. Each set is searched separately.
+//! share no product and no id. Each set is searched separately. Sales and bans concern several
+//! products, so a run that changes them has only one set.
 
 use std::collections::hash_map::DefaultHasher;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 
+use sluice_core::ledger::command::TicketVerdict;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::{Answer, Status};
 
 use super::Violation;
 use super::sequential::{SequentialCall, states_after};
 use super::setup::violation;
+use crate::access_operation::AccessOperation;
 use crate::history::{RecordedCall, RecordedRequest};
 use crate::log_command::LogCommand;
 use crate::model::{ModelState, Timeline};
@@ -43,9 +46,11 @@ struct RelatedObjects {
     parents: BTreeMap<ObjectKey, ObjectKey>,
 }
 
-/// A product or an id that a call refers to.
+/// A product, an id or the rules that a call refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ObjectKey {
+    /// All sales, tiers and bans.
+    Access,
     Product(u64),
     Id(u128),
 }
@@ -70,7 +75,19 @@ impl RelatedObjects {
 /// The product or id by which a call is assigned to a set. `None` for requests without a product or
 /// id, such as `ListProducts`. They are not searched.
 fn object_of(request: &RecordedRequest) -> Option<ObjectKey> {
+    if let RecordedRequest::Access(_) = request {
+        return Some(ObjectKey::Access);
+    }
     request.product().map(ObjectKey::Product).or(request.id().map(ObjectKey::Id))
+}
+
+/// Whether the call sets units aside. The sequential server expires due holds before each call, but
+/// the ledger expires them only if it lacks units. This changes which units a tier takes.
+fn sets_units_aside(call: &RecordedCall) -> bool {
+    let RecordedRequest::Access(AccessOperation::PutTier(item)) = call.request else {
+        return false;
+    };
+    item.terms().set_aside > 0
 }
 
 impl SequentialSearch {
@@ -94,12 +111,18 @@ impl SequentialSearch {
         let first_ms = times.next().unwrap_or(0);
         if timeline.at(timeline.last_index()).time_ms - first_ms >= settings.retention_ms
             || timeline.state().may_have_evicted()
+            || calls.iter().any(sets_units_aside)
         {
             self.undecided += 1;
             return Ok(());
         }
         let mut related = RelatedObjects::default();
+        let changes_access =
+            calls.iter().any(|call| object_of(&call.request) == Some(ObjectKey::Access));
         for call in calls {
+            if let Some(key) = object_of(&call.request).filter(|_| changes_access) {
+                related.merge(ObjectKey::Access, key);
+            }
             if let (Some(product), Some(id)) = (call.request.product(), call.request.id()) {
                 related.merge(ObjectKey::Product(product), ObjectKey::Id(id));
             }
@@ -108,7 +131,7 @@ impl SequentialSearch {
         let mut positions = LogPositions::new(calls, timeline);
         for call in calls {
             let Some(key) = object_of(&call.request) else { continue };
-            if let Some(sequential) = positions.sequential_call(call) {
+            if let Some(sequential) = positions.sequential_call(call, timeline) {
                 sets.entry(related.representative(key)).or_default().push(sequential);
             }
         }
@@ -207,7 +230,18 @@ impl LogPositions {
     }
 
     /// The call as the search needs it. `None` if the search must omit the call.
-    fn sequential_call(&mut self, call: &RecordedCall) -> Option<SequentialCall> {
+    fn sequential_call(
+        &mut self,
+        call: &RecordedCall,
+        timeline: &Timeline,
+    ) -> Option<SequentialCall> {
+        let verdict_at = |index: u64, position: usize| {
+            let mut verdicts =
+                timeline.applied_entry(index).into_iter().flat_map(|entry| &entry.verdicts);
+            verdicts
+                .find(|(at, _)| *at == position)
+                .map_or(TicketVerdict::Absent, |(_, verdict)| *verdict)
+        };
         let reply = call.reply.as_ref().filter(|(_, reply)| {
             reply.answer().is_none_or(|answer| answer.status() != Some(Status::OutcomeUnknown))
         });
@@ -220,6 +254,7 @@ impl LogPositions {
                 reply: None,
                 time_ms,
                 log_position: (index, position),
+                verdict: verdict_at(index, position),
             });
         };
         // Omit answers that say nothing about the state. Also omit `Full`: whether the table of
@@ -237,6 +272,7 @@ impl LogPositions {
             reply: Some((*replied_us, reply.clone())),
             time_ms: at.time_ms,
             log_position: (at.index, position),
+            verdict: verdict_at(at.index, position),
         })
     }
 }

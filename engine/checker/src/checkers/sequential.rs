@@ -3,14 +3,14 @@
 
 use std::fmt;
 
-use sluice_protocol::request::ReserveItem;
+use sluice_core::ledger::command::TicketVerdict;
 use sluice_protocol::response::{
     LedgerPosition, ReservationRecord, ReservationReply, ReservationView,
 };
 use sluice_protocol::{Answer, Status};
 
 use crate::history::{RecordedReply, RecordedRequest};
-use crate::model::{EntryChanges, ModelApplier, ModelState, refusal};
+use crate::model::{EntryChanges, ModelApplier, ModelState, unlogged_refusals};
 
 /// A call for which the search must find a place in the order.
 #[derive(Clone, Debug)]
@@ -26,6 +26,8 @@ pub(super) struct SequentialCall {
     /// entry. The search tries the calls in this order. The position is `usize::MAX` if the entry
     /// does not contain the command.
     pub(super) log_position: (u64, usize),
+    /// The verdict on the ticket, from the log. Another checker decides whether it is justified.
+    pub(super) verdict: TicketVerdict,
 }
 
 impl SequentialCall {
@@ -63,14 +65,32 @@ fn without_sequence(record: ReservationRecord) -> ReservationView {
 
 /// Executes the call and returns the possible states after it. The list is empty if the server
 /// would not have given the answer that the client received.
+///
+/// The ledger cancels the holds of banned users at the end of an entry. The search knows no
+/// entries, so this may happen after any call.
 pub(super) fn states_after(state: &ModelState, call: &SequentialCall) -> Vec<ModelState> {
+    let mut states = Vec::new();
+    for state in execute(state, call) {
+        let mut swept = state.clone();
+        ModelApplier::at_time(&mut swept, &mut EntryChanges::default(), call.time_ms)
+            .cancel_revoked_holds();
+        states.extend((swept != state).then_some(swept));
+        states.push(state);
+    }
+    states
+}
+
+fn execute(state: &ModelState, call: &SequentialCall) -> Vec<ModelState> {
     let mut next = state.clone();
     let mut changes = EntryChanges::default();
     let mut applier = ModelApplier::at_time(&mut next, &mut changes, call.time_ms);
     let Some(command) = call.request.log_command() else {
         return if matches_read(&next, call) { vec![next] } else { Vec::new() };
     };
-    let answer = applier.apply_command(&command);
+    let answer = match &call.request {
+        RecordedRequest::Access(operation) => applier.apply_access_operation(operation),
+        _ => applier.apply_command(&command, call.verdict),
+    };
     let Some((_, RecordedReply::Answer(received))) = &call.reply else { return vec![next] };
     let mut states = Vec::new();
     if without_log_position(&answer) == without_log_position(received) {
@@ -78,10 +98,9 @@ pub(super) fn states_after(state: &ModelState, call: &SequentialCall) -> Vec<Mod
     }
     // The server may refuse a first attempt without storing an outcome, which gives a second
     // possible state. The numbers of refusals start at 16.
-    if let RecordedRequest::Reserve(item) = &call.request
-        && item.attempt == 0
+    if call.request.may_bypass_log()
         && received.status().is_some_and(|status| status as u8 >= 16)
-        && let Some(state) = unlogged_refusal(state, item, received, call.time_ms)
+        && let Some(state) = unlogged_refusal(state, &call.request, received, call.time_ms)
     {
         states.push(state);
         // The search tries the states in this order. If the log does not contain the command, the
@@ -97,21 +116,23 @@ pub(super) fn states_after(state: &ModelState, call: &SequentialCall) -> Vec<Mod
 /// correct in this state.
 fn unlogged_refusal(
     state: &ModelState,
-    item: &ReserveItem,
+    request: &RecordedRequest,
     received: &Answer,
     time_ms: u64,
 ) -> Option<ModelState> {
+    let item = request.reserve_item()?;
     let mut next = state.clone();
     // Expires the holds that are due at this time.
     ModelApplier::at_time(&mut next, &mut EntryChanges::default(), time_ms);
     if next.records().contains_key(&item.id().0) {
         return None;
     }
-    let product = next.product_view(item.product().0);
+    let offer = next.offer(item.product().0, request.tier(), time_ms);
     let user_units = next.units().get(&(item.product().0, item.user().0)).copied().unwrap_or(0);
     let at = LedgerPosition { index: 0, time_ms };
-    let expected = refusal(item, received.status()?, at, product.as_ref(), user_units)?;
-    (without_log_position(&expected) == without_log_position(received)).then_some(next)
+    let refusals = unlogged_refusals(request, at, next.access(), offer, user_units);
+    let is_received = |refusal| without_log_position(refusal) == without_log_position(received);
+    refusals.iter().any(is_received).then_some(next)
 }
 
 /// Whether the answer to a read agrees with this state.

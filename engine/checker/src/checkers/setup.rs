@@ -21,6 +21,8 @@ pub struct CheckerSetup {
     /// The longest time in microseconds until the answer to a call that was sent after
     /// [`super::Checkers::on_faults_ended`]: the time budget plus a tolerance.
     pub wait_us_max: u64,
+    /// How much faster or slower the clock of a node can run, in parts per million.
+    pub drift_ppm_max: u64,
     /// Whether a quorum always keeps its synced data. If not, acknowledged outcomes can be lost, so
     /// ledgers, logs and answers are not compared with each other.
     pub disks_are_reliable: bool,
@@ -38,6 +40,7 @@ impl CheckerSetup {
             settings: LedgerSettings::default(),
             digest_every: 512,
             wait_us_max: 15_000_000,
+            drift_ppm_max: 0,
             disks_are_reliable: true,
             searches_order: false,
         }

@@ -1,6 +1,6 @@
 //! Invariant 9: ledger time never decreases. A hold ends only once. It does not end before its
-//! deadline, unless a client confirms or cancels the reservation. Confirmed reservations never
-//! expire.
+//! deadline, unless a client confirms or cancels the reservation, or a ban cancels it. Confirmed
+//! reservations never expire.
 //!
 //! Deliberately not here: the true time, which only the simulator knows.
 

@@ -1,12 +1,12 @@
 //! Decides whether a reply is correct. A reply contains a log index. The model compares the reply
 //! with the log entry at this index, and with the state at this index.
 
-use sluice_protocol::request::{ListProductsItem, ReserveItem};
-use sluice_protocol::response::{
-    LedgerPosition, ProductReply, ProductView, RefusedField, ReservationReply,
-};
+use sluice_protocol::request::ListProductsItem;
+use sluice_protocol::response::{LedgerPosition, ProductReply, RefusedField, ReservationReply};
+use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status, limits};
 
+use super::access::{ModelAccess, ProductOffer};
 use super::timeline::{AnswerSource, Timeline};
 use crate::history::{RecordedReply, RecordedRequest};
 
@@ -21,6 +21,15 @@ impl Timeline {
         request: &RecordedRequest,
         reply: &RecordedReply,
     ) -> Result<AnswerSource, String> {
+        if let RecordedRequest::AccessQuery(query) = request {
+            // An empty page contains no index. The checker `linearizability` searches for one.
+            let Some(answer) = reply.answer() else { return Ok(AnswerSource::State) };
+            if !reply.says_nothing_about_ledger() {
+                self.check_position(&answer)?;
+                self.check_equal(reply, &self.access_reply(query, answer.as_of().index))?;
+                return Ok(AnswerSource::State);
+            }
+        }
         if let RecordedReply::Products(page) = reply
             && page.first().is_none_or(|first| first.answer.status() == Some(Status::Done))
         {
@@ -36,17 +45,17 @@ impl Timeline {
         }
         self.check_position(&answer)?;
         if self.is_logged(request, &answer) {
-            if let RecordedRequest::Reserve(item) = request
+            if let Some(item) = request.reserve_item()
                 && self.record(item.id().0, answer.as_of().index).is_none()
-                && self.check_unlogged_refusal(item, &answer).is_ok()
+                && self.check_unlogged_refusal(request, &answer).is_ok()
             {
                 return Ok(AnswerSource::LogOrState);
             }
             return Ok(AnswerSource::Log);
         }
         match (request, reply) {
-            (RecordedRequest::Reserve(item), RecordedReply::Answer(_)) => {
-                self.check_unlogged_refusal(item, &answer)?;
+            (_, RecordedReply::Answer(_)) if request.reserve_item().is_some() => {
+                self.check_unlogged_refusal(request, &answer)?;
             }
             (RecordedRequest::QueryReservation(item), RecordedReply::Reservation(reply)) => {
                 self.check_equal(reply, &self.reservation_reply(item.id().0, answer.as_of()))?;
@@ -158,7 +167,13 @@ impl Timeline {
     }
 
     /// Checks a refusal that is not in the log: its reason must be correct at its index.
-    fn check_unlogged_refusal(&self, item: &ReserveItem, answer: &Answer) -> Result<(), String> {
+    fn check_unlogged_refusal(
+        &self,
+        request: &RecordedRequest,
+        answer: &Answer,
+    ) -> Result<(), String> {
+        let item =
+            request.reserve_item().expect("only reserve requests are refused from the state");
         let at = answer.as_of();
         if answer.status() == Some(Status::Invalid) {
             let quantity_max = u64::from(limits::QUANTITY_MAX);
@@ -180,7 +195,7 @@ impl Timeline {
             };
         }
         if item.attempt != 0 {
-            return Err(self.not_logged_error(&RecordedRequest::Reserve(*item), answer));
+            return Err(self.not_logged_error(request, answer));
         }
         if let Some(record) = self.record(item.id().0, at.index) {
             return Err(format!(
@@ -191,55 +206,41 @@ impl Timeline {
         if unknown.status() == Some(Status::TooOld) {
             return self.check_equal(answer, &unknown);
         }
-        let product = self.product(item.product().0, at.index);
+        let offer = self.offer(item.product().0, request.tier(), at.index);
         let user_units = self.units(item.product().0, item.user().0, at.index);
-        match answer.status().and_then(|status| refusal(item, status, at, product, user_units)) {
-            Some(expected) => self.check_equal(answer, &expected),
-            None => Err(format!(
-                "{answer:?} to {item:?} is wrong at its index: the user has {user_units} units, \
-                 and the product is {product:?}"
-            )),
+        let refusals = unlogged_refusals(request, at, self.access(at.index), offer, user_units);
+        if refusals.contains(answer) {
+            return Ok(());
         }
+        Err(format!(
+            "{answer:?} to {request:?} is wrong at its index: the user has {user_units} units, \
+             and the product offers {offer:?}"
+        ))
     }
 }
 
-/// Returns the refusal with this status and the correct numbers. `None` if the state of the product
-/// and the user's units do not justify this refusal.
-pub(crate) fn refusal(
-    item: &ReserveItem,
-    status: Status,
+/// All refusals that the server may give to a reserve request without the log, with their numbers.
+/// `offer` is `None` if the product does not exist.
+///
+/// For a request with a ticket, the list contains each fault of a ticket. A fault can date from an
+/// earlier index, so the checker `linearizability` decides whether it is true.
+pub(crate) fn unlogged_refusals(
+    request: &RecordedRequest,
     at: LedgerPosition,
-    product: Option<&ProductView>,
+    access: &ModelAccess,
+    offer: Option<ProductOffer>,
     user_units: u64,
-) -> Option<Answer> {
-    let Some(product) = product else {
-        return (status == Status::UnknownProduct).then(|| Answer::status_only(at, status));
-    };
-    let terms = product.terms;
-    // A hold is due if its deadline has passed and it was not swept yet. Sweeping it frees units.
-    // So while a hold is due, neither the free units nor the user's limit justify a refusal.
-    let has_no_due_hold =
-        product.earliest_return_ms == 0 || product.earliest_return_ms > at.time_ms;
-    let units = u64::from(item.quantity());
-    let is_short = has_no_due_hold && !terms.unlimited && product.free < units;
-    let is_sold_out = product.sealed && product.free + product.held == 0;
-    match status {
-        Status::NotOpen if at.time_ms < terms.opens_ms => {
-            Some(Answer::not_open(at, terms.opens_ms))
-        }
-        Status::Closed if terms.closes_ms != 0 && at.time_ms >= terms.closes_ms => {
-            Some(Answer::closed(at, terms.closes_ms))
-        }
-        Status::LimitReached if has_no_due_hold && terms.per_user_limit != 0 => {
-            let is_over_limit = user_units + units > u64::from(terms.per_user_limit);
-            is_over_limit.then(|| Answer::limit_reached(at, terms.per_user_limit, user_units))
-        }
-        Status::SoldOut if is_short && is_sold_out => Some(Answer::sold_out(at)),
-        Status::Insufficient if is_short && !is_sold_out => {
-            Some(Answer::insufficient(at, product.free, product.held, product.earliest_return_ms))
-        }
-        _ => None,
+) -> Vec<Answer> {
+    let Some(item) = request.reserve_item() else { return Vec::new() };
+    let Some(offer) = offer else { return vec![Answer::status_only(at, Status::UnknownProduct)] };
+    let mut refusals = offer.refusals(at, user_units, item.quantity().into());
+    refusals.extend(access.ban(item.user().0, at.time_ms).map(|ban| Answer::banned(at, &ban)));
+    if let RecordedRequest::TicketReserve(_) = request {
+        refusals.extend(TicketFault::ALL.iter().map(|fault| Answer::bad_ticket(at, *fault)));
+    } else if access.sale_of(item.product().0).is_some_and(|sale| sale.settings.requires_ticket) {
+        refusals.push(Answer::bad_ticket(at, TicketFault::Missing));
     }
+    refusals
 }
 
 fn has_valid_limit(item: &ListProductsItem) -> bool {

@@ -1,19 +1,21 @@
 //! Applies one log entry to the model: advances the time, executes the commands in order, expires
-//! due holds, and forgets old outcomes. A hold is *due* if its deadline has passed and no sweep has
-//! ended it yet.
+//! due holds, cancels revoked holds, and forgets old outcomes. A hold is *due* if its deadline has
+//! passed and no sweep has ended it yet.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
-use sluice_core::ledger::command::{EntryError, EntryPayload};
+use sluice_core::ledger::command::{EntryError, EntryPayload, TicketVerdict};
 use sluice_core::ledger::settings::{
     COMMAND_SWEEPS_PER_ENTRY_MAX, SWEEPS_PER_COMMAND_MIN, TIME_SWEEPS_PER_ENTRY_MAX,
 };
 use sluice_protocol::event::{EventKind, EventView};
 use sluice_protocol::response::{LedgerPosition, RefusedField};
-use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId, limits};
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId, limits};
 
+use super::access::ProductOffer;
 use super::commands::commands;
-use super::state::{ModelRecord, ModelState, RecordKind};
+use super::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
 use crate::log_command::LogCommand;
 
 /// The objects that an entry has changed.
@@ -29,6 +31,8 @@ pub struct EntryChanges {
     pub groups: BTreeSet<u32>,
     /// The events, in order.
     pub events: Vec<EventView>,
+    /// The verdict on the ticket of each reserve command, with its position in the entry.
+    pub verdicts: Vec<(usize, TicketVerdict)>,
 }
 
 /// A command and its answer.
@@ -123,7 +127,7 @@ impl<'a> ModelApplier<'a> {
         Ok(Some(answers))
     }
 
-    /// Expires due holds and forgets old outcomes.
+    /// Expires due holds, cancels revoked holds, and forgets ended bans and old outcomes.
     pub fn finish_entry(&mut self) {
         for _ in 0..TIME_SWEEPS_PER_ENTRY_MAX {
             let due = self.state.holds_by_deadline.first().copied();
@@ -134,6 +138,8 @@ impl<'a> ModelApplier<'a> {
             };
             self.expire(id);
         }
+        self.delete_ended_bans();
+        self.cancel_revoked_holds();
         self.forget_old_outcomes();
     }
 
@@ -154,7 +160,7 @@ impl<'a> ModelApplier<'a> {
         self.state.products.get_mut(&product).expect("the product exists").last_sequence =
             self.state.sequence;
         if kind == EventKind::Confirmed {
-            self.state.sales.push_back(id_and_user.0);
+            self.state.confirmed.push_back(id_and_user.0);
         }
         self.changed.events.push(EventView {
             sequence: self.state.sequence,
@@ -168,6 +174,12 @@ impl<'a> ModelApplier<'a> {
             detail: quantity_and_detail.1,
         });
         self.state.sequence
+    }
+
+    /// Records the event `TermsChanged`, and returns the answer with its sequence.
+    pub(super) fn record_terms_change(&mut self, product: u64) -> Answer {
+        self.changed.products.insert(product);
+        Answer::done(self.at, self.record_event(EventKind::TermsChanged, product, (0, 0), (0, 0)))
     }
 
     /// Creates a record without an outcome.
@@ -193,6 +205,8 @@ impl<'a> ModelApplier<'a> {
             refused_with: None,
             retention_position: 0,
             expiry_order: (0, self.state.records_made),
+            tier: 0,
+            set_aside_units: 0,
         }
     }
 
@@ -245,12 +259,14 @@ impl<'a> ModelApplier<'a> {
         ));
         (record.state, record.sequence, record.ended_ms) = (state, sequence, ended_ms);
         let (product, user, units) = (record.product, record.user, u64::from(record.quantity));
+        let (tier, set_aside_units) = (record.tier, record.set_aside_units);
         let counters = self.state.products.get_mut(&product).expect("the product exists");
         counters.held -= units;
         if state == ReservationState::Confirmed {
             counters.sold += units;
         } else {
             self.return_units(product, user, units);
+            self.return_set_aside(product, tier, set_aside_units);
             let position = self.state.add_to_retention_order(ended_ms, id);
             self.state.records.get_mut(&id).expect("the record exists").retention_position =
                 position;
@@ -306,6 +322,50 @@ impl<'a> ModelApplier<'a> {
             self.expire(id);
         }
         SweepResult::Enough
+    }
+
+    /// What an existing product offers to the users of a tier now.
+    pub(super) fn offer(&self, product: u64, tier: u8) -> ProductOffer {
+        self.state.offer(product, tier, self.at.time_ms).expect("the product must exist")
+    }
+
+    /// Returns a product, or the refusal if there is none.
+    pub(super) fn existing_product(&self, id: u64) -> Result<ModelProduct, Answer> {
+        self.check_range(RefusedField::Product, id, 1..=u64::MAX)?;
+        let product = self.state.products.get(&id).copied();
+        product.ok_or(Answer::status_only(self.at, Status::UnknownProduct))
+    }
+
+    /// Returns a product, or the refusal if there is none or if it is retired.
+    pub(super) fn changeable_product(&self, id: u64) -> Result<ModelProduct, Answer> {
+        let product = self.existing_product(id)?;
+        if product.retired {
+            return Err(Answer::status_only(self.at, Status::Retired));
+        }
+        Ok(product)
+    }
+
+    /// Returns `Invalid` if the value of a field is not allowed.
+    pub(super) fn check_range(
+        &self,
+        field: RefusedField,
+        value: u64,
+        allowed: RangeInclusive<u64>,
+    ) -> Result<(), Answer> {
+        if allowed.contains(&value) {
+            return Ok(());
+        }
+        Err(Answer::invalid(self.at, field, value, *allowed.start(), *allowed.end()))
+    }
+
+    /// Returns `Invalid` if a command would lead to more than `count_max` objects.
+    pub(super) fn check_count(
+        &self,
+        field: RefusedField,
+        count: usize,
+        count_max: usize,
+    ) -> Result<(), Answer> {
+        self.check_range(field, count as u64, 0..=count_max as u64)
     }
 
     /// The answer to a request with invalid fields. `None` if all fields are valid. If a request

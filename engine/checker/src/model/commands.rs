@@ -7,10 +7,13 @@ use sluice_core::ledger::command::{
 use sluice_core::ledger::command::{
     PutProductCommand, ReserveCommand, StockChangeCommand, TicketVerdict,
 };
-use sluice_protocol::Answer;
+use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::request::PUT_MUST_EXIST;
+use sluice_protocol::{Answer, UserId};
+use zerocopy::transmute;
 
 use super::applier::{CommandAnswer, ModelApplier};
+use crate::access_operation::AccessOperation;
 use crate::group_operation::GroupOperation;
 use crate::log_command::{CommandKind, LogCommand};
 
@@ -34,89 +37,79 @@ fn stock_change_command(kind: CommandKind, item: &ArchivedStockChangeCommand) ->
 
 /// A command of a log entry.
 pub(super) enum ModelCommand {
-    /// A command about a product or a reservation.
-    Sale(LogCommand),
+    /// A request to reserve units, with the verdict on its ticket.
+    Reserve(LogCommand, TicketVerdict),
+    /// Any other command about a product or a reservation.
+    Stock(LogCommand),
+    /// A command about a sale, a tier or a ban.
+    Access(AccessOperation),
     /// A command about a consumer group.
     Group(GroupOperation),
 }
 
 /// Returns the commands of a log entry, in order.
 pub(super) fn commands(entry: &ArchivedEntryPayload) -> Vec<ModelCommand> {
-    let mut commands = Vec::new();
-    for batch in entry.batches.iter() {
-        match batch {
-            ArchivedCommandBatch::Reserve(items) => commands.extend(items.iter().map(|item| {
-                let payload = [
-                    item.product.to_native(),
-                    item.user.to_native(),
-                    u64::from(item.quantity.to_native()),
-                ];
-                ModelCommand::Sale(LogCommand::new(
-                    CommandKind::Reserve,
-                    item.id.to_native(),
-                    payload,
-                ))
-            })),
-            ArchivedCommandBatch::Confirm(ids) => {
-                commands.extend(ids.iter().map(|id| {
-                    ModelCommand::Sale(LogCommand::new(CommandKind::Confirm, id.to_native(), []))
-                }));
-            }
-            ArchivedCommandBatch::Cancel(items) => commands.extend(items.iter().map(|item| {
-                let reason = u64::from(item.reason.to_native());
-                ModelCommand::Sale(LogCommand::new(
-                    CommandKind::Cancel,
-                    item.id.to_native(),
-                    [reason],
-                ))
-            })),
-            ArchivedCommandBatch::Resolve(ids) => {
-                commands.extend(ids.iter().map(|id| {
-                    ModelCommand::Sale(LogCommand::new(CommandKind::Resolve, id.to_native(), []))
-                }));
-            }
-            ArchivedCommandBatch::PutProduct(items) => {
-                commands.extend(items.iter().map(|item| ModelCommand::Sale(put_command(item))));
-            }
-            ArchivedCommandBatch::Restock(items) => {
-                commands.extend(items.iter().map(|item| {
-                    ModelCommand::Sale(stock_change_command(CommandKind::Restock, item))
-                }));
-            }
-            ArchivedCommandBatch::WriteOff(items) => {
-                commands.extend(items.iter().map(|item| {
-                    ModelCommand::Sale(stock_change_command(CommandKind::WriteOff, item))
-                }));
-            }
-            ArchivedCommandBatch::Seal(ids) => {
-                commands.extend(ids.iter().map(|id| product_command(CommandKind::Seal, id.into())));
-            }
-            ArchivedCommandBatch::Retire(ids) => {
-                commands
-                    .extend(ids.iter().map(|id| product_command(CommandKind::Retire, id.into())));
-            }
-            ArchivedCommandBatch::RaiseLimits(items) => commands.extend(items.iter().map(|item| {
-                let limits = [item.records_max.to_native(), item.retention_ms.to_native()];
-                ModelCommand::Sale(LogCommand::new(CommandKind::RaiseLimits, 0, limits))
-            })),
-            ArchivedCommandBatch::Sales(_)
-            | ArchivedCommandBatch::PutTier(_)
-            | ArchivedCommandBatch::AddBan(_)
-            | ArchivedCommandBatch::RemoveBan(_) => {
-                unreachable!("no checked run uses sales or bans yet")
-            }
-            ArchivedCommandBatch::ConsumerGroups(items) => {
-                commands.extend(
-                    items.iter().map(|item| ModelCommand::Group(GroupOperation::from(item))),
-                );
-            }
+    entry.batches.iter().flat_map(batch_commands).collect()
+}
+
+fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
+    use ModelCommand::{Access, Group, Reserve, Stock};
+    fn each<T>(items: &[T], command: impl Fn(&T) -> ModelCommand) -> Vec<ModelCommand> {
+        items.iter().map(command).collect()
+    }
+    match batch {
+        ArchivedCommandBatch::Reserve(items) => each(items, |item| {
+            let ReserveCommand { id, product, user, quantity, ticket } = item.into();
+            let payload = [product, user, quantity.into()];
+            Reserve(LogCommand::new(CommandKind::Reserve, id, payload), ticket)
+        }),
+        ArchivedCommandBatch::Confirm(ids) => {
+            each(ids, |id| Stock(LogCommand::new(CommandKind::Confirm, id.to_native(), [])))
+        }
+        ArchivedCommandBatch::Cancel(items) => each(items, |item| {
+            let reason = u64::from(item.reason.to_native());
+            Stock(LogCommand::new(CommandKind::Cancel, item.id.to_native(), [reason]))
+        }),
+        ArchivedCommandBatch::Resolve(ids) => {
+            each(ids, |id| Stock(LogCommand::new(CommandKind::Resolve, id.to_native(), [])))
+        }
+        ArchivedCommandBatch::PutProduct(items) => each(items, |item| Stock(put_command(item))),
+        ArchivedCommandBatch::Restock(items) => {
+            each(items, |item| Stock(stock_change_command(CommandKind::Restock, item)))
+        }
+        ArchivedCommandBatch::WriteOff(items) => {
+            each(items, |item| Stock(stock_change_command(CommandKind::WriteOff, item)))
+        }
+        ArchivedCommandBatch::Seal(ids) => {
+            each(ids, |id| product_command(CommandKind::Seal, id.into()))
+        }
+        ArchivedCommandBatch::Retire(ids) => {
+            each(ids, |id| product_command(CommandKind::Retire, id.into()))
+        }
+        ArchivedCommandBatch::RaiseLimits(items) => each(items, |item| {
+            let limits = [item.records_max.to_native(), item.retention_ms.to_native()];
+            Stock(LogCommand::new(CommandKind::RaiseLimits, 0, limits))
+        }),
+        ArchivedCommandBatch::Sales(items) => {
+            each(items, |item| Access(AccessOperation::Sale(item.into())))
+        }
+        ArchivedCommandBatch::PutTier(items) => {
+            each(items, |bytes| Access(AccessOperation::PutTier(transmute!(*bytes))))
+        }
+        ArchivedCommandBatch::AddBan(items) => {
+            each(items, |bytes| Access(AccessOperation::AddBan(transmute!(*bytes))))
+        }
+        ArchivedCommandBatch::RemoveBan(users) => each(users, |user| {
+            Access(AccessOperation::RemoveBan(UserIdItem::new(UserId(user.to_native()))))
+        }),
+        ArchivedCommandBatch::ConsumerGroups(items) => {
+            each(items, |item| Group(GroupOperation::from(item)))
         }
     }
-    commands
 }
 
 fn product_command(kind: CommandKind, product: u64) -> ModelCommand {
-    ModelCommand::Sale(LogCommand::new(kind, product.into(), []))
+    ModelCommand::Stock(LogCommand::new(kind, product.into(), []))
 }
 
 /// Converts a number back to 32 bits. It was converted to 64 bits when the command was created.
@@ -132,20 +125,40 @@ fn product_id(command: &LogCommand) -> u64 {
 impl ModelApplier<'_> {
     /// Executes the commands in order, and returns them with their answers.
     pub(super) fn apply_all(&mut self, commands: Vec<ModelCommand>) -> Vec<CommandAnswer> {
-        let apply = |command| match command {
-            ModelCommand::Sale(command) => (command, self.apply_command(&command)),
+        let apply = |(position, command)| match command {
+            ModelCommand::Reserve(command, verdict) => {
+                self.changed.verdicts.push((position, verdict));
+                (command, self.apply_command(&command, verdict))
+            }
+            ModelCommand::Stock(command) => {
+                (command, self.apply_command(&command, TicketVerdict::Absent))
+            }
+            ModelCommand::Access(operation) => {
+                (operation.log_command(), self.apply_access_operation(&operation))
+            }
             ModelCommand::Group(operation) => {
                 (operation.log_command(), self.apply_group_operation(&operation))
             }
         };
-        commands.into_iter().map(apply).collect()
+        commands.into_iter().enumerate().map(apply).collect()
     }
 
-    /// Executes a command about a product or a reservation.
+    /// Executes a command about a sale, a tier or a ban.
+    pub(crate) fn apply_access_operation(&mut self, operation: &AccessOperation) -> Answer {
+        let (Ok(answer) | Err(answer)) = match operation {
+            AccessOperation::Sale(command) => self.change_sale(command),
+            AccessOperation::PutTier(item) => self.put_tier(item),
+            AccessOperation::AddBan(item) => self.add_ban(item.user().0, item.terms()),
+            AccessOperation::RemoveBan(item) => Ok(self.remove_ban(item.user().0)),
+        };
+        answer
+    }
+
+    /// Executes a command about a product or a reservation. Only a reserve command uses `ticket`.
     ///
     /// # Panics
-    /// If the command concerns a consumer group.
-    pub fn apply_command(&mut self, command: &LogCommand) -> Answer {
+    /// If the command concerns a consumer group, a sale, a tier or a ban.
+    pub fn apply_command(&mut self, command: &LogCommand, ticket: TicketVerdict) -> Answer {
         let id = command.subject;
         let [first, second, third, ..] = command.payload;
         let stock_change = || StockChangeCommand { id, product: first, quantity: to_u32(second) };
@@ -155,7 +168,7 @@ impl ModelApplier<'_> {
                 product: first,
                 user: second,
                 quantity: to_u32(third),
-                ticket: TicketVerdict::Absent,
+                ticket,
             }),
             CommandKind::Confirm => self.confirm(id),
             CommandKind::Cancel => self.cancel(id, to_u32(first)),
@@ -178,8 +191,8 @@ impl ModelApplier<'_> {
             CommandKind::Seal => self.seal(product_id(command)),
             CommandKind::Retire => self.retire(product_id(command)),
             CommandKind::RaiseLimits => self.raise_limits(first, second),
-            CommandKind::Group | CommandKind::LeaveGroup => {
-                unreachable!("group commands are executed elsewhere")
+            CommandKind::Access | CommandKind::Group | CommandKind::LeaveGroup => {
+                unreachable!("these commands are executed elsewhere")
             }
         }
     }

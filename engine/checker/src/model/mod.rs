@@ -7,24 +7,34 @@
 //!   expires due holds
 //! - `commands`: decodes the commands of an entry. `reservation`, `stock` and `group_commands`
 //!   execute them.
+//! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
+//!   and `tier_commands` change them. `ticket` verifies tickets.
 //! - `groups`: consumer groups; `retention`: deletes old records, and retires products
 //! - `timeline`: the state at each index. `answers` decides whether a reply is correct at its
-//!   index.
+//!   index. `access_history` does the same for sales, tiers and bans.
 //!
 //! Deliberately not here: which client and node exchanged the messages.
 
+mod access;
+mod access_history;
 mod answers;
 mod applier;
+mod ban_commands;
 mod commands;
 mod group_commands;
 mod groups;
 mod reservation;
 mod retention;
+mod sale_commands;
 mod state;
 mod stock;
+mod ticket;
+mod tier_commands;
 mod timeline;
 
-pub(crate) use self::answers::refusal;
+pub(crate) use self::access::OFFER_REFUSALS;
+pub use self::access::{ModelAccess, ModelSale, ProductOffer};
+pub(crate) use self::answers::unlogged_refusals;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
 pub use self::groups::ModelGroup;
 pub use self::state::{ModelProduct, ModelRecord, ModelState, RecordKind};

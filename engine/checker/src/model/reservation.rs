@@ -1,8 +1,9 @@
 //! Executes the commands about reservations: reserve, confirm, cancel and resolve.
 
-use sluice_core::ledger::command::ReserveCommand;
+use sluice_core::ledger::command::{ReserveCommand, TicketVerdict};
 use sluice_core::ledger::settings::{FULL_RETRY_MS, SWEEP_RETRY_MS};
 use sluice_protocol::event::EventKind;
+use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, ReservationState, Status};
 
 use super::applier::{ModelApplier, SweepResult};
@@ -56,6 +57,9 @@ impl ModelApplier<'_> {
             (item.id, item.user),
             quantity_and_deadline,
         );
+        record.tier = tier_of(item.ticket);
+        record.set_aside_units =
+            self.take_set_aside(item.product, record.tier, u64::from(item.quantity));
         self.take_units(item.product, item.user, u64::from(item.quantity));
         self.state.products.get_mut(&item.product).expect("the product must exist").held +=
             u64::from(item.quantity);
@@ -68,25 +72,39 @@ impl ModelApplier<'_> {
     /// that is not stored as the outcome of the id: `Busy` if the sweep limit is reached, or
     /// `Queueing` if a consumer group lags too much.
     fn refusal(&mut self, item: &ReserveCommand) -> Result<Option<Answer>, Answer> {
-        let (at, units) = (self.at, u64::from(item.quantity));
-        let Some(product) = self.state.products.get(&item.product).copied() else {
+        let (at, units, tier) = (self.at, u64::from(item.quantity), tier_of(item.ticket));
+        let Some(offer) = self.state.offer(item.product, tier, at.time_ms) else {
             return Ok(Some(Answer::status_only(at, Status::UnknownProduct)));
         };
-        if at.time_ms < product.terms.opens_ms {
-            return Ok(Some(Answer::not_open(at, product.terms.opens_ms)));
+        let refusal = self.access_refusal(item).or(offer.closed_answer(at));
+        if let Some(refusal) = refusal.or(offer.not_open_answer(at)) {
+            return Ok(Some(refusal));
         }
-        if product.retired || (1..=at.time_ms).contains(&product.terms.closes_ms) {
-            return Ok(Some(Answer::closed(at, product.terms.closes_ms)));
-        }
-        match self.find_shortage(item.product, item.user, units)? {
+        match self.find_shortage(item.product, item.user, tier, units)? {
             None if self.has_to_wait(item.product) => Err(Answer::queueing()),
             None => Ok(None),
             Some(Shortage::UserLimit) => {
                 let user_units = self.user_units(item.product, item.user);
-                Ok(Some(Answer::limit_reached(at, product.terms.per_user_limit, user_units)))
+                Ok(Some(Answer::limit_reached(at, offer.per_user_limit, user_units)))
             }
-            Some(Shortage::Units) => Ok(Some(self.shortage_answer(item.product))),
+            Some(Shortage::Units) => Ok(Some(self.offer(item.product, tier).shortage_answer(at))),
         }
+    }
+
+    /// The refusal if the user is banned, or has no valid ticket.
+    fn access_refusal(&self, item: &ReserveCommand) -> Option<Answer> {
+        if let Some(ban) = self.state.access.ban(item.user, self.at.time_ms) {
+            return Some(Answer::banned(self.at, &ban));
+        }
+        let sale = self.state.access.sale_of(item.product);
+        let fault = match item.ticket {
+            TicketVerdict::Absent if sale?.settings.requires_ticket => TicketFault::Missing,
+            TicketVerdict::Absent | TicketVerdict::Valid(_) => return None,
+            TicketVerdict::Invalid(fault) => {
+                TicketFault::from_byte(fault).unwrap_or(TicketFault::Malformed)
+            }
+        };
+        Some(Answer::bad_ticket(self.at, fault))
     }
 
     /// Sweeps due holds until the user can get these units. Returns the reason if this is not
@@ -96,45 +114,28 @@ impl ModelApplier<'_> {
         &mut self,
         product: u64,
         user: u64,
+        tier: u8,
         units: u64,
     ) -> Result<Option<Shortage>, Answer> {
+        let limit = u64::from(self.offer(product, tier).per_user_limit);
+        let is_within_limit =
+            |applier: &Self| limit == 0 || applier.user_units(product, user) + units <= limit;
         // A sweep lowers the user's units only by expiring holds of this user. So stop sweeping
         // when the user has no units left.
-        let is_enough = |applier: &Self| {
-            applier.is_within_limit(product, user, units) || applier.user_units(product, user) == 0
-        };
+        let is_enough =
+            |applier: &Self| is_within_limit(applier) || applier.user_units(product, user) == 0;
         match self.sweep(product, is_enough) {
-            SweepResult::Enough if self.is_within_limit(product, user, units) => {}
+            SweepResult::Enough if is_within_limit(self) => {}
             SweepResult::Enough | SweepResult::Insufficient => {
                 return Ok(Some(Shortage::UserLimit));
             }
             SweepResult::Exhausted => return Err(Answer::busy(SWEEP_RETRY_MS)),
         }
-        match self.sweep(product, |applier| applier.state.products[&product].has_free(units)) {
+        match self.sweep(product, |applier| applier.offer(product, tier).has_free(units)) {
             SweepResult::Enough => Ok(None),
             SweepResult::Insufficient => Ok(Some(Shortage::Units)),
             SweepResult::Exhausted => Err(Answer::busy(SWEEP_RETRY_MS)),
         }
-    }
-
-    /// Returns whether the user's limit allows this number of additional units.
-    pub(super) fn is_within_limit(&self, product: u64, user: u64, units: u64) -> bool {
-        let limit = u64::from(self.state.products[&product].terms.per_user_limit);
-        limit == 0 || self.user_units(product, user) + units <= limit
-    }
-
-    /// Returns the refusal for a product without enough free units.
-    pub(super) fn shortage_answer(&self, product: u64) -> Answer {
-        let product_state = &self.state.products[&product];
-        if product_state.sealed && product_state.free() == 0 && product_state.held == 0 {
-            return Answer::sold_out(self.at);
-        }
-        Answer::insufficient(
-            self.at,
-            product_state.free(),
-            product_state.held,
-            self.state.earliest_return_ms(product),
-        )
     }
 
     pub(super) fn full_answer(&self) -> Answer {
@@ -154,12 +155,13 @@ impl ModelApplier<'_> {
         answer
     }
 
-    /// Expires the hold of this id if its deadline has passed. Each command that uses an existing
-    /// record does this first.
-    fn expire_if_due(&mut self, id: u128) {
+    /// Ends the hold of this id if its deadline has passed, or if a ban has revoked it. Each command
+    /// that uses an existing record does this first.
+    fn update_hold(&mut self, id: u128) {
         if self.state.records[&id].is_due(self.state.cutoff_ms) {
             self.expire(id);
         }
+        self.cancel_if_revoked(id);
     }
 
     /// Returns the answer to a request whose id already has a record. `payload` contains the
@@ -170,7 +172,7 @@ impl ModelApplier<'_> {
         kind: RecordKind,
         payload: (u64, u64, u32),
     ) -> Answer {
-        self.expire_if_due(id);
+        self.update_hold(id);
         let record = self.state.records[&id];
         if record.kind == RecordKind::Tombstone {
             return Answer::tombstone(self.at)
@@ -182,9 +184,9 @@ impl ModelApplier<'_> {
         self.existing_outcome(id)
     }
 
-    /// Returns the stored outcome of an id. If its hold is due, expires the hold first.
+    /// Returns the stored outcome of an id. If its hold is due or revoked, ends the hold first.
     fn existing_outcome(&mut self, id: u128) -> Answer {
-        self.expire_if_due(id);
+        self.update_hold(id);
         let record = &self.state.records[&id];
         match record.state {
             ReservationState::Tombstone => Answer::tombstone(self.at)
@@ -205,7 +207,7 @@ impl ModelApplier<'_> {
     }
 
     /// Confirms a reservation. If the hold has expired, takes the units again if enough units are
-    /// free and the user's limit allows it.
+    /// free, the user's limit allows it, and no ban revokes the user's holds.
     pub fn confirm(&mut self, id: u128) -> Answer {
         if let Some(answer) = self.invalid_request(id, 1, 1) {
             return answer;
@@ -216,7 +218,7 @@ impl ModelApplier<'_> {
         if matches!(record.kind, RecordKind::Restock | RecordKind::WriteOff) {
             return Answer::status_only(self.at, Status::IdConflict);
         }
-        self.expire_if_due(id);
+        self.update_hold(id);
         match self.state.records[&id].state {
             ReservationState::Held => {
                 let sequence = self.end_hold(id, ReservationState::Confirmed, self.at.time_ms);
@@ -235,14 +237,16 @@ impl ModelApplier<'_> {
         }
         let units = u64::from(record.quantity);
         let (product, user) = (record.product, record.user);
-        match self.find_shortage(product, user, units) {
-            Err(busy) => return busy,
-            Ok(Some(_)) => {
-                self.state.records.get_mut(&id).expect("the record must exist").is_final = true;
-                return expired;
-            }
-            Ok(None) => {}
+        let is_refused = self.revoking_ban(user).is_some()
+            || match self.find_shortage(product, user, record.tier, units) {
+                Ok(shortage) => shortage.is_some(),
+                Err(busy) => return busy,
+            };
+        if is_refused {
+            self.state.records.get_mut(&id).expect("the record must exist").is_final = true;
+            return expired;
         }
+        self.take_set_aside(product, record.tier, units);
         let sequence = self.record_event(EventKind::Confirmed, product, (id, user), (units, 0));
         self.take_units(product, user, units);
         self.state
@@ -272,7 +276,7 @@ impl ModelApplier<'_> {
         if matches!(record.kind, RecordKind::Restock | RecordKind::WriteOff) {
             return Answer::status_only(self.at, Status::IdConflict);
         }
-        self.expire_if_due(id);
+        self.update_hold(id);
         let record = self.state.records.get_mut(&id).expect("the record must exist");
         match record.state {
             ReservationState::Held => {
@@ -336,4 +340,9 @@ impl ModelApplier<'_> {
         self.store_record(id, record);
         Answer::tombstone(self.at).with_id_horizon(self.state.horizon.remembered_from_ms(id))
     }
+}
+
+/// The tier of a user. Only a valid ticket gives one.
+fn tier_of(ticket: TicketVerdict) -> u8 {
+    if let TicketVerdict::Valid(tier) = ticket { tier } else { 0 }
 }

@@ -131,8 +131,8 @@ impl ModelApplier<'_> {
     /// Frees the records whose retention time has passed.
     pub(super) fn forget_old_outcomes(&mut self) {
         let last_event = self.state.sequence;
-        // The first event that a consumer group still needs. A sale is folded only if its event is
-        // before this one.
+        // The first event that a consumer group still needs. A reservation is folded only if its
+        // event is before this one.
         let first_needed =
             self.state.groups.values().map(|group| group.first_needed(last_event)).min();
         let ended = self.state.retention_order.values().map(|(_, id)| id);
@@ -150,10 +150,10 @@ impl ModelApplier<'_> {
         }
         let is_unneeded =
             |id: &&u128| first_needed.is_none_or(|first| self.state.records[id].sequence < first);
-        for id in self.due(self.state.sales.iter().take_while(is_unneeded)) {
-            self.state.sales.pop_front();
-            let sale = self.forget(id);
-            self.fold(&sale);
+        for id in self.due(self.state.confirmed.iter().take_while(is_unneeded)) {
+            self.state.confirmed.pop_front();
+            let record = self.forget(id);
+            self.fold(&record);
         }
         for _ in 0..FORGOTTEN_PER_ENTRY_MAX {
             let Some((product, user, units)) = self.state.released_totals.pop_front() else {
@@ -171,17 +171,18 @@ impl ModelApplier<'_> {
         ids.copied().take_while(is_due).take(FORGOTTEN_PER_ENTRY_MAX).collect()
     }
 
-    fn fold(&mut self, sale: &ModelRecord) {
-        let product = self.state.products.get_mut(&sale.product).expect("the product exists");
-        let units = u64::from(sale.quantity);
-        if product.retired || product.terms.per_user_limit == 0 {
+    fn fold(&mut self, record: &ModelRecord) {
+        let (id, user, units) = (record.product, record.user, u64::from(record.quantity));
+        let has_tier_limit = self.state.tiers(id).iter().any(|tier| tier.terms.per_user_limit != 0);
+        let product = self.state.products.get_mut(&id).expect("the product exists");
+        if product.retired || (product.terms.per_user_limit == 0 && !has_tier_limit) {
             product.has_forgotten_buyers = true;
-            return self.return_units(sale.product, sale.user, units);
+            return self.return_units(id, user, units);
         }
         let totals = &mut self.state.buyer_totals;
-        match totals.iter_mut().find(|total| (total.0, total.1) == (sale.product, sale.user)) {
+        match totals.iter_mut().find(|total| (total.0, total.1) == (id, user)) {
             Some((.., total)) => *total += units,
-            None => totals.push((sale.product, sale.user, units)),
+            None => totals.push((id, user, units)),
         }
     }
 

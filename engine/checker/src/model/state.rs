@@ -8,8 +8,11 @@ use std::sync::Arc;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::{LedgerPosition, ProductView, ReservationView};
+use sluice_protocol::sale::NOT_SCHEDULED;
+use sluice_protocol::tier::TierView;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
+use super::access::{ModelAccess, ProductOffer};
 use super::groups::ModelGroup;
 
 /// A product.
@@ -23,7 +26,7 @@ pub struct ModelProduct {
     pub held: u64,
     /// Units of confirmed reservations.
     pub sold: u64,
-    /// The terms of the sale.
+    /// The terms of the product.
     pub terms: ProductTerms,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,
@@ -49,11 +52,6 @@ impl ModelProduct {
             return 0;
         }
         self.stock.checked_sub(self.held + self.sold).expect("the model never oversells")
-    }
-
-    /// Whether this many units can be reserved.
-    pub fn has_free(&self, units: u64) -> bool {
-        self.terms.unlimited || self.free() >= units
     }
 }
 
@@ -109,6 +107,10 @@ pub struct ModelRecord {
     /// Determines the order of holds with the same deadline. The values are the hold time and the
     /// number of the record.
     pub expiry_order: (u32, u64),
+    /// The tier that the ticket has named. 0 = none.
+    pub tier: u8,
+    /// The number of units that the hold has taken from those set aside for its tier.
+    pub set_aside_units: u64,
 }
 
 impl ModelRecord {
@@ -166,7 +168,7 @@ pub struct ModelState {
     /// The refused ids that are not pinned, the oldest first.
     pub(super) refusals: VecDeque<u128>,
     /// The confirmed ids, the oldest first.
-    pub(super) sales: VecDeque<u128>,
+    pub(super) confirmed: VecDeque<u128>,
     /// The product, the user and the folded units of each buyer total, the oldest first.
     pub(super) buyer_totals: Vec<(u64, u64, u64)>,
     /// The buyer totals of retired products. Each entry of the log deletes some of them.
@@ -186,6 +188,10 @@ pub struct ModelState {
     /// are kept too.
     pub(super) retention_order: BTreeMap<u64, (u64, u128)>,
     pub(super) last_retention_position: u64,
+    /// The sales and the bans. The timeline shares each version with the state.
+    pub(super) access: Arc<ModelAccess>,
+    /// The tiers of each product that has any, sorted by number.
+    pub(super) tiers: BTreeMap<u64, Vec<TierView>>,
     /// The consumer groups.
     pub(super) groups: ModelGroups,
     /// The last group id that was assigned.
@@ -263,7 +269,7 @@ impl ModelState {
             records_made: 0,
             tombstones: 0,
             refusals: VecDeque::new(),
-            sales: VecDeque::new(),
+            confirmed: VecDeque::new(),
             buyer_totals: Vec::new(),
             released_totals: VecDeque::new(),
             horizon: ModelHorizon::default(),
@@ -274,6 +280,8 @@ impl ModelState {
             holds_by_deadline: BTreeSet::new(),
             retention_order: BTreeMap::new(),
             last_retention_position: 0,
+            access: Arc::default(),
+            tiers: BTreeMap::new(),
             groups: ModelGroups::default(),
             last_group: 0,
         }
@@ -327,6 +335,22 @@ impl ModelState {
         &self.units
     }
 
+    /// The sales and the bans.
+    pub fn access(&self) -> &ModelAccess {
+        &self.access
+    }
+
+    /// The tiers of a product.
+    pub fn tiers(&self, product: u64) -> &[TierView] {
+        self.tiers.get(&product).map_or(&[], Vec::as_slice)
+    }
+
+    /// What a product offers to the users of a tier at this ledger time.
+    pub fn offer(&self, product: u64, tier: u8, time_ms: u64) -> Option<ProductOffer> {
+        let (view, sale) = (self.product_view(product)?, self.access.sale_of(product));
+        Some(ProductOffer::new(view, sale, self.tiers(product), tier, time_ms))
+    }
+
     /// When a hold with this deadline expires.
     fn expiry_ms(&self, deadline_ms: u64) -> u64 {
         let (start_ms, end_ms) = self.grace_ms;
@@ -344,13 +368,20 @@ impl ModelState {
     }
 
     /// The next time at which the ledger needs an entry, even if there are no commands: when a hold
-    /// expires, or when a sale opens or closes.
+    /// expires, a product or a sale opens or closes, or set-aside units go to all users.
     pub fn next_time_entry_ms(&self) -> Option<u64> {
         let next_deadline_ms =
             self.holds_by_deadline.first().map(|(deadline_ms, ..)| self.expiry_ms(*deadline_ms));
         let terms = self.products.values().map(|product| product.terms);
-        let sale_times = terms.flat_map(|terms| [terms.opens_ms, terms.closes_ms]);
-        sale_times.filter(|time_ms| *time_ms > self.now_ms).chain(next_deadline_ms).min()
+        let product_times = terms.flat_map(|terms| [terms.opens_ms, terms.closes_ms]);
+        let settings = self.access.sales.values().map(|sale| sale.settings);
+        let sale_times = settings.flat_map(|settings| [settings.opens_ms, settings.closes_ms]);
+        let tiers = self.tiers.iter().filter(|(product, _)| !self.products[*product].retired);
+        let tier_times =
+            tiers.flat_map(|(_, tiers)| tiers).map(|tier| tier.terms.set_aside_until_ms);
+        let times = sale_times.filter(|time_ms| *time_ms != NOT_SCHEDULED);
+        let times = times.chain(product_times).chain(tier_times);
+        times.filter(|time_ms| *time_ms > self.now_ms).chain(next_deadline_ms).min()
     }
 
     /// The result of reading a product.

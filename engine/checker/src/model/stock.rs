@@ -66,10 +66,7 @@ impl ModelApplier<'_> {
             return Answer::done(self.at, 0);
         }
         self.state.products.get_mut(&put.product).expect("the product must exist").terms = terms;
-        self.changed.products.insert(put.product);
-        let sequence =
-            self.record_event(EventKind::TermsChanged, put.product, NO_ID_AND_USER, (0, 0));
-        Answer::done(self.at, sequence)
+        self.record_terms_change(put.product)
     }
 
     fn create_product(&mut self, id: u64, stock: u64, terms: ProductTerms) -> Answer {
@@ -187,25 +184,20 @@ impl ModelApplier<'_> {
         self.apply_change(item.id, record, stock)
     }
 
-    /// Removes free units from the stock.
+    /// Removes free units from the stock. It takes no units that are set aside for a tier.
     pub fn write_off(&mut self, item: &StockChangeCommand) -> Answer {
         let (_, record) = match self.prepare_change(RecordKind::WriteOff, item) {
             Ok(prepared) => prepared,
             Err(answer) => return answer,
         };
         let units = u64::from(item.quantity);
-        match self
-            .sweep(item.product, |applier| applier.state.products[&item.product].has_free(units))
-        {
+        match self.sweep(item.product, |applier| applier.offer(item.product, 0).has_free(units)) {
             SweepResult::Enough => {
                 let stock = self.state.products[&item.product].stock - units;
                 self.apply_change(item.id, record, stock)
             }
             SweepResult::Insufficient => {
-                let product = self.state.products[&item.product];
-                let earliest_ms = self.state.earliest_return_ms(item.product);
-                let answer =
-                    Answer::insufficient(self.at, product.free(), product.held, earliest_ms);
+                let answer = self.offer(item.product, 0).insufficient_answer(self.at);
                 self.record_refusal(item.id, record, answer)
             }
             SweepResult::Exhausted => Answer::busy(SWEEP_RETRY_MS),

@@ -8,12 +8,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use sluice_core::ledger::Ledger;
+use sluice_core::ledger::command::TicketVerdict;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::replica::disk::{EntryKind, LogEntry};
 use sluice_protocol::event::EventView;
 use sluice_protocol::response::{LedgerPosition, ProductView};
-use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
+use sluice_protocol::tier::TierView;
+use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
+use super::access::ModelAccess;
 use super::applier::{CommandAnswer, EntryChanges, ModelApplier};
 use super::groups::ModelGroup;
 use super::state::{ModelHorizon, ModelRecord, ModelState};
@@ -32,6 +35,9 @@ pub struct AppliedEntry {
     /// grace period.
     pub cutoff_ms: u64,
     horizon: ModelHorizon,
+    /// The sales and bans after the entry.
+    access: Arc<ModelAccess>,
+    next_time_entry_ms: Option<u64>,
     /// The sequence of the last event after the entry.
     pub sequence: u64,
     /// Whether the entry has no effect, because its Raft term differs from the term in which it was
@@ -39,6 +45,8 @@ pub struct AppliedEntry {
     pub is_void: bool,
     /// The commands with their answers.
     pub answers: Vec<CommandAnswer>,
+    /// The verdict on the ticket of each reserve command, with its position in `answers`.
+    pub verdicts: Vec<(usize, TicketVerdict)>,
     /// The products that may have changed.
     pub products: Vec<u64>,
     /// The ids whose record may have changed.
@@ -73,6 +81,9 @@ pub struct Timeline {
     /// The results of all entries. The first element belongs to index 1.
     entries: Vec<AppliedEntry>,
     products: BTreeMap<u64, ValueHistory<ProductView>>,
+    tiers: BTreeMap<u64, ValueHistory<Vec<TierView>>>,
+    /// The sales and bans before the first entry: there are none.
+    initial_access: Arc<ModelAccess>,
     ids: BTreeMap<u128, ValueHistory<Option<ModelRecord>>>,
     users: BTreeMap<(u64, u64), ValueHistory<u64>>,
     groups: BTreeMap<u32, ValueHistory<Option<Arc<ModelGroup>>>>,
@@ -99,10 +110,13 @@ fn at_or_before<T>(changes: &[(u64, T)], index: u64) -> Option<&T> {
 impl Timeline {
     /// The empty history before the first entry.
     pub fn new(settings: LedgerSettings) -> Self {
+        let state = ModelState::new(settings);
         Self {
-            state: ModelState::new(settings),
+            initial_access: Arc::clone(&state.access),
+            state,
             entries: Vec::new(),
             products: BTreeMap::new(),
+            tiers: BTreeMap::new(),
             ids: BTreeMap::new(),
             users: BTreeMap::new(),
             groups: BTreeMap::new(),
@@ -142,9 +156,12 @@ impl Timeline {
             time_ms: self.state.now_ms(),
             cutoff_ms: self.state.cutoff_ms,
             horizon: self.state.horizon,
+            access: Arc::clone(&self.state.access),
+            next_time_entry_ms: self.state.next_time_entry_ms(),
             sequence: self.state.sequence(),
             is_void,
             answers,
+            verdicts: changed.verdicts,
             products: changed.products.into_iter().collect(),
             ids: changed.ids.into_iter().collect(),
             touches_groups: !changed.groups.is_empty(),
@@ -156,6 +173,10 @@ impl Timeline {
         for product in &changed.products {
             let view = self.state.product_view(*product).expect("a changed product exists");
             self.products.entry(*product).or_default().push((index, view));
+            let tiers = self.state.tiers(*product);
+            if tiers != self.tiers(*product, index) {
+                self.tiers.entry(*product).or_default().push((index, tiers.to_vec()));
+            }
         }
         for id in &changed.ids {
             let record = self.state.records().get(id).copied();
@@ -243,6 +264,23 @@ impl Timeline {
         self.products.range(from..).filter_map(move |(_, changes)| at_or_before(changes, index))
     }
 
+    /// The tiers of a product as of this index.
+    pub fn tiers(&self, product: u64, index: u64) -> &[TierView] {
+        let tiers = self.tiers.get(&product).and_then(|changes| at_or_before(changes, index));
+        tiers.map_or(&[], Vec::as_slice)
+    }
+
+    /// The sales and bans as of this index. Entries that do not change them share one value.
+    pub fn access(&self, index: u64) -> &Arc<ModelAccess> {
+        self.applied_entry(index).map_or(&self.initial_access, |entry| &entry.access)
+    }
+
+    /// Whether the id has no outcome at this index, and is not too old to get one.
+    pub(crate) fn is_unused(&self, id: u128, index: u64) -> bool {
+        let unknown = self.horizon(index).unknown_answer(self.at(index), id);
+        self.record(id, index).is_none() && unknown.status() != Some(Status::TooOld)
+    }
+
     /// The record of an id as of this index.
     pub fn record(&self, id: u128, index: u64) -> Option<&ModelRecord> {
         at_or_before(self.ids.get(&id)?, index)?.as_ref()
@@ -299,6 +337,15 @@ impl Timeline {
                 expected.len()
             ));
         }
+        let expected = self.applied_entry(index).and_then(|entry| entry.next_time_entry_ms);
+        if ledger.next_time_entry_ms() != expected {
+            return Err(format!(
+                "at index {index} the next time entry is due at {:?}, expected {expected:?}",
+                ledger.next_time_entry_ms()
+            ));
+        }
+        actual.iter().try_for_each(|view| self.compare_tiers(view.product.0, ledger))?;
+        self.compare_access(ledger)?;
         self.compare_records(ledger)?;
         self.compare_groups(ledger)?;
         self.compare_users(ledger)

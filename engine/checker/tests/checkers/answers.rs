@@ -91,7 +91,9 @@ fn a_correct_run_passes_and_is_checked_by_each_checker() {
     run.check_idle().unwrap();
     let counts = run.checkers.finish().unwrap();
     for (checker, checks) in &counts.checks {
-        assert!(*checks > 0 || *checker == "search undecided", "{checker} checked nothing");
+        // This run has no rate limits. The tests in `access` have some.
+        let is_unused = ["search undecided", "rates"].contains(checker);
+        assert!(*checks > 0 || is_unused, "{checker} checked nothing");
     }
     assert_eq!(counts.unanswered, 1);
     assert_eq!(counts.statuses["Reserved"], 3);

@@ -6,6 +6,7 @@
 
 mod scripted;
 
+mod access;
 mod answers;
 mod correct_runs;
 mod model;

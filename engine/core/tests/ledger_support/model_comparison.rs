@@ -189,7 +189,6 @@ impl ModelComparison {
             "the two ledgers are not byte-identical"
         );
         model.compare_ledger(ledger).unwrap();
-        assert_eq!(ledger.next_time_entry_ms(), model.state().next_time_entry_ms());
         assert!(!ledger.has_due_holds(), "one sweep must expire all due holds");
         // The loops include products, users, ids and events that do not exist.
         let index = observed.index;
@@ -199,6 +198,10 @@ impl ModelComparison {
                 let units = ledger.user_units(ProductId(product), UserId(user));
                 assert_eq!(units, model.units(product, user, index));
             }
+        }
+        for user in 0..USERS {
+            let ban = ledger.ban(UserId(user)).map(|ban| ban.terms);
+            assert_eq!(ban, model.state().access().ban(user, ledger.now_ms()));
         }
         for id in 0..=IDS {
             model.compare_record(id, ledger).unwrap();

@@ -4,11 +4,15 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use sluice_checker::access_operation::AccessOperation;
 use sluice_checker::checkers::{CheckerSetup, Checkers, Violation};
 use sluice_checker::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
-use sluice_core::ledger::command::{CommandBatch, EntryPayload};
+use sluice_core::ledger::command::{
+    CancelCommand, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand,
+    StockChangeCommand, TicketVerdict,
+};
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::replica::disk::{EntryKind, HardState, LogEntry, LogStep};
 use sluice_protocol::request::{
@@ -283,24 +287,36 @@ pub(crate) fn query_product(product: u64) -> RecordedRequest {
     RecordedRequest::QueryProduct(ProductIdItem::new(ProductId(product)))
 }
 
-/// Returns the log command for a request.
+/// Returns the log command for a reserve request whose ticket has got this verdict.
+pub(crate) fn reserve_batch(item: &ReserveItem, ticket: TicketVerdict) -> CommandBatch {
+    let (id, product, user) = (item.id().0, item.product().0, item.user().0);
+    CommandBatch::Reserve(vec![ReserveCommand {
+        id,
+        product,
+        user,
+        quantity: item.quantity(),
+        ticket,
+    }])
+}
+
+/// Returns the log command for a request. Each ticket counts as valid.
 pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
-    use sluice_core::ledger::command::{
-        CancelCommand, PutProductCommand, ReserveCommand, StockChangeCommand, TicketVerdict,
-    };
     let change = |item: &StockChangeItem| StockChangeCommand {
         id: item.id().0,
         product: item.product().0,
         quantity: item.quantity(),
     };
     match request {
-        RecordedRequest::Reserve(item) => CommandBatch::Reserve(vec![ReserveCommand {
-            id: item.id().0,
-            product: item.product().0,
-            user: item.user().0,
-            quantity: item.quantity(),
-            ticket: TicketVerdict::Absent,
-        }]),
+        RecordedRequest::Reserve(item) => reserve_batch(item, TicketVerdict::Absent),
+        RecordedRequest::TicketReserve(item) => {
+            reserve_batch(&item.reserve, TicketVerdict::Valid(request.tier()))
+        }
+        RecordedRequest::Access(operation) => match *operation {
+            AccessOperation::Sale(command) => CommandBatch::Sales(vec![command]),
+            AccessOperation::PutTier(item) => CommandBatch::PutTier(vec![item]),
+            AccessOperation::AddBan(item) => CommandBatch::AddBan(vec![item]),
+            AccessOperation::RemoveBan(item) => CommandBatch::RemoveBan(vec![item.user().0]),
+        },
         RecordedRequest::Confirm(item) => CommandBatch::Confirm(vec![item.id().0]),
         RecordedRequest::Cancel(item) => {
             CommandBatch::Cancel(vec![CancelCommand { id: item.id().0, reason: item.reason() }])
@@ -318,6 +334,7 @@ pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
         }
         RecordedRequest::QueryReservation(_)
         | RecordedRequest::QueryProduct(_)
+        | RecordedRequest::AccessQuery(_)
         | RecordedRequest::ListProducts(_) => panic!("reads have no log command"),
     }
 }
