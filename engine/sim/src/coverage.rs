@@ -156,6 +156,85 @@ paths! {
     /// A client followed a hint to the leader.
     HintFollowed = "hint to the leader followed", true;
 
+    /// A request was refused because its sale had no schedule.
+    SaleNotScheduled = "sale: not scheduled", true;
+    /// A request was refused before the opening time of its sale.
+    SaleNotOpen = "sale: not open", true;
+    /// A request was refused after the closing time of its sale.
+    SaleClosed = "sale: closed", true;
+    /// A client read a page of sales.
+    SalesListed = "sale: sales listed", true;
+    /// A client read the products of a sale.
+    SaleProductsListed = "sale: products listed", true;
+    /// A request found the bucket of its user empty.
+    UserLimited = "rate: user limited", true;
+    /// A request found the bucket of its sale empty.
+    SaleLimited = "rate: sale limited", true;
+    /// A user with an empty bucket got the outcome of an earlier request.
+    OutcomeDespiteLimit = "rate: outcome for a limited user", true;
+    /// A request with a ticket got units.
+    TicketAccepted = "ticket: accepted", true;
+    /// A ticket was accepted after its sale had got a newer key.
+    OldKeyAccepted = "ticket: accepted with an older key", true;
+    /// A copy of a ticket for one id got the outcome of the first request.
+    CopiedTicket = "ticket: copy gets the first outcome", true;
+    /// A request with an expired ticket got the outcome of an earlier request.
+    OutcomeDespiteExpiry = "ticket: outcome after its expiry", true;
+    /// The ledger stored `BadTicket` as the outcome of an id.
+    BadTicketLogged = "ticket: refused by the log", true;
+    /// A request had no ticket, although its sale required one.
+    TicketMissing = "ticket: missing", true;
+    /// A ticket was malformed.
+    TicketMalformed = "ticket: malformed", true;
+    /// A ticket named another sale.
+    TicketWrongSale = "ticket: wrong sale", true;
+    /// A ticket named another user.
+    TicketWrongUser = "ticket: wrong user", true;
+    /// A ticket named another id.
+    TicketWrongReservation = "ticket: wrong reservation", true;
+    /// A ticket came before its earliest use.
+    TicketTooEarly = "ticket: too early", true;
+    /// A ticket came after its latest use.
+    TicketExpired = "ticket: expired", true;
+    /// The sale did not have the key of a ticket.
+    TicketUnknownKey = "ticket: unknown key", true;
+    /// A ticket was forged.
+    TicketBadSignature = "ticket: bad signature", true;
+    /// A banned user was refused without a log entry.
+    BanUnlogged = "ban: refused without the log", true;
+    /// The ledger stored `Banned` as the outcome of an id.
+    BanLogged = "ban: refused by the log", true;
+    /// A banned user got the outcome of an earlier request.
+    OutcomeDespiteBan = "ban: outcome for a banned user", true;
+    /// A confirm found that a ban had cancelled the hold.
+    HoldCancelledByBan = "ban: hold cancelled", true;
+    /// A late confirm failed while a ban revoked the holds of its user.
+    LateConfirmRevoked = "ban: late confirm refused", true;
+    /// A user confirmed a hold during a ban that keeps holds.
+    ConfirmedDespiteBan = "ban: hold kept and confirmed", true;
+    /// A user got units after a ban without an end was removed.
+    ReservedAfterUnban = "ban: reserved after its removal", true;
+    /// A user got units after the end of a ban.
+    ReservedAfterBanEnd = "ban: reserved after its end", true;
+    /// A client read a page of bans.
+    BansListed = "ban: bans listed", true;
+    /// A tier got units before the product had opened for other users.
+    TierReservedEarly = "tier: reserved early", true;
+    /// A user reached the limit of a tier.
+    TierLimitReached = "tier: own limit reached", true;
+    /// A user got units that were set aside for the tier.
+    SetAsideTaken = "tier: set-aside units taken", true;
+    /// A hold with set-aside units was cancelled.
+    SetAsideReturned = "tier: set-aside units returned", true;
+    /// A request was refused only because free units were set aside for other tiers.
+    SetAsideRefused = "tier: refused because of set-aside units", true;
+    /// A sealed product was not sold out only because units were set aside.
+    OnlySetAsideLeft = "tier: sealed, only set-aside units left", true;
+    /// A user got units that had been set aside until an earlier time.
+    ReleasedUnitsTaken = "tier: released units taken", true;
+    /// A client read the tiers of a product.
+    TiersListed = "tier: tiers listed", true;
+
     /// A learner was added.
     LearnerAdded = "learner added", true;
     /// A learner became a voter.

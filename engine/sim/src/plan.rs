@@ -84,8 +84,10 @@ pub struct RunPlan {
     /// The time during which faults and client jobs can start, in microseconds of virtual time.
     /// After it, all faults end, and the cluster must recover.
     pub span_us: u64,
-    /// The number of client jobs.
+    /// The number of client jobs, without those of `ticket_buyers`.
     pub jobs: usize,
+    /// The number of buyers and bots with tickets. If it is 0, the run has no sales, tiers or bans.
+    pub ticket_buyers: usize,
     /// The number of clients.
     pub clients: usize,
     /// The number of products.
@@ -114,6 +116,12 @@ const SECOND_US: u64 = 1_000_000;
 /// which is at most one day.
 const RETENTION_MS: u64 = 8 * 24 * 3600 * 1000;
 
+/// The number of buyers with tickets in a run with sales, and the largest number of other jobs.
+/// Together they create fewer than 4,096 records, because the model requires that a ban sweep ends
+/// within one entry.
+const TICKET_BUYERS: u64 = 300;
+const JOBS_WITH_SALES_MAX: u64 = 500;
+
 impl RunPlan {
     /// Computes the parameters from the seed and the mode. `span_us` replaces the duration that the
     /// seed determines.
@@ -135,6 +143,11 @@ impl RunPlan {
         let seconds = span_us / SECOND_US;
         let jobs =
             if small { random.between(6, 16) } else { random.between(300, 600) + 2 * seconds };
+        let (jobs, ticket_buyers) = match (SimRng::new(seed).fork("sales", 0).chance(1, 3), small) {
+            (false, _) => (jobs, 0),
+            (true, false) => (jobs.min(JOBS_WITH_SALES_MAX), TICKET_BUYERS),
+            (true, true) => (jobs / 2, jobs / 2),
+        };
         Self {
             seed,
             mode,
@@ -143,6 +156,7 @@ impl RunPlan {
             snapshot_every_bytes: random.log_uniform(4 << 10, 128 << 10),
             span_us,
             jobs: jobs as usize,
+            ticket_buyers: ticket_buyers as usize,
             clients: if small { 3 } else { random.between(3, 16) as usize },
             products: if small { random.between(1, 2) } else { random.between(2, 6) },
             steps: if small {
@@ -170,6 +184,11 @@ impl RunPlan {
             },
             scope,
         }
+    }
+
+    /// The product that most buyers with tickets request.
+    pub fn main_product(&self) -> u64 {
+        self.products.min(2)
     }
 
     /// Creates an id at this virtual time. If the ledger forgets ids during the run, the id

@@ -14,6 +14,9 @@ use crate::net::LinkCondition;
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
 
+/// How much faster or slower a faulty clock can run, in parts per million.
+pub(crate) const DRIFT_PPM_MAX: u64 = 100_000;
+
 /// The target of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultTarget {
@@ -208,7 +211,7 @@ fn draw_fault(random: &mut SimRng, weights: &[u64; 27]) -> InjectedFault {
         }
         17 => InjectedFault::ClockDrift(
             draw_target(random),
-            random.between(0, 200_000) as i64 - 100_000,
+            random.between(0, 2 * DRIFT_PPM_MAX) as i64 - DRIFT_PPM_MAX as i64,
         ),
         18 => InjectedFault::Snapshot(draw_target(random)),
         19 => InjectedFault::TransferLeadership,

@@ -53,6 +53,8 @@ enum ClientAction {
     Continue,
     /// The request was not executed. The client repeats it after this delay in microseconds.
     Retry(u64),
+    /// A rate limit is reached for this number of microseconds.
+    Wait(u64),
     /// The outcome of the request is unknown.
     InDoubt,
 }
@@ -79,12 +81,7 @@ impl SimWorkload {
             return Ok(None);
         }
         let client = self.jobs[job].client;
-        let is_read = matches!(
-            requests[0],
-            RecordedRequest::QueryReservation(_)
-                | RecordedRequest::QueryProduct(_)
-                | RecordedRequest::ListProducts(_)
-        );
+        let is_read = requests[0].command_kind().is_none();
         let reader = *self.random.pick(context.readers);
         let node = if is_read && self.random.chance(2, 3) { reader } else { self.targets[client] };
         // A client that cannot connect has sent nothing.
@@ -101,8 +98,10 @@ impl SimWorkload {
             sent_us,
             reply: None,
         };
-        let calls =
-            requests.iter().map(|request| context.checkers.on_request(call(request))).collect();
+        let calls = requests
+            .iter()
+            .map(|request| (context.checkers.on_request(call(request)), *request))
+            .collect();
         self.correlation += 1;
         let correlation = self.correlation;
         for job in &jobs {
@@ -132,6 +131,7 @@ impl SimWorkload {
         let mut request = job.requests.front()?.request;
         match &mut request {
             RecordedRequest::Reserve(item) => item.attempt = job.attempt,
+            RecordedRequest::TicketReserve(item) => item.reserve.attempt = job.attempt,
             RecordedRequest::Restock(item) | RecordedRequest::WriteOff(item) => {
                 item.attempt = job.attempt;
             }
@@ -156,15 +156,20 @@ impl SimWorkload {
             context.coverage.hit(Path::LateReply);
         }
         let mut next_jobs = Vec::new();
-        for ((call, job), reply) in frame.calls.iter().zip(&frame.jobs).zip(replies) {
+        for (((call, request), job), reply) in frame.calls.iter().zip(&frame.jobs).zip(replies) {
             for answer in reply.answers() {
                 context.coverage.count_status(answer.status_byte());
             }
             let action = self.next_action(&reply, frame.client, context);
             // Statuses below 16 are outcomes. All others say that the request changed nothing, or
             // that its outcome is unknown.
-            let is_refused = reply.answer().is_some_and(|answer| answer.status_byte() >= 16);
+            let answer = reply.answer();
+            let is_refused = answer.is_some_and(|answer| answer.status_byte() >= 16);
             context.checkers.on_reply(*call, context.now_us, reply)?;
+            if let Some(answer) = &answer {
+                let WorkloadContext { now_us, checkers, coverage, .. } = context;
+                self.access_paths.count((request, answer), *now_us, checkers.timeline(), coverage);
+            }
             if self.jobs[*job].pending_frame != Some(correlation) {
                 continue;
             }
@@ -172,6 +177,7 @@ impl SimWorkload {
             let delay_us = match action {
                 ClientAction::Continue => self.advance(*job, is_refused),
                 ClientAction::Retry(after_us) => self.retry_job(*job, after_us),
+                ClientAction::Wait(wait_us) => self.wait_for_token(*job, wait_us),
                 ClientAction::InDoubt => self.mark_in_doubt(*job, context),
             };
             next_jobs.extend(delay_us.map(|delay_us| (*job, delay_us)));
@@ -202,6 +208,7 @@ impl SimWorkload {
                 self.targets[client] = *self.random.pick(context.nodes);
                 ClientAction::Retry(self.random.log_uniform(20, 400) * US_PER_MS)
             }
+            Some(Status::Limited) => ClientAction::Wait(wait_us(answer.retry_after_ms())),
             Some(Status::OutcomeUnknown) => ClientAction::InDoubt,
             _ => ClientAction::Continue,
         }
@@ -283,6 +290,20 @@ impl SimWorkload {
         Some(backoff_us + extra_us)
     }
 
+    /// Chooses what the client does after `Limited`: it gives up, repeats the request at once, or
+    /// waits. After the faults it always waits, because it must learn the outcome of its id.
+    /// Returns the delay before its next request in microseconds.
+    fn wait_for_token(&mut self, job_index: usize, wait_us: u64) -> Option<u64> {
+        let choice = self.random.below(4);
+        let job = &mut self.jobs[job_index];
+        job.attempt = job.attempt.saturating_add(1);
+        match choice {
+            0 | 1 if !self.is_healed => self.advance(job_index, true),
+            2 if !self.is_healed => Some(US_PER_MS),
+            _ => Some(wait_us),
+        }
+    }
+
     /// Chooses what the client does if the outcome of its request is unknown: it repeats the
     /// request, resolves the id, or gives up. Returns the delay before its next request in
     /// microseconds.
@@ -304,6 +325,7 @@ impl SimWorkload {
             1..4 if matches!(
                 current.request,
                 RecordedRequest::Reserve(_)
+                    | RecordedRequest::TicketReserve(_)
                     | RecordedRequest::Restock(_)
                     | RecordedRequest::WriteOff(_)
             ) =>

@@ -8,13 +8,13 @@ use sluice_protocol::request::{
 };
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
-use super::{ClientJob, JobRequest};
+use super::{ClientJob, JobRequest, JobSteps, sale_jobs, ticket_jobs};
 use crate::clock::START_MS;
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
 use sluice_checker::history::RecordedRequest;
 
-const SECOND_US: u64 = 1_000_000;
+pub(super) const SECOND_US: u64 = 1_000_000;
 
 /// The users from 1 to this number are bots: they buy much more often than the others.
 const BOTS: u64 = 3;
@@ -29,6 +29,8 @@ pub(crate) fn products_for_sale(plan: &RunPlan) -> Vec<(u64, u64, ProductTerms)>
             let stock = match (small, product) {
                 (true, _) => random.between(1, 4),
                 (false, 1) => random.between(5, 60),
+                // The buyers with tickets need units during the whole run.
+                (false, 2) if plan.ticket_buyers > 0 => random.between(50, 400),
                 (false, _) => random.log_uniform(3, 2000),
             };
             let span_ms = plan.span_us / 1000;
@@ -94,6 +96,14 @@ pub(super) fn draw_jobs(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob
     if plan.mode == RunMode::Small {
         jobs.extend(fault_times_us.iter().copied().map(read_at));
     }
+    if plan.ticket_buyers > 0 {
+        let buyers = plan.ticket_buyers * count / plan.jobs;
+        let operators = sale_jobs::draw_jobs(plan, buyers / 2, fault_times_us);
+        let mut busy_times_us = fault_times_us.to_vec();
+        busy_times_us.extend(operators.iter().map(|job| job.begins_us));
+        jobs.extend(operators);
+        jobs.extend(ticket_jobs::draw_jobs(plan, buyers, &busy_times_us));
+    }
     jobs
 }
 
@@ -105,7 +115,7 @@ fn read_at(begins_us: u64) -> ClientJob {
 
 /// Chooses when a job starts. About half of the jobs start near a fault, because faults matter most
 /// while requests are in flight.
-fn draw_start(random: &mut SimRng, plan: &RunPlan, fault_times_us: &[u64]) -> u64 {
+pub(super) fn draw_start(random: &mut SimRng, plan: &RunPlan, fault_times_us: &[u64]) -> u64 {
     let random_us = random.below(plan.span_us);
     if fault_times_us.is_empty() || random.chance(1, 2) {
         return random_us;
@@ -194,11 +204,7 @@ fn draw_requests(
 }
 
 /// Chooses the requests that follow a reservation, each with its delay in microseconds.
-fn follow_up_requests(
-    id: ReservationId,
-    random: &mut SimRng,
-    small: bool,
-) -> Vec<(u64, RecordedRequest)> {
+pub(super) fn follow_up_requests(id: ReservationId, random: &mut SimRng, small: bool) -> JobSteps {
     let item = ReservationIdItem::new(id);
     let longest_us = if small { 2 * SECOND_US } else { 20 * SECOND_US };
     let later_us = random.log_uniform(1000, longest_us);

@@ -1,6 +1,8 @@
 //! The simulated clients, their requests and their retries.
 //!
 //! - `jobs`: the jobs, computed from the seed
+//! - `sale_jobs`, `ticket_jobs`: the additional jobs in a run with sales; `gateway`: their tickets
+//! - `access_paths`: counts which rules of sales, tiers and bans the replies have reached
 //! - `exchange`: sends requests and processes replies
 //! - `consumers`: members of consumer groups
 //! - `consumer_requests`: which requests the consumers send
@@ -13,17 +15,25 @@
 //!
 //! The clients use only information that real clients have: answers, and hints about the leader.
 
+mod access_paths;
 mod consumer_requests;
 pub(crate) mod consumers;
 mod deliveries;
 mod exchange;
+mod gateway;
 mod jobs;
+mod sale_jobs;
+mod ticket_jobs;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use sluice_checker::access_operation::{AccessOperation, AccessQuery};
 use sluice_checker::history::{CallId, RecordedRequest};
+use sluice_core::ledger::Ledger;
+use sluice_core::ledger::command::SaleCommand;
 use sluice_protocol::FrameKind;
 
+use self::access_paths::AccessPaths;
 pub(crate) use self::consumers::ConsumerAction;
 use self::consumers::SimConsumers;
 pub(crate) use self::exchange::{FrameRequest, WorkloadContext};
@@ -37,6 +47,9 @@ pub(crate) struct JobRequest {
     pub(crate) after_us: u64,
     pub(crate) request: RecordedRequest,
 }
+
+/// The requests of a job, each with the delay before it in microseconds.
+type JobSteps = Vec<(u64, RecordedRequest)>;
 
 /// The state of one client job.
 #[derive(Debug)]
@@ -60,6 +73,12 @@ pub(crate) struct ClientJob {
 }
 
 impl ClientJob {
+    fn with_steps(client: usize, begins_us: u64, steps: JobSteps) -> Self {
+        let requests =
+            steps.into_iter().map(|(after_us, request)| JobRequest { after_us, request });
+        Self::new(client, begins_us, requests.collect())
+    }
+
     fn new(client: usize, begins_us: u64, requests: VecDeque<JobRequest>) -> Self {
         let (batched_jobs, pending_frame) = (Vec::new(), None);
         Self {
@@ -80,7 +99,7 @@ impl ClientJob {
 struct ClientFrame {
     client: usize,
     node: u64,
-    calls: Vec<CallId>,
+    calls: Vec<(CallId, RecordedRequest)>,
     jobs: Vec<usize>,
     has_timed_out: bool,
 }
@@ -106,6 +125,7 @@ pub(crate) struct SimWorkload {
     /// Maximum number of retries of one request while faults can occur. Small runs have a lower
     /// limit, so that they contain few calls.
     retries_max: u32,
+    access_paths: AccessPaths,
     pub(crate) consumers: SimConsumers,
 }
 
@@ -113,6 +133,7 @@ pub(crate) struct SimWorkload {
 pub(crate) fn frame_kind(request: &RecordedRequest) -> FrameKind {
     match request {
         RecordedRequest::Reserve(_) => FrameKind::Reserve,
+        RecordedRequest::TicketReserve(_) => FrameKind::ReserveWithTicket,
         RecordedRequest::Confirm(_) => FrameKind::Confirm,
         RecordedRequest::Cancel(_) => FrameKind::Cancel,
         RecordedRequest::Resolve(_) => FrameKind::Resolve,
@@ -124,6 +145,23 @@ pub(crate) fn frame_kind(request: &RecordedRequest) -> FrameKind {
         RecordedRequest::QueryReservation(_) => FrameKind::QueryReservation,
         RecordedRequest::QueryProduct(_) => FrameKind::QueryProduct,
         RecordedRequest::ListProducts(_) => FrameKind::ListProducts,
+        RecordedRequest::Access(AccessOperation::Sale(command)) => match command {
+            SaleCommand::Put(_) => FrameKind::PutSale,
+            SaleCommand::Open(_) => FrameKind::OpenSale,
+            SaleCommand::Close(_) => FrameKind::CloseSale,
+            SaleCommand::Remove(_) => FrameKind::RemoveSale,
+            SaleCommand::AddProduct(_) => FrameKind::AddSaleProduct,
+            SaleCommand::RemoveProduct(_) => FrameKind::RemoveSaleProduct,
+            SaleCommand::AddKey(_) => FrameKind::AddSaleKey,
+            SaleCommand::RemoveKey(_) => FrameKind::RemoveSaleKey,
+        },
+        RecordedRequest::Access(AccessOperation::PutTier(_)) => FrameKind::PutTier,
+        RecordedRequest::Access(AccessOperation::AddBan(_)) => FrameKind::AddBan,
+        RecordedRequest::Access(AccessOperation::RemoveBan(_)) => FrameKind::RemoveBan,
+        RecordedRequest::AccessQuery(AccessQuery::Sales(_)) => FrameKind::ListSales,
+        RecordedRequest::AccessQuery(AccessQuery::SaleProducts(_)) => FrameKind::ListSaleProducts,
+        RecordedRequest::AccessQuery(AccessQuery::Tiers(_)) => FrameKind::ListTiers,
+        RecordedRequest::AccessQuery(AccessQuery::Bans(_)) => FrameKind::ListBans,
         RecordedRequest::Group(_) => unreachable!("no job contains group requests"),
     }
 }
@@ -141,9 +179,18 @@ impl SimWorkload {
             is_healed: false,
             probes_from: usize::MAX,
             probe_retries: 0,
+            access_paths: AccessPaths::default(),
             consumers: SimConsumers::new(plan),
             retries_max: if plan.mode == crate::plan::RunMode::Small { 3 } else { 10 },
         }
+    }
+
+    /// Creates the jobs that let any new user take all free units of this ledger. Returns them.
+    pub(crate) fn lift_restrictions(&mut self, ledger: &Ledger) -> Vec<usize> {
+        let from = self.jobs.len();
+        let requests = sale_jobs::lift_restrictions(ledger).into_iter();
+        self.jobs.extend(requests.map(|request| ClientJob::with_steps(0, 0, vec![(0, request)])));
+        (from..self.jobs.len()).collect()
     }
 
     /// Whether all jobs are complete and all outcomes are known.

@@ -43,8 +43,19 @@ impl World {
         }
         self.wait_until(until_us, Self::why_not_finished);
         self.check_idle();
+        self.lift_restrictions(until_us);
         self.check_free_units_can_be_reserved(until_us);
         self.check_idle();
+    }
+
+    /// Opens all sales for all users, so that no rule can hide a unit that cannot be sold.
+    fn lift_restrictions(&mut self, until_us: u64) {
+        let leader_process = self.leader().and_then(|leader| self.hosts[leader].process.as_ref());
+        let Some(leader_process) = leader_process else { return };
+        for job in self.workload.lift_restrictions(leader_process.replica.ledger()) {
+            self.schedule.after(1, WorldEvent::Job(job));
+        }
+        self.wait_until(until_us, Self::why_not_finished);
     }
 
     /// Checks that the gate has tokens for the free units. For each product, a new user sends one

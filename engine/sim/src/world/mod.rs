@@ -8,6 +8,7 @@
 //! - `messages`: delivers messages, requests and replies
 //! - `stores`: calls the real stores, for `log_writes`, `snapshot_jobs`, `events` and
 //!   `event_fetches`
+//! - `access_calls`: the requests about sales, tiers and bans
 //! - `consumer_calls`: the requests and replies of consumers
 //! - `checking`: reports to the checkers; `true_time`: compares ledger time with the true time
 //! - `faults`: applies the faults of the nemesis, with `network_faults` and `disk_faults`
@@ -17,6 +18,7 @@
 //! The world reports everything to [`Checkers`], which check the invariants. Deliberately not here:
 //! the parameters of a run (`plan`), and series of runs (`campaign`).
 
+mod access_calls;
 mod checking;
 mod consumer_calls;
 mod convergence;
@@ -155,6 +157,7 @@ impl World {
             settings: plan.settings,
             disks_are_reliable: plan.disks_are_reliable,
             searches_order: plan.mode == RunMode::Small,
+            drift_ppm_max: nemesis::DRIFT_PPM_MAX,
             wait_us_max: convergence::WAIT_US_MAX,
             ..CheckerSetup::new(&voters)
         };

@@ -25,8 +25,8 @@ use sluice_protocol::event::EVENT_LEN;
 use sluice_protocol::{FrameKind, NodeId};
 use sluice_storage::recovery::RecoveredStores;
 
-use super::consumer_calls;
 use super::stores::SimStores;
+use super::{access_calls, consumer_calls};
 use crate::workload::FrameRequest;
 
 /// The limits of a frontend. They are low, so that some runs reach them.
@@ -215,6 +215,7 @@ impl SimProcess {
         }
         match requests[0] {
             RecordedRequest::Reserve(_) => submit!(Reserve, Reserve),
+            RecordedRequest::TicketReserve(_) => submit!(TicketReserve, ReserveWithTicket),
             RecordedRequest::Confirm(_) => submit!(Confirm, Confirm),
             RecordedRequest::Cancel(_) => submit!(Cancel, Cancel),
             RecordedRequest::Resolve(_) => submit!(Resolve, Resolve),
@@ -227,6 +228,12 @@ impl SimProcess {
             RecordedRequest::QueryProduct(_) => submit!(QueryProduct, QueryProducts),
             RecordedRequest::ListProducts(item) => {
                 frontend.submit(target, session::RequestItems::ListProducts(&item), budget_ms, now);
+            }
+            RecordedRequest::Access(operation) => {
+                frontend.submit(target, access_calls::operation_items(&operation), budget_ms, now);
+            }
+            RecordedRequest::AccessQuery(query) => {
+                frontend.submit(target, access_calls::query_items(&query), budget_ms, now);
             }
             RecordedRequest::Group(_) => {
                 consumer_calls::submit(frontend, target, requests, budget_ms, now);
@@ -373,18 +380,20 @@ impl SimProcess {
     }
 }
 
-/// Converts the answers of a frame to one reply for each item. A page of products is a single
-/// reply.
+/// Converts the answers of a frame to one reply for each item. A page is a single reply.
 fn split_by_item(kind: FrameKind, answers: ReplyItems) -> Vec<RecordedReply> {
     match answers {
         ReplyItems::Answers(answers) => answers.into_iter().map(RecordedReply::Answer).collect(),
         ReplyItems::Reservations(replies) => {
             replies.into_iter().map(RecordedReply::Reservation).collect()
         }
-        ReplyItems::Products(replies) if kind == FrameKind::ListProducts => {
+        ReplyItems::Products(replies) if kind != FrameKind::QueryProduct => {
             vec![RecordedReply::Products(replies)]
         }
         ReplyItems::Products(replies) => replies.into_iter().map(RecordedReply::Product).collect(),
+        ReplyItems::Sales(page) => vec![RecordedReply::Sales(page)],
+        ReplyItems::Tiers(page) => vec![RecordedReply::Tiers(page)],
+        ReplyItems::Bans(page) => vec![RecordedReply::Bans(page)],
         other => unreachable!("simulated clients never request {other:?}"),
     }
 }

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use sluice_checker::log_command::CommandKind;
 use sluice_checker::model::Timeline;
 use sluice_core::published::WriteLevel;
 use sluice_core::replica::{CLOCK_TOLERANCE_MS, OUTAGE_MS};
@@ -149,10 +150,16 @@ impl TrueTimeChecker {
         match event.kind {
             EventKind::Reserved => {
                 // The same entry may change the terms before or after the reservation.
+                let tier = timeline.record(event.id.0, event.index).map_or(0, |record| record.tier);
                 let opens_ms = |index| {
-                    timeline.product(event.product.0, index).map_or(0, |view| view.terms.opens_ms)
+                    timeline.offer(event.product.0, tier, index).map_or(0, |offer| offer.opens_ms)
                 };
-                ("a sale is open", opens_ms(event.index - 1).min(opens_ms(event.index)))
+                // A sale or a tier can even change twice, so such an entry is not checked.
+                let entry = timeline.applied_entry(event.index).expect("the entry is committed");
+                if entry.answers.iter().any(|(command, _)| command.kind == CommandKind::Access) {
+                    return ("a product is open", 0);
+                }
+                ("a product is open", opens_ms(event.index - 1).min(opens_ms(event.index)))
             }
             EventKind::Expired => {
                 let record = timeline.record(event.id.0, event.index - 1);
