@@ -9,6 +9,9 @@ use std::str::FromStr;
 
 use thiserror::Error;
 
+use crate::limits::SALE_NAME_MAX;
+use crate::wire_type::name_type;
+
 /// The number of hexadecimal digits in a 128-bit id.
 const HEXADECIMAL_DIGITS: usize = 32;
 
@@ -132,6 +135,12 @@ id! {
     /// each data directory.
     ClusterId(u128)
 }
+name_type! {
+    /// The name of a sale: 1 to 32 characters of a–z, 0–9, `-`, `_` and `.`. On the wire it is
+    /// padded with zeros.
+    SaleName, SALE_NAME_MAX
+}
+
 decimal!(ProductId, UserId, NodeId);
 hexadecimal!(ReservationId, ClusterId);
 

@@ -26,6 +26,7 @@
 
 #![forbid(unsafe_code)]
 
+mod access_answers;
 pub mod ban;
 pub mod consumer_request;
 pub mod consumer_response;

@@ -9,7 +9,6 @@
 use zerocopy::little_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-mod access;
 mod record;
 
 pub use self::record::{
@@ -55,7 +54,7 @@ pub struct Answer {
 }
 
 impl Answer {
-    fn new(status: Status, at: LedgerPosition) -> Self {
+    pub(crate) fn new(status: Status, at: LedgerPosition) -> Self {
         Self {
             status: status as u8,
             state: ReservationState::None as u8,
@@ -74,12 +73,16 @@ impl Answer {
         self
     }
 
-    fn with_aux(mut self, aux: u32) -> Self {
+    pub(crate) fn with_aux(mut self, aux: u32) -> Self {
         self.aux = U32::new(aux);
         self
     }
 
-    fn with_numbers(mut self, a: u64, b: u64, c: u64) -> Self {
+    pub(crate) fn aux(&self) -> u32 {
+        self.aux.get()
+    }
+
+    pub(crate) fn with_numbers(mut self, a: u64, b: u64, c: u64) -> Self {
         (self.a, self.b, self.c) = (U64::new(a), U64::new(b), U64::new(c));
         self
     }

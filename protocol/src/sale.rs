@@ -10,12 +10,13 @@ use zerocopy::little_endian::{U32, U64};
 
 use crate::error::DecodeError;
 use crate::ids::ProductId;
-use crate::limits::{SALE_KEYS_MAX, SALE_NAME_MAX};
+pub use crate::ids::SaleName;
+use crate::limits::SALE_KEYS_MAX;
 use crate::request::{RequestItem, check_zero};
 use crate::response::Answer;
 use crate::status::byte_enum;
 use crate::ticket::KeySecret;
-use crate::wire_type::{name_type, wire_type};
+use crate::wire_type::wire_type;
 
 /// The opening time of a sale that has no schedule yet. Such a sale is not open.
 pub const NOT_SCHEDULED: u64 = u64::MAX;
@@ -28,12 +29,6 @@ const KEEP_REQUIRES_TICKET: u32 = 8;
 const KEEP_USER_RATE: u32 = 16;
 const KEEP_SALE_RATE: u32 = 32;
 const ALL_FLAGS: u32 = 63;
-
-name_type! {
-    /// The name of a sale: 1 to 32 characters of a–z, 0–9, `-`, `_` and `.`. On the wire it is
-    /// padded with zeros.
-    SaleName, SALE_NAME_MAX
-}
 
 byte_enum! {
     /// The rate limit that [`Status::Limited`](crate::Status::Limited) refers to.

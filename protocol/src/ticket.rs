@@ -18,9 +18,8 @@ use zerocopy::little_endian::{U32, U64, U128};
 use zerocopy::{FromBytes, IntoBytes};
 
 use crate::error::DecodeError;
-use crate::ids::{ReservationId, UserId};
+use crate::ids::{ReservationId, SaleName, UserId};
 use crate::request::{RequestItem, ReserveItem};
-use crate::sale::SaleName;
 use crate::status::byte_enum;
 use crate::wire_type::wire_type;
 

@@ -1,6 +1,6 @@
 //! The answers about sales, tickets, bans and rate limits.
 
-use super::{Answer, LedgerPosition, Status};
+use crate::response::{Answer, LedgerPosition, Status};
 use crate::ban::BanTerms;
 use crate::sale::RateScope;
 use crate::ticket::TicketFault;
@@ -38,26 +38,26 @@ impl Answer {
 
     /// Whether a command about a sale or a ban has changed anything (for `Done`).
     pub fn has_changed(&self) -> bool {
-        self.b.get() != 0
+        self.numbers()[1] != 0
     }
 
     /// When the ban ends in ledger time, in milliseconds since 1970 (for `Banned`). 0 = never.
     pub fn banned_until_ms(&self) -> u64 {
-        self.a.get()
+        self.numbers()[0]
     }
 
     /// The reason of the ban, a code that the shop defines (for `Banned`).
     pub fn ban_reason(&self) -> u32 {
-        self.b.get() as u32
+        self.numbers()[1] as u32
     }
 
     /// What is wrong with the ticket (for `BadTicket`). `None` if this version does not know it.
     pub fn ticket_fault(&self) -> Option<TicketFault> {
-        u8::try_from(self.aux.get()).ok().and_then(TicketFault::from_byte)
+        u8::try_from(self.aux()).ok().and_then(TicketFault::from_byte)
     }
 
     /// Which limit is reached (for `Limited`). `None` if this version does not know it.
     pub fn rate_scope(&self) -> Option<RateScope> {
-        u8::try_from(self.a.get()).ok().and_then(RateScope::from_byte)
+        u8::try_from(self.numbers()[0]).ok().and_then(RateScope::from_byte)
     }
 }
