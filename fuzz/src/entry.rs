@@ -104,13 +104,7 @@ fn entries() -> Vec<(u64, Vec<CommandBatch>)> {
         hold_ms: 500,
         flags: u8::from(unlimited),
     };
-    let reserve = |id, product| ReserveCommand {
-        id,
-        product,
-        user: id as u64 % 3,
-        quantity: 2,
-        ticket: TicketVerdict::Absent,
-    };
+
     let stock_change = |id, quantity| StockChangeCommand { id, product: 1, quantity };
     vec![
         (
@@ -167,6 +161,10 @@ fn entries() -> Vec<(u64, Vec<CommandBatch>)> {
         (2300, vec![CommandBatch::Seal(vec![4]), CommandBatch::Reserve(vec![reserve(15, 1)])]),
         (2300, rules()),
     ]
+}
+
+fn reserve(id: u128, product: u64) -> ReserveCommand {
+    ReserveCommand { id, product, user: id as u64 % 3, quantity: 2, ticket: TicketVerdict::Absent }
 }
 
 /// Creates a sale with a key and a product, a tier with a hold, and a ban.

@@ -1,7 +1,7 @@
 //! The answers about sales, tickets, bans and rate limits.
 
-use crate::response::{Answer, LedgerPosition, Status};
 use crate::ban::BanTerms;
+use crate::response::{Answer, LedgerPosition, Status};
 use crate::sale::RateScope;
 use crate::ticket::TicketFault;
 

@@ -17,10 +17,14 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 
 use arc_swap::ArcSwapOption;
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::sale::{RateLimit, RateScope};
 use sluice_protocol::{Answer, NodeId, ProductId, ReservationId, UserId};
 
 use crate::fault::{self, Mutant};
-use crate::gate::{AppliedCell, AppliedPosition, BannedUsers, Gate, GrowingFilter, UserBuckets};
+use crate::gate::{
+    AppliedCell, AppliedPosition, BannedUsers, Gate, GrowingFilter, PublishedSale, UserBucket,
+    UserBuckets,
+};
 use crate::hash_key::HashKey;
 use crate::join::{Join, in_sequence};
 use crate::ledger::Ledger;
@@ -68,7 +72,7 @@ pub struct PublishedState {
     /// Committed events, and the consumer groups that read them.
     pub stream: EventStream,
     pub(crate) bans: BannedUsers,
-    pub(crate) user_buckets: UserBuckets,
+    user_buckets: UserBuckets,
     buyer_filter: GrowingFilter,
     id_filter: GrowingFilter,
     /// The ledger may have forgotten ids that were created before this time.
@@ -192,6 +196,40 @@ impl PublishedState {
         if self.ledger_clock_ms(now) != clock_ms {
             self.clock_offset_ms.store(clock_ms.wrapping_sub(now.mono_ms), Ordering::Relaxed);
         }
+    }
+
+    /// The bucket of a user, if the sale has a limit for users.
+    #[inline]
+    pub(crate) fn user_bucket(
+        &self,
+        sale: &PublishedSale,
+        user: u64,
+        mono_ms: u64,
+    ) -> Option<UserBucket<'_>> {
+        let limit = sale.settings.user_rate;
+        let hash = (limit != RateLimit::NONE)
+            .then(|| self.hash_key.hash_one((sale.user_limit_id, user)))?;
+        Some(self.user_buckets.bucket(hash, limit, mono_ms))
+    }
+
+    /// Takes a token of the whole sale for a request of this user, if the sale has such a limit.
+    /// Returns an error with the answer `Limited` if its bucket is empty.
+    #[inline]
+    pub(crate) fn take_sale_token(
+        &self,
+        sale: &PublishedSale,
+        user: u64,
+        mono_ms: u64,
+    ) -> Result<(), Answer> {
+        let bucket = sale.bucket.as_ref().filter(|_| !fault::is_on(Mutant::SaleRateIgnored));
+        bucket.map_or(Ok(()), |bucket| bucket.take(mono_ms)).map_err(|empty| {
+            // The retry also needs a token of its user, and this request may have taken the last
+            // one. So the client must wait for both buckets.
+            let user =
+                self.user_bucket(sale, user, mono_ms).and_then(|bucket| bucket.check().err());
+            let wait_ms = user.map_or(0, |empty| empty.wait_ms).max(empty.wait_ms);
+            Answer::limited(RateScope::Sale, wait_ms)
+        })
     }
 
     fn buyer_hash(&self, product: ProductId, user: UserId) -> u64 {

@@ -2,11 +2,13 @@
 //! with the log entry at this index, and with the state at this index.
 
 use sluice_protocol::request::ListProductsItem;
+use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::{LedgerPosition, ProductReply, RefusedField, ReservationReply};
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, Status, limits};
+use sluice_protocol::{Answer, ReservationState, Status, limits};
 
 use super::access::{ModelAccess, ProductOffer};
+use super::state::{ModelRecord, RecordKind};
 use super::timeline::{AnswerSource, Timeline};
 use crate::history::{RecordedReply, RecordedRequest};
 
@@ -47,7 +49,7 @@ impl Timeline {
         if self.is_logged(request, &answer) {
             if let Some(item) = request.reserve_item()
                 && self.record(item.id().0, answer.as_of().index).is_none()
-                && self.check_unlogged_refusal(request, &answer).is_ok()
+                && self.check_unlogged_answer(request, &answer).is_ok()
             {
                 return Ok(AnswerSource::LogOrState);
             }
@@ -55,7 +57,7 @@ impl Timeline {
         }
         match (request, reply) {
             (_, RecordedReply::Answer(_)) if request.reserve_item().is_some() => {
-                self.check_unlogged_refusal(request, &answer)?;
+                self.check_unlogged_answer(request, &answer)?;
             }
             (RecordedRequest::QueryReservation(item), RecordedReply::Reservation(reply)) => {
                 self.check_equal(reply, &self.reservation_reply(item.id().0, answer.as_of()))?;
@@ -166,8 +168,32 @@ impl Timeline {
         Ok(AnswerSource::State)
     }
 
-    /// Checks a refusal that is not in the log: its reason must be correct at its index.
-    fn check_unlogged_refusal(
+    /// The answer to a reserve request whose id has this record. Returns an error if only the log
+    /// may answer, because the hold is due or revoked.
+    fn stored_outcome(
+        &self,
+        item: &ReserveItem,
+        record: &ModelRecord,
+        at: LedgerPosition,
+    ) -> Result<Answer, String> {
+        let ban = self.access(at.index).ban(record.user, at.time_ms);
+        let is_revoked =
+            record.state == ReservationState::Held && ban.is_some_and(|ban| ban.cancels_holds);
+        if is_revoked || record.is_due(self.cutoff_ms(at.index)) {
+            return Err(format!("{item:?} was answered without ending the hold {record:?}"));
+        }
+        let payload = (item.product().0, item.user().0, item.quantity());
+        let is_same = record.kind == RecordKind::Reservation
+            && (record.product, record.user, record.quantity) == payload;
+        Ok(match is_same || record.kind == RecordKind::Tombstone {
+            true => record.outcome(at, self.horizon(at.index).remembered_from_ms(item.id().0)),
+            false => Answer::status_only(at, Status::IdConflict),
+        })
+    }
+
+    /// Checks an answer to a reserve request that is not in the log. It must be the outcome of the
+    /// id, or a refusal whose reason is correct at its index.
+    fn check_unlogged_answer(
         &self,
         request: &RecordedRequest,
         answer: &Answer,
@@ -194,17 +220,15 @@ impl Timeline {
                 Err(format!("{answer:?} is wrong for {item:?}"))
             };
         }
-        if item.attempt != 0 {
-            return Err(self.not_logged_error(request, answer));
-        }
         if let Some(record) = self.record(item.id().0, at.index) {
-            return Err(format!(
-                "{answer:?} for an id that had an outcome at that index: {record:?}"
-            ));
+            return self.check_equal(answer, &self.stored_outcome(item, record, at)?);
         }
         let unknown = self.horizon(at.index).unknown_answer(at, item.id().0);
         if unknown.status() == Some(Status::TooOld) {
             return self.check_equal(answer, &unknown);
+        }
+        if item.attempt != 0 {
+            return Err(self.not_logged_error(request, answer));
         }
         let offer = self.offer(item.product().0, request.tier(), at.index);
         let user_units = self.units(item.product().0, item.user().0, at.index);

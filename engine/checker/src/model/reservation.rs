@@ -187,23 +187,7 @@ impl ModelApplier<'_> {
     /// Returns the stored outcome of an id. If its hold is due or revoked, ends the hold first.
     fn existing_outcome(&mut self, id: u128) -> Answer {
         self.update_hold(id);
-        let record = &self.state.records[&id];
-        match record.state {
-            ReservationState::Tombstone => Answer::tombstone(self.at)
-                .with_id_horizon(self.state.horizon.remembered_from_ms(id)),
-            ReservationState::Refused => Answer::already_refused(
-                self.at,
-                record.refused_with.expect("a refused id has a reason"),
-            )
-            .with_id_horizon(self.state.horizon.remembered_from_ms(id)),
-            ReservationState::Held => Answer::already(
-                self.at,
-                ReservationState::Held,
-                record.sequence,
-                record.deadline_ms,
-            ),
-            state => Answer::already(self.at, state, record.sequence, 0),
-        }
+        self.state.records[&id].outcome(self.at, self.state.horizon.remembered_from_ms(id))
     }
 
     /// Confirms a reservation. If the hold has expired, takes the units again if enough units are

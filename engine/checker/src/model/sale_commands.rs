@@ -48,7 +48,9 @@ impl ModelApplier<'_> {
             }
             SaleCommand::Close(_) if is_closed => {}
             SaleCommand::Close(_) => {
-                settings.opens_ms = settings.opens_ms.min(now_ms.saturating_sub(1));
+                if settings.opens_ms >= now_ms {
+                    settings.opens_ms = NOT_SCHEDULED;
+                }
                 settings.closes_ms = now_ms;
             }
             SaleCommand::AddKey(item) => self.add_key(&mut sale, item)?,

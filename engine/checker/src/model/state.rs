@@ -119,6 +119,18 @@ impl ModelRecord {
         self.state == ReservationState::Held && self.deadline_ms <= now_ms
     }
 
+    /// The answer to a repeated request. `horizon_ms` is the id horizon for this id.
+    pub(super) fn outcome(&self, at: LedgerPosition, horizon_ms: u64) -> Answer {
+        match (self.state, self.refused_with) {
+            (ReservationState::Tombstone, _) => Answer::tombstone(at).with_id_horizon(horizon_ms),
+            (_, Some(status)) => Answer::already_refused(at, status).with_id_horizon(horizon_ms),
+            (ReservationState::Held, _) => {
+                Answer::already(at, self.state, self.sequence, self.deadline_ms)
+            }
+            (state, _) => Answer::already(at, state, self.sequence, 0),
+        }
+    }
+
     /// The state and the fields that a read returns at this time.
     pub fn view(&self, id: u128, now_ms: u64) -> (ReservationState, ReservationView) {
         let is_due = self.is_due(now_ms);

@@ -6,10 +6,8 @@
 //!
 //! Deliberately not here: when a rejection may be sent (`reserve_decision`).
 
-use std::hash::BuildHasher;
-
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::sale::{RateLimit, RateScope};
+use sluice_protocol::sale::RateScope;
 use sluice_protocol::ticket::{Ticket, TicketFault};
 use sluice_protocol::{Answer, ReservationId};
 
@@ -27,7 +25,7 @@ pub(super) struct ReserveAttempt {
     /// The fingerprint of the key with which the signature was checked, and whether it matched.
     signature: Option<(u64, bool)>,
     has_user_token: bool,
-    has_sale_token: bool,
+    pub(super) has_sale_token: bool,
 }
 
 impl ReserveAttempt {
@@ -77,7 +75,9 @@ impl AccessCheck<'_> {
         self.check_claims(&attempt.command).map_err(|fault| self.bad_ticket(fault))?;
         self.check_ban(attempt)?;
         let bucket = self.user_bucket(attempt).filter(|_| !attempt.has_user_token);
-        let limited = |empty| limited(RateScope::User, empty);
+        let limited = |empty: BucketEmpty| {
+            AccessRejection::Limited(Answer::limited(RateScope::User, empty.wait_ms))
+        };
         if let Some(bucket) = bucket.as_ref().filter(|_| self.ticket.is_some()) {
             bucket.check().map_err(limited)?;
         }
@@ -102,18 +102,14 @@ impl AccessCheck<'_> {
         &self,
         attempt: &mut ReserveAttempt,
     ) -> Result<(), AccessRejection> {
-        let bucket = self.sale.and_then(|sale| sale.bucket.as_ref());
-        let is_needed = !attempt.has_sale_token && !fault::is_on(Mutant::SaleRateIgnored);
-        let Some(bucket) = bucket.filter(|_| is_needed) else { return Ok(()) };
-        let Err(empty) = bucket.take(self.mono_ms) else {
+        if let Some(sale) =
+            self.sale.filter(|sale| sale.bucket.is_some() && !attempt.has_sale_token)
+        {
+            let taken = self.published.take_sale_token(sale, attempt.command.user, self.mono_ms);
+            taken.map_err(AccessRejection::Limited)?;
             attempt.has_sale_token = true;
-            return Ok(());
-        };
-        // The retry also needs a token of its user, and this request may have taken the last one.
-        // So the client must wait for both buckets.
-        let user_empty = self.user_bucket(attempt).and_then(|bucket| bucket.check().err());
-        let wait_ms = user_empty.map_or(0, |empty| empty.wait_ms).max(empty.wait_ms);
-        Err(limited(RateScope::Sale, BucketEmpty { wait_ms }))
+        }
+        Ok(())
     }
 
     /// Checks the ticket completely, and stores the verdict in the command. Call it before any
@@ -181,14 +177,11 @@ impl AccessCheck<'_> {
     /// The bucket of the user, if the sale has a limit for users.
     #[inline]
     fn user_bucket(&self, attempt: &ReserveAttempt) -> Option<UserBucket<'_>> {
-        let sale = self.sale.filter(|sale| sale.settings.user_rate != RateLimit::NONE)?;
-        let limit = sale.settings.user_rate;
-        let mut hash =
-            self.published.hash_key().hash_one((sale.user_limit_id, attempt.command.user));
+        let mut user = attempt.command.user;
         if fault::is_on(Mutant::RateLimitPerThread) {
-            hash ^= self.thread as u64;
+            user ^= (self.thread as u64) << 48;
         }
-        Some(self.published.user_buckets.bucket(hash, limit, self.mono_ms))
+        self.published.user_bucket(self.sale?, user, self.mono_ms)
     }
 
     fn bad_ticket(&self, fault: TicketFault) -> AccessRejection {
@@ -198,8 +191,4 @@ impl AccessCheck<'_> {
 
 fn has_expired(ticket: &Ticket, time_ms: u64) -> bool {
     time_ms > ticket.claims().latest_ms && !fault::is_on(Mutant::TicketNeverExpires)
-}
-
-fn limited(scope: RateScope, empty: BucketEmpty) -> AccessRejection {
-    AccessRejection::Limited(Answer::limited(scope, empty.wait_ms))
 }

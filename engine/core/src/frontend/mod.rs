@@ -189,7 +189,7 @@ impl Frontend {
         match request {
             RequestItems::Reserve(items) => self.submit_reserves(target, items, deadline_ms, now),
             RequestItems::ReserveWithTicket(items) => {
-                self.submit_reserves(target, items, deadline_ms, now)
+                self.submit_reserves(target, items, deadline_ms, now);
             }
             RequestItems::Fetch(item) => self.submit_fetch(target, item, now),
             RequestItems::QueryStream(item) => self.answer_stream_query(target, item, deadline_ms),

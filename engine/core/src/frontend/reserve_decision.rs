@@ -109,6 +109,12 @@ impl DecisionContext<'_> {
         {
             return decision;
         }
+        // The replica takes the token of the sale after it has checked the user's limit. Otherwise
+        // users who have reached their limit could use up these tokens.
+        let may_reach_limit = state.per_user_limit != 0 && self.may_have_units(&attempt.command);
+        if may_reach_limit && !attempt.is_retry && !attempt.has_sale_token {
+            return ReserveDecision::CheckLedger;
+        }
         if let Err(rejection) = access.take_sale_token(attempt) {
             return self.reject(rejection, &access, attempt);
         }
@@ -174,9 +180,7 @@ impl DecisionContext<'_> {
         at: LedgerPosition,
     ) -> ReserveDecision {
         let command = &attempt.command;
-        if !attempt.is_retry && state.per_user_limit != 0 && self.may_have_units(command) {
-            return ReserveDecision::CheckLedger;
-        }
+
         // The gate also has tokens for the units that are set aside for other tiers. This user must
         // not take them. Otherwise each of these tokens would admit a request that the ledger then
         // refuses.

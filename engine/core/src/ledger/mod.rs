@@ -13,6 +13,7 @@
 //! - `entry_applier`: applies one entry: commands in order, then sweeps
 //! - `prefetch`: loads the memory for a batch of commands into the processor cache
 //! - `reservation`: reserve, confirm, cancel, resolve
+//! - `stored_outcome`: the answer to a repeated request
 //! - `admission`: whether a user may have units
 //! - `product_commands`: put, restock, write-off, seal, retire
 //! - `sales`, `sale_commands`: sets of products with a schedule, ticket keys and rate limits
@@ -64,6 +65,7 @@ mod sales;
 pub mod settings;
 mod shard_lines;
 mod sharded_table;
+mod stored_outcome;
 #[cfg(test)]
 mod tests;
 mod tiers;
@@ -93,6 +95,7 @@ use crate::hash_key::HashKey;
 
 pub use image::{Image, ImageError};
 pub(crate) use sales::LedgerSale;
+pub(crate) use stored_outcome::IdLookup;
 pub use tiers::ProductTiers;
 pub use view::{LedgerMemory, LedgerTotals, ProductState};
 

@@ -71,7 +71,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
                 self.confirm_expired(slot, &record)
             }
             ReservationState::Expired => Answer::expired(self.at, record.sequence),
-            _ => self.outcome_answer(&record),
+            _ => self.ledger.outcome_answer(&record),
         }
     }
 
@@ -88,7 +88,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             ReservationState::Confirmed => Answer::already_confirmed(self.at, record.sequence),
             ReservationState::Expired => {
                 self.forbid_confirm(slot);
-                self.outcome_answer(&record)
+                self.ledger.outcome_answer(&record)
             }
             _ => self.pin_outcome(slot, &record),
         }
@@ -124,14 +124,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return Some(Answer::invalid(self.at, RefusedField::Quantity, value, 1, high));
         }
         if let Some((_, record)) = self.find_current(payload.id) {
-            let outcome_applies = record.has_state(ReservationState::Tombstone)
-                || self.payload_of(&record) == *payload
-                || fault::is_on(Mutant::IdConflictIgnored);
-            return Some(if outcome_applies {
-                self.outcome_answer(&record)
-            } else {
-                Answer::status_only(self.at, Status::IdConflict)
-            });
+            return Some(self.ledger.repeat_answer(&record, payload));
         }
         self.check_id_time(payload.id)
     }
@@ -296,7 +289,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             }
             self.ledger.records.pin_refusal(slot, self.at.time_ms);
         }
-        self.outcome_answer(record)
+        self.ledger.outcome_answer(record)
     }
 
     fn has_tombstone_capacity(&self) -> bool {
@@ -323,38 +316,6 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             self.cancel_hold(slot, reason);
         }
         Some((slot, *self.ledger.records.get(slot)))
-    }
-
-    /// The answer to a repeated request for an id that has an outcome.
-    fn outcome_answer(&self, record: &OutcomeRecord) -> Answer {
-        match record.state() {
-            ReservationState::Tombstone => {
-                self.ledger.horizon.add_to_answer(Answer::tombstone(self.at), record.id)
-            }
-            ReservationState::Refused => self.ledger.horizon.add_to_answer(
-                Answer::already_refused(self.at, record.refusal_status()),
-                record.id,
-            ),
-            ReservationState::Held => {
-                Answer::already(self.at, ReservationState::Held, record.sequence, record.time_ms)
-            }
-            state => Answer::already(self.at, state, record.sequence, 0),
-        }
-    }
-
-    /// The contents of the request that created a record.
-    fn payload_of(&self, record: &OutcomeRecord) -> IdPayload {
-        let product = match record.state() {
-            ReservationState::Refused => record.sequence,
-            _ => self.ledger.products.get(record.product).id,
-        };
-        IdPayload {
-            kind: record.kind(),
-            id: record.id,
-            product,
-            user: record.user,
-            quantity: record.quantity,
-        }
     }
 }
 

@@ -6,7 +6,7 @@
 //! Deliberately not here: the table of sales (`sales`).
 
 use sluice_protocol::limits::{SALE_KEYS_MAX, SALE_NAME_MAX, SALE_PRODUCTS_MAX, SALES_MAX};
-use sluice_protocol::sale::{PutSaleItem, SaleKeyItem, SaleSettings};
+use sluice_protocol::sale::{NOT_SCHEDULED, PutSaleItem, SaleKeyItem, SaleSettings};
 use sluice_protocol::ticket::SECRET_LEN;
 use sluice_protocol::{Answer, RefusedField, Status};
 
@@ -165,6 +165,8 @@ fn closed(settings: SaleSettings, now_ms: u64) -> SaleSettings {
     if (1..=now_ms).contains(&settings.closes_ms) {
         return settings;
     }
-    let opens_ms = settings.opens_ms.min(now_ms.saturating_sub(1));
+    // A sale that has not opened loses its opening time. A time in the past would open the sale as
+    // soon as an operator sets a new closing time.
+    let opens_ms = if settings.opens_ms < now_ms { settings.opens_ms } else { NOT_SCHEDULED };
     SaleSettings { opens_ms, closes_ms: now_ms, ..settings }
 }

@@ -7,15 +7,15 @@
 use std::sync::Arc;
 
 use raft::{ReadState, StateRole};
-use sluice_protocol::NodeId;
+use sluice_protocol::{Answer, NodeId};
 
 use super::leadership::LeadershipState;
-use super::ledger_answers::{answer_query, refuse_from_ledger};
+use super::ledger_answers::{answer_from_ledger, answer_query};
 use super::peer::PeerIdentity;
 use super::read_index::{read_index_context, read_index_number};
 use super::{Replica, ReplicaActions};
 use crate::fault::{self, Mutant};
-use crate::ledger::command::CommandBatch;
+use crate::ledger::command::{CommandBatch, ReserveCommand};
 use crate::request::{ReplicaOperation, ReplicaRequest};
 use crate::time::Moment;
 
@@ -95,7 +95,9 @@ impl Replica {
                 continue;
             }
             let clock_ms = self.applied.published().ledger_clock_ms(now);
-            refuse_from_ledger(self.applied.ledger(), &mut request, clock_ms);
+            answer_from_ledger(self.applied.ledger(), &mut request, clock_ms, |command| {
+                self.take_sale_token(command, now)
+            });
             if request.is_empty() {
                 actions.completed.push(request);
             } else {
@@ -103,6 +105,12 @@ impl Replica {
                 self.proposal_queue.push(request);
             }
         }
+    }
+
+    /// Takes a token from the rate limit of the product's sale, if it has one.
+    fn take_sale_token(&self, command: &ReserveCommand, now: Moment) -> Result<(), Answer> {
+        let Some(sale) = self.applied.published_sale(command.product.into()) else { return Ok(()) };
+        self.applied.published().take_sale_token(sale, command.user, now.mono_ms)
     }
 
     /// Takes tokens for the commands that were not refused. Commands for which the gate has too few

@@ -7,7 +7,7 @@ use sluice_protocol::event::EventRecord;
 use sluice_protocol::{Answer, ProductId, UserId};
 
 use super::publisher::{self, EffectCollector, Publisher};
-use crate::gate::Gate;
+use crate::gate::{Gate, PublishedSale};
 use crate::ledger::{Image, Ledger};
 use crate::published::PublishedState;
 use crate::request::ReplicaRequest;
@@ -63,6 +63,11 @@ impl AppliedLedger {
 
     pub(super) fn published(&self) -> &Arc<PublishedState> {
         self.publisher.published()
+    }
+
+    /// The sale of a product, as the net threads see it.
+    pub(super) fn published_sale(&self, product: ProductId) -> Option<&PublishedSale> {
+        self.publisher.sale(self.ledger.sale_of(product)?.id)
     }
 
     /// Returns an image of the ledger.

@@ -1,5 +1,5 @@
-//! Answers requests from the ledger, without a log entry: queries, and refusals of first attempts.
-//! A first attempt is a reserve request that is not a retry.
+//! Answers requests from the ledger, without a log entry: queries, stored outcomes, and refusals
+//! of first attempts. A first attempt is a reserve request that is not a retry.
 //!
 //! Deliberately not here: the ReadIndex that most of these answers require (`answer_reads`).
 
@@ -12,9 +12,9 @@ use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, FrameKind, ProductId, Status, limits};
 
-use crate::ledger::Ledger;
 use crate::ledger::command::{CommandBatch, ReserveCommand};
 use crate::ledger::prefetch_batch::PREFETCH_BATCH;
+use crate::ledger::{IdLookup, Ledger};
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 
 /// Answers a query from the current state of the ledger.
@@ -152,10 +152,18 @@ fn dead_letters(ledger: &Ledger, group: u32, from: u64, limit: usize) -> ReplyIt
     ReplyItems::DeadLetters(page.collect())
 }
 
-/// Refuses the reservations that the current state of the ledger does not allow. The others remain
-/// in the request as commands for the log. If none remains, the request is completely answered.
-/// `clock_ms` is the ledger clock, which can be ahead of the ledger time.
-pub(super) fn refuse_from_ledger(ledger: &Ledger, request: &mut ReplicaRequest, clock_ms: u64) {
+/// Answers the reservations that need no log entry: those whose id has an outcome, and those that
+/// the current state of the ledger or a rate limit does not allow. The others remain in the request
+/// as commands for the log. If none remains, the request is completely answered.
+///
+/// `clock_ms` is the ledger clock, which can be ahead of the ledger time. `take_sale_token` is
+/// called for each new reservation that remains, and returns the answer if the sale has no token.
+pub(super) fn answer_from_ledger(
+    ledger: &Ledger,
+    request: &mut ReplicaRequest,
+    clock_ms: u64,
+    mut take_sale_token: impl FnMut(&ReserveCommand) -> Result<(), Answer>,
+) {
     let ReplicaOperation::CheckThenPropose(CommandBatch::Reserve(commands)) = &request.operation
     else {
         unreachable!("only reserves are checked against the ledger");
@@ -167,9 +175,13 @@ pub(super) fn refuse_from_ledger(ledger: &Ledger, request: &mut ReplicaRequest, 
         if position % PREFETCH_BATCH == 0 {
             ledger.prefetch_reserves(commands[position..].iter().take(PREFETCH_BATCH).copied());
         }
-        let answer = match limited.next_if(|(limited_index, _)| limited_index == item_index) {
-            Some((_, answer)) => has_no_outcome(ledger, command).then_some(*answer),
-            None => refusal(ledger, command, clock_ms),
+        let limited = limited.next_if(|(limited_index, _)| limited_index == item_index);
+        let answer = match ledger.look_up_id(command) {
+            IdLookup::Outcome(answer) => Some(answer),
+            IdLookup::EndingHold => None,
+            IdLookup::Unused => (limited.map(|(_, answer)| *answer))
+                .or_else(|| refusal(ledger, command, clock_ms))
+                .or_else(|| take_sale_token(command).err()),
         };
         match answer {
             Some(answer) => request.answered_early.push((*item_index, answer)),
@@ -183,27 +195,14 @@ pub(super) fn refuse_from_ledger(ledger: &Ledger, request: &mut ReplicaRequest, 
     request.item_indexes = item_indexes;
 }
 
-/// Whether the id certainly has no outcome: the ledger has none, and cannot have forgotten one.
-fn has_no_outcome(ledger: &Ledger, command: &ReserveCommand) -> bool {
-    let id = command.id.into();
-    ledger.reservation(id).is_none() && ledger.too_old_answer(id).is_none()
-}
-
-/// The answer to a first attempt that the current state of the ledger does not allow. `None` if the
-/// log has to decide.
+/// The answer to a first attempt with an unused id that the current state of the ledger does not
+/// allow. `None` if the log has to decide.
 ///
-/// An id that already has an outcome is passed to the log, which returns that outcome. A request is
-/// also passed to the log if the product has due holds: holds whose deadline has passed, but that
-/// are not swept yet. Their units become free when the entry is applied, so the request may
-/// succeed.
+/// A request is passed to the log if the product has due holds: holds whose deadline has passed,
+/// but that are not swept yet. Their units become free when the entry is applied, so the request
+/// may succeed.
 fn refusal(ledger: &Ledger, command: &ReserveCommand, clock_ms: u64) -> Option<Answer> {
     let (at, product) = (ledger.position(), ProductId(command.product));
-    if ledger.reservation(command.id.into()).is_some() {
-        return None;
-    }
-    if let Some(answer) = ledger.too_old_answer(command.id.into()) {
-        return Some(answer);
-    }
     let Some(state) = ledger.product_state(product) else {
         return Some(Answer::status_only(at, Status::UnknownProduct));
     };

@@ -149,6 +149,11 @@ impl Publisher {
         &self.published
     }
 
+    /// The last published version of the sale with this id.
+    pub(super) fn sale(&self, id: u64) -> Option<&PublishedSale> {
+        self.sales.get(&id).map(Arc::as_ref)
+    }
+
     /// Creates and opens the gate for a term. No request may be in flight.
     pub(super) fn open_gate(&self, term: u64, ledger: &Ledger) -> Arc<Gate> {
         let gate = Gate::new(term, self.stripes, self.published.hash_key());

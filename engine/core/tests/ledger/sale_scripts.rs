@@ -54,7 +54,12 @@ mod sale {
             t 5500
             sale close a ; confirm r2 = Unchanged ; Confirmed #5
             sale open a ; reserve r4 p1 u1 1 = Changed ; Reserved #6 until 6500
-            sales = a 4999..0 keys [] products [1]"
+            sales = a 5500..0 keys [] products [1]"
+        that_was_closed_before_it_opened_needs_a_new_opening_time: "
+            t 5000
+            put p1 stock=5 ; sale put a opens=9000 ; sale add a p1 = Done #2 ; Changed ; Done #3
+            sale close a ; sale put a closes=9500 = Changed ; Changed
+            reserve r1 p1 u1 1 = NotOpen unscheduled"
         with_an_invalid_name_or_setting_is_refused: "
             sale put A ; sale open A = Invalid SaleName 0 in 1..32 ; Invalid SaleName 0 in 1..32
             sale put a opens=5 closes=5 = Invalid ClosesMs 5 in 6..max

@@ -7,11 +7,12 @@ use proptest::prelude::*;
 use sluice_core::frontend::{Frontend, ReplyTarget};
 use sluice_core::gate::{SaleBucket, UserBuckets};
 use sluice_core::session::RequestItems;
+use sluice_protocol::request::ProductTerms;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleChange};
 use sluice_protocol::{Answer, ReservationState, Status};
 
 use super::{WITH_TICKET, as_retry, claims, first, forge, honest};
-use crate::support::{LIMITS, TestNode, status};
+use crate::support::{LIMITS, TERMS, TestNode, status};
 
 /// Two requests at once, and then one every 250 ms.
 const LIMIT: RateLimit = RateLimit { requests: 4, period_ms: 1000, burst: 2 };
@@ -50,6 +51,28 @@ fn a_limit_hides_no_outcome_and_never_applies_to_confirm_and_cancel() {
         assert_eq!(status(node.confirm(1)), Status::Confirmed);
         assert_eq!(status(node.cancel(2)), Status::Cancelled);
     }
+}
+
+#[test]
+fn replays_beyond_the_limit_cost_no_log_entry() {
+    let mut node = limited_node(10, RateLimit::per_second(1), RateLimit::NONE);
+    let (reserved, last_index) = (node.buy(honest(1, 7)), node.last_index());
+    for item in [honest(1, 7), as_retry(honest(1, 7))] {
+        let answer = node.buy(item);
+        assert_eq!((status(answer), answer.sequence()), (Status::Already, reserved.sequence()));
+    }
+    assert_eq!(node.last_index(), last_index);
+}
+
+#[test]
+fn a_user_at_the_per_user_limit_takes_no_token_of_the_sale() {
+    let mut node = limited_node(10, RateLimit::NONE, RateLimit::per_second(3));
+    node.put(1, 10, ProductTerms { per_user_limit: 2, ..TERMS });
+    let statuses = [1, 2, 3, 4].map(|id| status(node.buy(honest(id, 7))));
+    assert_eq!(statuses[1..], [Status::Reserved, Status::LimitReached, Status::LimitReached]);
+    // The second unit of a user is checked by the replica, and needs a token too.
+    let statuses = [5, 6].map(|id| status(node.buy(honest(id, 8))));
+    assert_eq!(statuses, [Status::Reserved, Status::Limited]);
 }
 
 #[test]
