@@ -105,7 +105,7 @@ pub enum ScriptCommand {
     Cancel(Vec<(u8, u8)>),
     /// Returns the outcome of each id. An id without an outcome becomes a tombstone.
     Resolve(Vec<u8>),
-    /// Creates products, or changes their sale terms.
+    /// Creates products, or changes their terms.
     Put(Vec<ScriptTerms>),
     /// Adds stock. The bytes select the id, the product and the quantity.
     Restock(Vec<(u8, u8, u8)>),

@@ -85,7 +85,7 @@ frame_kinds! {
     Seal = 0x23,
     /// Reads a page of products, sorted by id.
     ListProducts = 0x24,
-    /// Ends the sale of a product permanently, and frees its records.
+    /// Retires a product: closes it permanently, and frees its records.
     Retire = 0x25,
     /// Raises the limits of the ledger, and returns them.
     RaiseLimits = 0x26,

@@ -182,13 +182,14 @@ impl RequestItem for ProductIdItem {
     }
 }
 
-/// The terms of a sale: when it is open, how many units a user may have, and how long a hold lasts.
+/// The terms of a product: when it is open, how many units a user may have, and how long a hold
+/// lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProductTerms {
-    /// When the sale opens, in ledger time, in milliseconds since 1970. Earlier reservations are
+    /// When the product opens, in ledger time, in milliseconds since 1970. Earlier reservations are
     /// refused. 0 = always open.
     pub opens_ms: u64,
-    /// When the sale closes, in ledger time, in milliseconds since 1970. Reservations from this
+    /// When the product closes, in ledger time, in milliseconds since 1970. Reservations from this
     /// time on are refused. 0 = never.
     pub closes_ms: u64,
     /// The maximum number of units of one user, held and confirmed together. 0 = no limit.
@@ -200,8 +201,8 @@ pub struct ProductTerms {
     pub unlimited: bool,
 }
 
-/// The sale is always open, and the number of units of a user is not limited. Units are held for 15
-/// minutes, which is enough time for a payment.
+/// The product is always open, and the number of units of a user is not limited. Units are held for
+/// 15 minutes, which is enough time for a payment.
 impl Default for ProductTerms {
     fn default() -> Self {
         Self {

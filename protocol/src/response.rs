@@ -192,7 +192,7 @@ impl Answer {
         )
     }
 
-    /// The sale closed at `closes_ms`.
+    /// The product closed at `closes_ms`.
     pub fn closed(at: LedgerPosition, closes_ms: u64) -> Self {
         Self::new(Status::Closed, at).with_numbers(closes_ms, 0, 0)
     }
@@ -366,18 +366,18 @@ impl Answer {
         self.c.get()
     }
 
-    /// When the sale opens in ledger time, in milliseconds since 1970 (for `NotOpen`).
+    /// When the product opens in ledger time, in milliseconds since 1970 (for `NotOpen`).
     pub fn opens_ms(&self) -> u64 {
         self.a.get()
     }
 
-    /// The time from the answer's ledger time until the sale opens, in milliseconds (for
+    /// The time from the answer's ledger time until the product opens, in milliseconds (for
     /// `NotOpen`).
     pub fn opens_in_ms(&self) -> u64 {
         self.b.get()
     }
 
-    /// When the sale closed in ledger time, in milliseconds since 1970 (for `Closed`).
+    /// When the product closed in ledger time, in milliseconds since 1970 (for `Closed`).
     pub fn closes_ms(&self) -> u64 {
         self.a.get()
     }

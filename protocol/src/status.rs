@@ -68,10 +68,10 @@ byte_enum! {
         SoldOut = 17,
         /// The user would exceed the limit for each user. a = limit, b = units that the user has.
         LimitReached = 18,
-        /// The sale has not opened yet. a = opening time (ms), b = time until the opening (ms) from
-        /// the answer's ledger time.
+        /// The product has not opened yet. a = opening time (ms), b = time until the opening (ms)
+        /// from the answer's ledger time.
         NotOpen = 19,
-        /// The sale has closed. a = closing time (ms).
+        /// The product has closed. a = closing time (ms).
         Closed = 20,
         /// The product does not exist.
         UnknownProduct = 21,

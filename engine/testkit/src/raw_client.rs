@@ -17,7 +17,7 @@ use zerocopy::IntoBytes;
 /// Timeout for tests that hang. It is longer than any test needs.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Terms of a sale that is open, without a limit for each user.
+/// Terms of a product that is open, without a limit for each user.
 pub const TERMS: ProductTerms = ProductTerms {
     opens_ms: 0,
     closes_ms: 0,

@@ -153,7 +153,7 @@ pub struct ProductView {
     pub held: u64,
     /// The number of units of confirmed reservations.
     pub sold: u64,
-    /// The terms of the sale.
+    /// The terms of the product.
     pub terms: ProductTerms,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,

@@ -17,7 +17,7 @@ use crate::ledger::command::CommandBatch;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin};
 use crate::time::Moment;
 
-/// While the frontend decides request `n` of a frame, it prefetches the filter memory for request
+/// While the frontend decides request `n` of a frame, it prefetches the memory for request
 /// `n + PREFETCH_DISTANCE`.
 const PREFETCH_DISTANCE: usize = 6;
 
@@ -134,7 +134,7 @@ impl Frontend {
             let mut attempt = reserve_decision::to_attempt(item);
             let decision = self.decide(&mut attempt, ticket, applied, is_confirmed, now);
             if let Some(later) = items.get(usize::from(item_index) + PREFETCH_DISTANCE) {
-                self.prefetch_filter(later.parts().0, decision);
+                self.prefetch_for(later.parts().0, decision);
             }
             match decision {
                 ReserveDecision::Defer if self.deferred.len() < self.limits.deferred_max => {
@@ -166,10 +166,11 @@ impl Frontend {
         self.dispatch(&mut routed, key);
     }
 
-    /// Prefetches the part of a filter that a later request will need if it gets the same decision
-    /// as the current one. In a sale, long runs of requests get the same decision.
+    /// Prefetches the ban of a later request, and the part of a filter that it will need if it gets
+    /// the same decision as the current one. Long runs of requests get the same decision.
     #[inline]
-    fn prefetch_filter(&self, later: &ReserveItem, current: ReserveDecision) {
+    fn prefetch_for(&self, later: &ReserveItem, current: ReserveDecision) {
+        self.published.bans.prefetch(later.user());
         match current {
             ReserveDecision::Refuse(_) => self.published.prefetch_id_lookup(later.id()),
             ReserveDecision::Admit => {

@@ -11,8 +11,8 @@
 //! would refuse are not written to the log. The ledger does not rely on the gate.
 //!
 //! The folder also contains the state that the replica publishes: [`ProductStateCell`],
-//! [`AppliedCell`], [`GrowingFilter`] and [`BannedUsers`], and the buckets of the rate limits. All
-//! of it is lock-free and has no `unsafe` code. `tests/gate_loom.rs` checks the tokens, the cells
+//! [`AppliedCell`], [`GrowingFilter`], the bans, and the buckets of the rate limits. All of it
+//! is lock-free and has no `unsafe` code. `tests/gate_loom.rs` checks the tokens, the cells
 //! and the filters with loom.
 //!
 //! Deliberately not here: refusing and deferring requests (`frontend`), and opening and shutting
@@ -34,7 +34,7 @@ use std::sync::Arc;
 use papaya::{HashMap, HashMapRef, LocalGuard};
 use sluice_protocol::ProductId;
 
-pub use banned_users::BannedUsers;
+pub(crate) use banned_users::BannedUsers;
 pub use cuckoo_filter::CuckooFilter;
 pub use growing_filter::GrowingFilter;
 pub(crate) use product_rules::{ProductRules, PublishedSale};

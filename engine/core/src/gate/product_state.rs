@@ -42,11 +42,11 @@ pub struct PublishedProductState {
     pub held: u64,
     /// The earliest time at which a hold can end, in ledger milliseconds. 0 if no units are held.
     pub earliest_return_ms: u64,
-    /// The time at which the sale opens, in ledger milliseconds.
+    /// The time at which the product opens, in ledger milliseconds.
     pub opens_ms: u64,
-    /// The time at which the sale closes, in ledger milliseconds. 0 if it does not close.
+    /// The time at which the product closes, in ledger milliseconds. 0 if it does not close.
     pub closes_ms: u64,
-    /// The largest number of units per user, from the terms of the sale. 0 if there is no limit.
+    /// The largest number of units per user, from the terms of the product. 0 if there is no limit.
     pub per_user_limit: u32,
     /// Whether the product has no stock limit.
     pub unlimited: bool,

@@ -73,7 +73,7 @@ pub enum CommandBatch {
     /// Return the outcomes of reservations. An unknown id becomes a tombstone, so that it cannot be
     /// used later. Each item is a reservation id.
     Resolve(Vec<u128>),
-    /// Create products, or change their sale terms.
+    /// Create products, or change their terms.
     PutProduct(Vec<PutProductCommand>),
     /// Add stock.
     Restock(Vec<StockChangeCommand>),
@@ -143,7 +143,7 @@ pub struct CancelCommand {
     pub reason: u32,
 }
 
-/// Creates a product, or changes its sale terms.
+/// Creates a product, or changes its terms.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PutProductCommand {
     /// Product id.

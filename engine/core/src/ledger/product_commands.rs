@@ -249,7 +249,7 @@ fn id_payload(kind: IdUse, command: &ArchivedStockChangeCommand) -> IdPayload {
     }
 }
 
-/// The sale terms in a put.
+/// The terms in a put.
 fn terms_of(put: &ArchivedPutProductCommand) -> ProductTerms {
     ProductTerms {
         opens_ms: put.opens_ms.to_native(),

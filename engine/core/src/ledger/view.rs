@@ -70,11 +70,11 @@ impl ProductState {
         self.earliest_return_ms == 0 || self.earliest_return_ms > now_ms
     }
 
-    /// The refusal of a first attempt before the sale opens or after it closes. `None` if the sale
+    /// The refusal of a first attempt before the product opens or after it closes. `None` if it
     /// may be open. The result is also `None` if the ledger clock (`clock_ms`) has reached the
     /// opening time, but the time of the last entry (`at`) has not. In this case the log must
     /// decide, because the entry with this request moves ledger time forward, and so opens the
-    /// sale.
+    /// product.
     pub fn window_answer(&self, at: LedgerPosition, clock_ms: u64) -> Option<Answer> {
         if (1..=at.time_ms).contains(&self.closes_ms) {
             return Some(Answer::closed(at, self.closes_ms));

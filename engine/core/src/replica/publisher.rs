@@ -134,8 +134,9 @@ impl Publisher {
         self.published.stream.replace_groups(ledger.groups());
         self.published.refill_filters(ledger);
         self.published.bans.clear();
-        let bans = ledger.stored_bans().map(|ban| (ban.user, Some(ban.terms)));
-        self.published.bans.update(bans, ledger.position());
+        for ban in ledger.stored_bans() {
+            self.published.bans.set(ban.user, Some(ban.terms), ledger.index());
+        }
         for view in ledger.products_from(ProductId(0)) {
             let state = ledger
                 .product_state(view.product)
@@ -181,9 +182,8 @@ impl Publisher {
 
     /// Publishes the current bans of these users. Call it before [`Self::publish_changes`].
     pub(super) fn publish_bans(&self, ledger: &Ledger, users: &mut Vec<UserId>) {
-        if !users.is_empty() {
-            let bans = users.drain(..).map(|user| (user, ledger.ban(user).map(|ban| ban.terms)));
-            self.published.bans.update(bans, ledger.position());
+        for user in users.drain(..) {
+            self.published.bans.set(user, ledger.ban(user).map(|ban| ban.terms), ledger.index());
         }
     }
 

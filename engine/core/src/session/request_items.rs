@@ -37,7 +37,7 @@ pub enum RequestItems<'a> {
     QueryReservations(&'a [ReservationIdItem]),
     /// Read products.
     QueryProducts(&'a [ProductIdItem]),
-    /// Create products, or change their sale terms.
+    /// Create products, or change their terms.
     PutProducts(&'a [PutProductItem]),
     /// Add stock.
     Restock(&'a [StockChangeItem]),

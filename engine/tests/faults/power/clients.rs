@@ -32,7 +32,7 @@ pub struct ClientScript {
     pub ids_from: u128,
     /// Number of orders of each client.
     pub orders: usize,
-    /// Number of frames that only change sale terms. They make the log grow.
+    /// Number of frames that only change terms. They make the log grow.
     pub puts: usize,
     /// The hold time of the first product change.
     pub hold_ms_from: u32,
@@ -166,7 +166,7 @@ impl ScriptedClient {
         Some(())
     }
 
-    /// Sends frames full of changes of sale terms.
+    /// Sends frames full of changes of terms.
     async fn put(&self, frames: usize, mut hold_ms: u32) {
         const ITEMS: u32 = 900;
         for _ in 0..frames {
