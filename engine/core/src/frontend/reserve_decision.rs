@@ -219,7 +219,7 @@ impl DecisionContext<'_> {
     ) -> ReserveDecision {
         let decision = match rejection {
             AccessRejection::Refusal(answer) | AccessRejection::Limited(answer)
-                if self.is_rejected_too_early(&answer) =>
+                if self.is_rejected_too_early(&answer, attempt) =>
             {
                 ReserveDecision::Refuse(answer)
             }
@@ -241,12 +241,17 @@ impl DecisionContext<'_> {
 
     /// Whether a mutant sends this rejection without the ReadIndex or the lookup of the id.
     #[inline]
-    fn is_rejected_too_early(&self, answer: &Answer) -> bool {
+    fn is_rejected_too_early(&self, answer: &Answer, attempt: &ReserveAttempt) -> bool {
         let is_unknown_key = answer.status() == Some(Status::BadTicket)
             && answer.ticket_fault() == Some(TicketFault::UnknownKey);
         match self.is_confirmed {
             true => fault::is_on(Mutant::RejectionHidesOutcome),
-            false => fault::is_on(Mutant::UnknownKeyWithoutReadIndex) && is_unknown_key,
+            false => {
+                fault::is_on(Mutant::UnknownKeyWithoutReadIndex)
+                    && is_unknown_key
+                    && !attempt.is_retry
+                    && !self.published.may_contain_id(attempt.command.id.into())
+            }
         }
     }
 

@@ -39,7 +39,7 @@ const UNDETECTABLE: &[(&str, &str)] = &[
 /// Bugs that show only if an old leader still believes that it leads. Small runs create this
 /// situation much more often for the same processor time. So the command searches for these bugs
 /// only with small runs, unless the user has chosen a kind of run.
-const FOUND_IN_SMALL_RUNS: &[&str] = &["read_index_reused"];
+const FOUND_IN_SMALL_RUNS: &[&str] = &["read_index_reused", "unknown_key_without_read_index"];
 
 /// The arguments of `bugs`.
 #[derive(Debug, Args)]
