@@ -155,8 +155,8 @@ impl ModelApplier<'_> {
         answer
     }
 
-    /// Ends the hold of this id if its deadline has passed, or if a ban has revoked it. Each command
-    /// that uses an existing record does this first.
+    /// Ends the hold of this id if its deadline has passed, or if a ban has revoked it. Each
+    /// command that uses an existing record does this first.
     fn update_hold(&mut self, id: u128) {
         if self.state.records[&id].is_due(self.state.cutoff_ms) {
             self.expire(id);

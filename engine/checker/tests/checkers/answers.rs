@@ -91,8 +91,7 @@ fn a_correct_run_passes_and_is_checked_by_each_checker() {
     run.check_idle().unwrap();
     let counts = run.checkers.finish().unwrap();
     for (checker, checks) in &counts.checks {
-        // This run has no rate limits. The tests in `access` have some.
-        let is_unused = ["search undecided", "rates"].contains(checker);
+        let is_unused = ["search undecided", "rates"].contains(checker); // The run has no limits.
         assert!(*checks > 0 || is_unused, "{checker} checked nothing");
     }
     assert_eq!(counts.unanswered, 1);

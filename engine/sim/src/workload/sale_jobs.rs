@@ -46,6 +46,9 @@ pub(super) fn draw_jobs(plan: &RunPlan, count: usize, fault_times_us: &[u64]) ->
             jobs.push(ClientJob::with_steps(0, begins_us, steps));
         }
     }
+    if plan.mode != RunMode::Small && random.chance(1, 2) {
+        jobs.push(ClientJob::with_steps(0, 0, seal_with_set_aside_units(plan)));
+    }
     for number in 0..count {
         let mut random = plan.random("sale job", number as u64);
         let begins_us = draw_start(&mut random, plan, fault_times_us);
@@ -96,8 +99,6 @@ pub(super) fn remove_ban(user: UserId) -> RecordedRequest {
 /// Creates the sale of a product, and opens it a little later.
 fn prepare_sale(plan: &RunPlan, random: &mut SimRng, product: u64) -> JobSteps {
     let name = usual_sale(plan, product);
-    let (_, stock, terms) = products_for_sale(plan)[product as usize - 1];
-    let put_product = PutProductItem::new(ProductId(product), Some(stock), terms);
     let change = SaleChange {
         requires_ticket: Some(product == plan.main_product()),
         user_rate: Some(draw_rate(random, 1)),
@@ -106,13 +107,32 @@ fn prepare_sale(plan: &RunPlan, random: &mut SimRng, product: u64) -> JobSteps {
     };
     let member = SaleProductItem::new(name, ProductId(product));
     vec![
-        (0, RecordedRequest::PutProduct(put_product)),
+        (0, put_product(plan, product)),
         (0, put_sale(name, change)),
         (0, add_key(name, 1)),
         (0, sale_request(SaleCommand::AddProduct(member))),
         (random.log_uniform(1000, plan.span_us / 20), sale_request(SaleCommand::Open(name))),
         (0, put_tier(plan, random, ProductId(product), 0)),
     ]
+}
+
+/// Sets units of the popular product 1 aside for a tier that no user has, and seals the product. It
+/// must not be sold out before these units are released, in the last quarter of the run.
+fn seal_with_set_aside_units(plan: &RunPlan) -> JobSteps {
+    let (product, set_aside_until_ms) = (ProductId(1), ledger_ms(plan.span_us * 3 / 4));
+    let terms = TierTerms { set_aside: 2, set_aside_until_ms, ..TierTerms::default() };
+    let put_tier = AccessOperation::PutTier(PutTierItem::new(product, u8::MAX, terms));
+    vec![
+        (0, put_product(plan, 1)),
+        (0, RecordedRequest::Access(put_tier)),
+        (plan.span_us / 4, RecordedRequest::Seal(ProductIdItem::new(product))),
+    ]
+}
+
+/// Creates a product, because the job that creates it may not have succeeded yet.
+fn put_product(plan: &RunPlan, product: u64) -> RecordedRequest {
+    let (_, stock, terms) = products_for_sale(plan)[product as usize - 1];
+    RecordedRequest::PutProduct(PutProductItem::new(ProductId(product), Some(stock), terms))
 }
 
 /// Chooses the requests of one job. A job that stops the buyers lets them continue later.
