@@ -30,7 +30,7 @@ const SHARD_BITS: u32 = 8;
 const PLACES_MIN: usize = 8;
 
 /// The bans by user. Only the replica thread writes, and any number of threads read.
-pub(crate) struct BannedUsers {
+pub struct BannedUsers {
     shards: Box<[BanShard]>,
     /// Without bans, a lookup reads only this number.
     len: AtomicUsize,
@@ -44,7 +44,8 @@ impl fmt::Debug for BannedUsers {
 }
 
 impl BannedUsers {
-    pub(crate) fn new(hash_key: HashKey) -> Self {
+    /// Creates an empty table.
+    pub fn new(hash_key: HashKey) -> Self {
         let shards = (0..1 << SHARD_BITS).map(|_| BanShard::default()).collect();
         Self { shards, len: AtomicUsize::new(0), hash_key }
     }
@@ -53,12 +54,7 @@ impl BannedUsers {
     /// kinds of bans are left to the ledger: one that is newer than `applied`, and one that has
     /// ended by the ledger clock (`clock_ms`).
     #[inline]
-    pub(crate) fn refusal(
-        &self,
-        user: UserId,
-        applied: LedgerPosition,
-        clock_ms: u64,
-    ) -> Option<Answer> {
+    pub fn refusal(&self, user: UserId, applied: LedgerPosition, clock_ms: u64) -> Option<Answer> {
         let (shard, hash) = self.shard_if_any(user)?;
         let (_, ban) = find(&shard.places.load(), hash, user).ok()?;
         let terms = BanTerms { until_ms: ban.until_ms, reason: ban.reason, cancels_holds: false };
@@ -77,7 +73,7 @@ impl BannedUsers {
     }
 
     /// Publishes the ban that a user has at the log index `index`. `None` means that there is none.
-    pub(crate) fn set(&self, user: UserId, terms: Option<BanTerms>, index: u64) {
+    pub fn set(&self, user: UserId, terms: Option<BanTerms>, index: u64) {
         let (shard, hash) = self.shard_of(user);
         if terms.is_some() {
             self.make_space(shard);
@@ -239,7 +235,6 @@ fn find(places: &[BanPlace], hash: u64, user: UserId) -> Result<(usize, Publishe
 #[cfg(all(test, not(loom)))]
 mod tests {
     use std::collections::BTreeMap;
-    use std::sync::atomic::AtomicBool;
 
     use proptest::prelude::*;
 
@@ -295,27 +290,5 @@ mod tests {
                 }
             }
         }
-    }
-
-    #[test]
-    fn a_reader_never_sees_parts_of_two_bans() {
-        let (bans, is_done) = (BannedUsers::new(HashKey::new(1)), AtomicBool::new(false));
-        let users = users_of_one_shard(&bans);
-        std::thread::scope(|scope| {
-            scope.spawn(|| {
-                for user in users.iter().cycle().take_while(|_| !is_done.load(Ordering::Relaxed)) {
-                    if let Some(answer) = bans.refusal(*user, APPLIED, 0) {
-                        assert_eq!(
-                            answer.banned_until_ms(),
-                            terms(*user, answer.ban_reason()).until_ms
-                        );
-                    }
-                }
-            });
-            for (version, user) in (0..500_000).zip(users.iter().cycle()) {
-                bans.set(*user, (version % 3 > 0).then(|| terms(*user, version)), 1);
-            }
-            is_done.store(true, Ordering::Relaxed);
-        });
     }
 }

@@ -34,7 +34,7 @@ use std::sync::Arc;
 use papaya::{HashMap, HashMapRef, LocalGuard};
 use sluice_protocol::ProductId;
 
-pub(crate) use banned_users::BannedUsers;
+pub use banned_users::BannedUsers;
 pub use cuckoo_filter::CuckooFilter;
 pub use growing_filter::GrowingFilter;
 pub(crate) use product_rules::{ProductRules, PublishedSale};

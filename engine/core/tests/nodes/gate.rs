@@ -10,9 +10,12 @@ use std::thread;
 use proptest::prelude::*;
 use sluice_core::gate::cuckoo_filter::SLOTS_PER_KEY;
 use sluice_core::gate::{
-    CuckooFilter, GrowingFilter, ProductStateCell, PublishedProductState, Tokens,
+    BannedUsers, CuckooFilter, GrowingFilter, ProductStateCell, PublishedProductState, Tokens,
 };
 use sluice_core::hash_key::HashKey;
+use sluice_protocol::UserId;
+use sluice_protocol::ban::BanTerms;
+use sluice_protocol::response::LedgerPosition;
 
 const STRIPES: usize = 8;
 const MILLION: u64 = 1_000_000;
@@ -365,4 +368,29 @@ fn a_reader_never_sees_a_mix_of_two_product_states() {
         done.store(true, Ordering::Relaxed);
     });
     assert_eq!(cell.read(), state_of(MILLION));
+}
+
+#[test]
+fn a_reader_never_sees_a_mix_of_two_bans() {
+    let (bans, done) = (BannedUsers::new(HashKey::new(1)), AtomicBool::new(false));
+    // The upper bits of the hash select the shard. In one shard, bans collide and move.
+    let is_in_first_shard = |user: &UserId| HashKey::new(1).hash_one(user) >> 56 == 0;
+    let users: Vec<UserId> = (0..).map(UserId).filter(is_in_first_shard).take(40).collect();
+    let until_ms = |user: UserId, reason: u32| (user.0 + 1) << 32 | u64::from(reason);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            let applied = LedgerPosition { index: 1, time_ms: 0 };
+            for user in users.iter().cycle().take_while(|_| !done.load(Ordering::Relaxed)) {
+                if let Some(answer) = bans.refusal(*user, applied, 0) {
+                    assert_eq!(answer.banned_until_ms(), until_ms(*user, answer.ban_reason()));
+                }
+            }
+        });
+        for (reason, user) in (0..500_000).zip(users.iter().cycle()) {
+            let terms =
+                BanTerms { until_ms: until_ms(*user, reason), reason, cancels_holds: false };
+            bans.set(*user, (reason % 3 > 0).then_some(terms), 1);
+        }
+        done.store(true, Ordering::Relaxed);
+    });
 }

@@ -45,19 +45,25 @@ struct SaleFacts {
     has_products: bool,
 }
 
+impl SaleFacts {
+    fn has_closed(&self) -> bool {
+        (1..=self.now_ms).contains(&self.settings.closes_ms)
+    }
+}
+
 const SALE_RULES: &[ReadinessRule<SaleFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "not_scheduled",
         message: "The sale has no opening time. Set it with `sluice sale put` and --opens.",
-        applies: |sale| sale.settings.opens_ms == NOT_SCHEDULED,
+        applies: |sale| sale.settings.opens_ms == NOT_SCHEDULED && !sale.has_closed(),
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "closed",
         message: "The sale has closed. To sell again, set --opens and --closes with \
             `sluice sale put`.",
-        applies: |sale| (1..=sale.now_ms).contains(&sale.settings.closes_ms),
+        applies: SaleFacts::has_closed,
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
