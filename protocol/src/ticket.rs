@@ -11,8 +11,7 @@ use std::str::FromStr;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hmac::{Hmac, KeyInit, Mac};
-use sha2::Sha256;
+use ring::hmac;
 use thiserror::Error;
 use zerocopy::little_endian::{U32, U64, U128};
 use zerocopy::{FromBytes, IntoBytes};
@@ -216,14 +215,13 @@ impl FromStr for KeySecret {
 #[derive(Clone)]
 pub struct TicketKey {
     id: u32,
-    hmac: Hmac<Sha256>,
+    hmac: hmac::Key,
 }
 
 impl TicketKey {
     /// Creates the key. The sale must have the same secret under the same id.
     pub fn new(id: u32, secret: &KeySecret) -> Self {
-        let hmac = Hmac::new_from_slice(&secret.0).expect("HMAC accepts keys of any length");
-        Self { id, hmac }
+        Self { id, hmac: hmac::Key::new(hmac::HMAC_SHA256, &secret.0) }
     }
 
     /// The id of the key.
@@ -245,26 +243,25 @@ impl TicketKey {
             reservation: U128::new(claims.reservation.map_or(0, |id| id.0)),
             signature: [0; 32],
         };
-        let signature = self.hmac_of(&ticket.as_bytes()[..SIGNED_LEN]).finalize();
-        ticket.signature = signature.into_bytes().into();
+        ticket.signature = self.signature_of(&ticket.as_bytes()[..SIGNED_LEN]);
         ticket
     }
 
     /// Whether this key has signed the ticket. The time of the comparison does not depend on the
     /// signature, so an attacker cannot guess it byte by byte.
     pub fn has_signed(&self, ticket: &Ticket) -> bool {
-        self.hmac_of(&ticket.as_bytes()[..SIGNED_LEN]).verify_slice(&ticket.signature).is_ok()
+        hmac::verify(&self.hmac, &ticket.as_bytes()[..SIGNED_LEN], &ticket.signature).is_ok()
     }
 
     /// A number that identifies the secret and does not reveal it: the first eight bytes of the
     /// signature of the text `sluice key fingerprint`, as a big-endian number.
     pub fn fingerprint(&self) -> u64 {
-        let signature = self.hmac_of(FINGERPRINT_MESSAGE).finalize().into_bytes();
+        let signature = self.signature_of(FINGERPRINT_MESSAGE);
         u64::from_be_bytes(*signature.first_chunk().expect("a signature has 32 bytes"))
     }
 
-    fn hmac_of(&self, message: &[u8]) -> Hmac<Sha256> {
-        self.hmac.clone().chain_update(message)
+    fn signature_of(&self, message: &[u8]) -> [u8; 32] {
+        hmac::sign(&self.hmac, message).as_ref().try_into().expect("a signature has 32 bytes")
     }
 }
 

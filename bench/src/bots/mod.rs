@@ -1,10 +1,11 @@
 //! `sluice-bench load --workload bots`: the latency of honest buyers while scripts attack a sale,
 //! and the processor time that each kind of rejection needs.
 //!
-//! Each round measures the honest buyers three times in an open loop: alone on a server without
-//! bans, alone on a server with bans, and on that server during the attack. The scripts have their
-//! own connections and their own thread. After the rounds, a closed loop for each kind of sender
-//! measures the processor time of the server.
+//! Each round measures the honest buyers four times in an open loop: alone on a server without
+//! bans, alone on a server with bans, on that server during the attack, and on the first server
+//! while the scripts attack the second. The last is the control: it shows the delay that the busy
+//! machine causes in any case. The scripts have their own connections and their own thread. After
+//! the rounds, a closed loop for each kind of sender measures the processor time of the server.
 //!
 //! - `sender`: the kinds of senders, and their answers; `shop`: the server, and the requests
 //! - `adapter`: sends the requests and checks the answers; `report`: the result
@@ -126,8 +127,11 @@ pub fn run(plan: &BotsPlan, args: &ServerBenchArgs) -> Result<(), BenchError> {
             let bans = alone(&mut with_bans)?;
             (alone(&mut without_bans)?, bans)
         };
-        let [attack, scripts] = attack(plan, &mut with_bans)?.map(|outcome| results.add(outcome));
-        results.rounds.push(BotsRound::new(&no_bans, &bans, &attack, &scripts));
+        let [control, _] = attack(plan, &mut with_bans, Some(&mut without_bans))?
+            .map(|outcome| results.add(outcome));
+        let [attack, scripts] =
+            attack(plan, &mut with_bans, None)?.map(|outcome| results.add(outcome));
+        results.rounds.push(BotsRound::new(&no_bans, &bans, &control, &attack, &scripts));
     }
     bar.set_message("processor time of each answer");
     measure_costs(plan, &mut without_bans, &mut with_bans, &mut results)?;
@@ -183,13 +187,18 @@ impl OpenLoop {
 }
 
 /// Runs the honest buyers and the scripts at the same time. Returns their results in this order.
-fn attack(plan: &BotsPlan, shop: &mut BotsShop) -> Result<[OpenLoopOutcome; 2], BenchError> {
-    let honest = OpenLoop::new(plan, shop, true);
+/// The scripts attack `shop`. The honest buyers use `other_shop`, or `shop` if there is none.
+fn attack(
+    plan: &BotsPlan,
+    shop: &mut BotsShop,
+    mut other_shop: Option<&mut BotsShop>,
+) -> Result<[OpenLoopOutcome; 2], BenchError> {
+    let honest = OpenLoop::new(plan, other_shop.as_deref_mut().unwrap_or(shop), true);
     let scripts = OpenLoop::new(plan, shop, false);
-    let shop = &*shop;
+    let (shop, honest_shop) = (&*shop, other_shop.as_deref().unwrap_or(shop));
     std::thread::scope(|scope| {
         let scripts = scope.spawn(move || scripts.run(shop));
-        Ok([honest.run(shop)?, scripts.join().expect("the load generator does not panic")?])
+        Ok([honest.run(honest_shop)?, scripts.join().expect("the load generator does not panic")?])
     })
 }
 
@@ -206,7 +215,7 @@ fn measure_costs(
         measure_cost(plan, without_bans, &mut no_bans)?;
         rows.iter_mut().try_for_each(|row| measure_cost(plan, with_bans, row))?;
     }
-    // Replays fill the log. They come last, so that no other sender pays for the next snapshot.
+    // Replays come last, because they are the only senders that keep the replica thread busy.
     (0..plan.rounds).try_for_each(|_| measure_cost(plan, with_bans, &mut replays))?;
     results.costs = rows.into_iter().chain([replays, no_bans]).collect();
     Ok(())

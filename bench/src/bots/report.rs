@@ -32,6 +32,8 @@ pub(super) struct BotsRound {
     without_bans: LatencyPercentiles,
     /// The same on the server with bans.
     with_bans: LatencyPercentiles,
+    /// Their latency on the server without bans, while the scripts attack the other server.
+    control: LatencyPercentiles,
     /// Their latency during the attack, on the server with bans.
     under_attack: LatencyPercentiles,
     /// The answers a second during the attack, for honest buyers and scripts together.
@@ -42,12 +44,14 @@ impl BotsRound {
     pub(super) fn new(
         without_bans: &Measurement,
         with_bans: &Measurement,
+        control: &Measurement,
         under_attack: &Measurement,
         scripts: &Measurement,
     ) -> Self {
         Self {
             without_bans: without_bans.latency,
             with_bans: with_bans.latency,
+            control: control.latency,
             under_attack: under_attack.latency,
             attack_rate: under_attack.rate + scripts.rate,
         }
@@ -134,6 +138,8 @@ pub(super) struct BotsReport<'a> {
     is_rate_reached: bool,
     /// The p99 of the honest buyers during the attack, divided by their p99 alone.
     attack_p99_ratio: f64,
+    /// The same p99, divided by their p99 while the scripts attack another server on this machine.
+    control_p99_ratio: f64,
     /// Their latencies alone on the server with bans, divided by those without bans.
     bans_p50_ratio: f64,
     bans_p99_ratio: f64,
@@ -207,6 +213,7 @@ impl<'a> BotsReport<'a> {
             plan,
             is_rate_reached: results.slow_loops == 0,
             attack_p99_ratio: results.ratio(|r| r.under_attack.p99_us / r.with_bans.p99_us),
+            control_p99_ratio: results.ratio(|r| r.under_attack.p99_us / r.control.p99_us),
             bans_p50_ratio: results.ratio(|r| r.with_bans.p50_us / r.without_bans.p50_us),
             bans_p99_ratio: results.ratio(|r| r.with_bans.p99_us / r.without_bans.p99_us),
             honest_buyers: honest,
@@ -255,6 +262,7 @@ impl<'a> BotsReport<'a> {
             format!("{:<38}{:>10}{:>10}{:>10}", "honest buyers", "p50 µs", "p90 µs", "p99 µs"),
             row("alone, no bans", |round| round.without_bans),
             row(&format!("alone, {bans} bans"), |round| round.with_bans),
+            row("control: another server attacked", |round| round.control),
             row(&format!("under attack, {bans} bans"), |round| round.under_attack),
             format!(
                 "  with bans ÷ without: p50 {:.2}, p99 {:.2}",
@@ -264,6 +272,7 @@ impl<'a> BotsReport<'a> {
                 "  under attack ÷ alone: p99 {:.2} (goal: at most {ATTACK_P99_RATIO_MAX}, {verdict})",
                 self.attack_p99_ratio
             ),
+            format!("  under attack ÷ control: p99 {:.2}", self.control_p99_ratio),
         ]
     }
 

@@ -25,5 +25,6 @@ fn each_kind_of_script_gets_its_rejection_and_no_unit() {
     }
     assert_eq!(report["costs"].as_array().unwrap().len(), 12, "{report}");
     assert!(report["attack_p99_ratio"].is_number(), "{report}");
+    assert!(report["control_p99_ratio"].is_number(), "{report}");
     assert!(report["bans_p99_ratio"].is_number(), "{report}");
 }
