@@ -47,8 +47,7 @@ impl Timeline {
         }
         self.check_position(&answer)?;
         if self.is_logged(request, &answer) {
-            if let Some(item) = request.reserve_item()
-                && self.record(item.id().0, answer.as_of().index).is_none()
+            if request.reserve_item().is_some()
                 && self.check_unlogged_answer(request, &answer).is_ok()
             {
                 return Ok(AnswerSource::LogOrState);

@@ -62,9 +62,9 @@ pub enum AnswerSource {
     Log,
     /// The state at the answer's index.
     State,
-    /// The log entry or the state. This happens if the entry stored a refusal and then evicted it.
-    /// The id has no record after the entry, so the server can give the same refusal at the same
-    /// index from its state, too.
+    /// The log entry or the state. The server can give the same answer at the same index from its
+    /// state if the entry has only returned a stored outcome, or has stored a refusal and then
+    /// evicted it.
     LogOrState,
     /// No source, because the answer says nothing about the ledger. An example is `Busy`.
     NoSource,
