@@ -46,17 +46,17 @@ impl Client {
     /// Each result is the same as that of [`Client::reserve_with`]. Orders with and without a
     /// ticket can be in the same call.
     pub async fn reserve_many(&self, orders: &[Reserve]) -> Vec<Result<ReserveOutcome, Error>> {
-        let attempts =
-            orders.iter().map(|order| Attempts::new(Idempotency::ById, order.first_attempt()));
-        let mut batch = CallBatch::new(attempts.collect());
+        let mut batch = CallBatch::new(orders.iter().map(Reserve::new_attempts).collect());
         self.retry_reserves(orders, &mut batch, self.deadline()).await;
-        let in_doubt: Vec<usize> = batch.in_doubt().collect();
+        let in_doubt: Vec<usize> =
+            batch.in_doubt().filter(|index| orders[*index].may_resolve()).collect();
         let mut resolved = self.resolve_many_in_doubt(orders, &in_doubt, &batch).await.into_iter();
         let results = batch.results.into_iter().zip(orders).map(|(result, order)| {
             let id = order.reservation_id();
             let answer = match result {
                 Some(Ok(answer)) => answer,
                 Some(Err(NoFinalAnswer::NotDone(error))) => return Err(error),
+                _ if !order.may_resolve() => return Err(Error::Unresolved { id }),
                 Some(Err(NoFinalAnswer::InDoubt)) | None => {
                     resolved.next().expect("each order in doubt has a result")?
                 }

@@ -5,15 +5,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use sluice_protocol::limits::CLIENT_NAME_MAX;
+use sluice_protocol::limits::{CLIENT_NAME_MAX, CREDENTIALS_MAX};
 
 use crate::client::{Client, TIME_MAX, TIME_MIN};
-use crate::connection_context::{ConnectionContext, PinnedCluster};
+use crate::connection_context::{ConnectionContext, PinnedCluster, SecretText};
 use crate::connector::{Connector, TcpConnector};
 use crate::error::Error;
 use crate::pauses::Jitter;
 use crate::read_router::ReadFrom;
 use crate::router::Router;
+use crate::tls::ClientTls;
 use crate::url;
 
 /// Default of [`Builder::deadline`].
@@ -40,7 +41,8 @@ const NAME_DEFAULT: &str = concat!("sluice-client ", env!("CARGO_PKG_VERSION"));
 #[must_use = "a builder does nothing until it connects"]
 pub struct Builder {
     name: String,
-    has_credentials: bool,
+    token: SecretText,
+    tls: Option<ClientTls>,
     connections: usize,
     read_from: ReadFrom,
     deadline: Duration,
@@ -72,7 +74,8 @@ impl Builder {
     fn new() -> Self {
         Self {
             name: NAME_DEFAULT.to_owned(),
-            has_credentials: false,
+            token: SecretText::default(),
+            tls: None,
             connections: 1,
             read_from: ReadFrom::Leader,
             deadline: DEADLINE_DEFAULT,
@@ -88,10 +91,16 @@ impl Builder {
         self
     }
 
-    /// Sets the credentials of the client. Servers cannot check credentials yet, so
-    /// [`Builder::connect`] returns [`Error::Credentials`] unless they are empty.
-    pub fn credentials(mut self, credentials: impl AsRef<[u8]>) -> Self {
-        self.has_credentials = !credentials.as_ref().is_empty();
+    /// Sets the token of the client's account. `sluice account add` creates accounts and tokens.
+    pub fn token(mut self, token: impl Into<String>) -> Self {
+        self.token = SecretText(token.into());
+        self
+    }
+
+    /// Encrypts all connections with these settings. Without them, a URL that starts with
+    /// `sluice+tls://` uses [`ClientTls::from_system`].
+    pub fn tls(mut self, tls: ClientTls) -> Self {
+        self.tls = Some(tls);
         self
     }
 
@@ -142,10 +151,10 @@ impl Builder {
 
     /// Creates the client, and waits until it is connected to a leader. Later the client finds each
     /// new leader automatically. `url` contains the addresses of the servers, such as
-    /// `sluice://host:7400,host2:7400`. The scheme is optional.
+    /// `sluice://host:7400,host2:7400`. The scheme is optional. `sluice+tls://` requires TLS.
     ///
     /// # Errors
-    /// - [`Error::Url`], [`Error::InvalidSetting`], [`Error::Credentials`]: the arguments are
+    /// - [`Error::Url`], [`Error::InvalidSetting`], [`Error::Certificates`]: the arguments are
     ///   invalid.
     /// - [`Error::Disconnected`]: no server answers.
     /// - [`Error::NotLeader`]: the server is not the leader.
@@ -157,7 +166,11 @@ impl Builder {
     /// # Panics
     /// If it is called outside of a tokio runtime.
     pub async fn connect(self, url: &str) -> Result<Client, Error> {
-        self.connect_over(Arc::new(TcpConnector), url).await
+        let tls = match &self.tls {
+            None if url::requires_tls(url) => Some(ClientTls::from_system()?),
+            tls => tls.clone(),
+        };
+        self.connect_over(Arc::new(TcpConnector { tls }), url).await
     }
 
     pub(crate) async fn connect_over(
@@ -165,10 +178,21 @@ impl Builder {
         connector: Arc<dyn Connector>,
         url: &str,
     ) -> Result<Client, Error> {
+        let connect_deadline = self.connect_deadline;
+        let client = self.start_over(connector, url)?;
+        client.with_deadline(connect_deadline).ping().await?;
+        Ok(client)
+    }
+
+    /// Creates a client that connects with `connector`, and does not wait for a leader. Nodes use
+    /// it for their Redis port and their HTTP port. It is not for applications.
+    #[doc(hidden)]
+    pub fn start_over(self, connector: Arc<dyn Connector>, url: &str) -> Result<Client, Error> {
         let addresses = url::parse(url)?;
         self.validate()?;
         let context = ConnectionContext {
             client_name: self.name,
+            token: self.token,
             reply_grace: self.reply_grace,
             connector,
             router: Router::new(addresses.clone()),
@@ -179,15 +203,13 @@ impl Builder {
             ReadFrom::Any if addresses.len() > 1 => addresses,
             ReadFrom::Any | ReadFrom::Leader => Vec::new(),
         };
-        let client = Client::start(
+        Ok(Client::start(
             context,
             self.connections,
             read_addresses,
             self.deadline,
             self.resolve_budget,
-        );
-        client.with_deadline(self.connect_deadline).ping().await?;
-        Ok(client)
+        ))
     }
 
     fn validate(&self) -> Result<(), Error> {
@@ -196,8 +218,9 @@ impl Builder {
         if self.name.len() > CLIENT_NAME_MAX {
             return invalid("name", format!("{} bytes long", self.name.len()), "at most 64 bytes");
         }
-        if self.has_credentials {
-            return Err(Error::Credentials);
+        if self.token.0.len() > CREDENTIALS_MAX {
+            let got = format!("{} bytes long", self.token.0.len());
+            return invalid("token", got, "a token from `sluice account add`");
         }
         if self.connections == 0 || self.connections > CONNECTIONS_MAX {
             return invalid("connections", self.connections.to_string(), "1 to 64");

@@ -2,6 +2,7 @@
 //!
 //! Deliberately not here: the connections themselves ([`crate::connection`]).
 
+use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -16,11 +17,22 @@ use crate::server_failure::ServerFailure;
 #[derive(Debug)]
 pub(crate) struct ConnectionContext {
     pub(crate) client_name: String,
+    pub(crate) token: SecretText,
     pub(crate) reply_grace: Duration,
     pub(crate) connector: Arc<dyn Connector>,
     pub(crate) router: Router,
     pub(crate) cluster: PinnedCluster,
     pub(crate) jitter: Jitter,
+}
+
+/// A text that `Debug` does not print.
+#[derive(Clone, Default)]
+pub(crate) struct SecretText(pub(crate) String);
+
+impl fmt::Debug for SecretText {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("(secret)")
+    }
 }
 
 /// The cluster of a client. Unless it is given at the start, it is taken from the first welcome,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use sluice_protocol::NodeId;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, sleep_until};
 
 use crate::call_queue::CallQueue;
@@ -118,7 +118,7 @@ impl ConnectionLoop {
                         return DisconnectReason::Failed(failure);
                     }
                 }
-                result = writer.write(&self.outbound[self.written..]),
+                result = write_or_flush(&mut writer, &self.outbound[self.written..]),
                     if !self.outbound.is_empty() => match result {
                         Ok(count) => self.advance_written(count),
                         Err(error) => {
@@ -170,10 +170,10 @@ impl ConnectionLoop {
         None
     }
 
-    /// Records that `count` more bytes of `outbound` are written.
+    /// Records that `count` more bytes of `outbound` are written. 0 means that all are flushed.
     fn advance_written(&mut self, count: usize) {
         self.written += count;
-        if self.written == self.outbound.len() {
+        if count == 0 && self.written == self.outbound.len() {
             self.outbound.clear();
             self.written = 0;
         }
@@ -199,4 +199,10 @@ impl ConnectionLoop {
         }
         Ok(())
     }
+}
+
+/// Writes some of the bytes, and returns their number. If there are none, flushes the writer and
+/// returns 0. TLS needs this, because it buffers bytes that the socket does not accept at once.
+async fn write_or_flush(writer: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<usize> {
+    if bytes.is_empty() { writer.flush().await.map(|()| 0) } else { writer.write(bytes).await }
 }

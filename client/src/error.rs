@@ -28,12 +28,14 @@ pub enum Error {
         /// The allowed range.
         allowed: &'static str,
     },
-    /// [`crate::Builder::credentials`] was set. Servers cannot check credentials yet, so the
-    /// credentials would protect nothing.
-    #[error(
-        "servers of this version cannot check credentials; connect without them, over a trusted network"
-    )]
-    Credentials,
+    /// The certificate authorities for TLS cannot be loaded.
+    #[error("cannot load certificate authorities from {place}: {why}")]
+    Certificates {
+        /// The file, or the operating system.
+        place: String,
+        /// The reason.
+        why: String,
+    },
     /// The server was overloaded until the deadline. Nothing was done.
     #[error(
         "the server was busy until the deadline; nothing was done; try again in {retry_after_ms} ms"
@@ -199,7 +201,7 @@ impl Error {
             }
             Self::Url(_)
             | Self::InvalidSetting { .. }
-            | Self::Credentials
+            | Self::Certificates { .. }
             | Self::WrongCluster { .. }
             | Self::Handshake { .. }
             | Self::Protocol { .. }

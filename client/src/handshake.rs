@@ -45,7 +45,9 @@ async fn exchange_hello(
 ) -> Result<EstablishedConnection, ServerFailure> {
     let io_failure = |error: std::io::Error| ServerFailure::Io(error.to_string());
     let mut transport = context.connector.connect(&address).await.map_err(io_failure)?;
-    transport.writer.write_all(&session::hello(&context.client_name)).await.map_err(io_failure)?;
+    let hello = session::hello(&context.client_name, &context.token.0);
+    transport.writer.write_all(&hello).await.map_err(io_failure)?;
+    transport.writer.flush().await.map_err(io_failure)?;
     let mut inbound = BytesMut::with_capacity(WELCOME_BYTES);
     loop {
         if let Some((session, welcome)) =

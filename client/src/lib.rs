@@ -44,7 +44,7 @@
 //! The client works on the current-thread and the multi-thread runtime of tokio.
 //!
 //! # Overview
-//! - [`Client`], [`Builder`]: the requests, and the settings
+//! - [`Client`], [`Builder`], [`ClientTls`]: the requests, and the settings
 //! - [`Reserve`], [`StockChange`]: requests with an id
 //! - [`Client::put_sale`], [`Client::put_tier`], [`Client::add_bans`], [`TicketIssuer`]: who may
 //!   buy. `examples/tickets.rs` prepares a sale, and sells with tickets
@@ -65,7 +65,7 @@
 //!    - `call`, `request`: requests and replies in the format of the protocol
 //! 2. Transport
 //!    - `pauses`, `router`: pauses between attempts, and the known servers
-//!    - `connector`, `connection_context`: TCP, and what all connections of a client share
+//!    - `tls`, `connector`, `connection_context`: TCP and TLS, and what all connections of a client share
 //!    - `reply_channel`, `send_queues`, `call_queue`: the queues that take a call to its
 //!      connection, and the channel that returns its reply
 //!    - `session`: converts calls to bytes, and bytes to replies
@@ -92,7 +92,8 @@ mod client;
 mod connection;
 mod connection_context;
 mod connection_loop;
-mod connector;
+#[doc(hidden)]
+pub mod connector;
 pub mod consume;
 mod error;
 mod handshake;
@@ -118,6 +119,7 @@ mod tail;
 #[cfg(test)]
 mod tests;
 mod ticket_issuer;
+mod tls;
 mod url;
 mod utc;
 pub mod view;
@@ -157,6 +159,7 @@ pub use sluice_protocol::{
 };
 pub use tail::{Tail, TailBatch};
 pub use ticket_issuer::{TicketIssuer, new_key_secret};
+pub use tls::ClientTls;
 pub use url::{ADDRESSES_MAX, ServerAddress, UrlError};
 pub use utc::Utc;
 pub use view::{

@@ -14,13 +14,14 @@ use tokio::time::Instant;
 
 use crate::call::{CallReply, RequestBody};
 use crate::connection::ConnectionHandle;
-use crate::connection_context::{ConnectionContext, PinnedCluster};
+use crate::connection_context::{ConnectionContext, PinnedCluster, SecretText};
 use crate::connector::TcpConnector;
 use crate::consume::ConsumeError;
 use crate::error::Error;
 use crate::pauses::Jitter;
 use crate::router::Router;
 use crate::server_failure::ServerAttempt;
+use crate::tls::ClientTls;
 use crate::url::ServerAddress;
 
 /// How long the node may take to accept the connection, or to answer a request.
@@ -52,12 +53,19 @@ impl NodeEventReader {
     ///
     /// # Panics
     /// If it is called outside of a tokio runtime.
-    pub async fn connect(address: &str, cluster: ClusterId, name: &str) -> Result<Self, Error> {
+    pub async fn connect(
+        address: &str,
+        cluster: ClusterId,
+        name: &str,
+        token: &str,
+        tls: Option<ClientTls>,
+    ) -> Result<Self, Error> {
         let address: ServerAddress = address.parse()?;
         let context = ConnectionContext {
             client_name: name.to_owned(),
+            token: SecretText(token.to_owned()),
             reply_grace: RESPONSE_TIMEOUT,
-            connector: Arc::new(TcpConnector),
+            connector: Arc::new(TcpConnector { tls }),
             router: Router::new(vec![address.clone()]),
             cluster: PinnedCluster::new(cluster),
             jitter: Jitter::new(),

@@ -5,12 +5,14 @@
 //! may refuse a request with a new id without writing a log entry. Requests with other ids are
 //! decided in the log. Deliberately not here: the outcomes of these requests ([`crate::outcome`]).
 
+use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::request::{PutProductItem, ReserveItem, StockChangeItem, TermsChange};
 use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 use sluice_protocol::{FrameKind, ProductId, ReservationId, UserId};
 
 use crate::call::RequestBody;
 use crate::ids::new_reservation_id;
+use crate::retry_policy::{Attempts, Idempotency};
 
 /// A request to reserve units of a product for a user. Pass it to
 /// [`Client::reserve_with`](crate::Client::reserve_with).
@@ -25,15 +27,17 @@ pub struct Reserve {
     ticket: Option<Ticket>,
 }
 
-/// Where the id of a [`Reserve`] comes from.
+/// Where the id of a request comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum IdOrigin {
+pub(crate) enum IdOrigin {
     /// [`Reserve::new`] has generated it.
     Generated,
     /// The caller has set it, and says that it was never sent before.
     New,
     /// The caller has set it, and may have sent it before.
     Reused,
+    /// The caller passes on the request of another program, which may have sent it before.
+    Unmarked,
     /// A single-use ticket names it. The user may have copied or forged the ticket, so the id does
     /// not count as new. But it starts with attempt 0. Otherwise each forged ticket would cost a
     /// log entry, and each refusal would be stored and make the ticket useless.
@@ -84,6 +88,18 @@ impl Reserve {
         self
     }
 
+    /// Creates a request that you pass on for a program which may repeat its requests without
+    /// saying so, such as an HTTP client. A refusal costs no log entry, and the leader makes sure
+    /// that no other copy of the request takes units. `docs/PROTOCOL.md` states the limits of this
+    /// under "Unmarked requests".
+    ///
+    /// The client never resolves such an id, because the other program may still repeat the
+    /// request. If the outcome is unknown at the deadline, the error is
+    /// [`Error::Unresolved`](crate::Error::Unresolved).
+    pub fn unmarked(id: ReservationId, product: ProductId, user: UserId, quantity: u32) -> Self {
+        Self { id, id_origin: IdOrigin::Unmarked, product, user, quantity, ticket: None }
+    }
+
     /// Returns the id of the reservation.
     pub fn reservation_id(&self) -> ReservationId {
         self.id
@@ -124,7 +140,7 @@ impl Reserve {
 #[must_use = "a stock change does nothing until a client sends it"]
 pub struct StockChange {
     id: ReservationId,
-    id_is_new: bool,
+    id_origin: IdOrigin,
     product: ProductId,
     quantity: u32,
 }
@@ -132,19 +148,29 @@ pub struct StockChange {
 impl StockChange {
     /// Creates a request with a new id.
     pub fn new(product: impl Into<ProductId>, quantity: u32) -> Self {
-        Self { id: new_reservation_id(), id_is_new: true, product: product.into(), quantity }
+        Self {
+            id: new_reservation_id(),
+            id_origin: IdOrigin::Generated,
+            product: product.into(),
+            quantity,
+        }
     }
 
     /// Sets an id that may have been sent before, as [`Reserve::with_id`] does.
     pub fn with_id(mut self, id: ReservationId) -> Self {
-        (self.id, self.id_is_new) = (id, false);
+        (self.id, self.id_origin) = (id, IdOrigin::Reused);
         self
     }
 
     /// Sets an id that was never sent before, as [`Reserve::with_new_id`] does.
     pub fn with_new_id(mut self, id: ReservationId) -> Self {
-        (self.id, self.id_is_new) = (id, true);
+        (self.id, self.id_origin) = (id, IdOrigin::New);
         self
+    }
+
+    /// Creates a request that you pass on for another program, as [`Reserve::unmarked`] does.
+    pub fn unmarked(id: ReservationId, product: ProductId, quantity: u32) -> Self {
+        Self { id, id_origin: IdOrigin::Unmarked, product, quantity }
     }
 
     /// Returns the id of the change.
@@ -213,12 +239,25 @@ impl ProductPut {
 pub(crate) trait IdempotentRequest {
     fn id(&self) -> ReservationId;
 
-    /// Returns whether the id was never sent before this call.
-    fn has_new_id(&self) -> bool;
+    fn id_origin(&self) -> IdOrigin;
 
-    /// Returns the number of the first attempt. The server may refuse attempt 0 without a log
-    /// entry.
-    fn first_attempt(&self) -> u8;
+    /// Returns whether the id was never sent before this call.
+    fn has_new_id(&self) -> bool {
+        matches!(self.id_origin(), IdOrigin::Generated | IdOrigin::New)
+    }
+
+    /// Returns whether the client resolves the id if the outcome is unknown.
+    fn may_resolve(&self) -> bool {
+        self.id_origin() != IdOrigin::Unmarked
+    }
+
+    /// Returns the record of attempts before the first one.
+    fn new_attempts(&self) -> Attempts {
+        match self.id_origin() {
+            IdOrigin::Unmarked => Attempts::new(Idempotency::Inherent, ATTEMPT_UNMARKED),
+            origin => Attempts::new(Idempotency::ById, u8::from(origin == IdOrigin::Reused)),
+        }
+    }
 
     fn kind(&self) -> FrameKind;
 
@@ -230,12 +269,8 @@ impl IdempotentRequest for Reserve {
         self.id
     }
 
-    fn has_new_id(&self) -> bool {
-        matches!(self.id_origin, IdOrigin::Generated | IdOrigin::New)
-    }
-
-    fn first_attempt(&self) -> u8 {
-        u8::from(self.id_origin == IdOrigin::Reused)
+    fn id_origin(&self) -> IdOrigin {
+        self.id_origin
     }
 
     fn kind(&self) -> FrameKind {
@@ -261,12 +296,8 @@ impl IdempotentRequest for StockChangeRequest {
         self.change.id
     }
 
-    fn has_new_id(&self) -> bool {
-        self.change.id_is_new
-    }
-
-    fn first_attempt(&self) -> u8 {
-        u8::from(!self.change.id_is_new)
+    fn id_origin(&self) -> IdOrigin {
+        self.change.id_origin
     }
 
     fn kind(&self) -> FrameKind {

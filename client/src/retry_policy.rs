@@ -21,6 +21,7 @@
 use std::time::Duration;
 
 use sluice_protocol::Status;
+use sluice_protocol::limits::ATTEMPT_MAX;
 
 use crate::call::{CallFailure, CallReply};
 use crate::pauses::{Jitter, backoff};
@@ -175,7 +176,8 @@ impl Attempts {
     }
 
     fn count_attempt(&mut self) {
-        self.number = self.number.saturating_add(1);
+        // An unmarked request stays unmarked.
+        self.number += u8::from(self.number < ATTEMPT_MAX);
     }
 
     /// Pauses after the answer `Busy`, `Full`, `Limited` or `OutcomeUnknown`. The pause grows up to
@@ -265,12 +267,12 @@ mod tests {
     }
 
     #[test]
-    fn the_attempt_number_stops_at_255() {
+    fn the_attempt_number_stops_at_254() {
         let mut attempts = Attempts::new(Idempotency::ById, 250);
         for _ in 0..10 {
             next_step(&mut attempts, Ok(Answer::busy(0)), TIME_LEFT);
         }
-        assert_eq!(attempts.number(), 255);
+        assert_eq!(attempts.number(), 254);
     }
 
     #[test]

@@ -93,9 +93,9 @@ impl WelcomeInfo {
 }
 
 /// Encodes the hello, which is the first frame of a connection.
-pub(crate) fn hello(name: &str) -> Vec<u8> {
-    let mut frame = vec![0; HEADER_LEN];
-    Hello { version_min: PROTOCOL_VERSION, version_max: PROTOCOL_VERSION, name, credentials: b"" }
+pub(crate) fn hello(name: &str, token: &str) -> Vec<u8> {
+    let (mut frame, credentials) = (vec![0; HEADER_LEN], token.as_bytes());
+    Hello { version_min: PROTOCOL_VERSION, version_max: PROTOCOL_VERSION, name, credentials }
         .encode(&mut frame);
     write_header(&mut frame, FrameKind::Hello, 0, 0, 0, 0);
     frame

@@ -18,11 +18,14 @@ pub const ADDRESSES_MAX: usize = 16;
 /// The scheme of a URL. It is optional.
 const SCHEME: &str = "sluice";
 
+/// The scheme of a URL whose connections must be encrypted.
+const TLS_SCHEME: &str = "sluice+tls";
+
 /// Why a URL is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum UrlError {
-    /// The URL has another scheme than `sluice://`.
+    /// The URL has another scheme than `sluice://` or `sluice+tls://`.
     #[error(
         "the address of a server does not start with {got}://: \
         write host:7400, or sluice://host:7400,host2:7400"
@@ -34,8 +37,8 @@ pub enum UrlError {
     /// The URL contains a user or a password. The error does not contain the text, so that no
     /// password gets into a log.
     #[error(
-        "the URL contains a user or a password before \"@\"; servers of this version cannot check them: \
-        remove them"
+        "the URL contains a user or a password before \"@\"; remove them, and pass \
+        the token separately"
     )]
     Credentials,
     /// An address has no host.
@@ -166,6 +169,11 @@ fn parse_port(text: Option<&str>) -> Result<NonZeroU16, UrlError> {
     text.parse().ok().filter(|_| is_number).ok_or_else(|| UrlError::Port { got: text.to_owned() })
 }
 
+/// Returns whether the scheme of a URL requires TLS.
+pub(crate) fn requires_tls(url: &str) -> bool {
+    url.split_once("://").is_some_and(|(scheme, _)| scheme == TLS_SCHEME)
+}
+
 /// Returns the addresses of a URL in their order, without duplicates.
 ///
 /// # Errors
@@ -173,7 +181,7 @@ fn parse_port(text: Option<&str>) -> Result<NonZeroU16, UrlError> {
 pub(crate) fn parse(url: &str) -> Result<Vec<ServerAddress>, UrlError> {
     let rest = match url.split_once("://") {
         None => url,
-        Some((SCHEME, rest)) => rest,
+        Some((SCHEME | TLS_SCHEME, rest)) => rest,
         Some((scheme, _)) => return Err(UrlError::Scheme { got: scheme.to_owned() }),
     };
     if rest.contains('@') {

@@ -230,7 +230,7 @@ impl<'a> ObservedSession<'a> {
                     self.answer_one();
                     continue;
                 }
-                Ok(SessionEvent::Hello { name }) => ClientMessage::Hello(name),
+                Ok(SessionEvent::Hello { name, .. }) => ClientMessage::Hello(name),
                 Ok(SessionEvent::Ping) => ClientMessage::Ping(self.expect_pong()),
                 Ok(SessionEvent::Request { kind, correlation, budget_ms, items }) => {
                     self.unanswered.push((kind as u8, correlation, items.len() as u16));

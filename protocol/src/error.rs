@@ -149,7 +149,7 @@ pub enum FaultCode {
     /// The server needed memory, and this client took too long to complete a frame or to read its
     /// replies.
     SlowClient = 39,
-    /// The hello contains credentials, but this server cannot check credentials.
+    /// The token in the hello is missing or unknown, or it was revoked later.
     CredentialsRefused = 40,
 }
 

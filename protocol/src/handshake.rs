@@ -9,7 +9,7 @@
 //!          4  2 credentials_len      length of credentials, at most CREDENTIALS_MAX
 //!          6  2 reserved             zero
 //!          8  … name                 UTF-8: the client's name, for the server's log
-//!          …  … credentials          empty: servers of version 1 reject credentials
+//!          …  … credentials          the token of an account; empty = none
 //! welcome  0  1 version              the protocol version of this connection
 //!          1  1 leader_address_len   length of leader_address
 //!          2  2 items_max            largest number of items per frame
@@ -66,7 +66,7 @@ pub struct Hello<'a> {
     pub version_max: u8,
     /// The client's name, which the server writes to its log.
     pub name: &'a str,
-    /// Credentials. They must be empty: servers of protocol version 1 reject them.
+    /// The token of the client's account. Empty if the client has none.
     pub credentials: &'a [u8],
 }
 

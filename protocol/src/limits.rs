@@ -106,3 +106,10 @@ pub const RATE_PERIOD_MS_MAX: u32 = 24 * 3600 * 1000;
 
 const _: () = assert!(ITEMS_MAX <= u16::MAX as usize);
 const _: () = assert!((QUANTITY_MAX as u64) < STOCK_MAX);
+
+/// The highest number of a retry. Further retries have this number too.
+pub const ATTEMPT_MAX: u8 = 254;
+
+/// The attempt of a reserve request whose sender does not know whether its id was sent before. The
+/// leader may refuse such a request without a log entry, and remembers the refusal in its memory.
+pub const ATTEMPT_UNMARKED: u8 = 255;

@@ -65,6 +65,7 @@ pub struct ReserveItem {
     quantity: U32,
     /// 0 when the client first sends this id, and 1 or more in each retry. The log decides every
     /// retry, because an earlier attempt may still be in flight. So the id gets only one outcome.
+    /// [`ATTEMPT_UNMARKED`](crate::limits::ATTEMPT_UNMARKED) if the client does not know.
     pub attempt: u8,
     reserved: [u8; 3],
 }

@@ -120,6 +120,8 @@ byte_enum! {
         InOtherSale = 39,
         /// The sale cannot be removed. a = number of its products that are not retired.
         SaleInUse = 40,
+        /// The roles of the connection's account do not allow the request. It was not executed.
+        Forbidden = 41,
 
         /// The request was not executed, and the answer says nothing about the stock. Try again.
         /// aux = retry after (ms).

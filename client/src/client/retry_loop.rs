@@ -35,12 +35,15 @@ impl Client {
         &self,
         request: &impl IdempotentRequest,
     ) -> Result<Answer, Error> {
-        let mut attempts = Attempts::new(Idempotency::ById, request.first_attempt());
+        let mut attempts = request.new_attempts();
         let deadline = Instant::now() + self.deadline;
         let make_request = |attempt| request.body(attempt);
         match self.retry_until_final(request.kind(), make_request, &mut attempts, deadline).await {
             Ok(reply) => reply.answer().ok_or(Error::Unresolved { id: request.id() }),
             Err(NoFinalAnswer::NotDone(error)) => Err(error),
+            Err(NoFinalAnswer::InDoubt) if !request.may_resolve() => {
+                Err(Error::Unresolved { id: request.id() })
+            }
             Err(NoFinalAnswer::InDoubt) => self.resolve_in_doubt(request, attempts.number()).await,
         }
         .and_then(|answer| check_request_remembered(request, answer))

@@ -456,17 +456,14 @@ async fn the_error_names_the_setting_that_is_out_of_range() {
 }
 
 #[tokio::test]
-async fn credentials_are_refused_and_not_ignored() {
+async fn credentials_in_a_url_are_refused_and_not_ignored() {
     let server = FakeServer::start(|_| ServerAction::Lose).await;
     let url = server.url();
-    let with = |credentials: &str| Client::builder().credentials(credentials).connect(&url);
-    assert!(matches!(with("shop:secret").await, Err(Error::Credentials)));
     let url_with = url.replace("sluice://", "sluice://shop:secret@");
     let error = Client::connect(&url_with).await.unwrap_err();
     assert!(matches!(error, Error::Url(UrlError::Credentials)), "{error}");
     assert!(!error.to_string().contains("secret"), "{error}");
     assert_eq!(server.connections(), 0, "the credentials must not be sent");
-    assert!(with("").await.is_ok());
 }
 
 #[tokio::test]

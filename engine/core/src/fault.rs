@@ -255,6 +255,14 @@ mutants! {
     SetAsideUnitsSoldToAll = "set_aside_units_sold_to_all";
     /// A user gets `SoldOut` while set-aside units can still become available.
     SoldOutWhileSetAside = "sold_out_while_set_aside";
+    /// The leader does not remember that it refused an unmarked request, so a late copy takes units.
+    UnmarkedRefusalForgotten = "unmarked_refusal_forgotten";
+    /// An unmarked request is refused without the log while a copy of it is in flight.
+    CopyInFlightIgnored = "copy_in_flight_ignored";
+    /// A copy takes units after the leader has evicted the refusal of its request.
+    EvictedCopyAdmitted = "evicted_copy_admitted";
+    /// A new leader admits an unmarked request of any age, which the old leader may have refused.
+    OldCopyAdmitted = "old_copy_admitted";
 }
 
 #[cfg(feature = "failpoints")]

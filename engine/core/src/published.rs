@@ -1,9 +1,11 @@
 //! State that the replica publishes for the net threads: the gate of the current term, the applied
 //! index with its ledger time, the ReadIndex numbers, the bans, and two filters.
 //!
-//! Only the replica thread writes this state, except for the requests for a ReadIndex and the
-//! buckets of rate limits, which net threads write. After each apply, the replica writes in this
-//! order: the returned tokens of the gate, the changed bans and product states, then
+//! Only the replica thread writes this state, except for the requests for a ReadIndex, the
+//! buckets of rate limits and the refusal memory, which net threads write.
+//!
+//! After each apply, the replica writes in this order:
+//! the returned tokens of the gate, the changed bans and product states, then
 //! [`PublishedState::applied`]. So a reader that has loaded `applied` = i sees the state of each
 //! product at index i or later. A product state contains the index j of its last change. If j < i,
 //! the product has not changed from j to i. So the state is valid at index max(i, j). The same is
@@ -15,9 +17,10 @@ use std::hash::BuildHasher;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 
-use arc_swap::ArcSwapOption;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::sale::{RateLimit, RateScope};
+use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
+use sluice_protocol::ticket::TicketKey;
 use sluice_protocol::{Answer, NodeId, ProductId, ReservationId, UserId};
 
 use crate::fault::{self, Mutant};
@@ -27,8 +30,9 @@ use crate::gate::{
 };
 use crate::hash_key::HashKey;
 use crate::join::{Join, in_sequence};
-use crate::ledger::Ledger;
 use crate::ledger::prefetch_batch::prefetch_all;
+use crate::ledger::{Ledger, LedgerSale};
+use crate::refusal_memory::{RefusalLimits, RefusalMemory};
 use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
 
@@ -72,6 +76,9 @@ pub struct PublishedState {
     /// Committed events, and the consumer groups that read them.
     pub stream: EventStream,
     pub(crate) bans: BannedUsers,
+    pub(crate) refusals: RefusalMemory,
+    /// All sales. The HTTP port signs tickets with their keys.
+    sales: ArcSwap<Vec<Arc<LedgerSale>>>,
     user_buckets: UserBuckets,
     buyer_filter: GrowingFilter,
     id_filter: GrowingFilter,
@@ -108,6 +115,8 @@ impl PublishedState {
             read_indexes: ReadIndexes::default(),
             stream: EventStream::new(recent_events, hash_key),
             bans: BannedUsers::new(hash_key),
+            refusals: RefusalMemory::new(RefusalLimits::default(), hash_key),
+            sales: ArcSwap::default(),
             user_buckets: UserBuckets::with_capacity(capacity),
             buyer_filter: GrowingFilter::with_capacity(capacity),
             id_filter: GrowingFilter::with_capacity(capacity),
@@ -119,6 +128,11 @@ impl PublishedState {
     /// default they run one after the other.
     pub fn with_join(self, join: Join) -> Self {
         Self { join, ..self }
+    }
+
+    /// Sets how the leader remembers the refusals of unmarked requests.
+    pub fn with_refusal_limits(self, limits: RefusalLimits) -> Self {
+        Self { refusals: RefusalMemory::new(limits, self.hash_key), ..self }
     }
 
     /// The id of this node.
@@ -196,6 +210,16 @@ impl PublishedState {
         if self.ledger_clock_ms(now) != clock_ms {
             self.clock_offset_ms.store(clock_ms.wrapping_sub(now.mono_ms), Ordering::Relaxed);
         }
+    }
+
+    /// A key of a sale, as of the applied index of this node.
+    pub fn ticket_key(&self, sale: SaleName, key_id: u32) -> Option<TicketKey> {
+        self.sales.load().iter().find_map(|entry| entry.ticket_key(sale, key_id))
+    }
+
+    /// Publishes all sales. Only the replica thread calls it.
+    pub(crate) fn set_sales(&self, sales: Vec<Arc<LedgerSale>>) {
+        self.sales.store(Arc::new(sales));
     }
 
     /// The bucket of a user, if the sale has a limit for users.

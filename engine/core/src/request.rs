@@ -21,6 +21,7 @@ use zerocopy::{FromZeros, IntoBytes};
 
 use crate::gate::Gate;
 use crate::ledger::command::CommandBatch;
+use crate::refusal_memory::CopyKey;
 
 /// Identifies the frame that a request came from. The replica returns it unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -221,9 +222,13 @@ pub struct ReplicaRequest {
     pub has_tokens: Vec<bool>,
     /// The gate that the tokens were taken from. They can only be returned there.
     pub gate: Option<Arc<Gate>>,
-    /// The items that have reached a rate limit: the item index and the `Limited` answer of each,
-    /// in the order of `item_indexes`. An item gets this answer unless its id has an outcome.
-    pub limited: Vec<(u16, Answer)>,
+    /// The items that may not take units, for example because of a rate limit: the item index and
+    /// the answer of each, in the order of `item_indexes`. An item gets this answer unless its id
+    /// has an outcome.
+    pub fallback_answers: Vec<(u16, Answer)>,
+    /// The unmarked requests that the refusal memory counts as in flight: the item index and the
+    /// key of each, in the order of `item_indexes`.
+    pub copy_keys: Vec<(u16, CopyKey)>,
     /// Items that the replica refused after a check of the ledger, and their answers. They are no
     /// longer in `item_indexes`. The other items are proposed to the log. All of them return
     /// together, because the frontend expects each request back exactly once.

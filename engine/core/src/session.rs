@@ -93,10 +93,13 @@ pub struct BufferUsage {
 /// The result of [`ServerSession::next_event`].
 #[derive(Debug)]
 pub enum SessionEvent<'a> {
-    /// The client has sent its hello. Answer with [`ServerSession::send_welcome`].
+    /// The client has sent its hello. Check its token, and answer with
+    /// [`ServerSession::send_welcome`] or [`ServerSession::reject`].
     Hello {
         /// The name that the client has chosen.
         name: String,
+        /// The token of the client. Empty if it has sent none.
+        token: &'a [u8],
     },
     /// A frame of requests.
     Request {
@@ -155,9 +158,7 @@ fn fault_text(code: FaultCode) -> &'static str {
         FaultCode::SlowClient => {
             "the server has too little memory, and this client was slow to complete a frame or to read its replies: connect again"
         }
-        FaultCode::CredentialsRefused => {
-            "this server has no roles and cannot check credentials: connect without them"
-        }
+        FaultCode::CredentialsRefused => "the token is missing or unknown",
         FaultCode::ShuttingDown => {
             "the server is shutting down: connect again, here or to another node"
         }
@@ -283,9 +284,9 @@ impl ServerSession {
                     items,
                 });
             }
-            Ok(ParsedFrame::Hello(name)) => {
+            Ok(ParsedFrame::Hello(name, token)) => {
                 self.handshake_done = true;
-                return Ok(SessionEvent::Hello { name });
+                return Ok(SessionEvent::Hello { name, token });
             }
             Ok(ParsedFrame::Ping) => {
                 let version = PROTOCOL_VERSION;
@@ -347,6 +348,13 @@ impl ServerSession {
     pub fn close(&mut self, code: FaultCode) {
         if !self.closed {
             self.fail(SessionFault::Closed(code));
+        }
+    }
+
+    /// Like [`ServerSession::close`], with an explanation of the caller.
+    pub fn reject(&mut self, code: FaultCode, text: &str) {
+        if !std::mem::replace(&mut self.closed, true) {
+            self.outbound.push_fault(code, text);
         }
     }
 

@@ -21,6 +21,10 @@ const RESERVED_DESCRIPTORS: usize = 64;
 /// The maximum number of descriptors for the driver of one net thread.
 const DESCRIPTORS_PER_NET_THREAD: usize = 8;
 
+/// The maximum number of descriptors for the runtime, the listeners and the client of one adapter
+/// thread.
+const DESCRIPTORS_PER_ADAPTER_THREAD: usize = 12;
+
 /// The node does not start if it has descriptors for fewer connections than this, unless they are
 /// enough for `limits.connections_max`.
 const CONNECTIONS_MIN: usize = 16;
@@ -46,6 +50,7 @@ pub(crate) fn connections_max(config: &Config) -> Result<usize, TooFewDescriptor
     let reserved = RESERVED_DESCRIPTORS
         + peers
         + DESCRIPTORS_PER_NET_THREAD * config.node.net_threads
+        + DESCRIPTORS_PER_ADAPTER_THREAD * config.adapters.threads
         + config.ops.connections_max;
     let configured = config.limits.connections_max;
     let limit = raise_limit(reserved + configured);

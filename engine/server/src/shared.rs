@@ -7,13 +7,14 @@
 //!
 //! Deliberately not here: the threads.
 
-use std::net::TcpStream;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::SyncSender;
 
 use bytes::Bytes;
 use crossbeam_queue::{ArrayQueue, SegQueue};
+use sluice_access::Access;
 use sluice_core::frontend::EventFileReadResult;
 use sluice_core::ledger::{Image, Ledger};
 use sluice_core::published::PublishedState;
@@ -38,7 +39,7 @@ pub(crate) struct NetHandle {
     /// The results of requests to read events from files.
     pub(crate) event_read_results: ArrayQueue<EventFileReadResult>,
     /// New connections. `limits.connections_max` limits their number.
-    pub(crate) accepted: SegQueue<TcpStream>,
+    pub(crate) accepted: SegQueue<OwnedFd>,
     /// Woken when a queue above has a new item, or when an applied entry matters to this thread.
     pub(crate) waker: NetWaker,
     /// Whether the thread must be woken after each applied entry, because requests are deferred or
@@ -98,6 +99,7 @@ pub(crate) enum SnapshotChunkResult {
 #[derive(Debug)]
 pub(crate) struct NodeShared {
     pub(crate) published: Arc<PublishedState>,
+    pub(crate) access: Arc<Access>,
     pub(crate) clock: NodeClock,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) health: Arc<NodeHealth>,

@@ -10,6 +10,7 @@
 //! - `arguments`: parses ids, numbers and addresses
 //! - `shell_command`: commands that messages suggest to the operator
 //! - `usage`: errors of the command line
+//! - `credentials`: the token and the TLS settings of a command
 //! - `server_client`: connects to the client port of a server
 //! - `ops_client`: connects to the ops port of a node
 //! - `database`: the arguments for the shop's database
@@ -28,6 +29,7 @@ mod bootstrap;
 mod check_config;
 mod command_output;
 mod completions;
+mod credentials;
 mod database;
 mod dead_letter;
 pub mod demo;

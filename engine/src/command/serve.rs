@@ -59,7 +59,7 @@ impl ServeArgs {
                 return printer::print_error(&error.to_string(), exit_code_of(&error));
             }
         };
-        match runtime.block_on(self.announce_and_wait(&node)) {
+        match runtime.block_on(self.announce_and_wait(&node, config.tls.certificate.is_some())) {
             Ok(signal) => {
                 tracing::info!(signal, "stopping: finishing the requests in flight");
             }
@@ -75,7 +75,7 @@ impl ServeArgs {
 
     /// Announces the node when it is ready, and waits for a stop signal. Returns the name of the
     /// signal.
-    async fn announce_and_wait(&self, node: &Node) -> io::Result<&'static str> {
+    async fn announce_and_wait(&self, node: &Node, has_tls: bool) -> io::Result<&'static str> {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
         let health = Arc::clone(node.health());
@@ -87,7 +87,7 @@ impl ServeArgs {
                 is_ready = &mut ready, if is_starting => {
                     is_starting = false;
                     if is_ready.expect("waiting for readiness does not panic") {
-                        self.announce(node);
+                        self.announce(node, has_tls);
                     }
                 }
                 _ = terminate.recv() => return Ok("SIGTERM"),
@@ -96,25 +96,36 @@ impl ServeArgs {
         }
     }
 
-    fn announce(&self, node: &Node) {
+    fn announce(&self, node: &Node, has_tls: bool) {
         failpoint::reach(Point::StartReady);
         let (cluster, id) = node.identity();
-        let url = format!("sluice://{}", node.address());
-        let ops = format!("http://{}", node.ops_address());
+        let (scheme, secure) = if has_tls { ("sluice+tls", "s") } else { ("sluice", "") };
+        let url = format!("{scheme}://{}", node.address());
+        let ops = format!("http{secure}://{}", node.ops_address());
+        let redis = node.redis_address().map(|address| format!("redis{secure}://{address}"));
+        let http = node.http_address().map(|address| format!("http{secure}://{address}"));
         let data = node.data_dir().display().to_string();
         let peers = node.peer_address().map(|address| address.to_string());
         let line = if self.json {
             let (cluster, node) = (cluster.to_string(), id.0);
             let object = json!({
-                "url": url, "ops": ops, "peers": peers, "data": data, "cluster": cluster, "node": node,
+                "url": url, "redis": redis, "http": http, "ops": ops, "peers": peers,
+                "data": data, "cluster": cluster, "node": node,
             });
             format!("{object}\n")
         } else {
-            let peers = peers.map(|peers| format!("  peers {peers}\n")).unwrap_or_default();
+            let rows = [
+                ("redis", &redis),
+                ("http", &http),
+                ("ops", &Some(ops.clone())),
+                ("peers", &peers),
+            ];
+            let row = |(name, value): (&str, &Option<String>)| {
+                Some(format!("  {name:5} {}\n", value.as_ref()?))
+            };
+            let ports: String = rows.into_iter().filter_map(row).collect();
             let version = env!("CARGO_PKG_VERSION");
-            format!(
-                "sluice {version} serves clients at {url}\n  ops   {ops}\n{peers}  data  {data}\n"
-            )
+            format!("sluice {version} serves clients at {url}\n{ports}  data  {data}\n")
         };
         printer::print(&line, Exit::Done);
         tracing::info!(%url, %ops, %data, %cluster, node = id.0, "serving");
@@ -134,6 +145,7 @@ fn exit_code_of(error: &NodeError) -> Exit {
         NodeError::Recovery(_) => Exit::DataRefused,
         NodeError::Listen { .. }
         | NodeError::ListenForPeers { .. }
+        | NodeError::Access(_)
         | NodeError::NoPeerPort
         | NodeError::Driver(_)
         | NodeError::Ops(OpsError::Listen { .. })

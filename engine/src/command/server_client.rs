@@ -9,6 +9,7 @@ use clap::Args;
 use sluice_client::{Client, Error, ReservationId};
 
 use super::command_output::CommandOutput;
+use super::credentials::CredentialArgs;
 use super::exit::Exit;
 use super::printer::{self, CommandError};
 use super::shell_command::ShellCommand;
@@ -34,6 +35,8 @@ pub(super) struct ServerArgs {
     /// Give up if there is no answer within this time, at most 60s
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
     deadline: Duration,
+    #[command(flatten)]
+    credentials: CredentialArgs,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
@@ -108,7 +111,10 @@ impl ServerArgs {
             |error| CommandError::new(Exit::Internal, "internal", format!("cannot start: {error}")),
         )?;
         runtime.block_on(async {
-            let builder = Client::builder().name(CLIENT_NAME);
+            let mut builder = Client::builder().name(CLIENT_NAME).token(self.credentials.token()?);
+            if let Some(tls) = self.credentials.tls()? {
+                builder = builder.tls(tls);
+            }
             let builder = builder.deadline(self.deadline).connect_deadline(self.deadline);
             request(builder.connect(&self.server).await?).await
         })
@@ -164,8 +170,12 @@ mod tests {
     #[test]
     fn the_error_for_an_unknown_outcome_suggests_the_resolve_command() {
         let server = "sluice://10.0.0.1,10.0.0.2";
-        let args =
-            ServerArgs { server: server.to_owned(), deadline: Duration::from_secs(1), json: true };
+        let args = ServerArgs {
+            credentials: CredentialArgs::default(),
+            server: server.to_owned(),
+            deadline: Duration::from_secs(1),
+            json: true,
+        };
         let error = args.with_resolve_command(Error::Unresolved { id: ReservationId(0xab) }.into());
         let json = error.json();
         assert_eq!(json["exit"], 3);
@@ -178,6 +188,7 @@ mod tests {
     #[test]
     fn an_invalid_url_is_a_usage_error() {
         let args = ServerArgs {
+            credentials: CredentialArgs::default(),
             server: "http://localhost:7400".to_owned(),
             deadline: Duration::from_secs(1),
             json: true,
@@ -193,6 +204,7 @@ mod tests {
         // The port was bound and released, so no process listens on it.
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let args = ServerArgs {
+            credentials: CredentialArgs::default(),
             server: format!("sluice://127.0.0.1:{port}"),
             deadline: Duration::from_millis(50),
             json: true,

@@ -55,6 +55,16 @@ impl TestServer {
         self.node().ops_address()
     }
 
+    /// The address of the Redis port.
+    pub fn redis_address(&self) -> SocketAddr {
+        self.node().redis_address().expect("the Redis port is on")
+    }
+
+    /// The address of the HTTP port.
+    pub fn http_address(&self) -> SocketAddr {
+        self.node().http_address().expect("the HTTP port is on")
+    }
+
     /// The URL for clients.
     pub fn url(&self) -> String {
         format!("sluice://{}", self.address())

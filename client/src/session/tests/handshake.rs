@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn the_client_sends_a_valid_hello() {
-    let frame = hello("shop");
+    let frame = hello("shop", "");
     let header = FrameHeader::parse(&frame).unwrap().unwrap();
     header.check_body(&frame).unwrap();
     let hello = Hello::decode(&frame[HEADER_LEN..]).unwrap();
@@ -47,7 +47,7 @@ fn an_unusable_welcome_is_rejected() {
         welcome_frame(|welcome| welcome.frames_in_flight_max = 0),
         b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n".to_vec(),
         reply(FrameKind::ReserveReply, 1, &[reserved(1)]),
-        hello("a client, not a server"),
+        hello("a client, not a server", ""),
     ];
     for frame in invalid_frames {
         assert!(matches!(parse_welcome(&frame), Err(ServerFailure::Handshake(_))), "{frame:x?}");

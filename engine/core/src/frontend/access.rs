@@ -15,6 +15,7 @@ use crate::fault::{self, Mutant};
 use crate::gate::{BucketEmpty, PublishedSale, UserBucket};
 use crate::ledger::command::{ReserveCommand, TicketVerdict};
 use crate::published::PublishedState;
+use crate::refusal_memory::CopyKey;
 
 /// One reserve request, with the results of its checks so far. A deferred request is decided again
 /// later. Then it must not take a second token, and its signature is not computed again.
@@ -22,6 +23,8 @@ use crate::published::PublishedState;
 pub(super) struct ReserveAttempt {
     pub(super) command: ReserveCommand,
     pub(super) is_retry: bool,
+    /// The key in the refusal memory, if the request is unmarked.
+    pub(super) copy_key: Option<CopyKey>,
     /// The fingerprint of the key with which the signature was checked, and whether it matched.
     signature: Option<(u64, bool)>,
     has_user_token: bool,
@@ -30,8 +33,15 @@ pub(super) struct ReserveAttempt {
 
 impl ReserveAttempt {
     #[inline]
-    pub(super) fn new(command: ReserveCommand, is_retry: bool) -> Self {
-        Self { command, is_retry, signature: None, has_user_token: false, has_sale_token: false }
+    pub(super) fn new(command: ReserveCommand, is_retry: bool, copy_key: Option<CopyKey>) -> Self {
+        Self {
+            command,
+            is_retry,
+            copy_key,
+            signature: None,
+            has_user_token: false,
+            has_sale_token: false,
+        }
     }
 }
 

@@ -43,7 +43,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use slab::Slab;
-use sluice_protocol::{Answer, ProductId};
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::{Answer, ProductId, Status};
 
 use self::event_fetches::EventFetches;
 pub use self::event_fetches::{
@@ -219,6 +220,15 @@ impl Frontend {
         self.reply_all(target, items, Answer::busy(BUSY_RETRY_MS));
     }
 
+    /// Answers `Forbidden` to a frame that was not submitted. Nothing was done for it.
+    pub fn forbid(&mut self, target: ReplyTarget, items: usize) {
+        self.reply_all(
+            target,
+            items,
+            Answer::status_only(LedgerPosition::default(), Status::Forbidden),
+        );
+    }
+
     /// The time limit of a frame that asks for `budget_ms`, in milliseconds.
     pub fn budget_ms(&self, budget_ms: u32) -> u32 {
         let requested_ms = if budget_ms == 0 { self.limits.budget_default_ms } else { budget_ms };
@@ -240,6 +250,7 @@ impl Frontend {
             .items_in_flight
             .checked_sub(request.initial_len())
             .expect("the replica returned more items than were sent");
+        request.copy_keys.iter().for_each(|(_, key)| self.published.refusals.end_flight(*key));
         let key = request.origin.frame as usize;
         if self.pending_frames.get(key).is_none_or(|frame| frame.serial != request.origin.serial) {
             // The frame has expired, and its client has already got an answer.
@@ -369,7 +380,8 @@ impl Frontend {
             item_indexes: Vec::new(),
             has_tokens: Vec::new(),
             gate: None,
-            limited: Vec::new(),
+            fallback_answers: Vec::new(),
+            copy_keys: Vec::new(),
             answered_early: Vec::new(),
             reply_items: ReplyItems::default(),
         });

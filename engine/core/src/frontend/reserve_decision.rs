@@ -9,6 +9,9 @@
 //! No check hides an outcome. A rejection is sent only if the filter of known ids excludes the id.
 //! A retry is never refused here, because an earlier attempt may still be in flight. But a retry
 //! can get `Limited` here, because this answer is not final.
+//!
+//! An unmarked request is decided like a first attempt. In addition, the refusal memory must agree
+//! before the request is refused, and before it goes to the replica.
 
 use std::sync::Arc;
 
@@ -23,6 +26,7 @@ use crate::gate::{ProductGate, ProductRules, Tokens};
 use crate::ledger::ProductState;
 use crate::ledger::command::{ReserveCommand, TicketVerdict};
 use crate::published::PublishedState;
+use crate::refusal_memory::{CopyKey, FlightObstacle, RefusalObstacle};
 use crate::time::Moment;
 
 /// The decision about one request.
@@ -31,13 +35,13 @@ pub(super) enum ReserveDecision {
     /// The gate has granted tokens for the units. The request is proposed to the log.
     Admit,
     /// The request is proposed to the log without tokens, because only the log may decide it. It is
-    /// a retry, or its ticket has just expired.
+    /// a retry, a copy of it is in flight, or its ticket has just expired.
     Propose,
     /// The user may have reached the limit, or the id may be known. The replica checks this in the
     /// ledger, and then refuses or proposes the request.
     CheckLedger,
-    /// A rate limit is reached, but the id may be known. The replica looks the id up. If it has no
-    /// outcome, the request gets this answer.
+    /// The request may not take units, for example because of a rate limit. But the id may be
+    /// known, so the replica looks it up. If it has no outcome, the request gets this answer.
     CheckOutcome(Answer),
     /// The request is refused with this answer.
     Refuse(Answer),
@@ -86,6 +90,44 @@ impl DecisionContext<'_> {
         attempt: &mut ReserveAttempt,
         ticket: Option<&Ticket>,
     ) -> ReserveDecision {
+        use ReserveDecision::{Admit, CheckLedger, Propose};
+        let decision = self.decide_from_state(product_gate, rules, attempt, ticket);
+        let (Some(key), Admit | Propose | CheckLedger) = (attempt.copy_key, decision) else {
+            return decision;
+        };
+        let Err(answer) = self.begin_flight(key) else { return decision };
+        if let Some(product_gate) = product_gate.filter(|_| decision == Admit) {
+            product_gate.tokens.put_back(self.stripe, attempt.command.quantity.into());
+        }
+        self.answer_unless_known(answer, &attempt.command)
+    }
+
+    /// Tells the refusal memory that an unmarked request goes to the replica. Returns the answer
+    /// instead if a copy of the request was refused, or may have been.
+    fn begin_flight(&self, key: CopyKey) -> Result<(), Answer> {
+        let result = self.published.refusals.begin_flight(key, self.clock_ms());
+        result.map_err(|obstacle| match obstacle {
+            FlightObstacle::EarlierRefusal(status) => Answer::already_refused(self.applied, status),
+            FlightObstacle::IdTooOld(horizon_ms) => {
+                Answer::status_only(self.applied, Status::TooOld).with_id_horizon(horizon_ms)
+            }
+        })
+    }
+
+    #[inline]
+    fn clock_ms(&self) -> u64 {
+        self.published.ledger_clock_ms(self.now)
+    }
+
+    /// Decides one request from the published state.
+    #[inline]
+    fn decide_from_state(
+        &self,
+        product_gate: Option<&ProductGate>,
+        rules: &mut Option<Arc<ProductRules>>,
+        attempt: &mut ReserveAttempt,
+        ticket: Option<&Ticket>,
+    ) -> ReserveDecision {
         let Some(product_gate) = product_gate else {
             let unknown = Answer::status_only(self.applied, Status::UnknownProduct);
             let access = self.access_check(None, ticket, self.applied);
@@ -105,14 +147,17 @@ impl DecisionContext<'_> {
             state = state.for_tier(&rules.tiers, attempt.command.ticket.tier(), at.time_ms);
         }
         if !attempt.is_retry
-            && let Some(decision) = self.check_product(&state, &access, &attempt.command)
+            && let Some(decision) = self.check_product(&state, &access, attempt)
         {
             return decision;
         }
         // The replica takes the token of the sale after it has checked the user's limit. Otherwise
         // users who have reached their limit could use up these tokens.
         let may_reach_limit = state.per_user_limit != 0 && self.may_have_units(&attempt.command);
-        if may_reach_limit && !attempt.is_retry && !attempt.has_sale_token {
+        // The copy of a request that has succeeded must not cost another log entry.
+        let may_be_repeated =
+            attempt.copy_key.is_some() && self.published.may_contain_id(attempt.command.id.into());
+        if (may_reach_limit || may_be_repeated) && !attempt.is_retry && !attempt.has_sale_token {
             return ReserveDecision::CheckLedger;
         }
         if let Err(rejection) = access.take_sale_token(attempt) {
@@ -134,7 +179,7 @@ impl DecisionContext<'_> {
             ticket,
             applied: self.applied,
             at,
-            clock_ms: self.published.ledger_clock_ms(self.now).max(at.time_ms),
+            clock_ms: self.clock_ms().max(at.time_ms),
             mono_ms: self.now.mono_ms,
             thread: self.stripe,
         }
@@ -147,25 +192,25 @@ impl DecisionContext<'_> {
         &self,
         state: &ProductState,
         access: &AccessCheck<'_>,
-        command: &ReserveCommand,
+        attempt: &ReserveAttempt,
     ) -> Option<ReserveDecision> {
-        let (at, limit) = (access.at, state.per_user_limit);
+        let (at, limit, command) = (access.at, state.per_user_limit, &attempt.command);
         if let Some(answer) = state.window_answer(at, access.clock_ms) {
-            return Some(self.refuse(answer, command));
+            return Some(self.refuse(answer, attempt));
         }
         if !state.has_free(u64::from(command.quantity)) {
             // The units of an expired hold are available, but `free` does not contain them until
             // the sweep has ended the hold. So the request is not refused while there are such
             // holds.
             return Some(match state.has_no_due_holds(at.time_ms) {
-                true => self.refuse(state.shortage_answer(at), command),
+                true => self.refuse(state.shortage_answer(at), attempt),
                 false => ReserveDecision::Defer,
             });
         }
         // The request exceeds the limit for any user. It is refused here, so that it does not hold
         // tokens until the ledger refuses it.
         let is_over_limit = limit != 0 && command.quantity > limit && !self.may_have_units(command);
-        is_over_limit.then(|| self.refuse(Answer::limit_reached(at, limit, 0), command))
+        is_over_limit.then(|| self.refuse(Answer::limit_reached(at, limit, 0), attempt))
     }
 
     /// Takes the gate's tokens for a request that has passed all checks. `set_aside` is the number
@@ -191,7 +236,7 @@ impl DecisionContext<'_> {
         } else if attempt.is_retry {
             ReserveDecision::Propose
         } else if fault::is_on(Mutant::GateRefuses) {
-            self.refuse(state.shortage_answer(at), command)
+            self.refuse(state.shortage_answer(at), attempt)
         } else {
             ReserveDecision::Defer
         }
@@ -199,16 +244,43 @@ impl DecisionContext<'_> {
 
     /// The decision about a first attempt that the published state does not allow.
     #[inline]
-    fn refuse(&self, answer: Answer, command: &ReserveCommand) -> ReserveDecision {
+    fn refuse(&self, answer: Answer, attempt: &ReserveAttempt) -> ReserveDecision {
         // The filter of known ids is read after the product's state. So it contains every id that
         // has taken units in that state. Only the ledger knows whether the id really has an
         // outcome. So the replica looks the id up. Proposing the request instead would be correct
         // but expensive: an overfull filter matches every id, so every refusal would be written to
         // the log and stored.
         if !self.is_confirmed {
+            return ReserveDecision::Defer;
+        }
+        let may_be_known = || self.published.may_contain_id(attempt.command.id.into());
+        let result = match attempt.copy_key {
+            Some(key) => {
+                let status = answer.status().expect("this build has created the answer");
+                self.published.refusals.record_refusal(
+                    key,
+                    status,
+                    self.clock_ms(),
+                    0,
+                    may_be_known,
+                )
+            }
+            None if may_be_known() => Err(RefusalObstacle::MayHaveOutcome),
+            None => Ok(()),
+        };
+        match result {
+            Ok(()) => ReserveDecision::Refuse(answer),
+            Err(RefusalObstacle::MayHaveOutcome) => ReserveDecision::CheckLedger,
+            Err(RefusalObstacle::CopyInFlight) => ReserveDecision::Propose,
+        }
+    }
+
+    /// The decision about a request that gets this answer, unless its id has an outcome.
+    fn answer_unless_known(&self, answer: Answer, command: &ReserveCommand) -> ReserveDecision {
+        if !self.is_confirmed {
             ReserveDecision::Defer
         } else if self.published.may_contain_id(command.id.into()) {
-            ReserveDecision::CheckLedger
+            ReserveDecision::CheckOutcome(answer)
         } else {
             ReserveDecision::Refuse(answer)
         }
@@ -229,13 +301,8 @@ impl DecisionContext<'_> {
                 ReserveDecision::Refuse(answer)
             }
             _ if !self.is_confirmed => ReserveDecision::Defer,
-            AccessRejection::Limited(answer) => match self.refuse(answer, &attempt.command) {
-                ReserveDecision::CheckLedger => ReserveDecision::CheckOutcome(answer),
-                decision => decision,
-            },
-            AccessRejection::Refusal(answer) if !attempt.is_retry => {
-                self.refuse(answer, &attempt.command)
-            }
+            AccessRejection::Limited(answer) => self.answer_unless_known(answer, &attempt.command),
+            AccessRejection::Refusal(answer) if !attempt.is_retry => self.refuse(answer, attempt),
             AccessRejection::Refusal(_) | AccessRejection::JustExpired => ReserveDecision::Propose,
         };
         if !matches!(decision, ReserveDecision::Refuse(_) | ReserveDecision::Defer) {
@@ -268,7 +335,11 @@ impl DecisionContext<'_> {
 
 /// Converts a request item.
 #[inline]
-pub(super) fn to_attempt(item: &ReserveItem) -> ReserveAttempt {
+pub(super) fn to_attempt(
+    item: &ReserveItem,
+    ticket: Option<&Ticket>,
+    published: &PublishedState,
+) -> ReserveAttempt {
     let command = ReserveCommand {
         id: item.id().0,
         product: item.product().0,
@@ -276,5 +347,9 @@ pub(super) fn to_attempt(item: &ReserveItem) -> ReserveAttempt {
         quantity: item.quantity(),
         ticket: TicketVerdict::Absent,
     };
-    ReserveAttempt::new(command, item.attempt > 0 && !fault::is_on(Mutant::RetryAnsweredWithoutLog))
+    if item.attempt == limits::ATTEMPT_UNMARKED {
+        return ReserveAttempt::new(command, false, Some(published.refusals.key(&command, ticket)));
+    }
+    let is_retry = item.attempt > 0 && !fault::is_on(Mutant::RetryAnsweredWithoutLog);
+    ReserveAttempt::new(command, is_retry, None)
 }

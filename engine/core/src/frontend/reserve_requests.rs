@@ -96,7 +96,7 @@ impl Frontend {
                 ReserveDecision::Defer => self.deferred.push_back(deferred),
                 decision => {
                     if let Some(answer) =
-                        routed.route(decision, deferred.attempt.command, deferred.item_index)
+                        routed.route(decision, &deferred.attempt, deferred.item_index)
                     {
                         self.counts.refused += 1;
                         self.pending_frames[deferred.frame as usize]
@@ -131,7 +131,7 @@ impl Frontend {
         let mut routed = RoutedRequests { frame: Some(key), ..RoutedRequests::default() };
         for (item_index, item) in items.iter().enumerate() {
             let (item_index, (item, ticket)) = (item_index as u16, item.parts());
-            let mut attempt = reserve_decision::to_attempt(item);
+            let mut attempt = reserve_decision::to_attempt(item, ticket, &self.published);
             let decision = self.decide(&mut attempt, ticket, applied, is_confirmed, now);
             if let Some(later) = items.get(usize::from(item_index) + PREFETCH_DISTANCE) {
                 self.prefetch_for(later.parts().0, decision);
@@ -150,7 +150,7 @@ impl Frontend {
                 }
                 ReserveDecision::Defer => frame.set_answer(item_index, Answer::busy(BUSY_RETRY_MS)),
                 decision => {
-                    if let Some(answer) = routed.route(decision, attempt.command, item_index) {
+                    if let Some(answer) = routed.route(decision, &attempt, item_index) {
                         self.counts.refused += 1;
                         frame.set_answer(item_index, answer);
                     }
@@ -230,13 +230,18 @@ impl Frontend {
             } else {
                 self.counts.admitted += item_indexes.len() as u64;
             }
+            let (fallback_answers, copy_keys) = match needs_check {
+                true => (&mut routed.fallback_answers, &mut routed.ledger_check_copy_keys),
+                false => (&mut Vec::new(), &mut routed.command_copy_keys),
+            };
             let request = Box::new(ReplicaRequest {
                 origin,
                 operation,
                 item_indexes: std::mem::take(item_indexes),
                 has_tokens: std::mem::take(has_tokens),
                 gate: self.gate.clone(),
-                limited: if needs_check { std::mem::take(&mut routed.limited) } else { Vec::new() },
+                fallback_answers: std::mem::take(fallback_answers),
+                copy_keys: std::mem::take(copy_keys),
                 answered_early: Vec::new(),
                 reply_items: ReplyItems::default(),
             });

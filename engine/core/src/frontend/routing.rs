@@ -2,8 +2,10 @@
 
 use sluice_protocol::Answer;
 
+use super::access::ReserveAttempt;
 use super::reserve_decision::ReserveDecision;
 use crate::ledger::command::ReserveCommand;
+use crate::refusal_memory::CopyKey;
 
 /// The reserve requests of one frame that the replica must handle: commands to propose, and
 /// requests that the ledger must check first. An item index is the position of a request in its
@@ -18,31 +20,41 @@ pub(super) struct RoutedRequests {
     pub(super) has_tokens: Vec<bool>,
     pub(super) ledger_checks: Vec<ReserveCommand>,
     pub(super) ledger_check_indexes: Vec<u16>,
-    /// The requests in `ledger_checks` that have reached a rate limit: the item index and the
-    /// `Limited` answer of each.
-    pub(super) limited: Vec<(u16, Answer)>,
+    /// The requests in `ledger_checks` that may not take units: the item index and the answer of
+    /// each.
+    pub(super) fallback_answers: Vec<(u16, Answer)>,
+    /// The unmarked requests in `commands`: the item index and the key of each.
+    pub(super) command_copy_keys: Vec<(u16, CopyKey)>,
+    /// The same for the requests in `ledger_checks` that may take units.
+    pub(super) ledger_check_copy_keys: Vec<(u16, CopyKey)>,
 }
 
 impl RoutedRequests {
     /// Adds a request to the commands or to the ledger checks, depending on its decision. A refusal
     /// is returned, and the caller stores it as the answer to the item.
+    #[inline]
     pub(super) fn route(
         &mut self,
         decision: ReserveDecision,
-        item: ReserveCommand,
+        attempt: &ReserveAttempt,
         item_index: u16,
     ) -> Option<Answer> {
+        let copy_key = attempt.copy_key.map(|key| (item_index, key));
         match decision {
             ReserveDecision::Admit | ReserveDecision::Propose => {
-                self.commands.push(item);
+                self.commands.push(attempt.command);
+                self.command_copy_keys.extend(copy_key);
                 self.command_indexes.push(item_index);
                 self.has_tokens.push(decision == ReserveDecision::Admit);
             }
             ReserveDecision::CheckLedger | ReserveDecision::CheckOutcome(_) => {
-                if let ReserveDecision::CheckOutcome(answer) = decision {
-                    self.limited.push((item_index, answer));
+                match decision {
+                    ReserveDecision::CheckOutcome(answer) => {
+                        self.fallback_answers.push((item_index, answer));
+                    }
+                    _ => self.ledger_check_copy_keys.extend(copy_key),
                 }
-                self.ledger_checks.push(item);
+                self.ledger_checks.push(attempt.command);
                 self.ledger_check_indexes.push(item_index);
             }
             ReserveDecision::Refuse(answer) => return Some(answer),

@@ -49,6 +49,11 @@ impl LedgerSale {
         self.settings.into()
     }
 
+    /// The key with this id, if this is the sale with this name.
+    pub(crate) fn ticket_key(&self, name: SaleName, id: u32) -> Option<TicketKey> {
+        (self.name == name).then(|| self.ticket_keys().find(|key| key.id() == id))?
+    }
+
     /// The keys, prepared to verify tickets.
     pub(crate) fn ticket_keys(&self) -> impl Iterator<Item = TicketKey> {
         self.keys.iter().map(|key| TicketKey::new(key.id, &key.secret))
@@ -97,6 +102,8 @@ pub(super) struct SaleTable {
     windows: BTreeSet<(u64, u64)>,
     /// The last id that was assigned.
     pub(super) last_id: u64,
+    /// Increases with each change of a sale. It is not part of an image.
+    pub(super) version: u64,
 }
 
 impl SaleTable {
@@ -124,6 +131,7 @@ impl SaleTable {
 
     /// Removes a sale, and returns the slots of its products by product id.
     pub(super) fn remove(&mut self, id: u64) -> BTreeMap<u64, u32> {
+        self.version += 1;
         let Some(SaleEntry { sale, products }) = self.entries.remove(&id) else {
             return BTreeMap::new();
         };

@@ -262,6 +262,16 @@ impl Ledger {
         self.sales.get(self.products.get(self.products.find(product.0)?).sale)
     }
 
+    /// A number that changes when a sale of this ledger changes.
+    pub(crate) fn sales_version(&self) -> u64 {
+        self.sales.version
+    }
+
+    /// All sales, with their secrets.
+    pub(crate) fn shared_sales(&self) -> Vec<Arc<LedgerSale>> {
+        self.sales.freeze()
+    }
+
     /// The sales from this name on, sorted by name.
     pub fn sales_from(&self, from: SaleName) -> impl Iterator<Item = SaleView> {
         self.sales.views_from(from)

@@ -95,9 +95,14 @@ impl Replica {
                 continue;
             }
             let clock_ms = self.applied.published().ledger_clock_ms(now);
-            answer_from_ledger(self.applied.ledger(), &mut request, clock_ms, |command| {
-                self.take_sale_token(command, now)
-            });
+            let refusals = &self.applied.published().refusals;
+            answer_from_ledger(
+                self.applied.ledger(),
+                refusals,
+                &mut request,
+                clock_ms,
+                |command| self.take_sale_token(command, now),
+            );
             if request.is_empty() {
                 actions.completed.push(request);
             } else {

@@ -53,7 +53,7 @@ impl Replica {
         });
         if self.leadership.may_propose() {
             self.update_ledger_clock(now, has_applied);
-            self.open_gate_if_current();
+            self.open_gate_if_current(now);
             self.transfer_if_clock_is_wrong(now);
         } else {
             self.ledger_clock.stop();
@@ -95,12 +95,14 @@ impl Replica {
     /// Opens the gate of a new leader when ledger time has caught up with the ledger clock. If the
     /// disk has no space for time entries, ledger time cannot catch up. In this case the gate opens
     /// without waiting, so that operators can send the commands that free disk space.
-    fn open_gate_if_current(&mut self) {
+    fn open_gate_if_current(&mut self, now: Moment) {
         if matches!(self.leadership.state(), LeadershipState::WaitingForLedgerTime)
             && !self.ledger_clock.is_unset()
             && (self.ledger_clock.is_ledger_current(self.applied.ledger().now_ms())
                 || !self.accepts_confirms())
         {
+            let published = self.applied.published();
+            published.refusals.begin_leadership(published.ledger_clock_ms(now));
             self.leadership.open(self.applied.open_gate(self.node.raft.term));
         }
     }

@@ -15,6 +15,7 @@ use sluice_protocol::{Answer, FrameKind, ProductId, Status, limits};
 use crate::ledger::command::{CommandBatch, ReserveCommand};
 use crate::ledger::prefetch_batch::PREFETCH_BATCH;
 use crate::ledger::{IdLookup, Ledger};
+use crate::refusal_memory::RefusalMemory;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 
 /// Answers a query from the current state of the ledger.
@@ -160,6 +161,7 @@ fn dead_letters(ledger: &Ledger, group: u32, from: u64, limit: usize) -> ReplyIt
 /// called for each new reservation that remains, and returns the answer if the sale has no token.
 pub(super) fn answer_from_ledger(
     ledger: &Ledger,
+    refusals: &RefusalMemory,
     request: &mut ReplicaRequest,
     clock_ms: u64,
     mut take_sale_token: impl FnMut(&ReserveCommand) -> Result<(), Answer>,
@@ -169,18 +171,26 @@ pub(super) fn answer_from_ledger(
         unreachable!("only reserves are checked against the ledger");
     };
     let (mut remaining, mut item_indexes) = (Vec::new(), Vec::new());
-    let mut limited = request.limited.iter().peekable();
+    let mut fallbacks = request.fallback_answers.iter().peekable();
+    let mut copy_keys = request.copy_keys.iter().peekable();
     for (position, (command, item_index)) in commands.iter().zip(&request.item_indexes).enumerate()
     {
         if position % PREFETCH_BATCH == 0 {
             ledger.prefetch_reserves(commands[position..].iter().take(PREFETCH_BATCH).copied());
         }
-        let limited = limited.next_if(|(limited_index, _)| limited_index == item_index);
+        let fallback = fallbacks.next_if(|(index, _)| index == item_index);
+        let copy_key = copy_keys.next_if(|(index, _)| index == item_index);
+        // If another copy of an unmarked request is in flight, the log must decide both.
+        let may_refuse = |answer: &Answer| {
+            copy_key.zip(answer.status()).is_none_or(|((_, key), status)| {
+                refusals.record_refusal(*key, status, clock_ms, 1, || false).is_ok()
+            })
+        };
         let answer = match ledger.look_up_id(command) {
             IdLookup::Outcome(answer) => Some(answer),
             IdLookup::EndingHold => None,
-            IdLookup::Unused => (limited.map(|(_, answer)| *answer))
-                .or_else(|| refusal(ledger, command, clock_ms))
+            IdLookup::Unused => (fallback.map(|(_, answer)| *answer))
+                .or_else(|| refusal(ledger, command, clock_ms).filter(may_refuse))
                 .or_else(|| take_sale_token(command).err()),
         };
         match answer {

@@ -49,6 +49,8 @@ pub(super) struct Publisher {
     product_states: Box<ProductStateCells>,
     /// The newest published version of each sale, by its id.
     sales: BTreeMap<u64, Arc<PublishedSale>>,
+    /// The version of the sales whose keys were last published. `None` after a new ledger.
+    sales_version: Option<u64>,
     /// A reused buffer for the products that have changed.
     changed: Vec<ProductState>,
     stripes: usize,
@@ -120,6 +122,7 @@ impl Publisher {
             published,
             product_states,
             sales: BTreeMap::new(),
+            sales_version: None,
             changed: Vec::new(),
             stripes,
         };
@@ -133,6 +136,7 @@ impl Publisher {
         self.published.stream.recent.reset(ledger.sequence() + 1);
         self.published.stream.replace_groups(ledger.groups());
         self.published.refill_filters(ledger);
+        self.sales_version = None;
         self.published.bans.clear();
         for ban in ledger.stored_bans() {
             self.published.bans.set(ban.user, Some(ban.terms), ledger.index());
@@ -198,6 +202,9 @@ impl Publisher {
         changed.drain(..).for_each(|state| self.publish_product(state, ledger, gate));
         changed.shrink_to(CHANGED_CAPACITY_MAX);
         self.changed = changed;
+        if self.sales_version.replace(ledger.sales_version()) != self.sales_version {
+            self.published.set_sales(ledger.shared_sales());
+        }
         self.published.stream.set_groups(ledger.groups());
         self.published.set_applied(at);
     }

@@ -240,7 +240,7 @@ impl RequestItems<'_> {
 
 /// A decoded frame.
 pub(super) enum ParsedFrame<'a> {
-    Hello(String),
+    Hello(String, &'a [u8]),
     Ping,
     Request(RequestItems<'a>),
 }
@@ -257,12 +257,7 @@ pub(super) fn parse_frame<'a>(
             if !(hello.version_min..=hello.version_max).contains(&PROTOCOL_VERSION) {
                 return Err(SessionFault::Closed(FaultCode::NoCommonVersion));
             }
-            // The server cannot check credentials yet. A client that sends them expects a check, so
-            // reject the connection.
-            if !hello.credentials.is_empty() {
-                return Err(SessionFault::Closed(FaultCode::CredentialsRefused));
-            }
-            Ok(ParsedFrame::Hello(hello.name.to_owned()))
+            Ok(ParsedFrame::Hello(hello.name.to_owned(), hello.credentials))
         }
         FrameKind::Ping => Ok(ParsedFrame::Ping),
         kind => Ok(ParsedFrame::Request(parse_request(kind, body)?)),

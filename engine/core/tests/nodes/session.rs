@@ -47,7 +47,7 @@ fn events(session: &mut ServerSession, bytes: &[u8]) -> Vec<String> {
                 return seen;
             }
             Ok(SessionEvent::Ping) => seen.push("ping".into()),
-            Ok(SessionEvent::Hello { name }) => seen.push(format!("hello {name}")),
+            Ok(SessionEvent::Hello { name, .. }) => seen.push(format!("hello {name}")),
             Ok(SessionEvent::Request { kind, correlation, items, .. }) => {
                 seen.push(format!("{kind:?} #{correlation} of {}", items.len()));
             }

@@ -24,16 +24,19 @@ mod value;
 
 use std::net::SocketAddr;
 
+use sluice_access::AccessSettings;
+use sluice_access::tls::TlsFiles;
 use sluice_core::ledger::settings::LedgerSettings;
+use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::OutageRules;
 
 pub use error::{ConfigError, ConfigErrors, SettingOrigin, SettingProblem};
 pub use settings::{
-    ClusterConfig, Config, LimitsConfig, LogConfig, NodeConfig, OpsConfig, PeersConfig,
-    StreamConfig, TimeConfig,
+    AccessConfig, AdaptersConfig, ClusterConfig, Config, LimitsConfig, LogConfig, NodeConfig,
+    OpsConfig, PeersConfig, StreamConfig, TimeConfig, TlsConfig,
 };
 pub use source::ConfigArgs;
-pub use value::{IoChoice, SettingValue};
+pub use value::{AdapterAddress, IoChoice, SettingValue};
 
 use settings::{SETTINGS, SettingDeclaration};
 
@@ -44,6 +47,26 @@ impl Config {
     /// [`ConfigErrors`] contains all errors.
     pub fn load(args: &ConfigArgs) -> Result<Self, ConfigErrors> {
         resolve_config(args).map(|resolved| resolved.config())
+    }
+
+    /// The settings for accounts, TLS and host names.
+    pub fn access_settings(&self) -> AccessSettings {
+        let TlsConfig { certificate, key, ca } = self.tls.clone();
+        let advertised = address::split_host_and_port(&self.node.advertise);
+        let advertised = advertised.map(|(host, _)| host.to_owned());
+        AccessSettings {
+            accounts: self.access.accounts.clone(),
+            tls: certificate.zip(key).map(|(certificate, key)| TlsFiles { certificate, key, ca }),
+            host_names: self.access.host_names.iter().cloned().chain(advertised).collect(),
+        }
+    }
+}
+
+impl LimitsConfig {
+    /// The limits for the refusals that the leader remembers.
+    pub fn refusal_limits(&self) -> RefusalLimits {
+        let id_age_ms_max = self.id_age_max.as_millis() as u64;
+        RefusalLimits { refusals: self.refusals_remembered, id_age_ms_max }
     }
 }
 

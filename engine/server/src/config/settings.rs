@@ -12,7 +12,7 @@ use sluice_protocol::limits::{
 use sluice_storage::wal::Backend;
 
 use super::ResolvedConfig;
-use super::value::{FromValue, IoChoice, SettingKind};
+use super::value::{AdapterAddress, FromValue, IoChoice, SettingKind};
 
 /// The declaration of a setting.
 #[derive(Debug)]
@@ -121,6 +121,40 @@ sections! {
         log_filter: String = "log-filter", "info", SettingKind::Filter;
     }
 
+    /// The Redis port and the HTTP port.
+    adapters: AdaptersConfig {
+        /// Address of the Redis port, or `off`. `auto` is port 7379 on loopback, or a free port if
+        /// the client port is not 7400.
+        redis_listen: AdapterAddress = "redis-listen", "auto", SettingKind::AdapterAddress;
+        /// Address of the HTTP port, or `off`. `auto` is port 7380 on loopback, or a free port if
+        /// the client port is not 7400.
+        http_listen: AdapterAddress = "http-listen", "auto", SettingKind::AdapterAddress;
+        /// Threads that serve both ports. `auto` is half of the processors, but at least one.
+        threads: usize = "adapter-threads", "auto", SettingKind::Threads;
+        /// Maximum time that a request waits for a leader and for its answer.
+        deadline: Duration = "adapter-deadline", "2s", SettingKind::duration(10, BUDGET_MS_MAX as u64);
+    }
+
+    /// Who may use the ports.
+    access: AccessConfig {
+        /// File with the accounts and their roles. It is reloaded when it changes. With `off`,
+        /// every client may do everything.
+        accounts: Option<PathBuf> = "accounts", "off", SettingKind::FileOrOff;
+        /// Names under which clients reach the HTTP port and the ops port. IP addresses,
+        /// `localhost` and the advertised host are always allowed.
+        host_names: Vec<String> = "host-names", "off", SettingKind::HostNames;
+    }
+
+    /// Encryption of all ports. The files have the format PEM, and are reloaded when they change.
+    tls: TlsConfig {
+        /// Certificate of this node, followed by the intermediate certificates.
+        certificate: Option<PathBuf> = "tls-certificate", "off", SettingKind::FileOrOff;
+        /// Private key of the certificate.
+        key: Option<PathBuf> = "tls-key", "off", SettingKind::FileOrOff;
+        /// Certificate authorities that have signed the certificates of the nodes.
+        ca: Option<PathBuf> = "tls-ca", "off", SettingKind::FileOrOff;
+    }
+
     /// Connections between the nodes of a cluster, and from operators.
     peers: PeersConfig {
         /// Address for other nodes and for `sluice node`. `off` for a single node.
@@ -136,8 +170,9 @@ sections! {
 
     /// Limits on the resources that clients can use.
     limits: LimitsConfig {
-        /// Maximum number of open connections. Further connections are rejected with a fault.
-        connections_max: usize = "connections-max", "10000", SettingKind::count(1, 1_000_000);
+        /// Maximum number of open connections of the client port, the Redis port and the HTTP port
+        /// together. Further connections are rejected.
+        connections_max: usize = "connections-max", "16000", SettingKind::count(1, 1_000_000);
         /// Maximum unanswered frames of one connection. Beyond it, the server stops reading from
         /// the connection.
         frames_in_flight_max: u32 = "frames-in-flight-max", "64", SettingKind::count(1, FRAMES_IN_FLIGHT_MAX as u64);
@@ -174,6 +209,12 @@ sections! {
         /// Expected number of records. Tables and filters start with this capacity, and grow in
         /// small steps beyond it.
         records_expected: usize = "records-expected", "1000000", SettingKind::count(1_000, 200_000_000);
+        /// Number of refusals of Redis and HTTP requests that the leader remembers, so that a late
+        /// copy takes no units. An id that is older than these gets `TooOld`.
+        refusals_remembered: usize = "refusals-remembered", "3000000", SettingKind::count(1_000, 1_000_000_000);
+        /// Maximum age of the id in a Redis or HTTP request, if the id is older than the current
+        /// leadership. An older id gets `TooOld`, because the previous leader may have refused it.
+        id_age_max: Duration = "id-age-max", "30s", SettingKind::duration(SECOND, 365 * DAY);
         /// Capacity of the queue of log steps for the log thread.
         log_queue_max: usize = "log-queue-max", "64", SettingKind::count(2, 4096);
     }

@@ -120,10 +120,13 @@ fn clap_arg(setting: &'static SettingDeclaration) -> Arg {
             .require_equals(true)
             .default_missing_value("true")
             .value_name("BOOL"),
-        SettingKind::Address | SettingKind::AddressOrOff | SettingKind::Advertised => {
-            arg.value_name("HOST:PORT")
-        }
+        SettingKind::Address
+        | SettingKind::AddressOrOff
+        | SettingKind::AdapterAddress
+        | SettingKind::Advertised => arg.value_name("HOST:PORT"),
         SettingKind::Path => arg.value_name("DIR").value_hint(ValueHint::DirPath),
+        SettingKind::FileOrOff => arg.value_name("FILE").value_hint(ValueHint::FilePath),
+        SettingKind::HostNames => arg.value_name("NAME,…"),
         SettingKind::Count { .. } | SettingKind::Threads => arg.value_name("N"),
         SettingKind::Size { .. } => arg.value_name("SIZE"),
         SettingKind::Duration { .. } => arg.value_name("TIME"),

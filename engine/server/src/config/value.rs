@@ -8,10 +8,11 @@
 
 use std::fmt;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use sluice_protocol::DEFAULT_PORT;
 use sluice_protocol::limits::ADDRESS_MAX;
 use sluice_storage::wal::Backend;
 use tracing_subscriber::EnvFilter;
@@ -40,8 +41,14 @@ pub(super) enum SettingKind {
     AddressOrOff,
     /// `host:port` at which clients or other nodes reach this node, or `auto`.
     Advertised,
+    /// `host:port` at which an adapter listens, `auto` or `off`.
+    AdapterAddress,
     /// A path in the file system.
     Path,
+    /// The path of a file, or `off`.
+    FileOrOff,
+    /// Names of hosts, with commas between them, or `off`.
+    HostNames,
     /// `true` or `false`.
     Bool,
     /// A number without a unit.
@@ -71,6 +78,31 @@ pub enum IoChoice {
     IoUring,
 }
 
+/// The configured address of the Redis port or the HTTP port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AdapterAddress {
+    /// An address on loopback, which [`Self::resolve`] chooses.
+    Auto,
+    /// The node does not open the port.
+    Off,
+    /// This address.
+    At(SocketAddr),
+}
+
+impl AdapterAddress {
+    /// The address to listen on. `auto` is `default_port` if the client port has its default too.
+    /// Otherwise there may be several nodes on this machine, so the system chooses a free port.
+    pub fn resolve(self, client_address: SocketAddr, default_port: u16) -> Option<SocketAddr> {
+        let ip = Some(client_address.ip()).filter(IpAddr::is_loopback);
+        let port = if client_address.port() == DEFAULT_PORT { default_port } else { 0 };
+        match self {
+            Self::Auto => Some(SocketAddr::new(ip.unwrap_or(Ipv4Addr::LOCALHOST.into()), port)),
+            Self::Off => None,
+            Self::At(address) => Some(address),
+        }
+    }
+}
+
 impl IoChoice {
     fn parse(text: &str) -> Option<Self> {
         match text {
@@ -87,7 +119,7 @@ impl IoChoice {
 pub enum SettingValue {
     /// `ip:port`.
     Address(SocketAddr),
-    /// `off`, in place of an address. The node does not open this port.
+    /// `off`, in place of an address, a file or a list.
     Off,
     /// A path in the file system.
     Path(PathBuf),
@@ -130,8 +162,18 @@ impl SettingKind {
     pub(super) fn parse(&self, text: &str) -> Result<SettingValue, SettingProblem> {
         let unreadable = || SettingProblem::Unreadable { expected: self.expected() };
         match self {
-            Self::AddressOrOff if text == OFF => Ok(SettingValue::Off),
-            Self::Address | Self::AddressOrOff => {
+            Self::AddressOrOff | Self::AdapterAddress | Self::FileOrOff | Self::HostNames
+                if text == OFF =>
+            {
+                Ok(SettingValue::Off)
+            }
+            Self::AdapterAddress if text == AUTO => Ok(SettingValue::Text(text.to_owned())),
+            Self::HostNames => {
+                let is_name = |name| split_host_and_port(&format!("{name}:1")).is_some();
+                let is_valid = text.split(',').all(is_name);
+                is_valid.then(|| SettingValue::Text(text.to_owned())).ok_or_else(unreadable)
+            }
+            Self::Address | Self::AddressOrOff | Self::AdapterAddress => {
                 split_host_and_port(text).ok_or_else(unreadable)?;
                 let unknown =
                     |error: io::Error| SettingProblem::UnknownHost { why: error.to_string() };
@@ -142,8 +184,8 @@ impl SettingKind {
                 let is_valid = text == AUTO || (is_address && text.len() <= ADDRESS_MAX);
                 is_valid.then(|| SettingValue::Text(text.to_owned())).ok_or_else(unreadable)
             }
-            Self::Path if text.is_empty() => Err(unreadable()),
-            Self::Path => Ok(SettingValue::Path(PathBuf::from(text))),
+            Self::Path | Self::FileOrOff if text.is_empty() => Err(unreadable()),
+            Self::Path | Self::FileOrOff => Ok(SettingValue::Path(PathBuf::from(text))),
             Self::Bool => text.parse().map(SettingValue::Bool).map_err(|_| unreadable()),
             Self::Threads if text == AUTO => Ok(SettingValue::Count(threads_auto())),
             Self::Threads | Self::Count { .. } => {
@@ -174,7 +216,14 @@ impl SettingKind {
             Self::Advertised => format!(
                 "auto, or a host and a port of at most {ADDRESS_MAX} bytes, such as db1.example:7401"
             ),
+            Self::AdapterAddress => {
+                "auto, off, or a host and a port, such as 10.0.0.1:7379".to_owned()
+            }
             Self::Path => "a path".to_owned(),
+            Self::FileOrOff => "off, or the path of a file".to_owned(),
+            Self::HostNames => {
+                "off, or names without a port, such as a.example,b.example".to_owned()
+            }
             Self::Bool => "true or false".to_owned(),
             Self::Count { low, high } => format!("a whole number from {low} to {high}"),
             Self::Threads => format!("auto, or a whole number from 1 to {THREADS_MAX}"),
@@ -204,14 +253,7 @@ impl SettingKind {
             Self::Count { low, high } | Self::Size { low, high } => (*low, *high),
             Self::Duration { low_ms, high_ms } => (*low_ms, *high_ms),
             Self::Threads => (1, THREADS_MAX),
-            Self::Address
-            | Self::AddressOrOff
-            | Self::Advertised
-            | Self::Path
-            | Self::Bool
-            | Self::Filter
-            | Self::Io
-            | Self::Backend => return Ok(number),
+            _ => return Ok(number),
         };
         if (low..=high).contains(&number) {
             Ok(number)
@@ -300,6 +342,16 @@ from_value! {
         SettingValue::Address(address) => Some(Some(*address)),
         SettingValue::Off => Some(None);
     PathBuf: SettingValue::Path(path) => Some(path.clone());
+    Option<PathBuf>:
+        SettingValue::Path(path) => Some(Some(path.clone())),
+        SettingValue::Off => Some(None);
+    Vec<String>:
+        SettingValue::Text(list) => Some(list.split(',').map(str::to_owned).collect()),
+        SettingValue::Off => Some(Vec::new());
+    AdapterAddress:
+        SettingValue::Address(address) => Some(Self::At(*address)),
+        SettingValue::Text(_) => Some(Self::Auto),
+        SettingValue::Off => Some(Self::Off);
     bool: SettingValue::Bool(on) => Some(*on);
     u32: SettingValue::Count(n) => u32::try_from(*n).ok();
     u64: SettingValue::Count(n) => Some(*n), SettingValue::Size(n) => Some(*n);

@@ -40,7 +40,7 @@ impl EventFetcher {
         cluster: ClusterId,
         rate: u64,
     ) -> Result<Self, ConsumeError> {
-        let reader = NodeEventReader::connect(address, cluster, "sluice-events").await?;
+        let reader = NodeEventReader::connect(address, cluster, "sluice-events", "", None).await?;
         Ok(Self { reader, bytes_per_second: rate })
     }
 

@@ -94,8 +94,20 @@ metrics! {
     connections_accepted: Counter = "sluice_connections_accepted",
     /// Connections rejected because the maximum was reached.
     connections_refused: Counter = "sluice_connections_refused",
-    /// Open connections.
+    /// Open connections of the client port, the Redis port and the HTTP port.
     connections_open: Gauge = "sluice_connections_open",
+    /// Open connections of the Redis port.
+    redis_connections: Gauge = "sluice_redis_connections",
+    /// Open connections of the HTTP port.
+    http_connections: Gauge = "sluice_http_connections",
+    /// Logins with a missing or unknown token, on all ports.
+    logins_refused: Counter = "sluice_logins_refused",
+    /// Requests that the roles of their account do not allow, on all ports.
+    requests_forbidden: Counter = "sluice_requests_forbidden",
+    /// TLS handshakes that failed or took too long, on all ports.
+    handshakes_failed: Counter = "sluice_tls_handshakes_failed",
+    /// Errors in the changed files for accounts and TLS. The node uses the previous files.
+    reload_errors: UnsignedGauge = "sluice_reload_errors",
     /// Maximum number of open connections.
     connections_max: UnsignedGauge = "sluice_connections_max",
     /// Connections whose next request waits for capacity.

@@ -83,7 +83,7 @@ impl Acceptor {
         let _: io::Result<()> = stream.set_nodelay(true);
         let net = &self.shared.nets[self.next_thread];
         self.next_thread = (self.next_thread + 1) % self.shared.nets.len();
-        net.accepted.push(stream);
+        net.accepted.push(stream.into());
         net.waker.wake();
     }
 

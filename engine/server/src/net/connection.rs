@@ -302,7 +302,7 @@ impl ClientConnection {
                 let target = ReplyTarget { connection: self.id, correlation, kind, arrived_us };
                 requests.submit(target, items, budget_ms, now_us.saturating_sub(arrived_us) / 1000);
             }
-            Ok(SessionEvent::Hello { name }) => {
+            Ok(SessionEvent::Hello { name, .. }) => {
                 tracing::debug!(connection = self.id, name, "handshake received");
                 let published = requests.published();
                 let leader = NodeId(published.leader());

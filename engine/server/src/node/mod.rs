@@ -10,6 +10,8 @@
 //! - `log_writer`: the writes of the log
 //! - `snapshot_worker`: the thread for snapshot files
 //! - `event_threads`: the threads for the files of the event stream
+//! - `adapters`: the Redis port and the HTTP port
+//! - `error`: why a node did not start
 //! - `disk_space`: which requests the free disk space allows
 //! - `readiness`, `capacity`, `clock_monitor`: what the node reports about its condition
 //! - `upgrade`: a process that cannot read its data waits for a newer version
@@ -18,11 +20,13 @@
 //! port, and three for events. The log store has additional threads of its own. A request goes from
 //! a net thread to the replica and then to the log. Only results travel in the other direction.
 
+mod adapters;
 mod bootstrap;
 mod capacity;
 mod clock_monitor;
 mod cluster_status;
 mod disk_space;
+mod error;
 mod event_threads;
 mod log_writer;
 mod operators;
@@ -34,7 +38,6 @@ mod scheduler;
 mod snapshot_worker;
 mod upgrade;
 
-use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -44,6 +47,7 @@ use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
 use crossbeam_queue::{ArrayQueue, SegQueue};
+use sluice_access::{Access, FileWatcher};
 use sluice_core::frontend::FILE_READS_MAX;
 use sluice_core::published::PublishedState;
 use sluice_core::replica::peer;
@@ -55,10 +59,11 @@ use sluice_storage::failpoint::{self, Point};
 use sluice_storage::recovery::on_two_threads;
 use sluice_storage::snapshot::SnapshotReader;
 use sluice_storage::wal::LogStore;
-use thiserror::Error;
 
+use self::adapters::AdapterPorts;
 pub use self::bootstrap::{BootstrapError, bootstrap_cluster, join_cluster};
 use self::disk_space::DiskSpace;
+pub use self::error::NodeError;
 use self::event_threads::EventThreads;
 use self::log_writer::LogWriter;
 use self::peer_driver::PeerDriver;
@@ -70,14 +75,14 @@ use self::snapshot_worker::{SnapshotFiles, SnapshotJob};
 pub use self::upgrade::report_needed_upgrade;
 use crate::clock::NodeClock;
 use crate::config::{Config, LimitsConfig};
-use crate::descriptors::{self, TooFewDescriptors};
+use crate::descriptors;
 use crate::events::read_queue::EventReadQueue;
 use crate::events::writer::EventWriterHandle;
 use crate::listener;
 use crate::metrics::health::NodeHealth;
 use crate::metrics::{Metrics, NodeIdentity};
 use crate::net::ClientPort;
-use crate::ops::server::{OpsError, OpsServer};
+use crate::ops::server::OpsServer;
 use crate::peers::{self, PeerInbox, PeerOutbox, PeerThread};
 use crate::shared::{NetHandle, NodeShared};
 use crate::statement::StatementBuilder;
@@ -87,64 +92,14 @@ use crate::thread_waker::{NetWaker, ThreadWaker};
 /// steps and snapshot jobs in progress.
 const REPORT_QUEUE_LEN: usize = 1024;
 
-/// Why a node did not start. The failed attempt may have created a data directory. It has not lost
-/// any data.
-#[derive(Debug, Error)]
-pub enum NodeError {
-    /// The data directory cannot be used.
-    #[error(transparent)]
-    Recovery(#[from] RecoveryError),
-    /// The address for clients cannot be opened.
-    #[error(
-        "cannot listen on {address}: {source}: choose another address with --listen, or stop the process \
-        that uses it"
-    )]
-    Listen {
-        /// The address.
-        address: SocketAddr,
-        /// The error of the operating system.
-        source: io::Error,
-    },
-    /// The address for peers cannot be opened.
-    #[error(
-        "cannot listen on {address} for peers: {source}: choose another address with --peer-listen, or \
-        stop the process that uses it"
-    )]
-    ListenForPeers {
-        /// The address.
-        address: SocketAddr,
-        /// The error of the operating system.
-        source: io::Error,
-    },
-    /// The node belongs to a cluster, but has no address for the other nodes.
-    #[error(
-        "this node belongs to a cluster with other nodes and has no peer port: set peers.listen, or pass \
-        --peer-listen HOST:PORT"
-    )]
-    NoPeerPort,
-    /// The configured driver for client sockets is not available.
-    #[error(
-        "cannot create the driver for client sockets: {0}: io_uring needs Linux 6.1 and is blocked in \
-        many containers; set node.io to auto or epoll"
-    )]
-    Driver(io::Error),
-    /// The ops port cannot be opened.
-    #[error(transparent)]
-    Ops(#[from] OpsError),
-    /// The process may not open enough files.
-    #[error(transparent)]
-    Descriptors(#[from] TooFewDescriptors),
-    /// A thread cannot be started, or a resource that it needs cannot be created.
-    #[error("cannot start a thread: {0}")]
-    Thread(io::Error),
-}
-
 /// A running node. `start` creates it, and `stop` ends all its threads.
 #[derive(Debug)]
 pub struct Node {
     shared: Arc<NodeShared>,
     address: SocketAddr,
     ops: OpsServer,
+    adapters: AdapterPorts,
+    _file_watcher: Option<FileWatcher>,
     data_dir: PathBuf,
     identity: (ClusterId, NodeId),
     nets: Vec<JoinHandle<()>>,
@@ -165,6 +120,7 @@ impl Node {
         failpoint::load_plan();
         let (metrics, health) = (Metrics::new(), NodeHealth::new());
         let limits = effective_limits(config, &metrics)?;
+        let (access, file_watcher) = load_access(config, &metrics)?;
         // The ops port is opened first, so that monitoring can see that the node is starting.
         let ops = OpsServer::start(&config.ops, Arc::clone(&metrics), Arc::clone(&health))?;
         let clock = NodeClock::start();
@@ -173,6 +129,7 @@ impl Node {
         let client_port =
             ClientPort::new(listener, &config.node, &metrics).map_err(NodeError::Driver)?;
         let peer_listener = config.peers.listen.map(listen_for_peers).transpose()?;
+        let adapter_listeners = adapters::listen(config)?;
         let opened = recovery::open(config)?;
         opened.recovered.check_formats().map_err(|error| RecoveryError::Storage(error.into()))?;
         if peer_listener.is_none() && !opened.recovered.is_only_member(opened.identity.node.0) {
@@ -193,8 +150,15 @@ impl Node {
             });
         let event_reader = opened.events.reader();
         let (workers, event_queues) = event_threads::new_workers(opened.events);
-        let shared =
-            new_shared(config, Arc::clone(&published), clock, metrics, health, event_queues);
+        let shared = new_shared(
+            config,
+            Arc::clone(&published),
+            access,
+            clock,
+            metrics,
+            health,
+            event_queues,
+        );
         let shared = Arc::new(NodeShared { replica: replica_waker, peer_inbox: inbox, ..shared });
         let replica = Replica::new(replica_config, opened.recovered, published)
             .map_err(|error| RecoveryError::Storage(error.into()))?;
@@ -217,7 +181,11 @@ impl Node {
         let nets = client_port
             .start(&limits, &server_info(identity, &limits), &shared, &(scheduler as _))
             .map_err(NodeError::Thread)?;
+        let adapters = adapters::start(&adapter_listeners, config, &limits, &shared)
+            .map_err(NodeError::Thread)?;
         Ok(Self {
+            adapters,
+            _file_watcher: file_watcher,
             shared,
             address,
             ops,
@@ -235,6 +203,16 @@ impl Node {
     /// Returns the address for clients.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Returns the address of the Redis port, unless it is off.
+    pub fn redis_address(&self) -> Option<SocketAddr> {
+        self.adapters.redis_address
+    }
+
+    /// Returns the address of the HTTP port, unless it is off.
+    pub fn http_address(&self) -> Option<SocketAddr> {
+        self.adapters.http_address
     }
 
     /// Returns the address for peers, if there is one.
@@ -284,6 +262,8 @@ impl Node {
         for thread in threads {
             thread.join().expect("the threads of a node end without a panic");
         }
+        // The adapters have had the time to pass on the last replies of the net threads.
+        drop(self.adapters);
         // All threads that send jobs to the two event threads have ended.
         self.shared.event_writer.stop();
         self.shared.event_read_queue.stop();
@@ -295,6 +275,19 @@ impl Node {
             peers.join().expect("the threads of a node end without a panic");
         }
     }
+}
+
+/// Loads the accounts and the certificates, and starts the thread that reloads them.
+fn load_access(
+    config: &Config,
+    metrics: &Metrics,
+) -> Result<(Arc<Access>, Option<FileWatcher>), NodeError> {
+    let access = Arc::new(Access::load(config.access_settings())?);
+    let reload_errors = metrics.reload_errors.clone();
+    let watcher = access.watch_files(move |errors| {
+        reload_errors.set(errors as u64);
+    });
+    Ok((access, watcher.map_err(NodeError::Thread)?))
 }
 
 /// Returns the configured limits, with fewer connections if the process has too few descriptors.
@@ -396,7 +389,7 @@ fn peer_identity(opened: &RecoveredNode) -> peer::PeerIdentity {
 
 /// Opens the port for clients. Returns its address too, because the system may choose the port.
 fn listen_for_clients(address: SocketAddr) -> Result<(TcpListener, SocketAddr), NodeError> {
-    let to_error = |source| NodeError::Listen { address, source };
+    let to_error = |source| NodeError::Listen { address, flag: "listen", source };
     let listener = listener::listen(address).map_err(to_error)?;
     let local_address = listener.local_addr().map_err(to_error)?;
     Ok((listener, local_address))
@@ -416,7 +409,9 @@ fn advertised_address(setting: &str, listen_address: SocketAddr) -> String {
 fn new_published(config: &Config, opened: &RecoveredNode) -> PublishedState {
     let records = opened.recovered.ledger.totals().records as usize;
     let keys = config.limits.records_expected.max(records + records / 4);
-    PublishedState::new(opened.identity.node, keys, opened.hash_key).with_join(on_two_threads)
+    PublishedState::new(opened.identity.node, keys, opened.hash_key)
+        .with_join(on_two_threads)
+        .with_refusal_limits(config.limits.refusal_limits())
 }
 
 /// Sets the metrics of the log to the recovered state.
@@ -441,6 +436,7 @@ fn replica_config(config: &Config, opened: &RecoveredNode) -> ReplicaConfig {
 fn new_shared(
     config: &Config,
     published: Arc<PublishedState>,
+    access: Arc<Access>,
     clock: NodeClock,
     metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
@@ -459,6 +455,7 @@ fn new_shared(
     });
     NodeShared {
         published,
+        access,
         clock,
         metrics,
         health,

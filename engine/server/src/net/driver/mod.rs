@@ -12,7 +12,7 @@ mod uring;
 
 use std::io;
 use std::net::TcpStream;
-use std::os::fd::BorrowedFd;
+use std::os::fd::{BorrowedFd, OwnedFd};
 use std::time::Duration;
 
 use prometheus_client::metrics::gauge::Gauge;
@@ -69,7 +69,7 @@ pub(super) enum SocketEvent<'a> {
 /// socket occupies a file descriptor until then.
 #[derive(Debug)]
 pub(super) struct ClientSocket {
-    pub(super) stream: TcpStream,
+    pub(super) stream: OwnedFd,
     /// The number of open connections, which includes this one.
     pub(super) open_count: Gauge,
 }

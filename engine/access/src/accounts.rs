@@ -1,0 +1,159 @@
+//! The accounts that a running node accepts, and the logins of its connections.
+//!
+//! The accounts can change at any time. So a connection keeps a [`Login`], and calls
+//! [`Accounts::refresh`] before each request. This costs one atomic load unless they have changed.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use arc_swap::ArcSwap;
+use thiserror::Error;
+
+use crate::accounts_file::{ANONYMOUS_ACCOUNT, AccountsFile, NODE_ACCOUNT};
+use crate::role::Account;
+use crate::token::{AccessToken, TokenHash};
+
+/// Why a client has no account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum LoginError {
+    /// The client has sent no token, and there is no anonymous account.
+    #[error("this server requires a token: send the token of your account")]
+    MissingToken,
+    /// No account has this token.
+    #[error("no account has this token: check the token, and whether it was revoked")]
+    UnknownToken,
+    /// The client has sent a token, so it expects a check. But the server accepts every client.
+    #[error("this server has no accounts and cannot check a token: connect without one")]
+    NoAccounts,
+}
+
+/// The account of one connection or one request.
+#[derive(Clone, Debug)]
+pub struct Login {
+    account: Arc<Account>,
+    /// The hash of the token. `None` if the client has sent none.
+    hash: Option<TokenHash>,
+    /// The version of the accounts from which `account` was read.
+    version: u64,
+}
+
+impl Login {
+    /// The account, as of the last refresh.
+    pub fn account(&self) -> &Account {
+        &self.account
+    }
+
+    /// Whether the client is a node of this cluster.
+    pub fn is_node(&self) -> bool {
+        self.account.name == NODE_ACCOUNT
+    }
+}
+
+/// The accounts of a node. All its ports share them.
+#[derive(Debug)]
+pub struct Accounts {
+    table: ArcSwap<AccountTable>,
+    /// Increases after each change of `table` or `node_token`.
+    version: AtomicU64,
+    node_token: ArcSwap<(AccessToken, TokenHash)>,
+}
+
+/// The accounts of one version of the file.
+#[derive(Debug)]
+struct AccountTable {
+    by_token: HashMap<TokenHash, Arc<Account>>,
+    anonymous: Option<Arc<Account>>,
+    /// Whether the node has no accounts file.
+    is_open: bool,
+}
+
+impl Accounts {
+    /// Accepts the accounts of a file. Without a file, every client may do everything.
+    pub fn new(file: Option<&AccountsFile>) -> Self {
+        let open = || AccountTable {
+            by_token: HashMap::new(),
+            anonymous: Some(Arc::new(Account::operator(ANONYMOUS_ACCOUNT))),
+            is_open: true,
+        };
+        let node_token = AccessToken::generate();
+        Self {
+            table: ArcSwap::from_pointee(file.map_or_else(open, AccountTable::new)),
+            version: AtomicU64::new(0),
+            node_token: ArcSwap::from_pointee((node_token.clone(), node_token.hash())),
+        }
+    }
+
+    /// Accepts the accounts of this file from now on.
+    pub fn replace(&self, file: &AccountsFile) {
+        self.table.store(Arc::new(AccountTable::new(file)));
+        self.version.fetch_add(1, Ordering::Release);
+    }
+
+    /// Sets the token with which the nodes of this cluster use each other. Until then, it is a
+    /// random token that only this process knows.
+    pub fn set_node_token(&self, token: AccessToken) {
+        let hash = token.hash();
+        self.node_token.store(Arc::new((token, hash)));
+        self.version.fetch_add(1, Ordering::Release);
+    }
+
+    /// The token with which this node connects to the client port of a node.
+    pub fn node_token(&self) -> AccessToken {
+        self.node_token.load().0.clone()
+    }
+
+    /// Whether the node has no accounts file, so that every client may do everything.
+    pub fn is_open(&self) -> bool {
+        self.table.load().is_open
+    }
+
+    /// Finds the account of a token. An empty token means that the client has sent none.
+    ///
+    /// # Errors
+    /// [`LoginError`].
+    pub fn log_in(&self, token: &[u8]) -> Result<Login, LoginError> {
+        self.find((!token.is_empty()).then(|| TokenHash::of(token)))
+    }
+
+    /// Updates a login if the accounts have changed.
+    ///
+    /// # Errors
+    /// [`LoginError`] if the token was revoked. The caller must reject the request.
+    #[inline]
+    pub fn refresh(&self, login: &mut Login) -> Result<(), LoginError> {
+        if login.version != self.version.load(Ordering::Acquire) {
+            *login = self.find(login.hash)?;
+        }
+        Ok(())
+    }
+
+    fn find(&self, hash: Option<TokenHash>) -> Result<Login, LoginError> {
+        // The version is read first, so that the table is at least as new.
+        let (version, table) = (self.version.load(Ordering::Acquire), self.table.load());
+        let account = match hash {
+            None => table.anonymous.clone().ok_or(LoginError::MissingToken)?,
+            Some(hash) if hash == self.node_token.load().1 => {
+                Arc::new(Account::operator(NODE_ACCOUNT))
+            }
+            Some(_) if table.is_open => return Err(LoginError::NoAccounts),
+            Some(hash) => table.by_token.get(&hash).cloned().ok_or(LoginError::UnknownToken)?,
+        };
+        Ok(Login { account, hash, version })
+    }
+}
+
+impl AccountTable {
+    fn new(file: &AccountsFile) -> Self {
+        let mut table = Self { by_token: HashMap::new(), anonymous: None, is_open: false };
+        for (name, entry) in &file.0 {
+            let (roles, groups) = (entry.roles.clone(), entry.groups.clone());
+            let account = Arc::new(Account { name: name.clone(), roles, groups });
+            table.by_token.extend(entry.tokens.iter().map(|hash| (*hash, Arc::clone(&account))));
+            if name == ANONYMOUS_ACCOUNT {
+                table.anonymous = Some(account);
+            }
+        }
+        table
+    }
+}

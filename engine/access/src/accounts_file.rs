@@ -1,0 +1,121 @@
+//! The file that lists the accounts of a cluster. It contains only the hashes of their tokens.
+//!
+//! ```toml
+//! [shop]
+//! roles = ["buy"]
+//! tokens = ["sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"]
+//! ```
+//!
+//! Deliberately not here: the check of a token (`accounts`).
+
+use std::collections::{BTreeMap, HashSet};
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use sluice_protocol::group::GroupName;
+use thiserror::Error;
+
+use crate::role::{ALL_GROUPS, Role};
+use crate::token::TokenHash;
+
+/// The account of clients that send no token. If the file does not list it, they are rejected.
+pub const ANONYMOUS_ACCOUNT: &str = "anonymous";
+
+/// The account with which the nodes of a cluster use each other. The file must not list it.
+pub const NODE_ACCOUNT: &str = "node";
+
+/// The contents of an accounts file: each account by its name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountsFile(pub BTreeMap<String, AccountEntry>);
+
+/// One account in the file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AccountEntry {
+    /// The roles.
+    pub roles: Vec<Role>,
+    /// The consumer groups to which the role `consume` applies. `*` stands for all groups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
+    /// The hashes of the valid tokens, the oldest first. There are several during a rotation.
+    #[serde(default)]
+    pub tokens: Vec<TokenHash>,
+}
+
+/// Why an accounts file cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("cannot use the accounts file {}: {why}", .path.display())]
+pub struct AccountsFileError {
+    /// The file.
+    pub path: PathBuf,
+    /// What is wrong.
+    pub why: String,
+}
+
+impl AccountsFile {
+    /// Reads and checks a file.
+    ///
+    /// # Errors
+    /// [`AccountsFileError`] if the file cannot be read, or is invalid.
+    pub fn read(path: &Path) -> Result<Self, AccountsFileError> {
+        let failure = |why| AccountsFileError { path: path.to_owned(), why };
+        let text = std::fs::read_to_string(path).map_err(|error| failure(error.to_string()))?;
+        // The full text of a TOML error quotes the line, which may contain a token by mistake.
+        let file: Self = toml::from_str(&text).map_err(|error| {
+            let before = &text.as_bytes()[..error.span().map_or(0, |span| span.start)];
+            let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
+            failure(format!("line {line}: {}", error.message()))
+        })?;
+        file.check().map_err(failure)?;
+        Ok(file)
+    }
+
+    /// The text of the file.
+    pub fn to_text(&self) -> String {
+        toml::to_string_pretty(self).expect("TOML can represent all accounts")
+    }
+
+    /// Checks the names, the groups and the tokens.
+    ///
+    /// # Errors
+    /// A text that says what is wrong.
+    pub fn check(&self) -> Result<(), String> {
+        // A file that is being written is empty for a moment. It must not remove all accounts.
+        if self.0.is_empty() {
+            return Err("it lists no account: add one with `sluice account add`".to_owned());
+        }
+        let mut hashes = HashSet::new();
+        for (name, entry) in &self.0 {
+            let why = if !entry.tokens.iter().all(|hash| hashes.insert(*hash)) {
+                "one of its tokens is listed twice"
+            } else if let Err(why) = entry.check(name) {
+                why
+            } else {
+                continue;
+            };
+            return Err(format!("account {name:?}: {why}"));
+        }
+        Ok(())
+    }
+}
+
+impl AccountEntry {
+    fn check(&self, name: &str) -> Result<(), &'static str> {
+        let is_name = |text: &str| GroupName::new(text).is_some();
+        Err(if !is_name(name) {
+            "a name has 1 to 32 of the characters a-z, 0-9, '-', '_' and '.'"
+        } else if name == NODE_ACCOUNT {
+            "this name is reserved for the nodes of the cluster"
+        } else if name == ANONYMOUS_ACCOUNT && !self.tokens.is_empty() {
+            "this account is for clients without a token, so it cannot have tokens"
+        } else if self.roles.is_empty() {
+            "it needs at least one role"
+        } else if self.roles.contains(&Role::Consume) == self.groups.is_empty() {
+            "the role consume needs a list of groups, and other roles have none"
+        } else if !self.groups.iter().all(|group| group == ALL_GROUPS || is_name(group)) {
+            "each of its groups must be the name of a consumer group, or *"
+        } else {
+            return Ok(());
+        })
+    }
+}

@@ -1,0 +1,116 @@
+//! The certificates of a node, and the settings of rustls that are built from them.
+//!
+//! Deliberately not here: handshakes, and the reload of changed files (`access`).
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::WebPkiClientVerifier;
+use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use thiserror::Error;
+
+/// The files of a node for TLS. All have the format PEM.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TlsFiles {
+    /// The certificate of this node, followed by the intermediate certificates.
+    pub certificate: PathBuf,
+    /// The private key of the certificate.
+    pub key: PathBuf,
+    /// The certificate authorities that have signed the certificates of the nodes. A single node
+    /// does not need them.
+    pub ca: Option<PathBuf>,
+}
+
+/// Why a file for TLS cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("cannot use {} for TLS: {why}", .path.display())]
+pub struct TlsFileError {
+    /// The file.
+    pub path: PathBuf,
+    /// What is wrong.
+    pub why: String,
+}
+
+/// The settings for the TLS connections of a node, from one version of its files.
+#[derive(Clone, Debug)]
+pub struct NodeTls {
+    /// For the ports on which clients connect. Clients need no certificate.
+    pub server: Arc<ServerConfig>,
+    /// For the connections between nodes. `None` if there is no file of certificate authorities.
+    pub mutual: Option<MutualTls>,
+}
+
+/// The settings for connections in which both sides have a certificate of the same authorities.
+#[derive(Clone, Debug)]
+pub struct MutualTls {
+    /// For the peer port. It checks a certificate if the other side presents one. Operators have
+    /// none, so the caller must check that a node has presented one.
+    pub server: Arc<ServerConfig>,
+    /// For connections to any port of another node.
+    pub client: Arc<ClientConfig>,
+}
+
+impl NodeTls {
+    /// Reads the files, and checks that the key belongs to the certificate.
+    ///
+    /// # Errors
+    /// [`TlsFileError`], which names the file.
+    pub fn load(files: &TlsFiles) -> Result<Self, TlsFileError> {
+        let chain = read_certificates(&files.certificate)?;
+        let key = PrivateKeyDer::from_pem_file(&files.key).map_err(file_error(&files.key))?;
+        let bad_key = |error| TlsFileError {
+            path: files.key.clone(),
+            why: format!("it is not a key for {}: {error}", files.certificate.display()),
+        };
+        let servers = ServerConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .expect("ring supports the default versions of TLS");
+        let server = servers.clone().with_no_client_auth();
+        let server = server.with_single_cert(chain.clone(), key.clone_key()).map_err(bad_key)?;
+        let Some(ca) = &files.ca else {
+            return Ok(Self { server: Arc::new(server), mutual: None });
+        };
+        let mut roots = RootCertStore::empty();
+        for certificate in read_certificates(ca)? {
+            roots.add(certificate).map_err(file_error(ca))?;
+        }
+        let roots = Arc::new(roots);
+        let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider())
+            .allow_unauthenticated()
+            .build()
+            .map_err(file_error(ca))?;
+        let peer_server = servers
+            .with_client_cert_verifier(verifier)
+            .with_single_cert(chain.clone(), key.clone_key())
+            .map_err(bad_key)?;
+        let client = ClientConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .expect("ring supports the default versions of TLS")
+            .with_root_certificates(roots)
+            .with_client_auth_cert(chain, key)
+            .map_err(bad_key)?;
+        let mutual = MutualTls { server: Arc::new(peer_server), client: Arc::new(client) };
+        Ok(Self { server: Arc::new(server), mutual: Some(mutual) })
+    }
+}
+
+fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
+    let certificates: Vec<_> = CertificateDer::pem_file_iter(path)
+        .and_then(Iterator::collect)
+        .map_err(file_error(path))?;
+    if certificates.is_empty() {
+        return Err(file_error(path)("it contains no certificate in the format PEM"));
+    }
+    Ok(certificates)
+}
+
+fn file_error<E: ToString>(path: &Path) -> impl Fn(E) -> TlsFileError {
+    move |error| TlsFileError { path: path.to_owned(), why: error.to_string() }
+}

@@ -1,0 +1,134 @@
+//! Executes commands: checks the permission of the account, calls the client, and logs the changes
+//! of operators.
+//!
+//! Each id is sent as *unmarked*, because Redis clients, HTTP clients and proxies repeat requests
+//! without saying so.
+
+use futures_util::future::{join, join_all};
+use sluice_access::AUDIT_TARGET;
+use sluice_access::role::{Account, Permission};
+use sluice_client::{Client, Error, ProductId, ReservationId, Reserve, StockChange};
+
+use super::outcomes::{ToReply, no_product, no_reservation};
+use super::{AdapterCommand, AdapterReply, ProductAction, ReplyStatus, ReservationAction};
+use crate::context::AdapterContext;
+
+/// Executes one command for an account.
+pub(crate) async fn execute(
+    context: &AdapterContext,
+    account: &Account,
+    command: &AdapterCommand,
+) -> AdapterReply {
+    let permission = command.permission();
+    if let Err(error) = account.check(permission) {
+        context.node.metrics.requests_forbidden.inc();
+        return AdapterReply::error(ReplyStatus::Forbidden, error);
+    }
+    let reply = call(context.client(), command).await.unwrap_or_else(|error| error.to_reply());
+    if permission == Permission::Operate {
+        let (account, status) = (&account.name, reply.status.name());
+        tracing::info!(target: AUDIT_TARGET, %account, ?command, %status, "an operator sent a change");
+    }
+    reply
+}
+
+/// Executes commands concurrently. Returns their replies in the order of the commands.
+pub(crate) async fn execute_all(
+    context: &AdapterContext,
+    account: &Account,
+    commands: &[AdapterCommand],
+) -> Vec<AdapterReply> {
+    if let [command] = commands {
+        return vec![execute(context, account, command).await];
+    }
+    // One call of the client for all reserves costs less than one for each.
+    let may_buy = account.check(Permission::Buy).is_ok();
+    let batched = |command| to_reserve(command).filter(|_| may_buy);
+    let reserves: Vec<_> = commands.iter().filter_map(batched).collect();
+    let others = commands.iter().filter(|command| batched(command).is_none());
+    let others: Vec<_> = others.map(|command| execute(context, account, command)).collect();
+    let (reserved, others) = join(context.client().reserve_many(&reserves), join_all(others)).await;
+    let (mut reserved, mut others) = (reserved.into_iter(), others.into_iter());
+    let next_reply = |command| match batched(command) {
+        Some(_) => reserved.next().map(|result| match result {
+            Ok(outcome) => outcome.to_reply(),
+            Err(error) => error.to_reply(),
+        }),
+        None => others.next(),
+    };
+    commands.iter().map(next_reply).map(|reply| reply.expect("each command has a reply")).collect()
+}
+
+fn to_reserve(command: &AdapterCommand) -> Option<Reserve> {
+    let AdapterCommand::Reserve { id, product, user, quantity, ticket } = *command else {
+        return None;
+    };
+    let request = Reserve::unmarked(id, product, user, quantity);
+    Some(ticket.map_or(request, |ticket| request.with_ticket(ticket)))
+}
+
+async fn call(client: &Client, command: &AdapterCommand) -> Result<AdapterReply, Error> {
+    // The other calls have large futures. In boxes, they do not slow down a reserve.
+    match *command {
+        AdapterCommand::Reserve { .. } => {
+            let request = to_reserve(command).expect("the command is a reserve");
+            Ok(client.reserve_with(request).await?.to_reply())
+        }
+        AdapterCommand::Reservation { id, product, action } => {
+            Box::pin(call_reservation(client, id, product, action)).await
+        }
+        AdapterCommand::Product(product, action) => {
+            Box::pin(call_product(client, product, action)).await
+        }
+    }
+}
+
+async fn call_reservation(
+    client: &Client,
+    id: ReservationId,
+    product: Option<ProductId>,
+    action: ReservationAction,
+) -> Result<AdapterReply, Error> {
+    // The engine finds a reservation by its id alone, so the product is checked here. This read
+    // needs no log entry.
+    let found = match product.is_some() || action == ReservationAction::Show {
+        true => client.reservation(id).await,
+        false => Ok(None),
+    };
+    match &found {
+        // A tombstone has the product 0.
+        Ok(Some(found)) if found.product.0 != 0 && product.is_some_and(|p| p != found.product) => {
+            return Ok(AdapterReply::refusal(ReplyStatus::IdConflict));
+        }
+        // A cancel or a resolve must still block such an id.
+        Ok(_) | Err(Error::MaybeForgotten { .. }) => {}
+        Err(error) => return Err(error.clone()),
+    }
+    Ok(match action {
+        ReservationAction::Confirm => client.confirm(id).await?.to_reply(),
+        ReservationAction::Cancel(reason) => client.cancel(id, reason).await?.to_reply(),
+        ReservationAction::Resolve => client.resolve(id).await?.to_reply(),
+        ReservationAction::Show => found?.map_or_else(no_reservation, |found| found.to_reply()),
+    })
+}
+
+async fn call_product(
+    client: &Client,
+    product: ProductId,
+    action: ProductAction,
+) -> Result<AdapterReply, Error> {
+    Ok(match action {
+        ProductAction::Show => {
+            client.product(product).await?.map_or_else(no_product, |found| found.to_reply())
+        }
+        ProductAction::Put(put) => client.put_product_with(put).await?.to_reply(),
+        ProductAction::Restock(id, quantity) => {
+            client.restock_with(StockChange::unmarked(id, product, quantity)).await?.to_reply()
+        }
+        ProductAction::WriteOff(id, quantity) => {
+            client.write_off_with(StockChange::unmarked(id, product, quantity)).await?.to_reply()
+        }
+        ProductAction::Seal => client.seal(product).await?.to_reply(),
+        ProductAction::Retire => client.retire(product).await?.to_reply(),
+    })
+}

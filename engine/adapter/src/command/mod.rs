@@ -1,0 +1,94 @@
+//! The commands of the Redis port and the HTTP port. This is the only place that maps their
+//! requests to calls of the engine, and the outcomes to replies.
+//!
+//! A port parses a request into an [`AdapterCommand`], passes it to `execute`, and encodes the
+//! [`AdapterReply`].
+//!
+//! - `execute`: checks the permission, and calls the client
+//! - `outcomes`: converts outcomes and errors of the client to replies
+//! - `reply`: a reply and its fields; `status`: all statuses
+//!
+//! Deliberately not here: the syntax of requests and replies.
+
+mod execute;
+mod outcomes;
+mod reply;
+mod status;
+
+use sluice_access::role::Permission;
+use sluice_client::{ProductId, ProductPut, ReservationId, Ticket, UserId};
+
+pub(crate) use self::execute::{execute, execute_all};
+pub use self::reply::{AdapterReply, ReplyValue};
+pub use self::status::ReplyStatus;
+
+/// A request of a Redis client or an HTTP client. Executing it twice has the same effect as once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AdapterCommand {
+    /// Reserves units.
+    Reserve {
+        /// The id of the reservation.
+        id: ReservationId,
+        /// The product.
+        product: ProductId,
+        /// The user who gets the units.
+        user: UserId,
+        /// The number of units.
+        quantity: u32,
+        /// The ticket of the user.
+        ticket: Option<Ticket>,
+    },
+    /// Changes or reads the reservation with an id.
+    Reservation {
+        /// The id of the reservation.
+        id: ReservationId,
+        /// The product that the reservation must have. `None` if the client has not named one.
+        product: Option<ProductId>,
+        /// What to do.
+        action: ReservationAction,
+    },
+    /// Changes or reads a product.
+    Product(ProductId, ProductAction),
+}
+
+/// What a command does with a reservation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReservationAction {
+    /// Sells its units.
+    Confirm,
+    /// Frees its units. The number is a reason that the application defines.
+    Cancel(u32),
+    /// Returns its outcome. If it has none, blocks the id.
+    Resolve,
+    /// Reads it.
+    Show,
+}
+
+/// What a command does with a product.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProductAction {
+    /// Reads it.
+    Show,
+    /// Creates it, or changes its terms.
+    Put(ProductPut),
+    /// Adds this many units, once for this id.
+    Restock(ReservationId, u32),
+    /// Removes this many free units, once for this id.
+    WriteOff(ReservationId, u32),
+    /// Promises that it will never be restocked.
+    Seal,
+    /// Stops selling it permanently.
+    Retire,
+}
+
+impl AdapterCommand {
+    /// The permission that the command needs.
+    pub fn permission(&self) -> Permission<'_> {
+        match self {
+            Self::Reservation { action: ReservationAction::Show, .. }
+            | Self::Product(_, ProductAction::Show) => Permission::Read,
+            Self::Reserve { .. } | Self::Reservation { .. } => Permission::Buy,
+            Self::Product(..) => Permission::Operate,
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! Converts the outcomes and the errors of the client to replies.
+
+use std::fmt::Debug;
+
+use sluice_client::{
+    CancelOutcome, ConfirmOutcome, Error, HoldOutcome, InvalidField, Product, PutProductOutcome,
+    Reservation, ReservationState, ReserveOutcome, Resolution, RetireOutcome, SealOutcome, Status,
+    StockChangeOutcome, Utc,
+};
+
+use super::{AdapterReply, ReplyStatus};
+
+/// A result of the client that has a reply.
+pub(super) trait ToReply {
+    fn to_reply(&self) -> AdapterReply;
+}
+
+pub(super) fn no_product() -> AdapterReply {
+    AdapterReply::refusal(ReplyStatus::UnknownProduct)
+}
+
+pub(super) fn no_reservation() -> AdapterReply {
+    AdapterReply::refusal(ReplyStatus::UnknownReservation)
+}
+
+impl ToReply for ReserveOutcome {
+    fn to_reply(&self) -> AdapterReply {
+        let refusal = AdapterReply::refusal;
+        match *self {
+            Self::Reserved { sequence, deadline_ms, repeated, .. } => {
+                held(sequence, deadline_ms).with("repeated", repeated)
+            }
+            Self::HoldEnded { outcome, sequence, .. } => AdapterReply {
+                is_success: outcome == HoldOutcome::Confirmed,
+                ..ended(outcome, sequence).with("repeated", true)
+            },
+            Self::RefusedEarlier { status, .. } => repeated_refusal(status),
+            Self::Insufficient { free, held, earliest_return_ms, .. } => {
+                insufficient(free, held, earliest_return_ms)
+            }
+            Self::SoldOut { .. } => refusal(ReplyStatus::SoldOut),
+            Self::LimitReached { limit, user_units, .. } => refusal(ReplyStatus::LimitReached)
+                .with("limit", limit)
+                .with("user_units", user_units),
+            Self::NotOpen { opens_ms, opens_in_ms, .. } => refusal(ReplyStatus::NotOpen)
+                .with("opens_ms", opens_ms)
+                .with("opens_in_ms", opens_in_ms),
+            Self::Closed { closed_ms, .. } => {
+                refusal(ReplyStatus::Closed).with("closes_ms", closed_ms)
+            }
+            Self::UnknownProduct { .. } => no_product(),
+            Self::IdConflict { .. } => refusal(ReplyStatus::IdConflict),
+            Self::Tombstone { .. } => refusal(ReplyStatus::Tombstone),
+            Self::Queueing { .. } => refusal(ReplyStatus::Queueing),
+            Self::Banned { until_ms, reason, .. } => {
+                refusal(ReplyStatus::Banned).with("until_ms", until_ms).with("reason", reason)
+            }
+            Self::BadTicket { fault, .. } => {
+                refusal(ReplyStatus::BadTicket).with("fault", snake_case(fault))
+            }
+            Self::Limited { scope, retry_after, .. } => refusal(ReplyStatus::Limited)
+                .with("scope", snake_case(scope))
+                .with("retry_after_ms", u32::try_from(retry_after.as_millis()).unwrap_or(u32::MAX)),
+            Self::Invalid(field) => field.to_reply(),
+            other => unknown_outcome(other),
+        }
+    }
+}
+
+impl ToReply for ConfirmOutcome {
+    fn to_reply(&self) -> AdapterReply {
+        let refusal = AdapterReply::refusal;
+        match *self {
+            Self::Confirmed { sequence, repeated, .. } => {
+                ended(HoldOutcome::Confirmed, sequence).with("repeated", repeated)
+            }
+            Self::Expired { sequence, .. } => {
+                refusal(ReplyStatus::Expired).with("sequence", sequence)
+            }
+            Self::Cancelled { sequence, .. } => {
+                refusal(ReplyStatus::Cancelled).with("sequence", sequence)
+            }
+            Self::RefusedEarlier { status, .. } => {
+                AdapterReply { is_success: false, ..refused(status) }
+            }
+            Self::Tombstone { .. } => refusal(ReplyStatus::Tombstone),
+            Self::UnknownReservation { .. } => no_reservation(),
+            Self::IdConflict { .. } => refusal(ReplyStatus::IdConflict),
+            Self::Invalid(field) => field.to_reply(),
+            other => unknown_outcome(other),
+        }
+    }
+}
+
+impl ToReply for CancelOutcome {
+    fn to_reply(&self) -> AdapterReply {
+        match *self {
+            Self::Cancelled { sequence, repeated, .. } => {
+                ended(HoldOutcome::Cancelled, sequence).with("repeated", repeated)
+            }
+            Self::Expired { sequence, .. } => ended(HoldOutcome::Expired, sequence),
+            Self::AlreadyConfirmed { sequence, .. } => {
+                AdapterReply::refusal(ReplyStatus::Confirmed).with("sequence", sequence)
+            }
+            Self::Tombstone { .. } => AdapterReply::success(ReplyStatus::Tombstone),
+            Self::RefusedEarlier { status, .. } => refused(status),
+            Self::IdConflict { .. } => AdapterReply::refusal(ReplyStatus::IdConflict),
+            Self::Invalid(field) => field.to_reply(),
+            other => unknown_outcome(other),
+        }
+    }
+}
+
+impl ToReply for Resolution {
+    fn to_reply(&self) -> AdapterReply {
+        match *self {
+            Self::Held { sequence, deadline_ms, .. } => held(sequence, deadline_ms),
+            Self::Ended { outcome, sequence, .. } => ended(outcome, sequence),
+            Self::Refused { status, .. } => refused(status),
+            Self::Applied { sequence, .. } => done(sequence),
+            Self::Tombstone { .. } => AdapterReply::success(ReplyStatus::Tombstone),
+            Self::Invalid(field) => field.to_reply(),
+            other => unknown_outcome(other),
+        }
+    }
+}
+
+impl ToReply for Reservation {
+    fn to_reply(&self) -> AdapterReply {
+        let reply = match self.state {
+            ReservationState::Held => held(self.sequence, self.deadline_ms),
+            ReservationState::Confirmed => ended(HoldOutcome::Confirmed, self.sequence),
+            ReservationState::Expired => ended(HoldOutcome::Expired, self.sequence),
+            ReservationState::Cancelled => {
+                ended(HoldOutcome::Cancelled, self.sequence).with("reason", self.reason)
+            }
+            ReservationState::Refused => AdapterReply::success(ReplyStatus::Refused),
+            ReservationState::Applied => done(self.sequence),
+            ReservationState::Tombstone => return AdapterReply::success(ReplyStatus::Tombstone),
+            ReservationState::None => return no_reservation(),
+        };
+        reply
+            .with("product", self.product.0)
+            .with("user", self.user.0)
+            .with("quantity", self.quantity)
+    }
+}
+
+impl ToReply for Product {
+    fn to_reply(&self) -> AdapterReply {
+        AdapterReply::success(ReplyStatus::Done)
+            .with("product", self.id.0)
+            .with("stock", self.stock)
+            .with("free", self.free)
+            .with("held", self.held)
+            .with("sold", self.sold)
+            .with("unlimited", self.terms.unlimited)
+            .with("per_user_limit", self.terms.per_user_limit)
+            .with("hold_ms", self.terms.hold_ms)
+            .with("opens_ms", self.terms.opens_ms)
+            .with("closes_ms", self.terms.closes_ms)
+            .with("sealed", self.sealed)
+            .with("retired", self.retired)
+    }
+}
+
+impl ToReply for PutProductOutcome {
+    fn to_reply(&self) -> AdapterReply {
+        match *self {
+            Self::Done { sequence, .. } => done(sequence),
+            Self::StockDiffers { stock_at_creation, .. } => {
+                AdapterReply::refusal(ReplyStatus::StockDiffers)
+                    .with("stock_at_creation", stock_at_creation)
+            }
+            Self::Retired { .. } => AdapterReply::refusal(ReplyStatus::Retired),
+            Self::UnknownProduct { .. } => no_product(),
+            Self::Invalid(field) => field.to_reply(),
+            other => unknown_outcome(other),
+        }
+    }
+}
+
+impl ToReply for StockChangeOutcome {
+    fn to_reply(&self) -> AdapterReply {
+        let refusal = AdapterReply::refusal;
+        match *self {
+            Self::Done { sequence, repeated, .. } => done(sequence).with("repeated", repeated),
+            Self::Insufficient { free, held, earliest_return_ms, .. } => {
+                insufficient(free, held, earliest_return_ms)
+            }
+            Self::Retired { .. } => refusal(ReplyStatus::Retired),
+            Self::Sealed { .. } => refusal(ReplyStatus::Sealed),
+            Self::UnknownProduct { .. } => no_product(),
+            Self::RefusedEarlier { status, .. } => repeated_refusal(status),
+            Self::IdConflict { .. } => refusal(ReplyStatus::IdConflict),
+            Self::Tombstone { .. } => refusal(ReplyStatus::Tombstone),
+            Self::Invalid(field) => field.to_reply(),
+            other => unknown_outcome(other),
+        }
+    }
+}
+
+impl ToReply for SealOutcome {
+    fn to_reply(&self) -> AdapterReply {
+        match *self {
+            Self::Sealed { sequence, .. } => done(sequence),
+            Self::UnknownProduct { .. } => no_product(),
+            Self::Invalid(field) => field.to_reply(),
+            other => unknown_outcome(other),
+        }
+    }
+}
+
+impl ToReply for RetireOutcome {
+    fn to_reply(&self) -> AdapterReply {
+        match *self {
+            Self::Retired { sequence, .. } => done(sequence),
+            Self::InUse { held, .. } => {
+                AdapterReply::refusal(ReplyStatus::InUse).with("held", held)
+            }
+            Self::UnknownProduct { .. } => no_product(),
+            Self::Invalid(field) => field.to_reply(),
+            other => unknown_outcome(other),
+        }
+    }
+}
+
+impl ToReply for InvalidField {
+    fn to_reply(&self) -> AdapterReply {
+        let Self { value, low, high, .. } = *self;
+        let field = snake_case(self.field);
+        let detail = format!("{field} is {value}, but must be from {low} to {high}");
+        AdapterReply::error(ReplyStatus::Invalid, detail).with("field", field)
+    }
+}
+
+impl ToReply for Error {
+    fn to_reply(&self) -> AdapterReply {
+        // An earlier copy of the request may have been executed. So no error says that the id has
+        // taken nothing.
+        let (status, detail) = match self {
+            Self::Unresolved { .. } | Self::Unanswered | Self::Aborted { .. } => (
+                ReplyStatus::OutcomeUnknown,
+                "the leader did not answer in time: send the same request again".to_owned(),
+            ),
+            Self::TooOld { remembers_from_ms, .. } => (
+                ReplyStatus::TooOld,
+                format!(
+                    "the id was created before {}: resolve it or ask your order table, and buy \
+                     with a new id; if the id is new, check the clock of your machine",
+                    Utc(*remembers_from_ms)
+                ),
+            ),
+            Self::MaybeForgotten { .. } => (ReplyStatus::TooOld, self.to_string()),
+            Self::InvalidSetting { .. } => (ReplyStatus::Invalid, self.to_string()),
+            Self::Busy { .. } | Self::NotSent => (
+                ReplyStatus::Unavailable,
+                "the leader is overloaded: send the same request again".to_owned(),
+            ),
+            Self::Full { .. } => (
+                ReplyStatus::Unavailable,
+                "the cluster has no space for another record: run `sluice limits`, and send the \
+                 same request again"
+                    .to_owned(),
+            ),
+            _ => (
+                ReplyStatus::Unavailable,
+                format!("this node has no leader: send the same request again ({self})"),
+            ),
+        };
+        AdapterReply::error(status, detail)
+    }
+}
+
+fn done(sequence: u64) -> AdapterReply {
+    AdapterReply::success(ReplyStatus::Done).with("sequence", sequence)
+}
+
+fn held(sequence: u64, deadline_ms: u64) -> AdapterReply {
+    let reply = AdapterReply::success(ReplyStatus::Reserved);
+    reply.with("sequence", sequence).with("deadline_ms", deadline_ms)
+}
+
+fn ended(outcome: HoldOutcome, sequence: u64) -> AdapterReply {
+    let status = match outcome {
+        HoldOutcome::Confirmed => ReplyStatus::Confirmed,
+        HoldOutcome::Cancelled => ReplyStatus::Cancelled,
+        HoldOutcome::Expired => ReplyStatus::Expired,
+    };
+    AdapterReply::success(status).with("sequence", sequence)
+}
+
+fn insufficient(free: u64, held: u64, earliest_return_ms: u64) -> AdapterReply {
+    let reply = AdapterReply::refusal(ReplyStatus::Insufficient).with("free", free);
+    reply.with("held", held).with("earliest_return_ms", earliest_return_ms)
+}
+
+/// The reply to the copy of a refused request. It has the status of the first reply.
+fn repeated_refusal(status: Status) -> AdapterReply {
+    AdapterReply::refusal(ReplyStatus::of_refusal(status)).with("repeated", true)
+}
+
+/// The reply to another command about an id whose request was refused.
+fn refused(status: Status) -> AdapterReply {
+    let refusal = ReplyStatus::of_refusal(status).name();
+    AdapterReply::success(ReplyStatus::Refused).with("refusal", refusal)
+}
+
+/// The reply for an outcome that the client has gained after this module was written.
+fn unknown_outcome(outcome: impl Debug) -> AdapterReply {
+    let detail = format!("this port cannot express the outcome {outcome:?}");
+    AdapterReply::error(ReplyStatus::OutcomeUnknown, detail)
+}
+
+/// Converts the name of a variant, such as `TooEarly`, to `too_early`.
+fn snake_case(variant: impl Debug) -> String {
+    let mut name = String::new();
+    for letter in format!("{variant:?}").chars() {
+        if letter.is_ascii_uppercase() && !name.is_empty() {
+            name.push('_');
+        }
+        name.push(letter.to_ascii_lowercase());
+    }
+    name
+}

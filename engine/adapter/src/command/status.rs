@@ -1,0 +1,129 @@
+//! The statuses of replies. Both ports use the same names, so a program can switch on them.
+//!
+//! An *outcome* is an answer of the engine. An *error* means that there is no such answer.
+
+use sluice_client::Status;
+
+macro_rules! statuses {
+    (
+        outcomes { $(#[doc = $outcome_help:literal] $outcome:ident = $outcome_name:literal,)* }
+        errors { $(#[doc = $error_help:literal] $error:ident = $error_name:literal,)* }
+    ) => {
+        /// The status of a reply.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum ReplyStatus {
+            $(#[doc = $outcome_help] $outcome,)*
+            $(#[doc = $error_help] $error,)*
+        }
+
+        impl ReplyStatus {
+            /// All statuses: first the outcomes, then the errors.
+            pub const ALL: &[Self] = &[$(Self::$outcome,)* $(Self::$error,)*];
+
+            /// The name in replies.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Self::$outcome => $outcome_name,)*
+                    $(Self::$error => $error_name,)*
+                }
+            }
+
+            /// What the status means, for people.
+            pub fn description(self) -> &'static str {
+                match self {
+                    $(Self::$outcome => $outcome_help.trim_ascii_start(),)*
+                    $(Self::$error => $error_help.trim_ascii_start(),)*
+                }
+            }
+
+            /// Whether this is an error, and not an outcome.
+            pub fn is_error(self) -> bool {
+                matches!(self, $(Self::$error)|*)
+            }
+        }
+    };
+}
+
+statuses! {
+    outcomes {
+        /// The units are held for this id until `deadline_ms`.
+        Reserved = "reserved",
+        /// The units of this id are sold.
+        Confirmed = "confirmed",
+        /// The reservation was cancelled, and its units are free again.
+        Cancelled = "cancelled",
+        /// The hold has expired, and its units are free again.
+        Expired = "expired",
+        /// The change was made, or the read has succeeded.
+        Done = "done",
+        /// Too few units are free. More may become free when holds end.
+        Insufficient = "insufficient",
+        /// All units are sold, and the product will never be restocked.
+        SoldOut = "sold_out",
+        /// The user would have more units than the limit for each user allows.
+        LimitReached = "limit_reached",
+        /// The product or its sale has not opened yet.
+        NotOpen = "not_open",
+        /// The product or its sale has closed.
+        Closed = "closed",
+        /// The user is banned.
+        Banned = "banned",
+        /// The request has no valid ticket.
+        BadTicket = "bad_ticket",
+        /// A rate limit is reached. Send the same id again after `retry_after_ms`.
+        Limited = "limited",
+        /// An order system lags too much. Send the same id again later.
+        Queueing = "queueing",
+        /// The request with this id was refused. `refusal` contains its status.
+        Refused = "refused",
+        /// The id was cancelled or resolved before it took units, and can never take any.
+        Tombstone = "tombstone",
+        /// The id belongs to a request with another product, user or quantity.
+        IdConflict = "id_conflict",
+        /// The product does not exist.
+        UnknownProduct = "unknown_product",
+        /// No reservation has this id. A request with it may still arrive.
+        UnknownReservation = "unknown_reservation",
+        /// The product exists, and was created with another stock.
+        StockDiffers = "stock_differs",
+        /// The product is sealed, so its stock cannot grow.
+        Sealed = "sealed",
+        /// The product is retired, and can never change again.
+        Retired = "retired",
+        /// The product has holds or unacknowledged events, so it cannot be retired yet.
+        InUse = "in_use",
+    }
+    errors {
+        /// The request is invalid. Nothing was done.
+        Invalid = "invalid",
+        /// The id is too old, so this request took no units.
+        TooOld = "too_old",
+        /// There is no leader, or it is overloaded. Send the same request again.
+        Unavailable = "unavailable",
+        /// The request may have been executed. Send the same request again.
+        OutcomeUnknown = "outcome_unknown",
+        /// The token is missing or unknown. Nothing was done.
+        Unauthenticated = "unauthenticated",
+        /// The roles of the account do not allow the request. Nothing was done.
+        Forbidden = "forbidden",
+    }
+}
+
+impl ReplyStatus {
+    /// The status of a refusal that the engine has stored or remembered.
+    pub(super) fn of_refusal(status: Status) -> Self {
+        match status {
+            Status::Insufficient => Self::Insufficient,
+            Status::SoldOut => Self::SoldOut,
+            Status::LimitReached => Self::LimitReached,
+            Status::NotOpen => Self::NotOpen,
+            Status::Closed => Self::Closed,
+            Status::Banned => Self::Banned,
+            Status::BadTicket => Self::BadTicket,
+            Status::UnknownProduct => Self::UnknownProduct,
+            Status::Sealed => Self::Sealed,
+            Status::Retired => Self::Retired,
+            _ => Self::Refused,
+        }
+    }
+}

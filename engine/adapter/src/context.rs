@@ -1,0 +1,94 @@
+//! What the connections of one adapter thread share: the parts of their node, and one client.
+
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
+use sluice_access::Access;
+use sluice_client::{Client, SaleName};
+use sluice_protocol::ticket::TicketKey;
+
+use crate::node_connector::{LocalConnect, NodeConnector, THIS_NODE};
+
+/// Returns the key of a sale with this id. The state of a follower may lag.
+pub type TicketKeyLookup = Arc<dyn Fn(SaleName, u32) -> Option<TicketKey> + Send + Sync>;
+
+/// The limits of the Redis port and the HTTP port.
+#[derive(Clone, Copy, Debug)]
+pub struct AdapterLimits {
+    /// The maximum of [`AdapterMetrics::connections_open`].
+    pub connections_max: usize,
+    /// How long a command may wait for a leader and for its answer.
+    pub deadline: Duration,
+    /// How long a client may need for the TLS handshake, and then for its login.
+    pub handshake_timeout: Duration,
+    /// How long a client may need to complete a request, or may not read its replies.
+    pub request_timeout: Duration,
+    /// The most bytes of unread replies on all Redis connections of one thread. Beyond it, the
+    /// thread stops reading from the connections that have many.
+    pub reply_bytes_max: usize,
+}
+
+/// The metrics that the adapters update. The node exports them.
+#[derive(Clone, Debug, Default)]
+pub struct AdapterMetrics {
+    /// Open connections of clients on all ports, including the native one.
+    pub connections_open: Gauge,
+    /// Connections that were rejected because the maximum was reached.
+    pub connections_refused: Counter,
+    /// Open connections of the Redis port.
+    pub redis_connections: Gauge,
+    /// Open connections of the HTTP port.
+    pub http_connections: Gauge,
+    /// Logins with a missing or unknown token.
+    pub logins_refused: Counter,
+    /// Requests that the roles of their account do not allow.
+    pub requests_forbidden: Counter,
+    /// TLS handshakes that failed or took too long.
+    pub handshakes_failed: Counter,
+}
+
+/// What the adapters need from their node.
+#[derive(Clone)]
+pub struct AdapterNode {
+    /// The accounts and the certificates.
+    pub access: Arc<Access>,
+    /// Opens a connection to this node.
+    pub local: LocalConnect,
+    /// Finds a ticket key in the state of this node.
+    pub ticket_key: TicketKeyLookup,
+    /// The limits.
+    pub limits: AdapterLimits,
+    /// The metrics.
+    pub metrics: AdapterMetrics,
+}
+
+/// What the connections of one thread share.
+pub(crate) struct AdapterContext {
+    pub(crate) node: AdapterNode,
+    /// The unread replies of all Redis connections, in bytes.
+    pub(crate) unread_bytes: AtomicUsize,
+    client: OnceLock<Client>,
+}
+
+impl AdapterContext {
+    pub(crate) fn new(node: AdapterNode) -> Self {
+        Self { node, unread_bytes: AtomicUsize::new(0), client: OnceLock::new() }
+    }
+
+    /// The client of this thread. It has the account of the node, so the caller must check the
+    /// permission first. It is created at its first use, so that an unused port costs nothing.
+    pub(crate) fn client(&self) -> &Client {
+        self.client.get_or_init(|| {
+            let AdapterNode { access, local, limits, .. } = self.node.clone();
+            let builder = Client::builder()
+                .name("sluice-adapter")
+                .token(access.accounts.node_token().reveal())
+                .deadline(limits.deadline);
+            let client = builder.start_over(Arc::new(NodeConnector { local, access }), THIS_NODE);
+            client.expect("the configuration limits the deadline, and the other settings are fixed")
+        })
+    }
+}

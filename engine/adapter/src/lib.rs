@@ -1,0 +1,25 @@
+//! The Redis port and the HTTP port of a node.
+//!
+//! These ports translate requests, and decide nothing about the stock. They send each request to
+//! the leader with the client crate. So they work on every node, the requests of many connections
+//! share a frame, and a request waits for the next leader during a fail-over.
+//!
+//! The modules from the top down. No module uses one above it:
+//! - `threads`: the threads of both ports, and the acceptance of connections
+//! - [`redis`]: the Redis protocol; `http`: HTTP and JSON
+//! - [`command`]: the commands of both ports, and their replies
+//! - `context`: what the connections of one thread share
+//! - `node_connector`: connections to this node and to the leader
+//!
+//! Deliberately not here: the native protocol, and the configuration (`sluice-server`).
+
+pub mod command;
+mod context;
+mod http;
+mod node_connector;
+pub mod redis;
+mod threads;
+
+pub use context::{AdapterLimits, AdapterMetrics, AdapterNode, TicketKeyLookup};
+pub use node_connector::LocalConnect;
+pub use threads::{AdapterListeners, AdapterThreads};

@@ -1,0 +1,230 @@
+//! One Redis connection without its socket: bytes in, commands out; replies in, bytes out.
+//!
+//! A client may send many commands before it reads a reply. It expects that they take effect in
+//! their order. But one sync of the log for each command would be slow. So the session collects
+//! consecutive commands that do not depend on each other into a *batch*, which runs concurrently.
+//! A command starts a new batch in these cases:
+//!
+//! - The batch has a command with the same id.
+//! - It is a reserve, and the batch has a cancel, which may free the units that it needs.
+//! - It or the batch concerns a whole product.
+//!
+//! Deliberately not here: sockets, deadlines, and the execution of commands.
+
+use sluice_access::accounts::Accounts;
+use sluice_access::role::Account;
+use sluice_client::ReservationId;
+
+use super::catalog::{self, CatalogEntry, RedisVerb};
+use super::connection_commands::RedisClientState;
+use super::encoder::{ReplyForm, RespEncoder, quote};
+use super::parser::{COMMAND_BYTES_MAX, RespEvent, RespParser, WORDS_MAX};
+use super::syntax;
+use crate::command::{AdapterCommand, AdapterReply, ReplyStatus, ReservationAction};
+use crate::context::AdapterMetrics;
+
+/// The most commands in a batch.
+pub const BATCH_COMMANDS_MAX: usize = 256;
+
+/// The most commands that one call of [`RedisSession::receive`] answers itself. So a client cannot
+/// cause much work or output between two checks of its limits.
+const OWN_REPLIES_MAX: usize = 16;
+
+/// The state of one connection. Call [`Self::receive`]. If [`Self::batch`] then has commands,
+/// execute them and call [`Self::complete_batch`]. Send the bytes of [`Self::output`], and repeat.
+pub struct RedisSession<'a> {
+    client: RedisClientState<'a>,
+    parser: RespParser,
+    out: RespEncoder,
+    commands: Vec<AdapterCommand>,
+    /// The id and the form of the reply for each of `commands`. A command for a product has no id.
+    batch_entries: Vec<(Option<ReservationId>, ReplyForm)>,
+    has_cancel: bool,
+    /// Whether the client has sent `MULTI`, and not `EXEC` or `DISCARD` yet.
+    is_in_transaction: bool,
+    has_failed: bool,
+}
+
+impl<'a> RedisSession<'a> {
+    /// Creates the session of a new connection.
+    pub fn new(accounts: &'a Accounts, metrics: &'a AdapterMetrics) -> Self {
+        Self {
+            client: RedisClientState::new(accounts, metrics),
+            parser: RespParser::default(),
+            out: RespEncoder::default(),
+            commands: Vec::new(),
+            batch_entries: Vec::new(),
+            has_cancel: false,
+            is_in_transaction: false,
+            has_failed: false,
+        }
+    }
+
+    /// Removes commands from the start of `input`, and answers them or adds them to the batch.
+    /// Returns `true` if it needs more bytes. Otherwise the caller must call it again.
+    pub fn receive(&mut self, input: &mut &[u8]) -> bool {
+        assert!(self.commands.is_empty(), "the previous batch is not complete");
+        self.client.refresh_login();
+        let (mut words, mut own_replies) = (Vec::with_capacity(8), 0);
+        while !self.is_closed() && own_replies < OWN_REPLIES_MAX {
+            let before = (*input, self.parser);
+            let event = self.parser.next(input, &mut words);
+            if event == Ok(RespEvent::NeedsInput) {
+                return true;
+            }
+            let entry = words.first().and_then(|name| catalog::find(name));
+            let parsed = entry
+                .filter(|entry| event == Ok(RespEvent::Command) && self.may_call_engine(entry))
+                .map(|entry| syntax::parse(entry, &words[1..]));
+            match (parsed, event) {
+                (Some(Ok((command, form))), _) if self.try_add(command, form) => continue,
+                // The replies of the batch must come first. So this command is parsed again later.
+                _ if !self.commands.is_empty() => {
+                    (*input, self.parser) = before;
+                    break;
+                }
+                (Some(Err(why)), _) => {
+                    self.out
+                        .reply(&AdapterReply::error(ReplyStatus::Invalid, why), ReplyForm::Array);
+                }
+                (_, Ok(RespEvent::Command)) => self.answer(entry, &words),
+                (_, Ok(_)) => self.out.error(
+                    "ERR",
+                    format_args!(
+                        "a command may have at most {COMMAND_BYTES_MAX} bytes and {WORDS_MAX} words"
+                    ),
+                ),
+                (_, Err(error)) => {
+                    self.out.error("ERR", error);
+                    self.has_failed = true;
+                }
+            }
+            own_replies += 1;
+        }
+        false
+    }
+
+    /// The commands to execute, and the account that has sent them. `None` if there are none.
+    pub fn batch(&self) -> Option<(&Account, &[AdapterCommand])> {
+        let login = self.client.login.as_ref().ok().filter(|_| !self.commands.is_empty())?;
+        Some((login.account(), &self.commands))
+    }
+
+    /// Takes one reply for each command of the batch.
+    pub fn complete_batch(&mut self, replies: &[AdapterReply]) {
+        assert_eq!(replies.len(), self.commands.len(), "each command has one reply");
+        for (reply, (_, form)) in replies.iter().zip(self.batch_entries.drain(..)) {
+            self.out.reply(reply, form);
+        }
+        self.commands.clear();
+        self.has_cancel = false;
+    }
+
+    /// The bytes to send. The caller removes those that it has sent.
+    pub fn output(&mut self) -> &mut Vec<u8> {
+        &mut self.out.bytes
+    }
+
+    /// Whether the caller must send the output and then close the connection.
+    pub fn is_closed(&self) -> bool {
+        self.has_failed || self.client.has_quit
+    }
+
+    /// Whether the connection has an account.
+    pub(super) fn is_logged_in(&self) -> bool {
+        self.client.login.is_ok()
+    }
+
+    /// Whether the rest of an oversized command is missing.
+    pub(super) fn is_skipping(&self) -> bool {
+        self.parser.is_skipping()
+    }
+
+    /// Frees the memory that large batches have needed.
+    pub(super) fn shrink(&mut self) {
+        self.commands.shrink_to(1);
+        self.batch_entries.shrink_to(1);
+        self.out.bytes.shrink_to(0);
+    }
+
+    fn may_call_engine(&self, entry: &CatalogEntry) -> bool {
+        entry.is_for_engine() && self.is_logged_in() && !self.is_in_transaction
+    }
+
+    /// Adds a command to the batch, unless it may depend on a command of the batch.
+    fn try_add(&mut self, command: AdapterCommand, form: ReplyForm) -> bool {
+        let (id, is_cancel) = match command {
+            AdapterCommand::Reserve { .. } if self.has_cancel => return false,
+            AdapterCommand::Reserve { id, .. } => (Some(id), false),
+            AdapterCommand::Reservation { id, action, .. } => {
+                (Some(id), matches!(action, ReservationAction::Cancel(_)))
+            }
+            _ => (None, false),
+        };
+        let conflicts =
+            |(other, _): &(Option<_>, _)| id.is_none() || other.is_none() || *other == id;
+        if self.commands.len() == BATCH_COMMANDS_MAX || self.batch_entries.iter().any(conflicts) {
+            return false;
+        }
+        self.has_cancel |= is_cancel;
+        self.commands.push(command);
+        self.batch_entries.push((id, form));
+        true
+    }
+
+    /// Answers a command that is not sent to the engine.
+    fn answer(&mut self, entry: Option<&CatalogEntry>, words: &[&[u8]]) {
+        use RedisVerb::{Auth, Hello, Quit, Reset};
+        let (name, out) = (words[0].to_ascii_uppercase(), &mut self.out);
+        let verb = entry.map(|entry| entry.verb);
+        self.is_in_transaction &= verb != Some(Reset);
+        if let Err(error) = &self.client.login
+            && !matches!(verb, Some(Auth | Hello | Quit | Reset))
+        {
+            return out.error("NOAUTH", format_args!("Authentication required: {error}"));
+        }
+        // `MULTI` succeeds and all commands after it fail. If `MULTI` failed instead, the commands
+        // that the client has already sent would take units, although it reports an error.
+        let no_transactions = "Sluice has no transactions, so nothing was done: use a pipeline \
+                               without MULTI";
+        match (&name[..], entry) {
+            (b"MULTI", _) => {
+                self.is_in_transaction = true;
+                out.simple("OK");
+            }
+            (b"EXEC" | b"DISCARD", _) if self.is_in_transaction => {
+                self.is_in_transaction = false;
+                if name == b"EXEC" {
+                    out.error("EXECABORT", no_transactions)
+                } else {
+                    out.simple("OK")
+                }
+            }
+            _ if self.is_in_transaction && verb != Some(Quit) => out.error("ERR", no_transactions),
+            (_, Some(entry)) => self.client.execute(entry, &words[1..], out),
+            (_, None) => {
+                out.error(
+                    "ERR",
+                    format_args!("unknown command {}: {}", quote(words[0]), advice(&name)),
+                );
+            }
+        }
+    }
+}
+
+/// What to use instead of a command of Redis.
+fn advice(name: &[u8]) -> &'static str {
+    match name {
+        b"DECR" | b"DECRBY" | b"INCR" | b"INCRBY" | b"HINCRBY" | b"LPOP" | b"RPOP" => {
+            "it has no id, so a retry would change the stock twice; use SLUICE.RESERVE, \
+             SLUICE.CANCEL or SLUICE.PRODUCT"
+        }
+        b"EVAL" | b"EVALSHA" | b"SCRIPT" | b"FCALL" => {
+            "Sluice runs no scripts; SLUICE.RESERVE replaces the script that deducts stock"
+        }
+        b"CLUSTER" | b"SENTINEL" | b"READONLY" => {
+            "every node forwards commands to the leader; connect as to a single server"
+        }
+        _ => "this is Sluice, which has no keys; COMMAND DOCS lists its commands",
+    }
+}

@@ -1,0 +1,138 @@
+//! Parses the arguments of the commands `SLUICE.*`.
+//!
+//! Deliberately not here: the ranges of values, which the engine checks.
+
+use std::fmt::Display;
+use std::str::FromStr;
+
+use sluice_client::{ProductId, ProductPut, TermsChange};
+
+use super::catalog::{CatalogEntry, RedisVerb};
+use super::encoder::{ReplyForm, quote};
+use crate::command::{AdapterCommand, ProductAction, ReservationAction};
+
+/// The arguments of `SLUICE.PRODUCT`, for an error.
+const PRODUCT_USAGE: &str = "SHOW, PUT stock|UNLIMITED [terms], TERMS terms, RESTOCK id quantity, \
+    WRITEOFF id quantity, SEAL or RETIRE; the terms are PER_USER_LIMIT, HOLD_MS, OPENS_MS and \
+    CLOSES_MS, each with a number";
+
+/// Parses the arguments of a command for the engine. The error says what is wrong.
+pub(super) fn parse(
+    entry: &CatalogEntry,
+    arguments: &[&[u8]],
+) -> Result<(AdapterCommand, ReplyForm), String> {
+    let (arguments, form) = match arguments {
+        [arguments @ .., last] if last.eq_ignore_ascii_case(b"JSON") => {
+            (arguments, ReplyForm::Json)
+        }
+        _ => (arguments, ReplyForm::Array),
+    };
+    let mut words = ArgumentReader(arguments);
+    match parse_command(entry.verb, &mut words).and_then(|command| words.end().map(|()| command)) {
+        Ok(command) => Ok((command, form)),
+        Err(why) if entry.verb == RedisVerb::Product => {
+            Err(format!("{why}; usage: SLUICE.PRODUCT product, and then {PRODUCT_USAGE}"))
+        }
+        Err(why) => Err(format!("{why}; usage: {}", entry.synopsis())),
+    }
+}
+
+fn parse_command(
+    verb: RedisVerb,
+    words: &mut ArgumentReader<'_>,
+) -> Result<AdapterCommand, String> {
+    let product = ProductId(words.number("product")?);
+    if verb == RedisVerb::Product {
+        return Ok(AdapterCommand::Product(product, parse_product_action(product, words)?));
+    }
+    let id = words.value("id")?;
+    let action = match verb {
+        RedisVerb::Reserve => {
+            let (user, quantity) = (words.number::<u64>("user")?.into(), words.number("quantity")?);
+            let ticket = words.keyword("TICKET").then(|| words.value("ticket")).transpose()?;
+            return Ok(AdapterCommand::Reserve { id, product, user, quantity, ticket });
+        }
+        RedisVerb::Cancel if words.keyword("REASON") => {
+            ReservationAction::Cancel(words.number("reason")?)
+        }
+        RedisVerb::Cancel => ReservationAction::Cancel(0),
+        RedisVerb::Confirm => ReservationAction::Confirm,
+        RedisVerb::Resolve => ReservationAction::Resolve,
+        RedisVerb::Show => ReservationAction::Show,
+        other => unreachable!("{other:?} is not a command for the engine"),
+    };
+    Ok(AdapterCommand::Reservation { id, product: Some(product), action })
+}
+
+fn parse_product_action(
+    product: ProductId,
+    words: &mut ArgumentReader<'_>,
+) -> Result<ProductAction, String> {
+    let action = words.word("the action")?;
+    let put = match &action.to_ascii_uppercase()[..] {
+        b"SHOW" => return Ok(ProductAction::Show),
+        b"SEAL" => return Ok(ProductAction::Seal),
+        b"RETIRE" => return Ok(ProductAction::Retire),
+        b"RESTOCK" => {
+            return Ok(ProductAction::Restock(words.value("id")?, words.number("quantity")?));
+        }
+        b"WRITEOFF" => {
+            return Ok(ProductAction::WriteOff(words.value("id")?, words.number("quantity")?));
+        }
+        b"PUT" if words.keyword("UNLIMITED") => ProductPut::unlimited(product),
+        b"PUT" => ProductPut::new(product, words.number("stock")?),
+        b"TERMS" => ProductPut::existing(product),
+        _ => return Err(format!("unknown action {}", quote(action))),
+    };
+    let mut terms = TermsChange::default();
+    loop {
+        if terms.per_user_limit.is_none() && words.keyword("PER_USER_LIMIT") {
+            terms.per_user_limit = Some(words.number("PER_USER_LIMIT")?);
+        } else if terms.hold_ms.is_none() && words.keyword("HOLD_MS") {
+            terms.hold_ms = Some(words.number("HOLD_MS")?);
+        } else if terms.opens_ms.is_none() && words.keyword("OPENS_MS") {
+            terms.opens_ms = Some(words.number("OPENS_MS")?);
+        } else if terms.closes_ms.is_none() && words.keyword("CLOSES_MS") {
+            terms.closes_ms = Some(words.number("CLOSES_MS")?);
+        } else {
+            return Ok(ProductAction::Put(put.terms(terms)));
+        }
+    }
+}
+
+/// The arguments that were not read yet.
+struct ArgumentReader<'a>(&'a [&'a [u8]]);
+
+impl<'a> ArgumentReader<'a> {
+    fn word(&mut self, name: &str) -> Result<&'a [u8], String> {
+        self.0.split_off_first().copied().ok_or_else(|| format!("{name} is missing"))
+    }
+
+    /// Reads the next word if it is this keyword.
+    fn keyword(&mut self, keyword: &str) -> bool {
+        self.0.first().is_some_and(|word| word.eq_ignore_ascii_case(keyword.as_bytes()))
+            && self.0.split_off_first().is_some()
+    }
+
+    /// Reads an id or a ticket. The error does not quote it, because a ticket is a secret.
+    fn value<T: FromStr<Err: Display>>(&mut self, name: &str) -> Result<T, String> {
+        let text = String::from_utf8_lossy(self.word(name)?);
+        text.parse().map_err(|error| format!("invalid {name}: {error}"))
+    }
+
+    fn number<T: TryFrom<u64>>(&mut self, name: &str) -> Result<T, String> {
+        let word = self.word(name)?;
+        let add_digit = |sum: u64, byte: &u8| {
+            sum.checked_mul(10)?.checked_add(char::from(*byte).to_digit(10)?.into())
+        };
+        let number = word.iter().try_fold(0, add_digit).filter(|_| !word.is_empty());
+        number.and_then(|number| number.try_into().ok()).ok_or_else(|| {
+            let high = u64::MAX >> (64 - 8 * size_of::<T>());
+            format!("{name} is {}, but must be a whole number of at most {high}", quote(word))
+        })
+    }
+
+    fn end(&self) -> Result<(), String> {
+        self.0.first().map_or(Ok(()), |word| Err(format!("unexpected argument {}", quote(word))))
+    }
+}

@@ -1,0 +1,100 @@
+//! Opens the Redis port and the HTTP port, and connects their threads with the node.
+//!
+//! Deliberately not here: the protocols (`sluice-adapter`).
+
+use std::io;
+use std::net::{SocketAddr, TcpListener};
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use sluice_adapter::{
+    AdapterLimits, AdapterListeners, AdapterMetrics, AdapterNode, AdapterThreads, LocalConnect,
+};
+
+use super::NodeError;
+use crate::config::{AdapterAddress, Config, LimitsConfig};
+use crate::listener;
+use crate::shared::NodeShared;
+
+/// The default ports.
+const REDIS_PORT: u16 = 7379;
+const HTTP_PORT: u16 = 7380;
+
+/// The running ports.
+#[derive(Debug)]
+pub(super) struct AdapterPorts {
+    pub(super) redis_address: Option<SocketAddr>,
+    pub(super) http_address: Option<SocketAddr>,
+    _threads: AdapterThreads,
+}
+
+/// Opens both ports, unless they are off.
+pub(super) fn listen(config: &Config) -> Result<AdapterListeners, NodeError> {
+    let listen = |setting: AdapterAddress, default_port, flag| {
+        let open = |address| {
+            listener::listen(address).map_err(|source| NodeError::Listen { address, flag, source })
+        };
+        setting.resolve(config.node.listen, default_port).map(open).transpose()
+    };
+    Ok(AdapterListeners {
+        redis: listen(config.adapters.redis_listen, REDIS_PORT, "redis-listen")?,
+        http: listen(config.adapters.http_listen, HTTP_PORT, "http-listen")?,
+    })
+}
+
+/// Starts the threads of both ports. The net threads must be running.
+pub(super) fn start(
+    listeners: &AdapterListeners,
+    config: &Config,
+    limits: &LimitsConfig,
+    shared: &Arc<NodeShared>,
+) -> io::Result<AdapterPorts> {
+    let (metrics, threads) = (&shared.metrics, config.adapters.threads);
+    let published = Arc::clone(&shared.published);
+    let node = AdapterNode {
+        access: Arc::clone(&shared.access),
+        local: local_connect(Arc::clone(shared)),
+        ticket_key: Arc::new(move |sale, id| published.ticket_key(sale, id)),
+        limits: AdapterLimits {
+            connections_max: limits.connections_max,
+            deadline: config.adapters.deadline,
+            handshake_timeout: limits.handshake_timeout,
+            request_timeout: limits.frame_timeout,
+            reply_bytes_max: limits.buffer_bytes_max / threads,
+        },
+        metrics: AdapterMetrics {
+            connections_open: metrics.connections_open.clone(),
+            connections_refused: metrics.connections_refused.clone(),
+            redis_connections: metrics.redis_connections.clone(),
+            http_connections: metrics.http_connections.clone(),
+            logins_refused: metrics.logins_refused.clone(),
+            requests_forbidden: metrics.requests_forbidden.clone(),
+            handshakes_failed: metrics.handshakes_failed.clone(),
+        },
+    };
+    let address =
+        |socket: &Option<TcpListener>| socket.as_ref().map(TcpListener::local_addr).transpose();
+    Ok(AdapterPorts {
+        redis_address: address(&listeners.redis)?,
+        http_address: address(&listeners.http)?,
+        _threads: AdapterThreads::start(listeners, &node, threads)?,
+    })
+}
+
+/// Returns a function that connects to the net threads in rotation. Such a connection is accepted
+/// even if the node has the maximum number of connections.
+fn local_connect(shared: Arc<NodeShared>) -> LocalConnect {
+    let next_thread = AtomicUsize::new(0);
+    Arc::new(move || {
+        if shared.is_stopping() {
+            return Err(io::Error::other("the node is shutting down"));
+        }
+        let (client_side, server_side) = UnixStream::pair()?;
+        let net = &shared.nets[next_thread.fetch_add(1, Ordering::Relaxed) % shared.nets.len()];
+        shared.metrics.connections_open.inc();
+        net.accepted.push(server_side.into());
+        net.waker.wake();
+        Ok(client_side)
+    })
+}

@@ -1,0 +1,46 @@
+//! The token and the TLS settings with which a command connects to a node.
+//!
+//! There is no flag for the token itself, because other users of the machine can read the arguments
+//! of a process.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use sluice_client::ClientTls;
+
+use super::exit::Exit;
+use super::printer::CommandError;
+
+/// The environment variable with the token.
+const TOKEN_VARIABLE: &str = "SLUICE_TOKEN";
+
+/// How a command proves its account, and which servers it trusts.
+#[derive(Debug, Default, Args)]
+pub(super) struct CredentialArgs {
+    /// Read the token of your account from this file, and not from SLUICE_TOKEN
+    #[arg(long, value_name = "FILE", env = "SLUICE_TOKEN_FILE", hide_env_values = true)]
+    token_file: Option<PathBuf>,
+    /// Use TLS, and trust the certificate authorities in this file
+    #[arg(long, value_name = "FILE", env = "SLUICE_TRUST", hide_env_values = true)]
+    trust: Option<PathBuf>,
+}
+
+impl CredentialArgs {
+    /// Returns the token. It is empty if there is none.
+    pub(super) fn token(&self) -> Result<String, CommandError> {
+        let text = match &self.token_file {
+            None => std::env::var(TOKEN_VARIABLE).unwrap_or_default(),
+            Some(path) => std::fs::read_to_string(path).map_err(|error| {
+                let why = format!("cannot read the token from {}: {error}", path.display());
+                CommandError::new(Exit::Usage, "token_file", why)
+            })?,
+        };
+        Ok(text.trim().to_owned())
+    }
+
+    /// Returns the TLS settings. `None` without `--trust`.
+    pub(super) fn tls(&self) -> Result<Option<ClientTls>, CommandError> {
+        let tls = self.trust.as_ref().map(ClientTls::from_ca_file).transpose();
+        tls.map_err(|error| CommandError::new(Exit::Usage, "certificates", error.to_string()))
+    }
+}
