@@ -7,7 +7,8 @@
 //! to run them.
 //!
 //! The targets are [`frame`], [`session`], [`ledger`], [`entry`], [`snapshot`], [`wal`],
-//! [`segments`], [`peer`], and [`canary`], which must fail. They share these modules:
+//! [`segments`], [`peer`], [`resp`], and [`canary`], which must fail.
+//! They share these modules:
 //!
 //! - [`reference`]: a simple implementation of the protocol, written from its documentation
 //! - [`observed_ledger`]: a ledger whose output is checked after each entry
@@ -27,6 +28,7 @@ pub mod observed_ledger;
 pub mod observed_state;
 pub mod peer;
 pub mod reference;
+pub mod resp;
 pub mod script;
 pub mod segments;
 pub mod session;
@@ -39,7 +41,7 @@ pub mod wal;
 pub type TargetFunction = fn(&[u8]);
 
 /// The functions by name. A test compares the names with `targets.txt`.
-pub const TARGETS: [(&str, TargetFunction); 9] = [
+pub const TARGETS: [(&str, TargetFunction); 10] = [
     ("frame", frame::target),
     ("session", session::target),
     ("ledger", ledger::target),
@@ -48,5 +50,6 @@ pub const TARGETS: [(&str, TargetFunction); 9] = [
     ("wal", wal::target),
     ("segments", segments::target),
     ("peer", peer::target),
+    ("resp", resp::target),
     ("canary", canary::target),
 ];

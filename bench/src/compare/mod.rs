@@ -2,7 +2,7 @@
 //!
 //! Both sides are measured alternately, on the same machine and with the same load generator.
 //! [`cell`] measures one system under one load, [`benchmark`] runs `redis-benchmark`, and [`table`]
-//! prints the result.
+//! prints the result. [`redis_port`] compares the Redis port of Sluice with Redis.
 //!
 //! The comparison favours Redis. Redis is measured with two load generators, and the higher rate
 //! counts. It writes no dumps and does not rewrite its append-only file. Its script gets the time
@@ -14,6 +14,7 @@
 pub mod benchmark;
 pub mod cell;
 pub mod nodes;
+pub mod redis_port;
 pub mod table;
 
 use std::time::Duration;
@@ -24,6 +25,7 @@ use serde::Serialize;
 
 use self::cell::{CellResult, ComparisonCell, LoadLevel, System};
 use self::nodes::NodesArgs;
+use self::redis_port::RedisPortArgs;
 use crate::args::BenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
@@ -37,6 +39,8 @@ use crate::workload::WorkloadKind;
 pub enum CompareCommand {
     /// Compare with Redis, where one Lua script makes a complete reservation
     Redis(RedisArgs),
+    /// Compare the Redis port with Redis, both under the load of redis-benchmark
+    RedisPort(RedisPortArgs),
     /// Compare one node with a cluster of several nodes on this machine
     Nodes(NodesArgs),
 }
@@ -112,6 +116,7 @@ impl CompareCommand {
     pub fn run(self) -> Result<(), BenchError> {
         let args = match self {
             Self::Nodes(args) => return args.run(),
+            Self::RedisPort(args) => return args.run(),
             Self::Redis(args) => args,
         };
         let comparison = args.compare()?;

@@ -17,6 +17,8 @@ use crate::process::ProcessStats;
 pub struct SluiceServer {
     child: OwnedChild,
     address: SocketAddr,
+    /// `None` if the Redis port is off.
+    redis_address: Option<SocketAddr>,
     /// The data folder, if it must be removed together with this value.
     _data: Option<TempDir>,
 }
@@ -70,12 +72,22 @@ impl SluiceServer {
                 output: child.kill_and_read_stderr(),
             });
         };
-        Ok(Self { child, address: resolve(url)?, _data: None })
+        let redis = startup_report["redis"].as_str().and_then(|url| url.strip_prefix("redis://"));
+        let redis_address = redis.and_then(|address| address.parse().ok());
+        Ok(Self { child, address: resolve(url)?, redis_address, _data: None })
     }
 
     /// The address for clients.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// The address of the Redis port.
+    ///
+    /// # Panics
+    /// If the port is off.
+    pub fn redis_address(&self) -> SocketAddr {
+        self.redis_address.expect("the Redis port is on")
     }
 
     /// The URL for clients.

@@ -10,5 +10,6 @@ mod report;
 
 mod bots;
 mod cluster;
+mod redis_port;
 mod soak;
 mod stream;

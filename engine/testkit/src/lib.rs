@@ -5,7 +5,7 @@
 //! - [`server_process`]: Sluice servers as processes, alone or as a cluster
 //! - [`PostgresServer`], [`NatsServer`]: other servers as processes. They end when they are dropped
 //! - [`BackgroundTask`], [`until`]: run a program in the background, and wait for its effects
-//! - [`raw_client`]: a client that can violate the protocol
+//! - [`raw_client`]: a client that can violate the protocol; [`resp_client`]: one for Redis
 //! - [`sample_events`], [`event_reader`]: write event files, and read them independently
 //! - [`test_both_drivers!`]: runs tests with epoll and with io_uring
 //! - [`copy_dir()`]: copies a data directory
@@ -21,6 +21,7 @@ mod memory_dir;
 mod nats;
 mod postgres;
 pub mod raw_client;
+pub mod resp_client;
 pub mod sample_events;
 pub mod server_process;
 mod test_server;

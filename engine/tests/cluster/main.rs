@@ -19,6 +19,7 @@ mod membership;
 mod network_namespaces;
 mod node_faults;
 mod random_kills;
+mod redis_failover;
 mod rejected_nodes;
 mod rolling_restarts;
 mod sales;

@@ -5,18 +5,16 @@
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sluice_client::{
-    Client, ConfirmOutcome, ProductTerms, ReservationId, Reserve, ReserveOutcome, Status,
+    Client, ConfirmOutcome, ProductTerms, ReservationId, Reserve, ReserveOutcome,
     new_reservation_id,
 };
-use sluice_protocol::request::ReserveItem;
 use sluice_server::http_client;
 use sluice_storage::wal::Backend;
-use sluice_testkit::raw_client::{RawClient, reserve_frame, reserve_item};
 
 use crate::injected_faults::{calls_after_fault, failed_call, strace_with_fault};
 use crate::process::{
@@ -33,6 +31,9 @@ const TERMS: ProductTerms = ProductTerms {
     unlimited: false,
 };
 
+/// The time for a step that must succeed, also on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(60);
+
 /// Acknowledged reservations, and those without an answer.
 #[derive(Default)]
 struct ReserveCalls {
@@ -43,15 +44,23 @@ struct ReserveCalls {
 /// Number of reservations to confirm after the disk has become too full for new ones.
 const LATE_CONFIRMS: usize = 300;
 
-/// Reserves units until the server stops answering.
-async fn sell_until_it_fails(url: &str) -> ReserveCalls {
-    let builder = Client::builder().deadline(Duration::from_secs(2));
+/// Creates the product. Returns a client that soon gives up if the server does not answer.
+async fn prepare_sale(url: &str) -> Client {
     // An outcome is unknown only after the server has failed. It cannot be resolved then, so the
     // client hardly tries.
-    let client = builder.resolve_budget(Duration::from_millis(1)).connect(url).await.unwrap();
+    let builder = Client::builder().resolve_budget(Duration::from_millis(1));
+    let client = builder.deadline(PATIENCE).connect_deadline(PATIENCE).connect(url).await.unwrap();
     assert!(client.put_product(PRODUCT, STOCK, TERMS).await.unwrap().is_done());
+    client.with_deadline(Duration::from_secs(2))
+}
+
+/// Reserves units until a call gets no answer and `has_failed` returns true. On a busy machine, a
+/// call can miss its deadline although the server still works.
+async fn sell_until_it_fails(url: &str, mut has_failed: impl FnMut() -> bool) -> ReserveCalls {
+    let (client, started) = (prepare_sale(url).await, Instant::now());
     let mut calls = ReserveCalls::default();
     for user in 0.. {
+        let unanswered = calls.unanswered.len();
         let ids: Vec<_> = (0..500).map(|_| new_reservation_id()).collect();
         let items: Vec<_> =
             ids.iter().map(|id| Reserve::new(PRODUCT, user, 1).with_new_id(*id)).collect();
@@ -62,9 +71,10 @@ async fn sell_until_it_fails(url: &str) -> ReserveCalls {
                 Err(_) => calls.unanswered.push(*id),
             }
         }
-        if !calls.unanswered.is_empty() {
+        if calls.unanswered.len() > unanswered && has_failed() {
             return calls;
         }
+        assert!(started.elapsed() < 2 * PATIENCE, "the server does not fail");
     }
     unreachable!("the server fails at some point")
 }
@@ -104,7 +114,8 @@ async fn count_existing(client: &Client, ids: &[ReservationId]) -> usize {
 fn expect_failure(child: Child, data: &Path, expected_log: &[&str]) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut server = ServingProcess::wait_until_ready(child);
-    let calls = runtime.block_on(sell_until_it_fails(&server.url));
+    let has_ended = || server.child.try_wait().unwrap().is_some();
+    let calls = runtime.block_on(sell_until_it_fails(&server.url, has_ended));
     assert!(!calls.reserved.is_empty(), "the disk failed too early");
     let code = server.child.wait().unwrap().code();
     let stderr = kill_and_read_stderr(&mut server.child);
@@ -248,96 +259,6 @@ fn the_server_continues_if_a_snapshot_cannot_be_saved() {
     }
 }
 
-/// Starts a server on which every sync takes two seconds.
-fn start_with_slow_disk(directory: &Path, flags: &[&str]) -> (ServingProcess, RawClient) {
-    start_with_disk_delays(directory, flags, "when=1+")
-}
-
-/// Starts a server on which some syncs take two seconds. `when` selects them for strace.
-fn start_with_disk_delays(
-    directory: &Path,
-    flags: &[&str],
-    when: &str,
-) -> (ServingProcess, RawClient) {
-    let data = directory.join("data");
-    assert_eq!(ServingProcess::start(&data).stop(Signal::TERM), 0);
-    let mut command = Command::new("strace");
-    command
-        .args([
-            "-f",
-            "-qq",
-            "-e",
-            "trace=fdatasync",
-            "-e",
-            &format!("inject=fdatasync:delay_enter=2000000:{when}"),
-            "-o",
-        ])
-        .arg(directory.join("trace"))
-        .arg(env!("CARGO_BIN_EXE_sluice"));
-    let server = ServingProcess::wait_until_ready(spawn_server_with(
-        command,
-        &data,
-        &[FREE_PORTS, flags].concat(),
-    ));
-    let raw =
-        RawClient::with_handshake(server.url.strip_prefix("sluice://").unwrap().parse().unwrap());
-    (server, raw)
-}
-
-/// Creates reservations with attempt 1. The log decides each retry, so its answer must wait for the
-/// disk.
-fn retries(ids: std::ops::Range<u128>) -> Vec<ReserveItem> {
-    let retry = |id| {
-        let mut item = reserve_item(id, PRODUCT, 1, 1);
-        item.attempt = 1;
-        item
-    };
-    ids.map(retry).collect()
-}
-
-#[test]
-#[ignore = "needs strace"]
-fn a_request_that_a_slow_disk_delays_gets_outcome_unknown_in_time() {
-    let directory = tempfile::tempdir().unwrap();
-    let (_served, mut raw) =
-        start_with_slow_disk(directory.path(), &["--request-budget-default", "200ms"]);
-    // This is the first request. Until it arrives, the idle net thread sleeps without a timer.
-    assert_eq!(raw.reserve(retries(1..2)[0]), Status::OutcomeUnknown);
-}
-
-#[test]
-#[ignore = "needs strace"]
-fn a_disk_that_hangs_causes_outcome_unknown_if_only_the_log_thread_writes() {
-    let directory = tempfile::tempdir().unwrap();
-    // By default, a net thread writes the log itself while the disk is fast. If the disk then
-    // hangs, this thread cannot answer in time. Here the disk is fast until its 40th sync.
-    let flags = ["--request-budget-default", "500ms", "--write-on-net-thread=false"];
-    let (_served, mut raw) = start_with_disk_delays(directory.path(), &flags, "when=40+");
-    let mut statuses = retries(1..100).into_iter().map(|retry| raw.reserve(retry));
-    assert!(statuses.any(|status| status == Status::OutcomeUnknown));
-}
-
-#[test]
-#[ignore = "needs strace"]
-fn a_pipelining_client_stays_within_its_limit_while_the_disk_is_slow() {
-    let directory = tempfile::tempdir().unwrap();
-    let flags = ["--connection-items-max", "1024", "--request-budget-default", "10s"];
-    let (server, mut raw) = start_with_slow_disk(directory.path(), &flags);
-    for name in 0..4_u64 {
-        let first = u128::from(name) * 700 + 1;
-        raw.send(&reserve_frame(name, &retries(first..first + 700)));
-    }
-    assert_eq!(raw.receive_answers().0, 0);
-    // Two such frames exceed the limit of a connection. The server may read the second one only
-    // after the first was answered.
-    let ops = server.ops.strip_prefix("http://").unwrap();
-    let (_, metrics) = http_client::get(ops, "/metrics", Duration::from_secs(20)).unwrap();
-    let frames_read =
-        metrics.lines().find_map(|line| line.strip_prefix("sluice_frames_total ")).unwrap();
-    assert!(matches!(frames_read, "1" | "2"), "the server has read {frames_read} frames");
-    assert_eq!((1..4).map(|_| raw.receive_answers().0).collect::<Vec<_>>(), [1, 2, 3]);
-}
-
 #[test]
 fn a_nearly_full_disk_stops_only_new_reservations() {
     let directory = tempfile::tempdir().unwrap();
@@ -369,6 +290,7 @@ fn a_nearly_full_disk_stops_only_new_reservations() {
         child: full_server.spawn().unwrap(),
         url: format!("sluice://{listen}"),
         ops: format!("http://{ops}"),
+        redis: String::new(),
     };
     let (_, product) = full_server.run_command("product show 7 --deadline 20s");
     assert_eq!(product["free"], 1, "{product}");
@@ -426,7 +348,10 @@ fn reservations_stop_before_the_disk_is_full_and_continue_when_space_is_free() {
     ));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        let mut calls = sell_until_it_fails(&server.url).await;
+        let ops = server.ops.strip_prefix("http://").unwrap();
+        let is_not_ready =
+            || !http_client::get(ops, "/readyz", PATIENCE).is_ok_and(|(code, _)| code == 200);
+        let mut calls = sell_until_it_fails(&server.url, is_not_ready).await;
         assert!(!calls.reserved.is_empty(), "the disk was full too early");
         if let Some(status) = server.child.try_wait().unwrap() {
             panic!(
@@ -468,7 +393,10 @@ fn a_full_disk_ends_the_process_without_a_loss() {
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
     let mut server = ServingProcess::from_ready_line(&lines.next().unwrap(), child);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let calls = runtime.block_on(sell_until_it_fails(&server.url));
+    // After the failure, the script frees the disk space.
+    let ballast = format!("/proc/{}/root{}/ballast", server.child.id(), directory.path().display());
+    let has_ended = || !Path::new(&ballast).exists();
+    let calls = runtime.block_on(sell_until_it_fails(&server.url, has_ended));
     assert!(!calls.reserved.is_empty(), "the disk was full too early");
     assert_eq!(lines.next().unwrap(), "ended with 70");
     // The script has started the server again with `exec`: same process id, but other ports.

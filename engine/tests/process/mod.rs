@@ -17,6 +17,8 @@ pub struct ServingProcess {
     pub child: Child,
     pub url: String,
     pub ops: String,
+    #[allow(dead_code, reason = "only some test programs use the Redis port")]
+    pub redis: String,
 }
 
 impl ServingProcess {
@@ -37,7 +39,7 @@ impl ServingProcess {
         let fields: Value = serde_json::from_str(line)
             .unwrap_or_else(|_| panic!("{line:?}: {}", kill_and_read_stderr(&mut child)));
         let text = |key: &str| fields[key].as_str().unwrap().to_owned();
-        Self { url: text("url"), ops: text("ops"), child }
+        Self { url: text("url"), ops: text("ops"), redis: text("redis"), child }
     }
 
     /// Runs a command against the server. Returns the exit code and the JSON object that it

@@ -17,4 +17,6 @@ mod hostile_clients;
 mod ops_port;
 mod random_bytes;
 mod recovery;
+mod redis_limits;
+mod redis_port;
 mod statements;

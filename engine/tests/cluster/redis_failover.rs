@@ -1,0 +1,116 @@
+//! Redis clients buy through every node of a cluster while its leader is killed or paused. A client
+//! that repeats its command must notice nothing but a delay.
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use sluice_client::new_reservation_id;
+use sluice_testkit::resp_client::{RespClient, RespValue};
+use sluice_testkit::{TIMEOUT, until};
+
+use crate::harness::{ClusterHarness, run, seed};
+
+/// What the buyers and the test share.
+#[derive(Default)]
+struct RedisSale {
+    /// The Redis port of each node.
+    addresses: Mutex<Vec<String>>,
+    sold: [AtomicUsize; 6],
+    is_over: AtomicBool,
+}
+
+/// A client that behaves like a Redis library behind a load balancer.
+struct RepeatingClient {
+    sale: Arc<RedisSale>,
+    node: usize,
+    connection: Option<RespClient>,
+}
+
+impl RepeatingClient {
+    /// Repeats a command until it has an outcome. Changes the node if the connection fails.
+    fn call(&mut self, line: &str) -> RespValue {
+        let started = Instant::now();
+        loop {
+            assert!(started.elapsed() < TIMEOUT, "{line} has no outcome");
+            let address = self.sale.addresses.lock().unwrap()[self.node % 3].clone();
+            let connection =
+                self.connection.take().map_or_else(|| RespClient::connect(address), Ok);
+            let result = connection.and_then(|mut connection| {
+                connection.socket().set_read_timeout(Some(Duration::from_secs(3)))?;
+                Ok((connection.call(line)?, connection))
+            });
+            let Ok((reply, connection)) = result else {
+                self.node += 1;
+                continue;
+            };
+            self.connection = Some(connection);
+            if !matches!(reply.status(), "UNAVAILABLE" | "OUTCOME_UNKNOWN") {
+                return reply;
+            }
+        }
+    }
+
+    fn buy_until_over(mut self, buyer: usize) {
+        while !self.sale.is_over.load(Ordering::Relaxed) {
+            let id = new_reservation_id();
+            let reply = self.call(&format!("SLUICE.RESERVE 7 {id} {buyer} 1"));
+            assert_eq!(reply.status(), "reserved", "{reply:?}");
+            assert_eq!(self.call(&format!("SLUICE.CONFIRM 7 {id}")).status(), "confirmed");
+            self.sale.sold[buyer].fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+fn publish_addresses(harness: &ClusterHarness, sale: &RedisSale) {
+    let address = |id| harness.cluster.node(id).process().unwrap().port_address("redis").to_owned();
+    *sale.addresses.lock().unwrap() = harness.cluster.ids().map(address).collect();
+}
+
+/// Waits until each buyer has bought some more units.
+async fn wait_for_sales(sale: &RedisSale) {
+    for sold in &sale.sold {
+        let goal = sold.load(Ordering::Relaxed) + 5;
+        until("sales", async || sold.load(Ordering::Relaxed) >= goal).await;
+    }
+}
+
+#[test]
+fn a_fail_over_is_invisible_to_redis_clients_that_retry() {
+    run(async {
+        let mut harness = ClusterHarness::start(seed(), &[]).await;
+        let sale = Arc::new(RedisSale::default());
+        publish_addresses(&harness, &sale);
+        let client = |node| RepeatingClient { sale: Arc::clone(&sale), node, connection: None };
+        assert_eq!(client(0).call("SLUICE.PRODUCT 7 PUT 100000000").status(), "done");
+        // Each node answers by itself, and not only the leader.
+        for node in 0..3 {
+            let mut client = client(node);
+            assert_eq!(client.call("SLUICE.PRODUCT 7 TERMS HOLD_MS 900000").status(), "done");
+            assert_eq!(client.node, node);
+        }
+        let buyers: Vec<_> = (0..sale.sold.len())
+            .map(|buyer| (client(buyer), buyer))
+            .map(|(client, buyer)| std::thread::spawn(move || client.buy_until_over(buyer)))
+            .collect();
+
+        wait_for_sales(&sale).await;
+        let killed = harness.leader().await;
+        harness.kill(killed);
+        wait_for_sales(&sale).await;
+        harness.restart(killed).await;
+        publish_addresses(&harness, &sale);
+        let paused = harness.cluster.node(harness.leader().await).process().unwrap();
+        paused.pause().unwrap();
+        wait_for_sales(&sale).await;
+        paused.resume().unwrap();
+        wait_for_sales(&sale).await;
+
+        sale.is_over.store(true, Ordering::Relaxed);
+        buyers.into_iter().for_each(|buyer| buyer.join().unwrap());
+        let sold: usize = sale.sold.iter().map(|sold| sold.load(Ordering::Relaxed)).sum();
+        let product = client(0).call("SLUICE.PRODUCT 7 SHOW");
+        let counts = ["sold", "held"].map(|name| product.field(name).status().to_owned());
+        assert_eq!(counts, [sold.to_string(), "0".to_owned()]);
+    });
+}

@@ -1,0 +1,277 @@
+//! The commands of the Redis port, and their order in a pipeline.
+
+use serde_json::{Value, json};
+use sluice_access::token::AccessToken;
+use sluice_adapter::command::ReplyStatus;
+use sluice_client::{Client, ReservationId, TicketIssuer, new_key_secret, new_reservation_id};
+use sluice_testkit::resp_client::{RespClient, RespValue, resp_command};
+use sluice_testkit::{TestServer, until};
+
+/// Starts a server that has `stock` units of product 7.
+pub fn start_with_stock(stock: u64) -> (TestServer, RespClient) {
+    let server = TestServer::start();
+    let mut client = RespClient::connect(server.redis_address()).unwrap();
+    put_product(&mut client, stock);
+    (server, client)
+}
+
+/// Creates product 7. The server may not lead yet.
+pub fn put_product(client: &mut RespClient, stock: u64) {
+    assert_eq!(answered(client, &format!("SLUICE.PRODUCT 7 PUT {stock}")).status(), "done");
+}
+
+/// Sends a command until it has an outcome, as a shop does. A busy machine can miss the deadline.
+pub fn answered(client: &mut RespClient, line: &str) -> RespValue {
+    let mut replies = (0..60).map(|_| client.call(line).unwrap());
+    let is_final = |reply: &RespValue| !matches!(reply.status(), "UNAVAILABLE" | "OUTCOME_UNKNOWN");
+    replies.find(is_final).unwrap_or_else(|| panic!("{line} has no outcome"))
+}
+
+/// Replaces `#1` to `#9` by ids.
+fn with_ids(line: &str, ids: &[ReservationId; 9]) -> String {
+    (1..)
+        .zip(ids)
+        .fold(line.to_owned(), |line, (n, id)| line.replace(&format!("#{n}"), &id.to_string()))
+}
+
+/// Runs lines of the form `COMMAND -> status field=value`.
+fn run_script(client: &mut RespClient, script: &str) {
+    let ids = [(); 9].map(|()| new_reservation_id());
+    for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        let (command, expected) = line.split_once(" -> ").unwrap();
+        let reply = answered(client, &with_ids(command, &ids));
+        let mut expected = expected.split(' ');
+        assert_eq!(Some(reply.status()), expected.next(), "{line}: {reply:?}");
+        for (name, value) in expected.map(|pair| pair.split_once('=').unwrap()) {
+            assert_eq!(reply.field(name).status(), value, "{line}: {reply:?}");
+        }
+    }
+}
+
+#[test]
+fn a_sale_has_the_same_replies_in_resp2_and_resp3() {
+    for version in [2, 3] {
+        let (_server, mut client) = start_with_stock(3);
+        let hello = client.call(&format!("HELLO {version}")).unwrap();
+        assert_eq!(hello.field("proto"), &RespValue::Integer(version));
+        assert_eq!(matches!(hello, RespValue::Map(_)), version == 3);
+        run_script(
+            &mut client,
+            "SLUICE.PRODUCT 7 TERMS PER_USER_LIMIT 2 HOLD_MS 900000 -> done
+            sluice.reserve 7 #1 42 2 -> reserved
+            SLUICE.RESERVE 7 #1 42 2 -> reserved repeated=1
+            SLUICE.RESERVE 7 #1 42 1 -> id_conflict
+            SLUICE.RESERVE 7 #2 42 1 -> limit_reached limit=2 user_units=2
+            SLUICE.RESERVE 7 #3 43 2 -> insufficient free=1 held=2
+            SLUICE.RESERVE 8 #4 43 1 -> unknown_product
+            SLUICE.SHOW 7 #1 -> reserved user=42 quantity=2
+            SLUICE.CONFIRM 8 #1 -> id_conflict
+            SLUICE.CANCEL 8 #1 -> id_conflict
+            SLUICE.CONFIRM 7 #1 -> confirmed
+            SLUICE.CONFIRM 7 #1 -> confirmed repeated=1
+            SLUICE.CANCEL 7 #1 -> confirmed
+            SLUICE.RESERVE 7 #1 42 2 -> confirmed
+            SLUICE.RESERVE 7 #5 44 1 -> reserved
+            SLUICE.CANCEL 7 #5 REASON 9 -> cancelled
+            SLUICE.CONFIRM 7 #5 -> cancelled
+            SLUICE.SHOW 7 #5 -> cancelled reason=9
+            SLUICE.SHOW 7 #6 -> unknown_reservation
+            SLUICE.RESOLVE 7 #6 -> tombstone
+            SLUICE.RESERVE 7 #6 45 1 -> tombstone
+            SLUICE.PRODUCT 7 RESTOCK #7 5 -> done
+            SLUICE.PRODUCT 7 RESTOCK #7 5 -> done repeated=1
+            SLUICE.PRODUCT 7 WRITEOFF #8 6 -> done
+            SLUICE.PRODUCT 7 PUT 4 -> stock_differs stock_at_creation=3
+            SLUICE.PRODUCT 7 SEAL -> done
+            SLUICE.RESERVE 7 #9 46 1 -> sold_out
+            SLUICE.PRODUCT 7 SHOW -> done stock=2 free=0 sold=2 sealed=1 hold_ms=900000
+            SLUICE.PRODUCT 7 RETIRE -> done",
+        );
+    }
+}
+
+#[test]
+fn a_late_copy_takes_no_units_after_a_refusal() {
+    let (_server, mut client) = start_with_stock(1);
+    run_script(
+        &mut client,
+        "SLUICE.RESERVE 7 #1 1 1 -> reserved
+        SLUICE.RESERVE 7 #2 2 1 -> insufficient
+        SLUICE.SHOW 7 #2 -> unknown_reservation
+        SLUICE.CANCEL 7 #1 -> cancelled
+        SLUICE.RESERVE 7 #2 2 1 -> insufficient repeated=1
+        SLUICE.RESERVE 7 #3 2 1 -> reserved",
+    );
+}
+
+#[test]
+fn a_wrong_command_gets_an_error_and_keeps_the_connection() {
+    let (_server, mut client) = start_with_stock(1);
+    run_script(
+        &mut client,
+        "DECR stock -> ERR
+        EVALSHA abc 0 -> ERR
+        SELECT 1 -> ERR
+        HELLO 4 -> NOPROTO
+        AUTH secret -> ERR
+        CLIENT TRACKING on -> ERR
+        SLUICE.RESERVE 7 #1 1 -> INVALID
+        SLUICE.RESERVE 7 order-1 1 1 -> INVALID
+        SLUICE.RESERVE 7 #1 -1 1 -> INVALID
+        SLUICE.RESERVE 7 #1 18446744073709551616 1 -> INVALID
+        SLUICE.RESERVE 7 #1 1 4294967296 -> INVALID
+        SLUICE.RESERVE 7 #1 1 0 -> INVALID
+        SLUICE.RESERVE 7 #1 1 1 TICKET x -> INVALID
+        SLUICE.RESERVE 7 #1 1 1 NOW -> INVALID
+        SLUICE.PRODUCT 7 TERMS HOLD_MS 1000 HOLD_MS 2000 -> INVALID
+        SLUICE.RESERVE 7 00000000000170008000000000000001 1 1 -> TOO_OLD
+        MULTI -> OK
+        SLUICE.RESERVE 7 #1 1 1 -> ERR
+        EXEC -> EXECABORT
+        SLUICE.PRODUCT 7 SHOW -> done free=1",
+    );
+    // A line break in a word must not end the error early.
+    assert_eq!(client.call("A\r\n+OK").unwrap().status(), "ERR");
+    assert_eq!(client.call("PING").unwrap().status(), "PONG");
+}
+
+#[test]
+fn the_json_variant_returns_one_string() {
+    let (_server, mut client) = start_with_stock(0);
+    let line = format!("SLUICE.RESERVE 7 {} 18446744073709551615 1 json", new_reservation_id());
+    let reply: Value = serde_json::from_str(answered(&mut client, &line).status()).unwrap();
+    let expected =
+        json!({ "status": "insufficient", "free": "0", "held": "0", "earliest_return_ms": "0" });
+    assert_eq!(reply, expected);
+}
+
+#[test]
+fn the_commands_of_a_pipeline_take_effect_in_their_order() {
+    let server = TestServer::start_with_config(|config| config.with("adapters.deadline", "60s"));
+    let mut client = RespClient::connect(server.redis_address()).unwrap();
+    let ids = [(); 9].map(|()| new_reservation_id());
+    let rows = [
+        ("SLUICE.PRODUCT 7 PUT 2", "done"),
+        ("SLUICE.RESERVE 7 #1 1 1", "reserved"),
+        ("SLUICE.RESERVE 7 #2 2 1", "reserved"),
+        ("SLUICE.CONFIRM 7 #1", "confirmed"),
+        ("PING", "PONG"),
+        ("SLUICE.CANCEL 7 #2", "cancelled"),
+        ("SLUICE.RESERVE 7 #3 3 1", "reserved"),
+        ("SLUICE.RESERVE 7 #4", "INVALID"),
+        ("SLUICE.RESERVE 7 #5 5 1", "insufficient"),
+        ("SLUICE.PRODUCT 7 RESTOCK #6 1", "done"),
+        ("SLUICE.RESERVE 7 #7 7 1", "reserved"),
+        ("SLUICE.SHOW 7 #7", "reserved"),
+        ("QUIT", "OK"),
+    ];
+    client.send(&rows.map(|(line, _)| resp_command(&with_ids(line, &ids))).concat()).unwrap();
+    for (line, status) in rows {
+        assert_eq!(client.receive().unwrap().status(), status, "{line}");
+    }
+    assert!(client.receive().is_err(), "QUIT closes the connection");
+}
+
+#[test]
+fn a_connection_that_speaks_http_is_closed_before_its_body_runs() {
+    let (server, mut client) = start_with_stock(1);
+    let body = format!("SLUICE.RESERVE 7 {} 1 1\r\n", new_reservation_id());
+    for head in ["POST / HTTP/1.1", "GET /x HTTP/1.0", "PUT / HTTP/1.1", "Host: localhost"] {
+        let mut page = RespClient::connect(server.redis_address()).unwrap();
+        page.send(format!("{head}\r\nContent-Type: text/plain\r\n\r\n{body}").as_bytes()).unwrap();
+        assert_eq!(page.receive().unwrap().status(), "ERR", "{head}");
+        assert!(page.receive().is_err(), "{head}");
+    }
+    client.send(body.as_bytes()).unwrap();
+    assert_eq!(client.receive().unwrap().status(), "reserved", "the unit was still free");
+}
+
+#[tokio::test]
+async fn a_forged_ticket_does_not_use_up_the_id_of_the_real_one() {
+    let (server, mut redis) = start_with_stock(1);
+    let client = Client::connect(&server.url()).await.unwrap();
+    let (client, secret) = (client.with_deadline(sluice_testkit::TIMEOUT), new_key_secret());
+    let change = sluice_client::SaleChange {
+        opens_ms: Some(1),
+        requires_ticket: Some(true),
+        ..Default::default()
+    };
+    let _ = client.put_sale("drop", change).await.unwrap();
+    let _ = client.add_sale_key("drop", 1, &secret).await.unwrap();
+    let _ = client.add_sale_products("drop", &[7.into()]).await;
+    let now_ms = new_reservation_id().created_ms().unwrap();
+    let issue = |secret: &_| {
+        TicketIssuer::new("drop", 1, secret).unwrap().issue_single_use(
+            5,
+            0,
+            now_ms - 60_000..=now_ms + 3_600_000,
+        )
+    };
+    let (ticket, forged) = (issue(&secret), issue(&new_key_secret()));
+    let line = format!("SLUICE.RESERVE 7 {} 5 1", ticket.claims().reservation.unwrap());
+    run_script(
+        &mut redis,
+        &format!(
+            "{line} -> bad_ticket fault=missing
+            {line} TICKET {forged} -> bad_ticket
+            {line} TICKET {ticket} -> reserved"
+        ),
+    );
+}
+
+#[tokio::test]
+async fn a_client_needs_a_token_and_a_role() {
+    let ([shop, admin], directory) =
+        ([(); 2].map(|()| AccessToken::generate()), tempfile::tempdir().unwrap());
+    let path = directory.path().join("accounts.toml");
+    let account = |name, role, token: &AccessToken| {
+        format!("[{name}]\nroles = [\"{role}\"]\ntokens = [\"{}\"]\n", token.hash())
+    };
+    std::fs::write(&path, account("shop", "buy", &shop) + &account("ann", "operate", &admin))
+        .unwrap();
+    let server =
+        TestServer::start_with_config(|config| config.with("access.accounts", path.display()));
+    let mut client = RespClient::connect(server.redis_address()).unwrap();
+    let (shop_token, admin_token) = (shop.reveal(), admin.reveal());
+    run_script(
+        &mut client,
+        &format!(
+            "SLUICE.PRODUCT 7 SHOW -> NOAUTH
+            INFO -> NOAUTH
+            HELLO 3 -> NOAUTH
+            AUTH guess -> WRONGPASS
+            AUTH shop {admin_token} -> WRONGPASS
+            PING -> NOAUTH
+            AUTH ann {admin_token} -> OK
+            SLUICE.PRODUCT 7 PUT 5 -> done
+            RESET -> RESET
+            SLUICE.RESERVE 7 #1 1 1 -> NOAUTH
+            AUTH {shop_token} -> OK
+            SLUICE.PRODUCT 7 RESTOCK #2 1 -> NOPERM
+            SLUICE.RESERVE 7 #1 1 1 -> reserved
+            SLUICE.PRODUCT 7 SHOW -> done stock=5"
+        ),
+    );
+    std::fs::write(&path, account("ann", "operate", &admin)).unwrap();
+    until("the revocation", async || client.call("PING").unwrap().status() == "NOAUTH").await;
+    run_script(&mut client, "SLUICE.RESERVE 7 #1 1 1 -> NOAUTH");
+}
+
+#[test]
+fn the_documentation_lists_every_status_and_every_command() {
+    let page = include_str!("../../../docs/REDIS.md");
+    for status in ReplyStatus::ALL {
+        let name = match status {
+            ReplyStatus::Unauthenticated => "NOAUTH".to_owned(),
+            ReplyStatus::Forbidden => "NOPERM".to_owned(),
+            status if status.is_error() => status.name().to_uppercase(),
+            status => status.name().to_owned(),
+        };
+        assert!(page.contains(&format!("| `{name}` |")), "{name}");
+    }
+    let (_server, mut client) = start_with_stock(1);
+    let RespValue::Array(commands) = client.call("COMMAND").unwrap() else { panic!("no array") };
+    for command in commands {
+        assert!(page.contains(&format!("`{}", command.status().to_uppercase())), "{command:?}");
+    }
+}
