@@ -200,7 +200,10 @@ impl<'a> RedisSession<'a> {
                     out.simple("OK")
                 }
             }
-            _ if self.is_in_transaction && verb != Some(Quit) => out.error("ERR", no_transactions),
+            // For the code `ERR`, phpredis would return `false` instead of throwing the text.
+            _ if self.is_in_transaction && verb != Some(Quit) => {
+                out.error("EXECABORT", no_transactions);
+            }
             (_, Some(entry)) => self.client.execute(entry, &words[1..], out),
             (_, None) => {
                 out.error(
