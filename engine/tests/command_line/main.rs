@@ -19,6 +19,7 @@ mod capacity;
 mod python_client;
 mod readme;
 mod reconcile;
+mod redis_libraries;
 mod sale_check;
 mod sales;
 mod serve;

@@ -1,0 +1,113 @@
+//! Runs each program in `client/examples/` that uses a Redis library. A proxy takes away its
+//! replies, so the program must retry. It must still buy exactly one unit.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::library::{EXAMPLES, LibraryProgram, fail, succeed};
+use super::proxy::{ReplyFault, ReplyProxy};
+use super::resp::ReplayConnection;
+use super::server::{RedisPortServer, new_id, now_ms};
+
+/// The server has executed each command whose reply is lost or replaced.
+const FAULTS: [ReplyFault; 3] = [
+    ReplyFault::Cut("reserved"),
+    ReplyFault::Error("reserved", "OUTCOME_UNKNOWN the leader did not answer in time"),
+    ReplyFault::Error("confirmed", "UNAVAILABLE this node has no leader"),
+];
+
+#[test]
+#[ignore = "needs redis-cli"]
+fn redis_cli_retries_and_buys_one_unit() {
+    check_example("shell/buy.sh", "WRONGPASS");
+}
+
+#[test]
+#[ignore = "needs redis-py"]
+fn redis_py_retries_and_buys_one_unit() {
+    check_example("python/buy.py", "AuthenticationError");
+}
+
+#[test]
+#[ignore = "needs ioredis"]
+fn ioredis_retries_and_buys_one_unit() {
+    check_example("node/buy-ioredis.cjs", "WRONGPASS");
+}
+
+#[test]
+#[ignore = "needs node-redis"]
+fn node_redis_retries_and_buys_one_unit() {
+    check_example("node/buy-node-redis.cjs", "WRONGPASS");
+}
+
+#[test]
+#[ignore = "needs phpredis"]
+fn phpredis_retries_and_buys_one_unit() {
+    check_example("php/buy-phpredis.php", "WRONGPASS");
+}
+
+#[test]
+#[ignore = "needs Predis"]
+fn predis_retries_and_buys_one_unit() {
+    check_example("php/buy-predis.php", "WRONGPASS");
+}
+
+#[test]
+#[ignore = "needs redigo"]
+fn redigo_retries_and_buys_one_unit() {
+    check_example("go/buy.go", "WRONGPASS");
+}
+
+#[test]
+#[ignore = "needs redis-rb"]
+fn redis_rb_retries_and_buys_one_unit() {
+    check_example("ruby/buy.rb", "WRONGPASS");
+}
+
+#[test]
+#[ignore = "needs hiredis"]
+fn hiredis_retries_and_buys_one_unit() {
+    check_example("c/buy.c", "WRONGPASS");
+}
+
+/// `login_error` is what the program prints for a wrong token.
+fn check_example(file: &str, login_error: &str) {
+    // The stock is large enough that a retry with a new id would succeed too.
+    let server = RedisPortServer::with_stock(3);
+    let program = LibraryProgram::prepare(&Path::new(EXAMPLES).join(file), server.dir.path());
+    let buy = |port: u16, token: &str| {
+        let mut command = program.command();
+        command.env("SLUICE_REDIS_URL", format!("redis://127.0.0.1:{port}"));
+        command.env("SLUICE_TOKEN", token);
+        command
+    };
+
+    let (proxy, started_ms) = (ReplyProxy::start(server.port, &FAULTS), now_ms());
+    let output = succeed(&mut buy(proxy.port, &server.token));
+    let record = proxy.stop();
+    assert!(record.faults_left.is_empty(), "{record:?}");
+    assert!(record.connections.len() >= 2, "{record:?}");
+    let id = output.trim_end().strip_prefix("bought with the id ").expect(&output);
+    let words = record.words();
+    let reserves = words.split("SLUICE.RESERVE 42 ").skip(1);
+    let ids: Vec<_> = reserves.map(|rest| rest.split(' ').next().unwrap()).collect();
+    assert!(ids.len() >= 3, "{words}");
+    assert_eq!(BTreeSet::from_iter(ids), BTreeSet::from([id]));
+    assert_eq!(server.held_and_sold(), [0, 1]);
+    assert_eq!(server.operate(&format!("SLUICE.SHOW 42 {id}"))["status"], "confirmed");
+
+    let bits = u128::from_str_radix(id, 16).unwrap();
+    assert_eq!(((bits >> 76) & 0xF, (bits >> 62) & 3), (7, 2), "the version and variant of {id}");
+    assert!((started_ms..=now_ms()).contains(&(bits >> 80)), "the time in {id}");
+
+    fail(&mut buy(server.port, "sluice_wrong"), login_error);
+    let write_off = format!("SLUICE.PRODUCT 42 WRITEOFF {} 2", new_id());
+    assert_eq!(server.operate(&write_off)["status"], "done");
+    fail(&mut buy(server.port, &server.token), "no unit is free");
+    assert_eq!(server.held_and_sold(), [0, 1]);
+
+    // A server without accounts needs no token.
+    let open = RedisPortServer::without_accounts();
+    ReplayConnection::open(open.port).call("SLUICE.PRODUCT 42 PUT 1");
+    succeed(buy(open.port, "").env_remove("SLUICE_TOKEN"));
+}

@@ -1,0 +1,156 @@
+//! Uses each library as shops do: with a login, a client name, `SELECT 0`, a pipeline and the JSON
+//! reply. `DECR` and `MULTI` must give clear errors, keep the connection, and take no units.
+//!
+//! Each library has a *probe* in the folder `probes`. All probes read the same variables, and print
+//! the same lines.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::library::{EXAMPLES, LibraryProgram, PROBES, fail, limited, succeed};
+use super::proxy::ReplyProxy;
+use super::server::{RedisPortServer, SHOP_ACCOUNT, new_id};
+
+/// The versions of RESP that the installed release of a library speaks.
+const BOTH: &[u8] = &[2, 3];
+const ONLY_RESP2: &[u8] = &[2];
+
+#[test]
+#[ignore = "needs redis-cli"]
+fn redis_cli_works() {
+    check_probe("probe.sh", BOTH);
+}
+
+#[test]
+#[ignore = "needs redis-py"]
+fn redis_py_works() {
+    check_probe("probe.py", BOTH);
+}
+
+#[test]
+#[ignore = "needs ioredis"]
+fn ioredis_works() {
+    check_probe("ioredis.cjs", BOTH);
+}
+
+#[test]
+#[ignore = "needs node-redis"]
+fn node_redis_works() {
+    check_probe("node-redis.cjs", BOTH);
+}
+
+#[test]
+#[ignore = "needs phpredis"]
+fn phpredis_works() {
+    check_probe("phpredis.php", ONLY_RESP2);
+}
+
+#[test]
+#[ignore = "needs Predis"]
+fn predis_works() {
+    check_probe("predis.php", ONLY_RESP2);
+}
+
+#[test]
+#[ignore = "needs redigo"]
+fn redigo_works() {
+    check_probe("probe.go", ONLY_RESP2);
+}
+
+#[test]
+#[ignore = "needs redis-rb"]
+fn redis_rb_works() {
+    check_probe("probe.rb", ONLY_RESP2);
+}
+
+#[test]
+#[ignore = "needs hiredis"]
+fn hiredis_works() {
+    check_probe("probe.c", ONLY_RESP2);
+}
+
+#[test]
+#[ignore = "needs redis-cli and redis-py"]
+fn redis_cli_and_redis_py_use_tls() {
+    let (server, ca) = RedisPortServer::with_tls();
+    let operate = |command: &str| {
+        let mut cli = limited("redis-cli");
+        cli.args(["-e", "-p", &server.port.to_string(), "--tls", "--cacert"]).arg(&ca);
+        succeed(cli.args(command.split(' ')).env("REDISCLI_AUTH", &server.operator_token))
+    };
+    operate("SLUICE.PRODUCT 42 PUT 10");
+    for file in ["probe.sh", "probe.py"] {
+        let probe = LibraryProgram::prepare(&Path::new(PROBES).join(file), server.dir.path());
+        for protocol in BOTH {
+            run_probe(probe.command().env("CA", &ca), server.port, &server.token, "", *protocol);
+        }
+    }
+
+    // The example needs only another URL. It rejects the server unless it trusts the authority.
+    let example = Path::new(EXAMPLES).join("python/buy.py");
+    let mut buy = LibraryProgram::prepare(&example, server.dir.path()).command();
+    buy.env("SLUICE_TOKEN", &server.token);
+    let url = format!("rediss://127.0.0.1:{}", server.port);
+    fail(buy.env("SLUICE_REDIS_URL", &url), "CERTIFICATE_VERIFY_FAILED");
+    succeed(buy.env("SLUICE_REDIS_URL", format!("{url}?ssl_ca_certs={}", ca.display())));
+    let product = operate("SLUICE.PRODUCT 42 SHOW");
+    assert!(product.contains("\nheld\n0\nsold\n5\n"), "{product}");
+}
+
+#[test]
+#[ignore = "needs redis-cli and python3"]
+fn redis_cli_in_a_terminal_shows_help_and_hints() {
+    let server = RedisPortServer::with_stock(10);
+    for flags in [&[][..], &["-3"]] {
+        let mut terminal = limited("python3");
+        terminal.arg(Path::new(PROBES).join("terminal.py")).env("REDISCLI_AUTH", &server.token);
+        let screen = succeed(terminal.args(["-p", &server.port.to_string()]).args(flags));
+        for text in [
+            "Hold units of a product for a user",
+            "product id user quantity [TICKET ticket] [JSON]",
+            // The hint that appears while the operator types `sluice.product`.
+            "SHOW|PUT|TERMS",
+            "1) \"done\"",
+        ] {
+            assert!(screen.contains(text), "{flags:?}: {text:?} is missing in\n{screen}");
+        }
+    }
+}
+
+/// Runs a probe in each version of RESP, with and without the name of the account.
+fn check_probe(file: &str, protocols: &[u8]) {
+    let server = RedisPortServer::with_stock(10);
+    let probe = LibraryProgram::prepare(&Path::new(PROBES).join(file), server.dir.path());
+    let mut sold = 0;
+    for &protocol in protocols {
+        for account in ["", SHOP_ACCOUNT] {
+            let proxy = ReplyProxy::start(server.port, &[]);
+            run_probe(&mut probe.command(), proxy.port, &server.token, account, protocol);
+            let record = proxy.stop();
+            let words = record.words();
+            assert_eq!(record.connections.len(), 1, "the errors keep the connection: {words}");
+            assert_eq!(words.to_uppercase().contains("HELLO 3"), protocol == 3, "{words}");
+            assert_eq!(words.contains(SHOP_ACCOUNT), !account.is_empty(), "{words}");
+            sold += 1;
+            assert_eq!(server.held_and_sold(), [0, sold], "{words}");
+        }
+    }
+}
+
+/// Runs a probe once, which buys one unit, and checks its output.
+fn run_probe(probe: &mut Command, port: u16, token: &str, account: &str, protocol: u8) {
+    probe.env("PORT", port.to_string()).env("PROTOCOL", protocol.to_string());
+    probe.env("ACCOUNT", account).env("TOKEN", token);
+    let output = succeed(probe.env("ID", new_id()).env("MULTI_ID", new_id()));
+    let steps: BTreeMap<_, _> = output.lines().filter_map(|line| line.split_once(": ")).collect();
+    let step = |name| *steps.get(name).unwrap_or_else(|| panic!("no step {name} in\n{output}"));
+    assert_eq!((step("name"), step("select")), ("checkout", "OK"), "{output}");
+    assert_eq!(step("pipeline"), "reserved confirmed", "{output}");
+    assert!(step("decr").contains("use SLUICE.RESERVE"), "{output}");
+    assert!(step("multi").contains("Sluice has no transactions"), "{output}");
+    let json: Value = serde_json::from_str(step("json")).expect(&output);
+    assert_eq!((&json["status"], &json["user"]), (&"confirmed".into(), &"7".into()), "{output}");
+}

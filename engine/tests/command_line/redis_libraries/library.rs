@@ -1,0 +1,89 @@
+//! Builds and runs programs that use a Redis library. The extension of a file selects its language.
+//!
+//! `.ci/run` installs the libraries: those of Python and Node in `target/libraries/`, and the
+//! others from Debian's packages.
+
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use sluice_testkit::TIMEOUT;
+
+/// The folder of the examples.
+pub const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../client/examples");
+
+/// The folder of the programs that only tests use.
+pub const PROBES: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/command_line/redis_libraries/probes");
+
+/// A program that is ready to run: the words of its command line.
+pub struct LibraryProgram(Vec<OsString>);
+
+impl LibraryProgram {
+    /// Compiles a source file into `build_dir`, or finds its interpreter.
+    pub fn prepare(source: &Path, build_dir: &Path) -> Self {
+        let binary = build_dir.join("program");
+        let interpreter = match source.extension().unwrap().to_str().unwrap() {
+            "sh" => "sh".into(),
+            "py" => libraries().join("python/bin/python"),
+            "cjs" => "node".into(),
+            "php" => "php".into(),
+            "rb" => "ruby".into(),
+            "go" => {
+                let mut go = limited("go");
+                go.env("GO111MODULE", "off").env("GOPATH", "/usr/share/gocode");
+                go.env("GOCACHE", libraries().join("go"));
+                succeed(go.args(["build", "-o"]).arg(&binary).arg(source));
+                return Self(vec![binary.into()]);
+            }
+            "c" => {
+                let flags = ["-Wall", "-Wextra", "-Werror", "-lhiredis", "-o"];
+                succeed(limited("cc").arg(source).args(flags).arg(&binary));
+                return Self(vec![binary.into()]);
+            }
+            other => panic!("no language has the extension {other}"),
+        };
+        Self(vec![interpreter.into(), source.into()])
+    }
+
+    pub fn command(&self) -> Command {
+        let mut command = limited(&self.0[0]);
+        command.args(&self.0[1..]).env("NODE_PATH", libraries().join("node/node_modules"));
+        command
+    }
+}
+
+/// A command that is killed when it has run for [`TIMEOUT`].
+pub fn limited(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new("timeout");
+    command.args(["--signal=KILL", &TIMEOUT.as_secs().to_string()]).arg(program);
+    command.stdin(Stdio::null()).env_remove("SLUICE_TOKEN").env_remove("REDISCLI_AUTH");
+    command
+}
+
+/// Runs a command that must succeed. Returns its standard output.
+pub fn succeed(command: &mut Command) -> String {
+    let output = command.output().unwrap();
+    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(
+        output.status.success(),
+        "{command:?} ended with {}. If a program or a library is missing, run .ci/run, which \
+         installs it.\n{out}\n{err}",
+        output.status
+    );
+    out.into_owned()
+}
+
+/// Runs a command that must fail, and must print `reason`.
+pub fn fail(command: &mut Command, reason: &str) {
+    let output = command.output().unwrap();
+    let text = [output.stdout, output.stderr].concat();
+    let text = String::from_utf8_lossy(&text);
+    // A command that was killed has no exit code.
+    let has_failed = output.status.code().is_some_and(|code| code != 0);
+    assert!(has_failed && text.contains(reason), "{command:?}: {}\n{text}", output.status);
+}
+
+fn libraries() -> PathBuf {
+    Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("libraries")
+}

@@ -1,0 +1,19 @@
+//! Tests the Redis port with real Redis libraries.
+//!
+//! - `examples`: runs the programs in `client/examples/`, and takes replies away from them
+//! - `features`: logins, pipelines, errors and TLS with each library
+//! - `handshakes`: replays the first commands of the libraries that `.ci/run` does not install
+//! - `guide`: checks `docs/FROM-REDIS.md`
+//! - `library`, `server`, `proxy` and `resp`: their helpers
+//!
+//! Tests that need a library are ignored by default. `.ci/run` installs the libraries and runs
+//! them. Deliberately not here: the outcomes of each command, and hostile clients.
+
+mod examples;
+mod features;
+mod guide;
+mod handshakes;
+mod library;
+mod proxy;
+mod resp;
+mod server;
