@@ -126,7 +126,7 @@ fn a_wrong_command_gets_an_error_and_keeps_the_connection() {
         SLUICE.PRODUCT 7 TERMS HOLD_MS 1000 HOLD_MS 2000 -> INVALID
         SLUICE.RESERVE 7 00000000000170008000000000000001 1 1 -> TOO_OLD
         MULTI -> OK
-        SLUICE.RESERVE 7 #1 1 1 -> ERR
+        SLUICE.RESERVE 7 #1 1 1 -> EXECABORT
         EXEC -> EXECABORT
         SLUICE.PRODUCT 7 SHOW -> done free=1",
     );
