@@ -10,16 +10,20 @@ use crate::TIMEOUT;
 /// A reply in RESP2 or RESP3.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RespValue {
-    /// A simple string or a bulk string.
-    Text(String),
+    /// A simple string.
+    Simple(String),
+    /// A bulk string.
+    Bulk(String),
     /// An error, with its code.
     Error(String),
     /// An integer.
     Integer(i64),
     /// No value.
     Null,
-    /// An array or a set.
+    /// An array.
     Array(Vec<Self>),
+    /// A set.
+    Set(Vec<Self>),
     /// A map, as its keys and values in turns.
     Map(Vec<Self>),
 }
@@ -29,10 +33,30 @@ impl RespValue {
     /// text.
     pub fn status(&self) -> &str {
         match self {
-            Self::Text(text) => text,
+            Self::Simple(text) | Self::Bulk(text) => text,
             Self::Error(text) => text.split(' ').next().unwrap_or_default(),
             Self::Array(values) => values.first().map_or("", Self::status),
             _ => "",
+        }
+    }
+
+    /// The text of a bulk string.
+    ///
+    /// # Panics
+    /// If this is another kind of reply.
+    pub fn text(&self) -> &str {
+        let Self::Bulk(text) = self else { panic!("{self:?} is not a bulk string") };
+        text
+    }
+
+    /// The elements of an array or a set.
+    ///
+    /// # Panics
+    /// If this is another kind of reply.
+    pub fn elements(&self) -> &[Self] {
+        match self {
+            Self::Array(elements) | Self::Set(elements) => elements,
+            other => panic!("{other:?} is not an array or a set"),
         }
     }
 
@@ -111,16 +135,17 @@ impl RespClient {
         let number = || rest.parse::<i64>().unwrap_or_else(|_| panic!("{line:?} has no number"));
         let mut values = |count| (0..count).map(|_| self.receive()).collect::<io::Result<_>>();
         Ok(match marker {
-            "+" => RespValue::Text(rest.to_owned()),
+            "+" => RespValue::Simple(rest.to_owned()),
             "-" => RespValue::Error(rest.to_owned()),
             ":" => RespValue::Integer(number()),
-            "*" | "~" => RespValue::Array(values(number())?),
+            "*" => RespValue::Array(values(number())?),
+            "~" => RespValue::Set(values(number())?),
             "%" => RespValue::Map(values(2 * number())?),
             "$" if number() >= 0 => {
                 let mut bytes = vec![0; number() as usize + 2];
                 self.0.read_exact(&mut bytes)?;
                 let text = bytes.strip_suffix(b"\r\n").expect("a bulk string ends with CRLF");
-                RespValue::Text(String::from_utf8_lossy(text).into_owned())
+                RespValue::Bulk(String::from_utf8_lossy(text).into_owned())
             }
             "$" | "_" => RespValue::Null,
             _ => panic!("{line:?} is not a reply"),

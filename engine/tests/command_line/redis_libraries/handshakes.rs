@@ -5,8 +5,9 @@
 //! in Jedis, and `initConn` and `CommandsInfoCmd` in go-redis.
 
 use serde_json::Value;
+use sluice_testkit::resp_client::RespValue;
 
-use super::resp::{ReplayConnection, TypedReply};
+use super::resp::ReplayConnection;
 use super::server::{RedisPortServer, SHOP_ACCOUNT, new_id};
 
 #[test]
@@ -16,7 +17,7 @@ fn the_handshake_of_lettuce_works() {
         let mut lettuce = ReplayConnection::open(server.port);
         let hello = lettuce.call(&format!("HELLO 3 AUTH {account} {} SETNAME cart", server.token));
         // Lettuce casts `id` to a number, and the other three fields to strings.
-        assert!(matches!(hello.field("id"), TypedReply::Integer(1..)), "{hello:?}");
+        assert!(matches!(hello.field("id"), RespValue::Integer(1..)), "{hello:?}");
         assert_eq!(hello.field("mode").text(), "standalone");
         assert_eq!(hello.field("role").text(), "master");
         let version = hello.field("version").text().split('.').map(str::parse::<u32>);
@@ -67,7 +68,7 @@ fn the_handshakes_of_jedis_work() {
         let mut jedis = ReplayConnection::open(server.port);
         match jedis.call(&login) {
             reply if login.starts_with("AUTH") => assert_eq!(reply, ok()),
-            reply => assert_eq!(reply.field("proto"), &TypedReply::Integer(3)),
+            reply => assert_eq!(reply.field("proto"), &RespValue::Integer(3)),
         }
         let replies = jedis.pipeline([
             "CLIENT SETNAME cart",
@@ -76,7 +77,7 @@ fn the_handshakes_of_jedis_work() {
         ]);
         assert_eq!(replies, [ok(), ok(), ok()]);
         // The pool checks its connections with this command, and needs a simple string.
-        assert_eq!(jedis.call("PING"), TypedReply::Simple("PONG".to_owned()));
+        assert_eq!(jedis.call("PING"), RespValue::Simple("PONG".to_owned()));
         buy(&mut jedis);
         assert_eq!(jedis.call("QUIT"), ok());
     }
@@ -90,11 +91,11 @@ fn the_handshake_of_go_redis_works() {
         let mut go = ReplayConnection::open(server.port);
         // go-redis sends lower case. It reads a map, or an array with names and values.
         match go.call(&format!("hello {protocol} auth default {}", server.token)) {
-            TypedReply::Array(words) if protocol == 2 => {
+            RespValue::Array(words) if protocol == 2 => {
                 assert_eq!(words.len() % 2, 0);
                 assert!(words.iter().step_by(2).all(|name| !name.text().is_empty()));
             }
-            hello => assert_eq!(hello.field("proto"), &TypedReply::Integer(protocol)),
+            hello => assert_eq!(hello.field("proto"), &RespValue::Integer(protocol)),
         }
         assert_eq!(go.call("client setname cart"), ok());
         // After an error reply, go-redis continues without notifications.
@@ -119,7 +120,7 @@ fn the_handshakes_need_no_password_on_a_server_without_accounts() {
     let server = RedisPortServer::without_accounts();
     for hello in ["HELLO 3", "HELLO 3 SETNAME cart", "hello 3"] {
         let mut client = ReplayConnection::open(server.port);
-        assert_eq!(client.call(hello).field("proto"), &TypedReply::Integer(3));
+        assert_eq!(client.call(hello).field("proto"), &RespValue::Integer(3));
         assert_eq!(client.call("SLUICE.PRODUCT 42 PUT 10").elements()[0].text(), "done");
         buy(&mut client);
     }
@@ -127,21 +128,21 @@ fn the_handshakes_need_no_password_on_a_server_without_accounts() {
 
 /// Checks an entry of `COMMAND` as go-redis reads it. Returns the name, the position of the first
 /// key, and whether the command only reads.
-fn parse_command_info(entry: &TypedReply) -> (&str, i8, bool) {
+fn parse_command_info(entry: &RespValue) -> (&str, i8, bool) {
     let [name, arity, flags, first_key, last_key, step, categories, tips, keys, subcommands] =
         entry.elements()
     else {
         panic!("an entry of Redis 7 has 10 elements: {entry:?}");
     };
     let [_, first_key, _, _] = [arity, first_key, last_key, step].map(|number| match number {
-        TypedReply::Integer(number) => i8::try_from(*number).unwrap(),
+        RespValue::Integer(number) => i8::try_from(*number).unwrap(),
         other => panic!("{other:?} is not an integer"),
     });
-    for word in [flags, categories, tips].into_iter().flat_map(TypedReply::elements) {
-        assert!(matches!(word, TypedReply::Simple(_) | TypedReply::Bulk(_)), "{entry:?}");
+    for word in [flags, categories, tips].into_iter().flat_map(RespValue::elements) {
+        assert!(matches!(word, RespValue::Simple(_) | RespValue::Bulk(_)), "{entry:?}");
     }
-    assert!(matches!((keys, subcommands), (TypedReply::Array(_), TypedReply::Array(_))));
-    let only_reads = flags.elements().contains(&TypedReply::Simple("readonly".to_owned()));
+    assert!(matches!((keys, subcommands), (RespValue::Array(_), RespValue::Array(_))));
+    let only_reads = flags.elements().contains(&RespValue::Simple("readonly".to_owned()));
     (name.text(), first_key, only_reads)
 }
 
@@ -154,15 +155,15 @@ fn buy(connection: &mut ReplayConnection) {
         (format!("SLUICE.CONFIRM 42 {id}"), "confirmed"),
     ] {
         let reply = connection.call(&command);
-        let words: Vec<_> = reply.elements().iter().map(TypedReply::text).collect();
+        let words: Vec<_> = reply.elements().iter().map(RespValue::text).collect();
         assert_eq!(words[0], status, "{words:?}");
     }
 }
 
-fn ok() -> TypedReply {
-    TypedReply::Simple("OK".to_owned())
+fn ok() -> RespValue {
+    RespValue::Simple("OK".to_owned())
 }
 
-fn assert_error(reply: &TypedReply, start: &str) {
-    assert!(matches!(reply, TypedReply::Error(text) if text.starts_with(start)), "{reply:?}");
+fn assert_error(reply: &RespValue, start: &str) {
+    assert!(matches!(reply, RespValue::Error(text) if text.starts_with(start)), "{reply:?}");
 }

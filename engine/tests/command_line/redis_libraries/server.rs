@@ -7,9 +7,10 @@ use std::time::SystemTime;
 use serde_json::Value;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_access::token::AccessToken;
+use sluice_testkit::resp_client::RespValue;
 use tempfile::TempDir;
 
-use super::resp::{ReplayConnection, TypedReply};
+use super::resp::ReplayConnection;
 use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 
 /// The name of the account with the role `buy`.
@@ -55,7 +56,7 @@ impl RedisPortServer {
     pub fn operate(&self, command: &str) -> Value {
         let (login, command) = (format!("AUTH {}", self.operator_token), format!("{command} JSON"));
         let [login, reply] = ReplayConnection::open(self.port).pipeline([&login, &command]);
-        assert_eq!(login, TypedReply::Simple("OK".to_owned()));
+        assert_eq!(login, RespValue::Simple("OK".to_owned()));
         serde_json::from_str(reply.text()).unwrap()
     }
 
