@@ -4,14 +4,16 @@
 //! file, including the symbolic links that Kubernetes uses for secrets. If the new files are
 //! invalid, the node keeps the previous ones.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
 use std::thread::Builder;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use ring::digest::{SHA256, digest};
 use thiserror::Error;
 
 use crate::accounts::Accounts;
@@ -57,7 +59,19 @@ pub struct Access {
     pub web_guard: WebGuard,
     tls: ArcSwapOption<NodeTls>,
     settings: AccessSettings,
+    loaded: Mutex<LoadedFiles>,
 }
+
+/// The version of the files that the node uses.
+#[derive(Debug)]
+struct LoadedFiles {
+    accounts: AccountsFile,
+    /// `None` after an error, so that the next reload tries again.
+    tls: Option<TlsDigests>,
+}
+
+/// The SHA-256 of each file for TLS. `None` for a file that cannot be read.
+type TlsDigests = Vec<Option<Vec<u8>>>;
 
 /// The thread that reloads changed files. It ends when this value is dropped.
 #[derive(Debug)]
@@ -72,12 +86,17 @@ impl Access {
     /// [`AccessError`], which names the file.
     pub fn load(settings: AccessSettings) -> Result<Self, AccessError> {
         let accounts = settings.accounts.as_deref().map(AccountsFile::read).transpose()?;
+        let digests = settings.tls.as_ref().map(tls_digests);
         let tls = settings.tls.as_ref().map(NodeTls::load).transpose()?;
         Ok(Self {
             accounts: Accounts::new(accounts.as_ref()),
             web_guard: WebGuard::new(settings.host_names.clone()),
             tls: ArcSwapOption::from_pointee(tls),
             settings,
+            loaded: Mutex::new(LoadedFiles {
+                accounts: accounts.unwrap_or_default(),
+                tls: digests,
+            }),
         })
     }
 
@@ -87,8 +106,8 @@ impl Access {
         self.tls.load_full()
     }
 
-    /// Starts the thread that reloads changed files, if there are files. After each reload, the
-    /// thread calls `report` with the number of errors in the current files.
+    /// Starts the thread that reloads changed files, if there are files. If the errors in the
+    /// files change, the thread logs them, and calls `report` with their number.
     ///
     /// # Errors
     /// The I/O error if the thread cannot be started.
@@ -101,13 +120,15 @@ impl Access {
         }
         let (access, (stop, stopped)) = (Arc::clone(self), mpsc::channel());
         let watch = move || {
-            // The files may have changed since they were loaded, so the first check reloads them.
-            let mut loaded = None;
+            let mut reported = Vec::new();
             while stopped.recv_timeout(RELOAD_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let contents = Some(access.file_contents());
-                if contents != loaded {
-                    report(access.reload(loaded.is_some()));
-                    loaded = contents;
+                let errors = access.reload();
+                for error in errors.iter().filter(|error| !reported.contains(*error)) {
+                    tracing::error!("{error}; the node keeps the previous version");
+                }
+                if errors != reported {
+                    report(errors.len());
+                    reported = errors;
                 }
             }
         };
@@ -115,29 +136,44 @@ impl Access {
         Ok(Some(FileWatcher { _stop: stop }))
     }
 
-    fn file_contents(&self) -> Vec<Option<Vec<u8>>> {
-        let tls = self.settings.tls.iter();
-        let tls = tls.flat_map(|tls| [&tls.certificate, &tls.key].into_iter().chain(&tls.ca));
-        self.settings.accounts.iter().chain(tls).map(|path| std::fs::read(path).ok()).collect()
+    /// Loads the files that have changed, and returns their errors. An error in the accounts does
+    /// not prevent the reload of the certificates, and the reverse.
+    pub fn reload(&self) -> Vec<AccessError> {
+        let mut loaded = self.loaded.lock().expect("a reload does not panic");
+        let AccessSettings { accounts, tls, .. } = &self.settings;
+        let accounts = accounts.as_ref().map(|path| self.reload_accounts(path, &mut loaded));
+        let tls = tls.as_ref().map(|files| self.reload_tls(files, &mut loaded));
+        accounts.into_iter().chain(tls).filter_map(Result::err).collect()
     }
 
-    /// Loads the accounts and the certificates independently. Returns the number of errors.
-    fn reload(&self, is_change: bool) -> usize {
-        let accounts = self.settings.accounts.as_deref().map(|path| -> Result<(), AccessError> {
-            self.accounts.replace(&AccountsFile::read(path)?);
-            Ok(())
-        });
-        let tls = self.settings.tls.as_ref().map(|files| -> Result<(), AccessError> {
-            self.tls.store(Some(Arc::new(NodeTls::load(files)?)));
-            Ok(())
-        });
-        let errors: Vec<_> = accounts.into_iter().chain(tls).filter_map(Result::err).collect();
-        for error in &errors {
-            tracing::error!("{error}; the node keeps the previous version until you correct it");
+    /// Compares the parsed accounts. So the node cannot keep a part of a file that it has read
+    /// while another program was writing it.
+    fn reload_accounts(&self, path: &Path, loaded: &mut LoadedFiles) -> Result<(), AccessError> {
+        let file = AccountsFile::read(path)?;
+        let (old, new) = (&loaded.accounts.0, &file.0);
+        let names = old.keys().chain(new.keys());
+        let changed: BTreeSet<_> = names.filter(|name| old.get(*name) != new.get(*name)).collect();
+        if !changed.is_empty() {
+            self.accounts.replace(&file);
+            tracing::info!(target: AUDIT_TARGET, ?changed, "reloaded the accounts");
+            loaded.accounts = file;
         }
-        if errors.is_empty() && is_change {
-            tracing::info!(target: AUDIT_TARGET, "reloaded the accounts and the certificates");
-        }
-        errors.len()
+        Ok(())
     }
+
+    fn reload_tls(&self, files: &TlsFiles, loaded: &mut LoadedFiles) -> Result<(), AccessError> {
+        let digests = tls_digests(files);
+        if loaded.tls.take().as_ref() != Some(&digests) {
+            self.tls.store(Some(Arc::new(NodeTls::load(files)?)));
+            tracing::info!(target: AUDIT_TARGET, "reloaded the certificates");
+        }
+        loaded.tls = Some(digests);
+        Ok(())
+    }
+}
+
+fn tls_digests(files: &TlsFiles) -> TlsDigests {
+    let paths = [&files.certificate, &files.key].into_iter().chain(&files.ca);
+    let contents = paths.map(|path| std::fs::read(path).ok());
+    contents.map(|bytes| Some(digest(&SHA256, &bytes?).as_ref().to_vec())).collect()
 }

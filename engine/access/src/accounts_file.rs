@@ -16,7 +16,7 @@ use sluice_protocol::group::GroupName;
 use thiserror::Error;
 
 use crate::role::{ALL_GROUPS, Role};
-use crate::token::TokenHash;
+use crate::token::{TokenHash, redact};
 
 /// The account of clients that send no token. If the file does not list it, they are rejected.
 pub const ANONYMOUS_ACCOUNT: &str = "anonymous";
@@ -58,9 +58,9 @@ impl AccountsFile {
     /// # Errors
     /// [`AccountsFileError`] if the file cannot be read, or is invalid.
     pub fn read(path: &Path) -> Result<Self, AccountsFileError> {
-        let failure = |why| AccountsFileError { path: path.to_owned(), why };
+        // The file may contain a token by mistake, and the error goes to the log.
+        let failure = |why: String| AccountsFileError { path: path.to_owned(), why: redact(&why) };
         let text = std::fs::read_to_string(path).map_err(|error| failure(error.to_string()))?;
-        // The full text of a TOML error quotes the line, which may contain a token by mistake.
         let file: Self = toml::from_str(&text).map_err(|error| {
             let before = &text.as_bytes()[..error.span().map_or(0, |span| span.start)];
             let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
@@ -72,7 +72,8 @@ impl AccountsFile {
 
     /// The text of the file.
     pub fn to_text(&self) -> String {
-        toml::to_string_pretty(self).expect("TOML can represent all accounts")
+        let text = toml::to_string_pretty(self).expect("TOML can represent all accounts");
+        format!("{}\n", text.trim_end())
     }
 
     /// Checks the names, the groups and the tokens.

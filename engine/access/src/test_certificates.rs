@@ -12,6 +12,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
+use rustls::pki_types::ServerName;
 use time::{Duration, OffsetDateTime};
 
 use crate::tls::TlsFiles;
@@ -44,6 +45,11 @@ impl TestCertificates {
         if let Some(path) = [&ca, &certificate, &key].into_iter().find(|path| path.exists()) {
             let why = format!("{} exists", path.display());
             return Err(io::Error::new(io::ErrorKind::AlreadyExists, why));
+        }
+        // rcgen accepts any text, but no client would accept the certificate for it.
+        if let Some(host) = hosts.iter().find(|host| ServerName::try_from(host.as_str()).is_err()) {
+            let why = format!("{host:?} must be a host name or an IP address, without a port");
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
         }
         let texts =
             sign(hosts).map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -60,7 +60,8 @@ impl NodeTls {
     /// [`TlsFileError`], which names the file.
     pub fn load(files: &TlsFiles) -> Result<Self, TlsFileError> {
         let chain = read_certificates(&files.certificate)?;
-        let key = PrivateKeyDer::from_pem_file(&files.key).map_err(file_error(&files.key))?;
+        let key = PrivateKeyDer::from_pem_file(&files.key)
+            .map_err(pem_error(&files.key, "private key without a password"))?;
         let bad_key = |error| TlsFileError {
             path: files.key.clone(),
             why: format!("it is not a key for {}: {error}", files.certificate.display()),
@@ -104,11 +105,19 @@ fn provider() -> Arc<CryptoProvider> {
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
     let certificates: Vec<_> = CertificateDer::pem_file_iter(path)
         .and_then(Iterator::collect)
-        .map_err(file_error(path))?;
+        .map_err(pem_error(path, "certificate"))?;
     if certificates.is_empty() {
-        return Err(file_error(path)("it contains no certificate in the format PEM"));
+        return Err(pem_error(path, "certificate")(pem::Error::NoItemsFound));
     }
     Ok(certificates)
+}
+
+/// Replaces the errors of the PEM parser. They quote the file, which may contain a private key.
+fn pem_error(path: &Path, expected: &'static str) -> impl Fn(pem::Error) -> TlsFileError {
+    move |error| match error {
+        pem::Error::Io(error) => file_error(path)(error),
+        _ => file_error(path)(format!("it contains no valid {expected} in the format PEM")),
+    }
 }
 
 fn file_error<E: ToString>(path: &Path) -> impl Fn(E) -> TlsFileError {

@@ -14,6 +14,9 @@ use serde::{Deserialize, Serialize};
 /// Each token starts with this text, so that scanners for leaked secrets can find it.
 const TOKEN_PREFIX: &str = "sluice_";
 
+/// The number of characters after the prefix: 32 bytes in Base64.
+const SECRET_TEXT_LEN: usize = 43;
+
 /// The text of a hash starts with the name of its function.
 const HASH_PREFIX: &str = "sha256:";
 
@@ -101,4 +104,20 @@ impl From<TokenHash> for String {
     fn from(hash: TokenHash) -> Self {
         hash.to_string()
     }
+}
+
+/// Removes the secret part of each token in a message.
+pub(crate) fn redact(message: &str) -> String {
+    let is_base64 = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
+    let (mut redacted, mut rest) = (String::new(), message);
+    while let Some((before, after)) = rest.split_once(TOKEN_PREFIX) {
+        redacted.extend([before, TOKEN_PREFIX]);
+        rest = after;
+        let after_secret = after.trim_start_matches(is_base64);
+        if after.len() - after_secret.len() >= SECRET_TEXT_LEN {
+            redacted.push('…');
+            rest = after_secret;
+        }
+    }
+    redacted + rest
 }
