@@ -9,38 +9,110 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
+use rustls::pki_types::ServerName;
+use rustls::{ClientConnection, StreamOwned};
+use sluice_client::ClientTls;
+
 /// The maximum size of a response. `/metrics` needs about a tenth of it.
 const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 
 /// The maximum size of the status line and headers.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 
-/// Sends a GET request and returns the status and the body.
-///
-/// # Errors
-/// The I/O error, or [`io::ErrorKind::InvalidData`] if the response is not HTTP.
-pub fn get(address: &str, path: &str, timeout: Duration) -> io::Result<(u16, String)> {
-    let (status, response) = get_streaming(address, path, timeout, timeout)?;
-    let mut body = String::new();
-    response.take(RESPONSE_BYTES_MAX).read_to_string(&mut body)?;
-    Ok((status, body))
+/// The body of a response. It may have any length.
+pub type OpsBody = BufReader<Box<dyn Read + Send>>;
+
+/// How a client proves its account, and which servers it trusts. The default has no token and no
+/// TLS. There is no `Debug`, because the token is secret.
+#[derive(Clone, Default)]
+pub struct OpsCredentials {
+    /// The token. It is empty if there is none.
+    pub token: String,
+    /// The TLS settings. `None` for a port without TLS.
+    pub tls: Option<ClientTls>,
 }
 
-/// Sends a GET request and returns the status and the body as a stream, which may have any length.
-/// `timeout` applies to connecting and to each write, `read_timeout` to each read.
+impl OpsCredentials {
+    /// Sends a GET request and returns the status and the body.
+    ///
+    /// # Errors
+    /// The I/O error, [`io::ErrorKind::InvalidInput`] if the token cannot be sent, or
+    /// [`io::ErrorKind::InvalidData`] if the handshake fails or the response is not HTTP.
+    pub fn get(&self, address: &str, path: &str, timeout: Duration) -> io::Result<(u16, String)> {
+        let (status, response) = self.get_streaming(address, path, timeout, timeout)?;
+        let mut body = String::new();
+        response.take(RESPONSE_BYTES_MAX).read_to_string(&mut body)?;
+        Ok((status, body))
+    }
+
+    /// Sends a GET request and returns the status and the body as a stream. `timeout` applies to
+    /// connecting, to each step of the TLS handshake and to each write. `read_timeout` applies to
+    /// each read of the response.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub fn get_streaming(
+        &self,
+        address: &str,
+        path: &str,
+        timeout: Duration,
+        read_timeout: Duration,
+    ) -> io::Result<(u16, OpsBody)> {
+        let request = format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n{}\r\n", self.header()?);
+        let mut socket = connect(address, timeout)?;
+        socket.set_read_timeout(Some(timeout))?;
+        socket.set_write_timeout(Some(timeout))?;
+        let Some(tls) = &self.tls else {
+            socket.write_all(request.as_bytes())?;
+            socket.set_read_timeout(Some(read_timeout))?;
+            return read_head(Box::new(socket), address);
+        };
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
+        let connection = ClientConnection::new(tls.config(), name.map_err(io::Error::other)?);
+        let mut stream = StreamOwned::new(connection.map_err(io::Error::other)?, socket);
+        stream.write_all(request.as_bytes())?;
+        stream.flush()?;
+        stream.sock.set_read_timeout(Some(read_timeout))?;
+        read_head(Box::new(stream), address)
+    }
+
+    /// The line with the header `Authorization`. It is empty without a token.
+    fn header(&self) -> io::Result<String> {
+        if !self.token.bytes().all(|byte| byte.is_ascii_graphic()) {
+            let why = "the token contains a space, a line break or a character that is not ASCII";
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        }
+        Ok(match self.token.as_str() {
+            "" => String::new(),
+            token => format!("Authorization: Bearer {token}\r\n"),
+        })
+    }
+}
+
+/// [`OpsCredentials::get`] without a token and without TLS.
 ///
 /// # Errors
-/// As [`get`].
+/// As [`OpsCredentials::get`].
+pub fn get(address: &str, path: &str, timeout: Duration) -> io::Result<(u16, String)> {
+    OpsCredentials::default().get(address, path, timeout)
+}
+
+/// [`OpsCredentials::get_streaming`] without a token and without TLS.
+///
+/// # Errors
+/// As [`OpsCredentials::get`].
 pub fn get_streaming(
     address: &str,
     path: &str,
     timeout: Duration,
     read_timeout: Duration,
-) -> io::Result<(u16, BufReader<TcpStream>)> {
-    let mut stream = connect(address, timeout)?;
-    stream.set_read_timeout(Some(read_timeout))?;
-    stream.set_write_timeout(Some(timeout))?;
-    write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
+) -> io::Result<(u16, OpsBody)> {
+    OpsCredentials::default().get_streaming(address, path, timeout, read_timeout)
+}
+
+/// Reads the status line and the headers. Returns the status and the body.
+fn read_head(stream: Box<dyn Read + Send>, address: &str) -> io::Result<(u16, OpsBody)> {
     let not_http = || {
         io::Error::new(io::ErrorKind::InvalidData, format!("{address} did not answer with HTTP"))
     };

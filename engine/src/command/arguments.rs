@@ -127,10 +127,20 @@ pub(super) fn parse_ticket(text: &str) -> Result<Ticket, String> {
     text.parse().map_err(|error| format!("{error}; `sluice sale ticket` prints one"))
 }
 
-/// Parses the address of an ops port: `host:port`, or `http://host:port/` as `sluice serve` prints
-/// it. Returns `host:port`.
-pub(super) fn parse_ops_address(text: &str) -> Result<String, String> {
-    parse_address(text, "http://", "10.0.0.1:7480")
+/// The address of an ops port.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct OpsAddress {
+    /// `host:port`.
+    pub(super) address: String,
+    /// Whether the scheme was `https`.
+    pub(super) is_https: bool,
+}
+
+/// Parses the address of an ops port: `host:port`, or a URL as `sluice serve` prints it.
+pub(super) fn parse_ops_address(text: &str) -> Result<OpsAddress, String> {
+    let is_https = text.starts_with("https://");
+    let scheme = if is_https { "https://" } else { "http://" };
+    Ok(OpsAddress { address: parse_address(text, scheme, "10.0.0.1:7480")?, is_https })
 }
 
 /// Parses the address of a peer port: `host:port` or `tcp://host:port`. Returns `host:port`.
@@ -203,12 +213,15 @@ mod tests {
     #[test]
     fn addresses_need_no_scheme() {
         for text in ["10.0.0.1:7480", "http://10.0.0.1:7480", "http://10.0.0.1:7480/"] {
-            assert_eq!(parse_ops_address(text).as_deref(), Ok("10.0.0.1:7480"));
+            assert_eq!(parse_ops_address(text).unwrap().address, "10.0.0.1:7480");
         }
         for text in ["db1.example:7401", "tcp://db1.example:7401"] {
             assert_eq!(parse_peer_address(text).as_deref(), Ok("db1.example:7401"));
         }
-        assert_eq!(parse_ops_address("[::1]:7480").as_deref(), Ok("[::1]:7480"));
-        assert!(parse_ops_address("https://10.0.0.1:7480").is_err());
+        for (text, is_https) in [("[::1]:7480", false), ("https://[::1]:7480/", true)] {
+            let address = "[::1]:7480".to_owned();
+            assert_eq!(parse_ops_address(text), Ok(OpsAddress { address, is_https }));
+        }
+        assert!(parse_ops_address("sluice://10.0.0.1:7480").is_err());
     }
 }

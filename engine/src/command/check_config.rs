@@ -1,6 +1,6 @@
 //! `sluice check-config`: prints the effective configuration, or all errors in it.
 //!
-//! The text output is a valid configuration file.
+//! It also reads the files for accounts and TLS. The text output is a valid configuration file.
 
 use std::fmt::Write;
 
@@ -31,7 +31,8 @@ pub struct CheckConfigArgs {
 
 impl CheckConfigArgs {
     pub(super) fn run(&self) -> Exit {
-        match resolve_config(&self.config) {
+        let resolved = resolve_config(&self.config);
+        match resolved.and_then(|resolved| resolved.check_files().map(|()| resolved)) {
             Ok(resolved) if self.json => {
                 printer::print(&format!("{}\n", to_json(&resolved)), Exit::Done)
             }
@@ -157,7 +158,7 @@ mod tests {
         assert_eq!(json["limits"]["idle_timeout"]["default"], json!(false));
         assert_eq!(
             json["limits"]["connections_max"],
-            json!({ "value": 10_000, "origin": "default", "default": true })
+            json!({ "value": 16_000, "origin": "default", "default": true })
         );
     }
 }

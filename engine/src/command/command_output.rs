@@ -67,6 +67,13 @@ impl FieldValue {
         text.map_or(Self::Missing, |text| Self::Text(text.to_owned()))
     }
 
+    /// Returns a list of names. The text has commas between them, and the JSON is an array.
+    pub(super) fn list(names: impl IntoIterator<Item = String>) -> Self {
+        let names: Vec<String> = names.into_iter().collect();
+        let text = if names.is_empty() { MISSING.to_owned() } else { names.join(", ") };
+        Self::Named(Box::new(Self::Structure(json!(names))), text)
+    }
+
     /// Omits the value in the text format.
     #[must_use]
     pub(super) fn json_only(self) -> Self {

@@ -38,6 +38,15 @@ impl CredentialArgs {
         Ok(text.trim().to_owned())
     }
 
+    /// Returns the flags for a suggested command that needs the same credentials.
+    pub(super) fn arguments(&self) -> Vec<String> {
+        let flags = [("--token-file", &self.token_file), ("--trust", &self.trust)];
+        let words = |(flag, path): (&str, &Option<PathBuf>)| {
+            Some([flag.to_owned(), path.as_ref()?.display().to_string()])
+        };
+        flags.into_iter().filter_map(words).flatten().collect()
+    }
+
     /// Returns the TLS settings. `None` without `--trust`.
     pub(super) fn tls(&self) -> Result<Option<ClientTls>, CommandError> {
         let tls = self.trust.as_ref().map(ClientTls::from_ca_file).transpose();

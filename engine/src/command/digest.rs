@@ -12,11 +12,13 @@ use serde_json::json;
 use sluice_client::ProductId;
 use sluice_server::statement::digest::{ProductDigest, StatementDigest};
 
-use super::arguments::{parse_ops_address, parse_product, parse_sequence};
+use super::arguments::{OpsAddress, parse_ops_address, parse_product, parse_sequence};
 use super::command_output::FieldValue::{Number, Text, Units};
 use super::command_output::{CommandOutput, OutputFields};
+use super::credentials::CredentialArgs;
 use super::exit::Exit;
 use super::layout::wrap;
+use super::ops_client::OpsClient;
 use super::printer::{self, CommandError};
 use super::time::{Utc, parse_duration};
 
@@ -36,7 +38,9 @@ pub struct DigestArgs {
         default_value = "127.0.0.1:7480",
         value_parser = parse_ops_address
     )]
-    ops: Vec<String>,
+    ops: Vec<OpsAddress>,
+    #[command(flatten)]
+    credentials: CredentialArgs,
     /// Last event to include [default: the last event of the first node]
     #[arg(long, value_name = "SEQUENCE", value_parser = parse_sequence)]
     at: Option<u64>,
@@ -59,6 +63,7 @@ const EXIT_CODES: &str = "\
 Exit codes:
    0  all nodes agree
    1  the nodes disagree
+   2  the command line is wrong, or a node has rejected the token
    3  a node cannot be reached, or cannot answer";
 
 impl DigestArgs {
@@ -103,24 +108,26 @@ impl DigestArgs {
         let mut digests = Vec::with_capacity(self.ops.len());
         for ops in &self.ops {
             // The exit code 1 would say that the nodes disagree.
-            let digest = self.fetch(ops, at).map_err(|error| error.with_exit(Exit::Unavailable))?;
+            let digest = self.fetch(ops, at).map_err(|error| match error.exit() {
+                Exit::Refused => error.with_exit(Exit::Unavailable),
+                _ => error,
+            })?;
             at = Some(digest.sequence);
             digests.push(digest);
         }
         Ok(digests)
     }
 
-    fn fetch(&self, ops: &str, at: Option<u64>) -> Result<StatementDigest, CommandError> {
+    fn fetch(&self, ops: &OpsAddress, at: Option<u64>) -> Result<StatementDigest, CommandError> {
         let mut path = format!("/digest?wait_ms={}", self.wait.as_millis());
         for (name, value) in [("at", at), ("product", self.product.map(|product| product.0))] {
             if let Some(value) = value {
                 path += &format!("&{name}={value}");
             }
         }
-        let body = super::ops_client::get_streaming(ops, &path, self.deadline, self.wait)?;
-        serde_json::from_reader(body.take(ANSWER_BYTES_MAX)).map_err(|error| {
-            super::ops_client::unavailable(ops, format!("the response is not a digest: {error}"))
-        })
+        let ops = OpsClient::new(ops, &self.credentials, self.deadline)?;
+        serde_json::from_reader(ops.get_as_of(&path, self.wait)?.take(ANSWER_BYTES_MAX))
+            .map_err(|error| ops.unavailable(format!("the response is not a digest: {error}")))
     }
 }
 

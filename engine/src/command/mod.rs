@@ -23,9 +23,11 @@
 //! Deliberately not here: the work itself. Commands call the node, the client crate or the
 //! configuration.
 
+mod account;
 mod arguments;
 mod ban;
 mod bootstrap;
+mod certificates;
 mod check_config;
 mod command_output;
 mod completions;
@@ -64,8 +66,10 @@ mod usage;
 
 use clap::{Parser, Subcommand};
 
+pub use account::AccountCommand;
 pub use ban::BanSubcommand;
 pub use bootstrap::{InitArgs, JoinArgs};
+pub use certificates::CertificatesArgs;
 pub use check_config::CheckConfigArgs;
 pub use completions::CompletionsArgs;
 pub use dead_letter::DeadLetterCommand;
@@ -109,6 +113,11 @@ pub enum SluiceCommand {
     Node(NodeCommand),
     /// Print the settings that `serve` would use, or all errors in them
     CheckConfig(CheckConfigArgs),
+    /// Add, list and remove accounts, and replace their tokens
+    #[command(subcommand)]
+    Account(AccountCommand),
+    /// Create the TLS certificates for a test cluster
+    Certificates(CertificatesArgs),
     /// Run a flash sale on this machine, kill the leader halfway, and check every answer
     Demo(DemoArgs),
     /// Show whether all is well, and the main figures of the sale
@@ -178,6 +187,8 @@ impl SluiceCli {
             SluiceCommand::Join(args) => args.run(),
             SluiceCommand::Node(command) => command.run(),
             SluiceCommand::CheckConfig(args) => args.run(),
+            SluiceCommand::Account(command) => command.run(),
+            SluiceCommand::Certificates(args) => args.run(),
             SluiceCommand::Demo(args) => demo::run(args),
             SluiceCommand::Limits(args) => args.run(),
             SluiceCommand::Status(args) => args.run(),

@@ -3,13 +3,15 @@
 //! Deliberately not here: what is requested.
 
 use std::fmt::Display;
-use std::io::{BufReader, Read};
-use std::net::TcpStream;
+use std::io::{self, Read};
 use std::time::Duration;
 
 use serde_json::Value as Json;
-use sluice_server::http_client;
+use sluice_client::ClientTls;
+use sluice_server::http_client::{OpsBody, OpsCredentials};
 
+use super::arguments::OpsAddress;
+use super::credentials::CredentialArgs;
 use super::exit::Exit;
 use super::printer::CommandError;
 
@@ -23,35 +25,78 @@ const READ_TIMEOUT: Duration = Duration::from_secs(120);
 /// How many bytes of an error response are read.
 const ERROR_BODY_BYTES_MAX: u64 = 64 * 1024;
 
-/// Sends a request to `host:port` and returns the body of the response as a stream. `timeout`
-/// limits the time to connect. `wait` is how long the node may wait for the requested event before
-/// it answers, so it is added to the read timeout.
-pub(super) fn get_streaming(
-    address: &str,
-    path: &str,
+/// The ops port of one node, and the credentials for it.
+pub(super) struct OpsClient<'a> {
+    address: &'a str,
+    credentials: OpsCredentials,
+    /// Maximum time to connect.
     timeout: Duration,
-    wait: Duration,
-) -> Result<BufReader<TcpStream>, CommandError> {
-    // The operating system rejects a socket timeout of 0.
-    let timeout = timeout.max(Duration::from_millis(1));
-    let response = http_client::get_streaming(address, path, timeout, wait + READ_TIMEOUT);
-    let (status, mut body) = response.map_err(|error| unavailable(address, error))?;
-    if status == HTTP_OK {
-        return Ok(body);
-    }
-    let mut text = String::new();
-    // If the body of an error response cannot be read, the error has no details.
-    let _ = (&mut body).take(ERROR_BODY_BYTES_MAX).read_to_string(&mut text);
-    Err(response_error(address, status, &serde_json::from_str(&text).unwrap_or_default()))
 }
 
-/// The error for a missing or unusable response.
-pub(super) fn unavailable(address: &str, why: impl Display) -> CommandError {
-    let message = format!(
-        "no answer from the ops port at {address}: {why}. Check that the node is running, and that --ops is \
-        the address of its ops port"
-    );
-    CommandError::new(Exit::Unavailable, "unavailable", message)
+impl<'a> OpsClient<'a> {
+    /// Reads the credentials. With `https://` and without `--trust`, the client trusts the
+    /// certificate authorities of the operating system.
+    pub(super) fn new(
+        ops: &'a OpsAddress,
+        credentials: &CredentialArgs,
+        timeout: Duration,
+    ) -> Result<Self, CommandError> {
+        let tls = match credentials.tls()? {
+            None if ops.is_https => Some(ClientTls::from_system().map_err(|error| {
+                CommandError::new(Exit::Usage, "certificates", format!("{error}; use --trust"))
+            })?),
+            tls => tls,
+        };
+        let credentials = OpsCredentials { token: credentials.token()?, tls };
+        // The operating system rejects a socket timeout of 0.
+        let timeout = timeout.max(Duration::from_millis(1));
+        Ok(Self { address: &ops.address, credentials, timeout })
+    }
+
+    /// Requests a page that the node can send at once.
+    pub(super) fn get(&self, path: &str) -> Result<OpsBody, CommandError> {
+        self.request(path, self.timeout)
+    }
+
+    /// Requests a digest or a statement. `wait` is how long the node may wait for the requested
+    /// event before it answers, so it is added to the read timeout.
+    pub(super) fn get_as_of(&self, path: &str, wait: Duration) -> Result<OpsBody, CommandError> {
+        self.request(path, wait + READ_TIMEOUT)
+    }
+
+    /// The error for a missing or unusable response.
+    pub(super) fn unavailable(&self, why: impl Display) -> CommandError {
+        let tls = match self.credentials.tls {
+            None => "If the node uses TLS, add --trust FILE",
+            Some(_) => {
+                "The node must use TLS, its certificate must name this host, and --trust must \
+                name its certificate authority"
+            }
+        };
+        let message = format!(
+            "no answer from the ops port at {}: {why}. Check that the node is running, and that \
+            --ops is the address of its ops port. {tls}",
+            self.address
+        );
+        CommandError::new(Exit::Unavailable, "unavailable", message)
+    }
+
+    fn request(&self, path: &str, read_timeout: Duration) -> Result<OpsBody, CommandError> {
+        let sent = self.credentials.get_streaming(self.address, path, self.timeout, read_timeout);
+        let (status, body) = sent.map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidInput => {
+                CommandError::new(Exit::Usage, "usage", error.to_string())
+            }
+            _ => self.unavailable(error),
+        })?;
+        if status == HTTP_OK {
+            return Ok(body);
+        }
+        let mut text = String::new();
+        // If the body of an error response cannot be read, the error has no details.
+        let _ = body.take(ERROR_BODY_BYTES_MAX).read_to_string(&mut text);
+        Err(response_error(self.address, status, &serde_json::from_str(&text).unwrap_or_default()))
+    }
 }
 
 fn response_error(address: &str, status: u16, body: &Json) -> CommandError {
@@ -63,10 +108,17 @@ fn response_error(address: &str, status: u16, body: &Json) -> CommandError {
         (Some("not_retained"), _) => (Exit::Refused, "not_retained"),
         (Some("too_many_changes"), _) => (Exit::Refused, "too_many_changes"),
         (Some("damaged"), _) => (Exit::Refused, "damaged"),
+        (Some("unauthenticated"), _) => (Exit::Usage, "token_refused"),
+        (Some("forbidden"), _) => (Exit::Usage, "forbidden"),
+        (Some("foreign_site"), _) => (Exit::Usage, "foreign_site"),
         (_, HTTP_UNAVAILABLE) => (Exit::Unavailable, "busy"),
         _ => (Exit::Unavailable, "unavailable"),
     };
-    let error = CommandError::new(exit, code, format!("{address}: {why}")).field("status", status);
+    let mut error =
+        CommandError::new(exit, code, format!("{address}: {why}")).field("status", status);
+    if error.is("token_refused") {
+        error = error.with_advice("The command reads its token from --token-file or SLUICE_TOKEN");
+    }
     let numbers = ["current_sequence", "lowest_available"]
         .into_iter()
         .filter_map(|name| Some((name, body[name].as_u64()?)));

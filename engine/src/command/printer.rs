@@ -42,6 +42,11 @@ impl CommandError {
         Self { exit, ..self }
     }
 
+    /// Returns the exit code.
+    pub(super) fn exit(&self) -> Exit {
+        self.exit
+    }
+
     /// Appends a sentence to the message.
     #[must_use]
     pub(super) fn with_advice(self, advice: &str) -> Self {

@@ -18,11 +18,11 @@ use sluice_postgres::reconcile::{
 };
 use sluice_postgres::tokio_postgres::{self, Config, NoTls};
 
-use super::arguments::{parse_count, parse_ops_address, parse_sequence};
+use super::arguments::{OpsAddress, parse_count, parse_ops_address, parse_sequence};
 use super::database::DatabaseArgs;
 use super::exit::Exit;
 use super::layout::wrap;
-use super::ops_client;
+use super::ops_client::OpsClient;
 use super::printer::{self, CommandError};
 use super::server_client::ServerArgs;
 use super::time::parse_duration;
@@ -42,7 +42,7 @@ pub struct ReconcileArgs {
         default_value = "127.0.0.1:7480",
         value_parser = parse_ops_address
     )]
-    ops: String,
+    ops: OpsAddress,
     /// Last event to include [default: the last event]
     #[arg(long, value_name = "SEQUENCE", value_parser = parse_sequence)]
     at: Option<u64>,
@@ -135,12 +135,13 @@ impl ReconcileArgs {
     fn fetch_statement(&self) -> Result<StockStatement, CommandError> {
         let at = self.at.map_or(String::new(), |at| format!("&at={at}"));
         let path = format!("/statement?wait_ms={}{at}", self.wait.as_millis());
-        let body = ops_client::get_streaming(&self.ops, &path, self.remote.deadline(), self.wait)?;
+        let ops = OpsClient::new(&self.ops, self.remote.credentials(), self.remote.deadline())?;
+        let body = ops.get_as_of(&path, self.wait)?;
         let mut entries = Vec::new();
         match encoding::read_statement(body, |entry| entries.push(entry)) {
             Ok((header, totals)) => Ok(StockStatement { header, totals, entries }),
             Err(error @ (StatementIntegrityError::Io(_) | StatementIntegrityError::Damaged(_))) => {
-                Err(ops_client::unavailable(&self.ops, error))
+                Err(ops.unavailable(error))
             }
             Err(error) => Err(ReconcileError::from(error).into()),
         }

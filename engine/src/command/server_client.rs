@@ -78,6 +78,11 @@ impl ServerArgs {
         self.json
     }
 
+    /// Returns the token and the TLS settings.
+    pub(super) fn credentials(&self) -> &CredentialArgs {
+        &self.credentials
+    }
+
     /// Returns the maximum time for the request.
     pub(super) fn deadline(&self) -> Duration {
         self.deadline
@@ -97,7 +102,9 @@ impl ServerArgs {
         let id = error.json()["id"].as_str().filter(|_| error.is(UNRESOLVED)).map(str::to_owned);
         match id {
             Some(id) => {
-                error.command(ShellCommand::new(["resolve", &id, "--server", &self.server]))
+                let words = ["resolve", &id, "--server", &self.server].map(str::to_owned);
+                let words = words.into_iter().chain(self.credentials.arguments());
+                error.command(ShellCommand::new(words))
             }
             None => error,
         }
@@ -183,6 +190,17 @@ mod tests {
         assert_eq!(json["retryable"], false);
         let command = format!(" resolve {:032x} --server {server}", 0xab);
         assert!(json["message"].as_str().unwrap().ends_with(&command), "{json}");
+    }
+
+    #[test]
+    fn the_suggested_command_keeps_the_credentials() {
+        let flags = "--server db1:7400 --token-file token --trust ca.pem";
+        let command = ServerArgs::augment_args(clap::Command::new("sluice").no_binary_name(true));
+        let matches = command.get_matches_from(flags.split(' '));
+        let args = <ServerArgs as clap::FromArgMatches>::from_arg_matches(&matches).unwrap();
+        let json =
+            args.with_resolve_command(Error::Unresolved { id: ReservationId(1) }.into()).json();
+        assert!(json["message"].as_str().unwrap().ends_with(flags), "{json}");
     }
 
     #[test]

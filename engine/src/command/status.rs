@@ -5,26 +5,29 @@
 //!
 //! Deliberately not here: what counts as a problem ([`super::diagnosis`]).
 
+use std::io::Read;
 use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use sluice_server::http_client;
 use sluice_server::metrics::groups::GroupStats;
 use sluice_server::metrics::members::{MemberProgress, MemberStatus};
 use sluice_server::metrics::stats::{LatencyQuantiles, ReplicationStats, Stats};
 
-use super::arguments::parse_ops_address;
+use super::arguments::{OpsAddress, parse_ops_address};
 use super::command_output::FieldValue::{Age, Number, Rate, Text, Units};
 use super::command_output::{CommandOutput, OutputFields};
+use super::credentials::CredentialArgs;
 use super::diagnosis::{StatusProblem, all_is_well, find_problems};
 use super::exit::Exit;
 use super::layout::wrap;
-use super::ops_client;
+use super::ops_client::OpsClient;
 use super::printer::{self, CommandError};
 use super::time::{HumanDuration, parse_duration};
 
-const HTTP_OK: u16 = 200;
+/// Maximum size of a response, in bytes. `/stats` needs less than a tenth of it.
+const STATS_BYTES_MAX: u64 = 1 << 20;
+
 const MIB: f64 = 1_048_576.0;
 const GIB: f64 = 1024.0 * MIB;
 const MILLIS_PER_SECOND: f64 = 1e3;
@@ -34,6 +37,7 @@ const EXIT_CODES: &str = "\
 Exit codes:
    0  all is well: the node serves clients, or follows the node that does
    1  the node does its work, but something needs your attention
+   2  the command line is wrong, or the node has rejected the token
    3  the node cannot serve clients, or does not answer";
 
 /// Show whether all is well, and the main figures of the sale.
@@ -49,7 +53,9 @@ pub struct StatusArgs {
         default_value = "127.0.0.1:7480",
         value_parser = parse_ops_address
     )]
-    ops: String,
+    ops: OpsAddress,
+    #[command(flatten)]
+    credentials: CredentialArgs,
     /// Give up if there is no answer within this time
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
     deadline: Duration,
@@ -79,15 +85,9 @@ impl StatusArgs {
     }
 
     fn fetch(&self) -> Result<Stats, CommandError> {
-        // The operating system rejects a socket timeout of 0.
-        let deadline = self.deadline.max(Duration::from_millis(1));
-        let unavailable = |why: String| ops_client::unavailable(&self.ops, why);
-        match http_client::get(&self.ops, "/stats", deadline) {
-            Ok((HTTP_OK, body)) => serde_json::from_str(&body)
-                .map_err(|error| unavailable(format!("the response is not a status: {error}"))),
-            Ok((status, _)) => Err(unavailable(format!("the response has HTTP status {status}"))),
-            Err(error) => Err(unavailable(error.to_string())),
-        }
+        let ops = OpsClient::new(&self.ops, &self.credentials, self.deadline)?;
+        serde_json::from_reader(ops.get("/stats")?.take(STATS_BYTES_MAX))
+            .map_err(|error| ops.unavailable(format!("the response is not a status: {error}")))
     }
 }
 

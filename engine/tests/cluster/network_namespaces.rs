@@ -38,7 +38,8 @@ impl PeerNetwork for NetnsNetwork {
     }
 
     async fn cluster(&self, seed: u64) -> ClusterHarness {
-        let flags = ["--snapshot-every-bytes", "1MiB", "--insecure-plaintext"];
+        let flags =
+            ["--snapshot-every-bytes", "1MiB", "--insecure-plaintext", "--insecure-no-accounts"];
         ClusterHarness::start_with_binary(self.binary.clone(), seed, &flags, self.endpoints()).await
     }
 

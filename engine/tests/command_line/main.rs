@@ -13,6 +13,7 @@ mod command;
 #[path = "../process/mod.rs"]
 mod process;
 
+mod accounts;
 mod arguments;
 mod bans;
 mod capacity;
@@ -21,6 +22,7 @@ mod readme;
 mod reconcile;
 mod sale_check;
 mod sales;
+mod secured_node;
 mod serve;
 mod shop;
 mod stream;

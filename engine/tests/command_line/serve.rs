@@ -146,6 +146,29 @@ fn a_data_directory_in_use_exits_with_4_and_a_port_in_use_with_2() {
         wait_for_exit(spawn_server(&data.path().join("two"), &["--listen", "0.0.0.0:0"]));
     assert_eq!(code, 2, "{stderr}");
     assert!(stderr.contains("--insecure-plaintext"), "{stderr}");
+    assert!(stderr.contains("--insecure-no-accounts"), "{stderr}");
+}
+
+#[test]
+fn serve_prints_the_address_of_each_open_port() {
+    let data = tempfile::tempdir().unwrap();
+    let rows: [(&str, &[&str]); 2] =
+        [("auto", &["redis", "http", "ops", "data"]), ("off", &["http", "ops", "data"])];
+    for (redis, expected) in rows {
+        let free = ["--listen", "127.0.0.1:0", "--ops-listen", "127.0.0.1:0"];
+        let flags = [&free[..], &["--redis-listen", redis]].concat();
+        let mut child = spawn_server(&data.path().join(redis), &flags);
+        let mut stdout = BufReader::new(child.stdout.take().unwrap());
+        let server = ServingProcess { child, url: String::new(), ops: String::new() };
+        let mut first = String::new();
+        stdout.read_line(&mut first).unwrap();
+        assert!(first.contains(" serves clients at sluice://127.0.0.1:"), "{first}");
+        assert_eq!(server.stop(Signal::TERM), 0);
+        let lines: Vec<String> = stdout.lines().map(Result::unwrap).collect();
+        let names: Vec<_> =
+            lines.iter().filter_map(|line| line.split_whitespace().next()).collect();
+        assert_eq!(names, expected, "{lines:?}");
+    }
 }
 
 /// After a kill, the kernel needs a moment to close the ports of the previous process.

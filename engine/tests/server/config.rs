@@ -43,7 +43,10 @@ fn describe_error(error: &ConfigError) -> String {
             format!("unknown, nearest {}", nearest.unwrap_or("none"))
         }
         SettingProblem::Conflict { .. } => "conflict".to_owned(),
-        SettingProblem::PlaintextBeyondLoopback => "plaintext".to_owned(),
+        SettingProblem::Unprotected { lacks_tls: false, .. } => "no accounts".to_owned(),
+        SettingProblem::Unprotected { lacks_accounts: false, .. } => "no TLS".to_owned(),
+        SettingProblem::Unprotected { .. } => "unprotected".to_owned(),
+        SettingProblem::FileUnusable { .. } => "unusable".to_owned(),
         SettingProblem::FileUnreadable { .. } => "no file".to_owned(),
         SettingProblem::Syntax { .. } => "syntax".to_owned(),
     };
@@ -69,9 +72,8 @@ fn the_defaults_are_a_valid_configuration() {
 #[test]
 fn a_flag_overrides_the_file_and_the_file_overrides_the_default() {
     let file = "[limits]\nconnections_max = 5\nidle_timeout = '20s'\n[log]\nsnapshot_every_bytes = '2MiB'\n";
-    let config =
-        load(file, &["--connections-max", "6", "--insecure-plaintext", "--listen", "0.0.0.0:1"])
-            .unwrap();
+    let open = ["--insecure-plaintext", "--insecure-no-accounts", "--listen", "0.0.0.0:1"];
+    let config = load(file, &[&["--connections-max", "6"], &open[..]].concat()).unwrap();
     assert_eq!(config.limits.connections_max, 6);
     assert_eq!(config.limits.idle_timeout, Duration::from_secs(20));
     assert_eq!(config.log.snapshot_every_bytes, 2 << 20);
@@ -142,8 +144,8 @@ fn each_error_names_its_setting_and_place() {
         ("node.log_filter = 'info=='", &[], &["line 1 node.log_filter: unreadable"]),
         ("node.net_threads = 0", &[], &["line 1 node.net_threads: out of range"]),
         ("node.listen = 'localhost'", &[], &["line 1 node.listen: unreadable"]),
-        ("node.listen = '0.0.0.0:7400'", &[], &["line 1 node.listen: plaintext"]),
-        ("", &["--ops-listen", "[::]:7480"], &["--ops-listen ops.listen: plaintext"]),
+        ("node.listen = '0.0.0.0:7400'", &[], &["line 1 node.listen: unprotected"]),
+        ("", &["--ops-listen", "[::]:7480"], &["--ops-listen ops.listen: unprotected"]),
         ("", &["--listen", "127.0.0.1:7480"], &["default ops.listen: conflict"]),
         (
             "limits.request_budget_max = '100ms'",
@@ -173,7 +175,7 @@ fn all_errors_are_listed_at_once() {
         "--net-threads node.net_threads: unreadable",
         "line 2 limits.connections_max: out of range",
         "--ops-listen ops.listen: unreadable",
-        "line 6 node.listen: plaintext",
+        "line 6 node.listen: unprotected",
     ];
     assert_eq!(errors_in(file, &flags), expected);
 }
@@ -192,7 +194,86 @@ fn the_message_contains_the_place_the_value_and_what_is_allowed() {
         ),
         "{text}"
     );
-    assert!(text.contains("--insecure-plaintext"), "{text}");
+    for advice in ["--accounts", "--insecure-no-accounts", "--tls-key", "--insecure-plaintext"] {
+        assert!(text.contains(advice), "{text}");
+    }
+}
+
+/// The errors for these flags, without their places. The list is empty if the flags are valid.
+fn problems(line: &str) -> Vec<String> {
+    let errors = Config::load(&args(&line.split_whitespace().collect::<Vec<_>>())).err();
+    let errors = errors.iter().flat_map(ConfigErrors::errors).map(describe_error);
+    errors.map(|error| error.split_once(' ').unwrap().1.to_owned()).collect()
+}
+
+#[test]
+fn each_port_beyond_loopback_needs_accounts_and_tls_unless_they_are_waived() {
+    let ports = [
+        ("listen", "node.listen"),
+        ("peer-listen", "peers.listen"),
+        ("ops-listen", "ops.listen"),
+        ("redis-listen", "adapters.redis_listen"),
+        ("http-listen", "adapters.http_listen"),
+    ];
+    let rows = [
+        ("", Some("unprotected")),
+        ("--insecure-plaintext", Some("no accounts")),
+        ("--tls-certificate c --tls-key k --tls-ca a", Some("no accounts")),
+        ("--insecure-no-accounts", Some("no TLS")),
+        ("--accounts a", Some("no TLS")),
+        ("--accounts a --insecure-plaintext", None),
+        ("--accounts a --tls-certificate c --tls-key k --tls-ca a", None),
+        ("--insecure-no-accounts --insecure-plaintext", None),
+    ];
+    for (flag, key) in ports {
+        assert_eq!(problems(&format!("--{flag} [::1]:1")), [""; 0]);
+        for (flags, problem) in rows {
+            let expected = Vec::from_iter(problem.map(|problem| format!("{key}: {problem}")));
+            assert_eq!(problems(&format!("--{flag} 10.0.0.1:1 {flags}")), expected, "{flags}");
+        }
+    }
+}
+
+#[test]
+fn the_settings_for_tls_must_be_complete() {
+    let rows: [(&str, &[&str]); 6] = [
+        ("--tls-certificate c", &["tls.key: conflict"]),
+        ("--tls-key k", &["tls.certificate: conflict"]),
+        ("--tls-ca a", &["tls.certificate: conflict"]),
+        ("--tls-certificate c --tls-key k", &[]),
+        ("--tls-certificate c --tls-key k --peer-listen 127.0.0.1:1", &["tls.ca: conflict"]),
+        ("--tls-certificate c --tls-key k --tls-ca a --peer-listen 127.0.0.1:1", &[]),
+    ];
+    for (flags, expected) in rows {
+        assert_eq!(problems(flags), expected, "{flags}");
+    }
+}
+
+#[test]
+fn no_two_ports_may_overlap() {
+    let rows: [(&str, &[&str]); 7] = [
+        ("--redis-listen 127.0.0.1:7400", &["adapters.redis_listen: conflict"]),
+        ("--http-listen 127.0.0.1:7379", &["adapters.http_listen: conflict"]),
+        ("--http-listen 127.0.0.1:7379 --redis-listen off", &[]),
+        ("--ops-listen 127.0.0.1:7380", &["adapters.http_listen: conflict"]),
+        ("--ops-listen 127.0.0.1:7380 --listen 127.0.0.1:1", &[]),
+        ("--http-listen 0.0.0.0:7480", &["adapters.http_listen: conflict"]),
+        ("--http-listen 10.0.0.1:7480", &[]),
+    ];
+    for (flags, expected) in rows {
+        let flags = format!("{flags} --insecure-no-accounts --insecure-plaintext");
+        assert_eq!(problems(&flags), expected, "{flags}");
+    }
+}
+
+#[test]
+fn suggested_arguments_name_files_by_their_absolute_paths() {
+    let flags = args(&["--accounts", "accounts.toml", "--tls-ca", "off"]);
+    let absolute = std::env::current_dir().unwrap().join("accounts.toml");
+    assert_eq!(
+        flags.to_absolute_arguments("/data".as_ref()),
+        ["--accounts", absolute.to_str().unwrap(), "--tls-ca", "off"]
+    );
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use sluice_access::Access;
 use sluice_protocol::ban::BanTerms;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::RateScope;
@@ -24,24 +25,25 @@ use sluice_server::ops::server::{OpsError, OpsServer};
 use sluice_testkit::TestServer;
 
 /// Timeout for tests that hang. It is longer than any test needs.
-const TIMEOUT: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An ops server without a node. A test sets its metrics and health, and then sends HTTP requests.
-struct OpsFixture {
-    server: OpsServer,
-    metrics: Arc<Metrics>,
-    health: Arc<NodeHealth>,
+pub struct OpsFixture {
+    pub server: OpsServer,
+    pub access: Arc<Access>,
+    pub metrics: Arc<Metrics>,
+    pub health: Arc<NodeHealth>,
 }
 
 impl OpsFixture {
-    fn open(settings: &[(&str, &str)]) -> Self {
+    pub fn open(settings: &[(&str, &str)]) -> Self {
         let args = ConfigArgs::default().with("ops.listen", "127.0.0.1:0");
         let args = settings.iter().fold(args, |args, (key, value)| args.with(key, value));
         let config = Config::load(&args).unwrap();
         let (metrics, health) = (Metrics::new(), NodeHealth::new());
-        let server =
-            OpsServer::start(&config.ops, Arc::clone(&metrics), Arc::clone(&health)).unwrap();
-        Self { server, metrics, health }
+        let access = Arc::new(Access::load(config.access_settings()).unwrap());
+        let server = OpsServer::start(&config.ops, access.clone(), metrics.clone(), health.clone());
+        Self { server: server.unwrap(), access, metrics, health }
     }
 
     fn get(&self, path: &str) -> (u16, String) {
@@ -53,7 +55,7 @@ impl OpsFixture {
         (status, serde_json::from_str(&body).unwrap())
     }
 
-    fn connect(&self) -> TcpStream {
+    pub fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.server.address()).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream
@@ -121,7 +123,9 @@ fn the_answer_to_an_unknown_path_lists_the_known_ones() {
         serde_json::json!(["/healthz", "/readyz", "/metrics", "/stats", "/digest", "/statement"])
     );
     let mut stream = ops.connect();
-    stream.write_all(b"POST /stats HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n").unwrap();
+    stream
+        .write_all(b"POST /stats HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n")
+        .unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();
     assert!(answer.starts_with("HTTP/1.1 405 "), "{answer}");
@@ -315,7 +319,7 @@ fn the_figures_of_a_new_node_are_current_as_soon_as_it_is_ready() {
 fn one_connection_carries_one_request() {
     let ops = OpsFixture::open(&[]);
     let mut stream = ops.connect();
-    stream.write_all(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
+    stream.write_all(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();
     assert!(answer.to_lowercase().contains("\r\nconnection: close\r\n"), "{answer}");
@@ -354,7 +358,8 @@ fn an_address_in_use_is_reported() {
     let ops = OpsFixture::open(&[]);
     let address = ops.server.address().to_string();
     let config = Config::load(&ConfigArgs::default().with("ops.listen", &address)).unwrap();
-    let error = OpsServer::start(&config.ops, Metrics::new(), NodeHealth::new()).unwrap_err();
+    let error =
+        OpsServer::start(&config.ops, ops.access, Metrics::new(), NodeHealth::new()).unwrap_err();
     assert!(matches!(error, OpsError::Listen { .. }));
     assert!(error.to_string().contains(&address) && error.to_string().contains("--ops"), "{error}");
 }

@@ -4,6 +4,16 @@
 use std::fmt;
 use std::path::PathBuf;
 
+const ACCOUNTS_ADVICE: &str = "\n    \
+    Without accounts, every client may buy, cancel and restock. Create them with `sluice account \
+    add`, and add --accounts FILE (access.accounts). In a trusted network, add \
+    --insecure-no-accounts (node.insecure_no_accounts = true) instead.";
+
+const TLS_ADVICE: &str = "\n    \
+    Without TLS, the network can read tokens and requests. Add --tls-certificate FILE and \
+    --tls-key FILE; `sluice certificates DIR` creates them for a test. In a trusted network, add \
+    --insecure-plaintext (node.insecure_plaintext = true) instead.";
+
 /// Where the value of a setting comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SettingOrigin {
@@ -59,9 +69,18 @@ pub enum SettingProblem {
         /// The name of the other setting, and why the values contradict each other.
         why: String,
     },
-    /// The port is reachable from other machines, and the protocol has no encryption or
-    /// authentication.
-    PlaintextBeyondLoopback,
+    /// The port is reachable from other machines, but the node lacks accounts, TLS or both.
+    Unprotected {
+        /// Neither `access.accounts` nor `node.insecure_no_accounts` is set.
+        lacks_accounts: bool,
+        /// Neither `tls.certificate` nor `node.insecure_plaintext` is set.
+        lacks_tls: bool,
+    },
+    /// The file that the setting names cannot be read, or is invalid.
+    FileUnusable {
+        /// What is wrong with the file.
+        why: String,
+    },
     /// The configuration file cannot be read.
     FileUnreadable {
         /// The I/O error.
@@ -87,12 +106,16 @@ impl fmt::Display for SettingProblem {
                 f.write_str("there is no such key; `sluice check-config` prints all keys")
             }
             Self::Conflict { why } => f.write_str(why),
-            Self::PlaintextBeyondLoopback => f.write_str(
-                "is reachable from other machines, and the protocol has no encryption and no \
-                 authentication: every client that connects may buy, cancel and restock. Listen on \
-                 127.0.0.1, or, in a trusted network, add --insecure-plaintext \
-                 (node.insecure_plaintext = true)",
-            ),
+            Self::Unprotected { lacks_accounts, lacks_tls } => {
+                let accounts = if *lacks_accounts { ACCOUNTS_ADVICE } else { "" };
+                let tls = if *lacks_tls { TLS_ADVICE } else { "" };
+                write!(
+                    f,
+                    "is reachable from other machines. Listen on 127.0.0.1, or protect the \
+                     node:{accounts}{tls}"
+                )
+            }
+            Self::FileUnusable { why } => write!(f, "the file cannot be used: {why}"),
             Self::FileUnreadable { why } => write!(f, "cannot be read: {why}"),
             Self::Syntax { why } => write!(f, "is not valid TOML: {why}"),
         }

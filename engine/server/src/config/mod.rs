@@ -6,7 +6,8 @@
 //!    takes precedence over the default.
 //! 2. `value` parses the text into a typed value and checks its range, as declared in `settings`.
 //!    `address` parses addresses.
-//! 3. `error` collects all errors, each with its key, its value, where it was set, and what is
+//! 3. `checks` finds values that contradict each other, and ports that lack protection.
+//! 4. `error` collects all errors, each with its key, its value, where it was set, and what is
 //!    allowed.
 //!
 //! A [`Config`] is built only if there are no errors.
@@ -17,12 +18,11 @@
 //! Deliberately not here: reloading the configuration. The operator restarts the node instead.
 
 pub mod address;
+mod checks;
 mod error;
 mod settings;
 mod source;
 mod value;
-
-use std::net::SocketAddr;
 
 use sluice_access::AccessSettings;
 use sluice_access::tls::TlsFiles;
@@ -121,6 +121,15 @@ impl ResolvedConfig {
         Config::build(self)
     }
 
+    /// Reads the files for accounts and TLS, as a node does when it starts.
+    ///
+    /// # Errors
+    /// [`ConfigErrors`] names the settings whose files cannot be used.
+    pub fn check_files(&self) -> Result<(), ConfigErrors> {
+        let errors = checks::check_files(self);
+        if errors.is_empty() { Ok(()) } else { Err(ConfigErrors::new(errors)) }
+    }
+
     /// Returns the setting with this key. `None` if its value is invalid. This can happen only
     /// inside [`resolve_config`], which then returns errors instead of this configuration.
     fn find(&self, key: &str) -> Option<&ResolvedSetting> {
@@ -146,92 +155,6 @@ pub fn resolve_config(args: &ConfigArgs) -> Result<ResolvedConfig, ConfigErrors>
         }
     }
     let resolved = ResolvedConfig { settings };
-    errors.extend(check_plaintext_exposure(&resolved));
-    errors.extend(check_request_budgets(&resolved));
-    errors.extend(check_port_conflicts(&resolved));
-    errors.extend(check_advertised_addresses(&resolved));
+    errors.extend(checks::check_combinations(&resolved));
     if errors.is_empty() { Ok(resolved) } else { Err(ConfigErrors::new(errors)) }
-}
-
-/// Rejects listen addresses other than loopback unless `node.insecure_plaintext` is set. The
-/// protocol has no encryption and no authentication, so every client that reaches the port can buy,
-/// cancel and restock.
-fn check_plaintext_exposure(resolved: &ResolvedConfig) -> Vec<ConfigError> {
-    let is_true = |setting: &ResolvedSetting| matches!(setting.value, SettingValue::Bool(true));
-    if resolved.find("node.insecure_plaintext").is_some_and(is_true) {
-        return Vec::new();
-    }
-    ["node.listen", "peers.listen", "ops.listen"]
-        .into_iter()
-        .filter_map(|key| resolved.find(key))
-        .filter(|setting| {
-            listen_address(setting).is_some_and(|address| !address.ip().is_loopback())
-        })
-        .map(|setting| setting_error(setting, SettingProblem::PlaintextBeyondLoopback))
-        .collect()
-}
-
-fn check_request_budgets(resolved: &ResolvedConfig) -> Option<ConfigError> {
-    let default = resolved.find("limits.request_budget_default")?;
-    let max = resolved.find("limits.request_budget_max")?;
-    let (SettingValue::Duration(default_budget), SettingValue::Duration(max_budget)) =
-        (&default.value, &max.value)
-    else {
-        return None;
-    };
-    (default_budget > max_budget).then(|| {
-        let why = format!("must not exceed limits.request_budget_max, which is {}", max.value);
-        setting_error(default, SettingProblem::Conflict { why })
-    })
-}
-
-fn check_port_conflicts(resolved: &ResolvedConfig) -> Vec<ConfigError> {
-    let pairs = [
-        ("node.listen", "ops.listen"),
-        ("node.listen", "peers.listen"),
-        ("peers.listen", "ops.listen"),
-    ];
-    let port_conflict = |(first, second): (&str, &str)| {
-        let (first, second) = (resolved.find(first)?, resolved.find(second)?);
-        // With port 0 the system chooses a free port, so two such listeners never conflict.
-        let is_same =
-            listen_address(first) == listen_address(second) && listen_address(second)?.port() != 0;
-        let why = format!("must differ from {}: two listeners cannot share a port", first.key);
-        is_same.then(|| setting_error(second, SettingProblem::Conflict { why }))
-    };
-    pairs.into_iter().filter_map(port_conflict).collect()
-}
-
-/// Rejects `auto` as an advertised address if the node listens on all addresses of the machine. In
-/// this case `auto` would advertise `0.0.0.0`, to which other machines cannot connect. A node that
-/// does not listen for peers needs no advertised addresses.
-fn check_advertised_addresses(resolved: &ResolvedConfig) -> Vec<ConfigError> {
-    if resolved.find("peers.listen").and_then(listen_address).is_none() {
-        return Vec::new();
-    }
-    let conflict = |(listen, advertise): (&str, &'static str)| {
-        let (listen, advertise) = (resolved.find(listen)?, resolved.find(advertise)?);
-        let is_auto = advertise.value.to_string() == "auto";
-        let why = format!(
-            "must be set, because other machines cannot connect to the address in {}",
-            listen.key
-        );
-        let is_wildcard = listen_address(listen)?.ip().is_unspecified();
-        (is_auto && is_wildcard).then(|| setting_error(advertise, SettingProblem::Conflict { why }))
-    };
-    [("node.listen", "node.advertise"), ("peers.listen", "peers.advertise")]
-        .into_iter()
-        .filter_map(conflict)
-        .collect()
-}
-
-fn listen_address(setting: &ResolvedSetting) -> Option<SocketAddr> {
-    match setting.value {
-        SettingValue::Address(address) => Some(address),
-        _ => None,
-    }
-}
-
-fn setting_error(setting: &ResolvedSetting, problem: SettingProblem) -> ConfigError {
-    ConfigError::new(setting.key, &setting.value.to_string(), setting.origin.clone(), problem)
 }

@@ -113,9 +113,12 @@ sections! {
         /// Driver for the sockets of clients: `epoll` or `io_uring`. `auto` is io_uring if the
         /// system allows it.
         io: IoChoice = "io", "auto", SettingKind::Io;
-        /// Listen on addresses other than loopback, although connections are neither encrypted nor
-        /// authenticated.
+        /// Listen on addresses other than loopback, although there is no TLS. The network can then
+        /// read and change tokens and requests.
         insecure_plaintext: bool = "insecure-plaintext", "false", SettingKind::Bool;
+        /// Listen on addresses other than loopback, although there are no accounts. Every client
+        /// may then do everything.
+        insecure_no_accounts: bool = "insecure-no-accounts", "false", SettingKind::Bool;
         /// Log messages to write to standard error: a level, or a filter such as
         /// `info,sluice_storage::wal=debug`.
         log_filter: String = "log-filter", "info", SettingKind::Filter;

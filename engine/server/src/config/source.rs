@@ -11,7 +11,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::error::{ConfigError, SettingOrigin, SettingProblem};
-use super::value::SettingKind;
+use super::value::{OFF, SettingKind};
 use super::{SETTINGS, SettingDeclaration};
 
 /// Maximum edit distance between an unknown key and a suggested one.
@@ -66,6 +66,9 @@ impl ConfigArgs {
         for (setting, text) in self.flags.iter().filter(|(setting, _)| !is_data(setting)) {
             match setting.kind {
                 SettingKind::Bool => arguments.push(format!("--{}={text}", setting.flag)),
+                SettingKind::FileOrOff if text != OFF => {
+                    arguments.extend([format!("--{}", setting.flag), absolute(Path::new(text))]);
+                }
                 _ => arguments.extend([format!("--{}", setting.flag), text.clone()]),
             }
         }

@@ -30,7 +30,7 @@ const DURATION_UNITS: [(&str, u64); 5] =
 /// The maximum number of net threads.
 const THREADS_MAX: u64 = 64;
 const AUTO: &str = "auto";
-const OFF: &str = "off";
+pub(super) const OFF: &str = "off";
 
 /// The type and the range of a setting.
 #[derive(Clone, Debug)]
@@ -90,6 +90,11 @@ pub enum AdapterAddress {
 }
 
 impl AdapterAddress {
+    /// The default number of the Redis port.
+    pub const REDIS_PORT: u16 = 7379;
+    /// The default number of the HTTP port.
+    pub const HTTP_PORT: u16 = 7380;
+
     /// The address to listen on. `auto` is `default_port` if the client port has its default too.
     /// Otherwise there may be several nodes on this machine, so the system chooses a free port.
     pub fn resolve(self, client_address: SocketAddr, default_port: u16) -> Option<SocketAddr> {

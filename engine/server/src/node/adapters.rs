@@ -17,10 +17,6 @@ use crate::config::{AdapterAddress, Config, LimitsConfig};
 use crate::listener;
 use crate::shared::NodeShared;
 
-/// The default ports.
-const REDIS_PORT: u16 = 7379;
-const HTTP_PORT: u16 = 7380;
-
 /// The running ports.
 #[derive(Debug)]
 pub(super) struct AdapterPorts {
@@ -38,8 +34,8 @@ pub(super) fn listen(config: &Config) -> Result<AdapterListeners, NodeError> {
         setting.resolve(config.node.listen, default_port).map(open).transpose()
     };
     Ok(AdapterListeners {
-        redis: listen(config.adapters.redis_listen, REDIS_PORT, "redis-listen")?,
-        http: listen(config.adapters.http_listen, HTTP_PORT, "http-listen")?,
+        redis: listen(config.adapters.redis_listen, AdapterAddress::REDIS_PORT, "redis-listen")?,
+        http: listen(config.adapters.http_listen, AdapterAddress::HTTP_PORT, "http-listen")?,
     })
 }
 

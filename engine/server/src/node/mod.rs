@@ -122,7 +122,7 @@ impl Node {
         let limits = effective_limits(config, &metrics)?;
         let (access, file_watcher) = load_access(config, &metrics)?;
         // The ops port is opened first, so that monitoring can see that the node is starting.
-        let ops = OpsServer::start(&config.ops, Arc::clone(&metrics), Arc::clone(&health))?;
+        let ops = OpsServer::start(&config.ops, access.clone(), metrics.clone(), health.clone())?;
         let clock = NodeClock::start();
         metrics.started.set(Duration::from_millis(clock.now().system_ms).as_secs_f64());
         let (listener, address) = listen_for_clients(config.node.listen)?;

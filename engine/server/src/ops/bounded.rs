@@ -14,15 +14,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use axum::extract::connect_info::Connected;
-use axum::serve::{IncomingStream, Listener};
+use axum::serve::Listener;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep};
 
-/// The maximum size of a request, including its headers. A request for `/metrics` needs less than a
-/// tenth of it.
+/// The maximum size of a request, including its headers and the TLS handshake. A request for
+/// `/metrics` needs less than a quarter of it.
 pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024;
 
 /// Accepts connections up to the maximum. Further connections wait in the kernel's backlog.
@@ -86,12 +85,6 @@ impl TimeExtension {
     }
 }
 
-impl Connected<IncomingStream<'_, BoundedListener>> for TimeExtension {
-    fn connect_info(stream: IncomingStream<'_, BoundedListener>) -> Self {
-        stream.io().time_extension.clone()
-    }
-}
-
 /// A connection that fails after its deadline or after too many bytes.
 #[derive(Debug)]
 pub(super) struct BoundedStream {
@@ -105,6 +98,11 @@ pub(super) struct BoundedStream {
 }
 
 impl BoundedStream {
+    /// Returns the handle with which a handler extends the deadline of this connection.
+    pub(super) fn time_extension(&self) -> TimeExtension {
+        self.time_extension.clone()
+    }
+
     /// Returns an error if the deadline has passed and no handler has extended it.
     fn check_deadline(&mut self, context: &mut Context<'_>) -> io::Result<()> {
         while self.deadline.as_mut().poll(context).is_ready() {

@@ -1,10 +1,14 @@
 //! The HTTP port for operators: metrics, health, stock statements.
 //!
 //! - [`server`]: the port, with limits for each connection in `bounded`
+//! - `stream`: a connection with or without TLS
+//! - `guard`: checks the headers and the token of each request
 //! - `statement`: the responses to auditors
 //!
 //! Deliberately not here: the metrics themselves ([`crate::metrics`]).
 
 mod bounded;
+mod guard;
 pub mod server;
 mod statement;
+mod stream;

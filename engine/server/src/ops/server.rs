@@ -4,8 +4,7 @@
 //! The port has its own thread and runtime. So even many requests to it do not use the time of the
 //! threads that serve clients.
 //!
-//! Deliberately not here: requests that change the node. The port has no authentication, so its
-//! clients can only read.
+//! Deliberately not here: requests that change the node.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,16 +13,21 @@ use std::thread::JoinHandle;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
+use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Json, Response};
 use axum::routing::get;
 use prometheus_client::registry::Registry;
 use serde_json::json;
+use sluice_access::Access;
+use sluice_access::role::{ALL_GROUPS, Permission};
 use thiserror::Error;
 use tokio::sync::oneshot;
 
 use super::bounded::{BoundedListener, TimeExtension};
+use super::guard::{self, OpsGuard};
 use super::statement;
+use super::stream::OpsListener;
 use crate::config::OpsConfig;
 use crate::metrics::Metrics;
 use crate::metrics::health::{NodeCondition, NodeHealth};
@@ -66,6 +70,7 @@ type StatementBuilderSlot = Arc<OnceLock<Arc<StatementBuilder>>>;
 /// The state that all HTTP handlers of the ops port share.
 #[derive(Clone, Debug)]
 pub(super) struct OpsState {
+    guard: OpsGuard,
     registry: Arc<Registry>,
     metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
@@ -79,6 +84,7 @@ impl OpsServer {
     /// [`OpsError`] if the port cannot listen on the address or the thread cannot be started.
     pub fn start(
         config: &OpsConfig,
+        access: Arc<Access>,
         metrics: Arc<Metrics>,
         health: Arc<NodeHealth>,
     ) -> Result<Self, OpsError> {
@@ -90,13 +96,15 @@ impl OpsServer {
             .build()
             .map_err(OpsError::Start)?;
         let statement_builder = StatementBuilderSlot::default();
-        let router = router(metrics, health, Arc::clone(&statement_builder));
+        let guard = OpsGuard { access: Arc::clone(&access), metrics: Arc::clone(&metrics) };
+        let router = router(guard, Arc::clone(&metrics), health, Arc::clone(&statement_builder));
         let (stop_sender, stop_receiver) = oneshot::channel::<()>();
         let limits = (config.connections_max, config.request_timeout);
         let serve = async move {
             let listener = tokio::net::TcpListener::from_std(listener)
                 .expect("the listener is open and non-blocking");
             let listener = BoundedListener::new(listener, limits.0, limits.1);
+            let listener = OpsListener { listener, access, metrics };
             let service = router.into_make_service_with_connect_info::<TimeExtension>();
             tokio::select! {
                 result = axum::serve(listener, service).into_future() => result.expect("the server never returns on its own"),
@@ -134,43 +142,58 @@ impl Drop for OpsServer {
 }
 
 fn router(
+    guard: OpsGuard,
     metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
     statement_builder: StatementBuilderSlot,
 ) -> Router {
     let mut registry = Registry::default();
     registry.register_collector(Box::new(Arc::clone(&metrics)));
-    let state = OpsState { registry: Arc::new(registry), metrics, health, statement_builder };
+    let registry = Arc::new(registry);
+    let state = OpsState { guard: guard.clone(), registry, metrics, health, statement_builder };
+    let needs = |permission| from_fn_with_state((guard.clone(), permission), guard::require);
+    // A statement names the user of each reservation, as the whole event stream does.
+    let read_all_events = Permission::Consume(ALL_GROUPS);
     Router::new()
         .route(PATHS[0], get(healthz))
         .route(PATHS[1], get(readyz))
-        .route(PATHS[2], get(metrics_text))
-        .route(PATHS[3], get(stats))
-        .route(PATHS[4], get(statement::digest))
-        .route(PATHS[5], get(statement::statement))
+        .route(PATHS[2], get(metrics_text).route_layer(needs(Permission::Observe)))
+        .route(PATHS[3], get(stats).route_layer(needs(Permission::Observe)))
+        .route(PATHS[4], get(statement::digest).route_layer(needs(Permission::Observe)))
+        .route(PATHS[5], get(statement::statement).route_layer(needs(read_all_events)))
         .fallback(unknown_path)
         .method_not_allowed_fallback(method_not_allowed)
+        .layer(from_fn_with_state(guard, guard::reject_web_pages))
         .layer(axum::middleware::map_response(close_connection_after))
         .with_state(state)
 }
 
 /// Returns 200 unless the node is poisoned. A poisoned node must be restarted.
-async fn healthz(State(state): State<OpsState>) -> Response {
-    health_response(&state.health, |condition| condition != NodeCondition::Poisoned)
+async fn healthz(State(state): State<OpsState>, headers: HeaderMap) -> Response {
+    health_response(&state, &headers, |condition| condition != NodeCondition::Poisoned)
 }
 
 /// Returns 200 if the node can serve clients now.
-async fn readyz(State(state): State<OpsState>) -> Response {
-    health_response(&state.health, |condition| condition == NodeCondition::Ready)
+async fn readyz(State(state): State<OpsState>, headers: HeaderMap) -> Response {
+    health_response(&state, &headers, |condition| condition == NodeCondition::Ready)
 }
 
-fn health_response(health: &NodeHealth, is_good: impl Fn(NodeCondition) -> bool) -> Response {
-    let (condition, reason) = health.condition_and_reason();
+/// The status does not depend on the token. Otherwise a probe with a revoked token would restart a
+/// healthy node.
+fn health_response(
+    state: &OpsState,
+    headers: &HeaderMap,
+    is_good: impl Fn(NodeCondition) -> bool,
+) -> Response {
+    let (condition, reason) = state.health.condition_and_reason();
     let status = if is_good(condition) { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    let mut body =
-        json!({ "ok": status == StatusCode::OK, "condition": condition.name(), "reason": reason });
-    if let Some(warning) = health.warning() {
-        body["warning"] = json!(warning);
+    let mut body = json!({ "ok": status == StatusCode::OK });
+    if state.guard.allows(headers, Permission::Observe) {
+        body["condition"] = json!(condition.name());
+        body["reason"] = json!(reason);
+        if let Some(warning) = state.health.warning() {
+            body["warning"] = json!(warning);
+        }
     }
     (status, Json(body)).into_response()
 }

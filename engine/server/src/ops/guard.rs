@@ -1,0 +1,102 @@
+//! Decides who may send a request to the ops port: it checks `Host`, `Origin` and the token.
+//!
+//! Deliberately not here: which permission a path needs (`server`).
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Json, Response};
+use serde_json::json;
+use sluice_access::Access;
+use sluice_access::accounts::{Login, LoginError};
+use sluice_access::role::Permission;
+use sluice_access::web_guard::WebRequest;
+
+use crate::metrics::Metrics;
+
+/// Checks the requests of the ops port, and counts those that it rejects.
+#[derive(Clone, Debug)]
+pub(super) struct OpsGuard {
+    pub(super) access: Arc<Access>,
+    pub(super) metrics: Arc<Metrics>,
+}
+
+impl OpsGuard {
+    /// Returns whether the account of a request has a permission. Use it for paths that answer
+    /// every client, but give details only to some.
+    pub(super) fn allows(&self, headers: &HeaderMap, permission: Permission<'_>) -> bool {
+        self.log_in(headers).is_ok_and(|login| login.account().check(permission).is_ok())
+    }
+
+    fn log_in(&self, headers: &HeaderMap) -> Result<Login, LoginError> {
+        self.access.accounts.log_in(bearer_token(headers).unwrap_or_default())
+    }
+}
+
+/// Rejects a request that may come from a web page.
+pub(super) async fn reject_web_pages(
+    State(guard): State<OpsGuard>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let headers = request.headers();
+    let value = |name| headers.get(name).map(HeaderValue::as_bytes);
+    let checked = guard.access.web_guard.check(&WebRequest {
+        // The port changes nothing. It answers all other methods with 405.
+        method: "GET",
+        // The health checks of some load balancers have no `Host`. A browser always sends it.
+        host: value(header::HOST).or(Some(b"localhost")),
+        origin: value(header::ORIGIN),
+        content_type: None,
+    });
+    match checked {
+        Ok(()) => next.run(request).await,
+        Err(error) => rejection(StatusCode::FORBIDDEN, "foreign_site", &error),
+    }
+}
+
+/// Rejects a request whose account does not have the permission.
+pub(super) async fn require(
+    State((guard, permission)): State<(OpsGuard, Permission<'static>)>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let checked = guard.log_in(request.headers()).and_then(|login| {
+        match login.account().check(permission) {
+            // The anonymous account does not have the permission, but an account with a token may.
+            Err(_) if bearer_token(request.headers()).is_none() => Err(LoginError::MissingToken),
+            checked => Ok(checked),
+        }
+    });
+    match checked {
+        Ok(Ok(())) => next.run(request).await,
+        Ok(Err(error)) => {
+            guard.metrics.requests_forbidden.inc();
+            rejection(StatusCode::FORBIDDEN, "forbidden", &error)
+        }
+        Err(error) => {
+            guard.metrics.logins_refused.inc();
+            let challenge = match error {
+                LoginError::MissingToken => r#"Bearer realm="sluice""#,
+                _ => r#"Bearer realm="sluice", error="invalid_token""#,
+            };
+            let response = rejection(StatusCode::UNAUTHORIZED, "unauthenticated", &error);
+            ([(header::WWW_AUTHENTICATE, challenge)], response).into_response()
+        }
+    }
+}
+
+/// Returns the token in `Authorization: Bearer …`. Other schemes are ignored, because they may be
+/// for a proxy.
+fn bearer_token(headers: &HeaderMap) -> Option<&[u8]> {
+    const SCHEME: &[u8] = b"Bearer ";
+    let value = headers.get(header::AUTHORIZATION)?.as_bytes();
+    let (scheme, token) = value.split_at_checked(SCHEME.len())?;
+    scheme.eq_ignore_ascii_case(SCHEME).then(|| token.trim_ascii())
+}
+
+fn rejection(status: StatusCode, code: &str, error: &impl ToString) -> Response {
+    (status, Json(json!({ "error": error.to_string(), "code": code }))).into_response()
+}

@@ -1,0 +1,122 @@
+//! A connection to the ops port, with or without TLS.
+//!
+//! The TLS handshake runs during the first read, in the task of the connection. So a slow handshake
+//! does not delay other connections. TLS lies above the limits of `bounded`, so the bytes and the
+//! time of the handshake count towards them.
+
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use axum::extract::connect_info::Connected;
+use axum::serve::{IncomingStream, Listener};
+use sluice_access::Access;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_rustls::{Accept, TlsAcceptor};
+
+use super::bounded::{BoundedListener, BoundedStream, TimeExtension};
+use crate::metrics::Metrics;
+
+/// Accepts the connections of the ops port. Each one uses the current certificate of the node.
+#[derive(Debug)]
+pub(super) struct OpsListener {
+    pub(super) listener: BoundedListener,
+    pub(super) access: Arc<Access>,
+    pub(super) metrics: Arc<Metrics>,
+}
+
+impl Listener for OpsListener {
+    type Io = OpsStream;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> (OpsStream, SocketAddr) {
+        let (stream, peer) = self.listener.accept().await;
+        let time_extension = stream.time_extension();
+        let state = match self.access.tls() {
+            None => OpsStreamState::Open(Box::pin(stream)),
+            Some(tls) => {
+                let handshake = TlsAcceptor::from(Arc::clone(&tls.server)).accept(stream);
+                OpsStreamState::Handshake(Box::pin(handshake))
+            }
+        };
+        (OpsStream { state, time_extension, metrics: Arc::clone(&self.metrics) }, peer)
+    }
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
+    }
+}
+
+impl Connected<IncomingStream<'_, OpsListener>> for TimeExtension {
+    fn connect_info(stream: IncomingStream<'_, OpsListener>) -> Self {
+        stream.io().time_extension.clone()
+    }
+}
+
+/// The unencrypted bytes of one connection.
+pub(super) struct OpsStream {
+    state: OpsStreamState,
+    time_extension: TimeExtension,
+    metrics: Arc<Metrics>,
+}
+
+enum OpsStreamState {
+    Handshake(Pin<Box<Accept<BoundedStream>>>),
+    Open(Pin<Box<dyn OpsIo>>),
+    HandshakeFailed,
+}
+
+/// A socket, or TLS on a socket.
+trait OpsIo: AsyncRead + AsyncWrite + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Send> OpsIo for T {}
+
+impl OpsStream {
+    /// Completes the handshake if there is one, and returns the stream.
+    fn poll_open(&mut self, context: &mut Context<'_>) -> Poll<io::Result<Pin<&mut dyn OpsIo>>> {
+        if let OpsStreamState::Handshake(handshake) = &mut self.state {
+            self.state = match ready!(handshake.as_mut().poll(context)) {
+                Ok(stream) => OpsStreamState::Open(Box::pin(stream)),
+                Err(error) => {
+                    self.metrics.handshakes_failed.inc();
+                    tracing::debug!(%error, "TLS handshake on the ops port failed");
+                    OpsStreamState::HandshakeFailed
+                }
+            };
+        }
+        Poll::Ready(match &mut self.state {
+            OpsStreamState::Open(stream) => Ok(stream.as_mut()),
+            _ => Err(io::Error::other("the TLS handshake failed")),
+        })
+    }
+}
+
+impl AsyncRead for OpsStream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        ready!(self.poll_open(context))?.poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for OpsStream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.poll_open(context))?.poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_open(context))?.poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_open(context))?.poll_shutdown(context)
+    }
+}
