@@ -13,6 +13,7 @@ mod command;
 #[path = "../process/mod.rs"]
 mod process;
 
+mod accounts;
 mod arguments;
 mod bans;
 mod capacity;
@@ -22,6 +23,7 @@ mod reconcile;
 mod redis_libraries;
 mod sale_check;
 mod sales;
+mod secured_node;
 mod serve;
 mod shop;
 mod stream;

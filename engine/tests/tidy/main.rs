@@ -58,10 +58,12 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("sluice-client", &["sluice-protocol"]),
     ("sluice-postgres", &["sluice-protocol", "sluice-client"]),
     ("sluice-relay", &["sluice-protocol", "sluice-client"]),
-    ("sluice-server", &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-client"]),
+    ("sluice-access", &["sluice-protocol"]),
+    ("sluice-adapter", &["sluice-protocol", "sluice-client", "sluice-access"]),
+    ("sluice-server", &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-client", "sluice-access", "sluice-adapter"]),
     ("sluice-checker", &["sluice-protocol", "sluice-core", "sluice-client"]),
     ("sluice-sim", &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-checker"]),
-    ("sluice-testkit", &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-server"]),
+    ("sluice-testkit", &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-access", "sluice-server"]),
     (
         "sluice-engine",
         &[
@@ -70,6 +72,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-client",
             "sluice-postgres",
             "sluice-relay",
+            "sluice-access",
             "sluice-server",
             "sluice-checker",
             "sluice-testkit",
