@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use sluice_testkit::server_process::LaunchError;
 use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster};
-use sluice_testkit::server_process::cluster_view::ClusterView;
+use sluice_testkit::server_process::cluster_view::{ClusterView, PeerPorts};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
@@ -28,7 +28,7 @@ const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Finds the leader of a cluster, and returns its client address.
 #[derive(Debug)]
 pub struct LeaderFinder {
-    peers: Vec<String>,
+    peers: PeerPorts,
     client_addresses: Vec<(u64, SocketAddr)>,
 }
 
@@ -110,7 +110,7 @@ impl SluiceCluster {
     /// that are added later.
     pub fn leader_finder(&self) -> LeaderFinder {
         LeaderFinder {
-            peers: self.cluster.peer_addresses(),
+            peers: self.cluster.peer_ports(),
             client_addresses: self.ids().map(|id| (id, self.address(id))).collect(),
         }
     }
@@ -164,7 +164,7 @@ impl SluiceCluster {
     /// If the node does not catch up in time.
     pub fn wait_until_caught_up(&self, id: u64) -> Result<Duration, LaunchError> {
         self.runtime.block_on(ClusterView::wait_until_caught_up(
-            self.cluster.peer_addresses(),
+            self.cluster.peer_ports(),
             CATCH_UP_TIMEOUT,
             id,
         ))

@@ -1,11 +1,13 @@
 //! `sluice init` and `sluice join`: create the data directory of a node, so that `sluice serve` can
 //! start it.
 
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
 use sluice_server::config::{Config, ConfigArgs};
 use sluice_server::node::{self, BootstrapError};
+use sluice_server::peers::join_token::JoinToken;
 use sluice_storage::data_dir::DataDirIdentity;
 
 use super::arguments::parse_peer_address;
@@ -41,6 +43,12 @@ pub struct JoinArgs {
         value_parser = parse_peer_address
     )]
     cluster: Vec<String>,
+    /// Join with this token, which `sluice node invite` has printed
+    #[arg(long, value_name = "TOKEN", env = "SLUICE_JOIN_TOKEN", hide_env_values = true)]
+    join_token: Option<String>,
+    /// Read the join token from this file
+    #[arg(long, value_name = "FILE")]
+    join_token_file: Option<PathBuf>,
     /// Give up if there is no answer within this time
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     deadline: Duration,
@@ -71,15 +79,36 @@ impl JoinArgs {
                 return Err(CommandError::new(Exit::Usage, "usage", why));
             }
             let serve = serve_command(&self.config, &config);
-            let joined = node::join_cluster(&config, &self.cluster, Instant::now() + self.deadline);
+            let (token, deadline) = (self.read_token()?, Instant::now() + self.deadline);
+            let joined = node::join_cluster(&config, &self.cluster, &token, deadline);
             let identity = joined.map_err(|error| to_command_error(error, &serve))?;
             let (node, cluster) = (identity.node.0.to_string(), self.cluster.join(","));
-            let promote = ShellCommand::new(["node", "promote", &node, "--cluster", &cluster]);
+            let ca = config.tls.ca.as_ref().map(|path| path.display().to_string());
+            let trust = ca.iter().flat_map(|path| ["--trust", path.as_str()]);
+            let promote = ["node", "promote", &node, "--cluster", &cluster];
+            let promote = ShellCommand::new(promote.into_iter().chain(trust));
             Ok(created_output("joined", &config, &identity)
                 .field("next_command", Command(serve))
                 .field("then", Command(promote)))
         });
         printer::print_result(result, self.json)
+    }
+
+    fn read_token(&self) -> Result<JoinToken, CommandError> {
+        let to_error = |why: String| CommandError::new(Exit::Usage, "join_token", why);
+        let text = match (&self.join_token_file, &self.join_token) {
+            (Some(path), _) => std::fs::read_to_string(path).map_err(|error| {
+                to_error(format!("cannot read the join token from {}: {error}", path.display()))
+            })?,
+            (None, Some(text)) => text.clone(),
+            (None, None) => {
+                let why =
+                    "a new node needs a join token. Pass it with --join-token. To get one, run";
+                let invite = ["node", "invite", "--cluster", &self.cluster.join(",")];
+                return Err(to_error(why.to_owned()).command(ShellCommand::new(invite)));
+            }
+        };
+        text.parse::<JoinToken>().map_err(|error| to_error(error.to_string()))
     }
 }
 
@@ -119,6 +148,7 @@ impl From<BootstrapError> for CommandError {
             BootstrapError::Unreachable { .. } => (Exit::Unavailable, "unavailable"),
             BootstrapError::Refused(_) => (Exit::Refused, "refused"),
             BootstrapError::Exists { .. } => (Exit::Refused, "exists"),
+            BootstrapError::Tls(_) => (Exit::Usage, "certificates"),
             BootstrapError::Random(_) => (Exit::Internal, "internal"),
             BootstrapError::Storage(_) | BootstrapError::PeerAddresses(_) => {
                 (Exit::DataRefused, "data_refused")

@@ -12,13 +12,15 @@ use std::time::{Duration, Instant};
 use clap::{Args, Subcommand};
 use sluice_server::metrics::members::MemberProgress;
 use sluice_server::peers::operator::{
-    self, ClusterStatus, MemberStatus, OperatorRequest, OperatorResponse,
+    ClusterStatus, MemberStatus, OperatorRequest, OperatorResponse,
 };
+use sluice_server::peers::operator_client::OperatorClient;
 
 use super::arguments::{parse_node, parse_peer_address};
 use super::bootstrap::JoinArgs;
-use super::command_output::FieldValue::{self, Flag, Missing, Named, Number, Text};
+use super::command_output::FieldValue::{self, Flag, Missing, Named, Number, Text, Time};
 use super::command_output::{CommandOutput, OutputFields};
+use super::credentials::CredentialArgs;
 use super::exit::Exit;
 use super::printer::{self, CommandError};
 use super::shell_command::ShellCommand;
@@ -35,6 +37,8 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 pub enum NodeCommand {
     /// Create a new node, like `sluice join`. Run it on the host of the new node
     Add(Box<JoinArgs>),
+    /// Print a token with which one new node can join
+    Invite(NodeInviteArgs),
     /// List the nodes, and show how far each of them lags
     List(ClusterArgs),
     /// Make a learner a voter. Wait until it has caught up, unless it stops making progress
@@ -67,6 +71,21 @@ pub struct ClusterArgs {
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    credentials: CredentialArgs,
+    /// The contents of the files in `credentials`. [`NodeCommand::run`] reads them.
+    #[arg(skip)]
+    pub(super) operator: OperatorClient,
+}
+
+/// Arguments of `sluice node invite`.
+#[derive(Debug, Args)]
+pub struct NodeInviteArgs {
+    /// Let the token expire after this time, at most 7d
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_duration)]
+    valid: Duration,
+    #[command(flatten)]
+    cluster_args: ClusterArgs,
 }
 
 /// Arguments of commands for one node.
@@ -93,9 +112,17 @@ pub struct NodeReplaceArgs {
 }
 
 impl NodeCommand {
-    pub(super) fn run(self) -> Exit {
+    pub(super) fn run(mut self) -> Exit {
+        if let Some(cluster_args) = self.cluster_args()
+            && let Err(error) = cluster_args.read_credentials()
+        {
+            return printer::print_result(Err(error), cluster_args.json);
+        }
         match self {
             Self::Add(join) => join.run(),
+            Self::Invite(NodeInviteArgs { valid, cluster_args }) => {
+                printer::print_result(cluster_args.invite(valid), cluster_args.json)
+            }
             Self::List(cluster_args) => {
                 printer::print_result(cluster_args.list(), cluster_args.json)
             }
@@ -121,9 +148,42 @@ impl NodeCommand {
             }
         }
     }
+
+    fn cluster_args(&mut self) -> Option<&mut ClusterArgs> {
+        match self {
+            Self::Add(_) => None,
+            Self::Invite(args) => Some(&mut args.cluster_args),
+            Self::List(cluster_args) => Some(cluster_args),
+            Self::Promote(args) | Self::Remove(args) | Self::Transfer(args) => {
+                Some(&mut args.cluster_args)
+            }
+            Self::Replace(args) => Some(&mut args.cluster_args),
+        }
+    }
 }
 
 impl ClusterArgs {
+    fn read_credentials(&mut self) -> Result<(), CommandError> {
+        let (token, tls) = (self.credentials.token()?, self.credentials.tls()?);
+        self.operator = OperatorClient { token, tls };
+        Ok(())
+    }
+
+    fn invite(&self, valid: Duration) -> Result<CommandOutput, CommandError> {
+        let valid_ms = u64::try_from(valid.as_millis()).unwrap_or(u64::MAX);
+        match self.send_to_leader(&OperatorRequest::Invite { valid_ms }, self.deadline_at())? {
+            OperatorResponse::Invited { token, expires_ms } => {
+                Ok(CommandOutput::success("invited")
+                    .field("token", Text(token))
+                    .field("expires", Time(expires_ms))
+                    .note(
+                        "pass the token to `sluice join --join-token` on the new host".to_owned(),
+                    ))
+            }
+            _ => Err(unexpected_answer()),
+        }
+    }
+
     fn list(&self) -> Result<CommandOutput, CommandError> {
         let cluster = self.fetch_status(self.deadline_at())?;
         let output = CommandOutput::success("cluster")
@@ -167,7 +227,7 @@ impl ClusterArgs {
                     .field("term", Number(cluster.term)));
             }
             let request = OperatorRequest::Transfer { to: node };
-            check_transfer(operator::send_to_leader(
+            check_transfer(self.operator.send_to_leader(
                 &self.cluster,
                 &request,
                 deadline,
@@ -193,10 +253,11 @@ impl ClusterArgs {
         let mut addresses = self.cluster.clone();
         let mut follower_status: Option<ClusterStatus> = None;
         let mut last_error = String::new();
+        let mut last_refusal = None;
         let mut next = 0;
         while let Some(address) = addresses.get(next).cloned() {
             next += 1;
-            match operator::send_request(
+            match self.operator.send_request(
                 &address,
                 &OperatorRequest::ListMembers,
                 deadline.min(Instant::now() + STATUS_TIMEOUT),
@@ -210,13 +271,17 @@ impl ClusterArgs {
                     addresses.extend(leader.filter(|leader| !addresses.contains(leader)));
                     follower_status.get_or_insert(cluster);
                 }
+                Ok(refusal @ OperatorResponse::Refused { retryable: false, .. }) => {
+                    // After a change of the accounts, another node may still accept the token.
+                    last_refusal = check_response(Ok(refusal)).err();
+                }
                 Ok(answer) => {
                     last_error = format!("{address} sent an unexpected answer: {answer:?}");
                 }
                 Err(error) => last_error = format!("{address}: {error}"),
             }
         }
-        follower_status.ok_or_else(|| unavailable(&last_error))
+        follower_status.ok_or_else(|| last_refusal.unwrap_or_else(|| unavailable(&last_error)))
     }
 
     fn send_to_leader(
@@ -224,7 +289,12 @@ impl ClusterArgs {
         request: &OperatorRequest,
         deadline: Instant,
     ) -> Result<OperatorResponse, CommandError> {
-        check_response(operator::send_to_leader(&self.cluster, request, deadline, RETRY_INTERVAL))
+        check_response(self.operator.send_to_leader(
+            &self.cluster,
+            request,
+            deadline,
+            RETRY_INTERVAL,
+        ))
     }
 }
 

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use sluice_server::peers::operator::{
-    self, ClusterStatus, MemberStatus, OperatorRequest, OperatorResponse,
+    ClusterStatus, MemberStatus, OperatorRequest, OperatorResponse,
 };
 
 use super::exit::Exit;
@@ -119,8 +119,12 @@ impl ClusterArgs {
         let mut may_be_done = false;
         loop {
             let request_deadline = deadline.ends_at.min(Instant::now() + REQUEST_TIMEOUT);
-            let answer =
-                operator::send_to_leader(&self.cluster, request, request_deadline, RETRY_INTERVAL);
+            let answer = self.operator.send_to_leader(
+                &self.cluster,
+                request,
+                request_deadline,
+                RETRY_INTERVAL,
+            );
             if let Ok(OperatorResponse::MembershipChanged { index }) = answer {
                 return Ok(index);
             }

@@ -11,6 +11,12 @@ pub const PEERS_FILE: &str = "PEERS";
 /// The next content of [`PEERS_FILE`], until it is complete.
 pub const PEERS_TEMP_FILE: &str = "PEERS.tmp";
 
+/// The secret with which the nodes of a cluster recognise each other.
+pub const SECRET_FILE: &str = "SECRET";
+
+/// The next content of [`SECRET_FILE`], until it is complete.
+pub const SECRET_TEMP_FILE: &str = "SECRET.tmp";
+
 /// Returns whether the creation of a data directory is complete. If it is complete, a file that is
 /// missing now was lost.
 pub(crate) fn is_created(path: &DiskPath) -> bool {

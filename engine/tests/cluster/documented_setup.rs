@@ -3,8 +3,8 @@
 //! first node, and checks that the other two continue the sale.
 //!
 //! The test expects that the page indents the configuration file and the commands by four spaces,
-//! and that each command starts with its host, as in `host2$ sluice …`. Only addresses and paths
-//! are replaced. Deliberately not here: all other operations, see `membership`.
+//! and that each command starts with its host, as in `host2$ sluice …`. Only addresses, paths and
+//! join tokens are replaced. Deliberately not here: all other operations, see `membership`.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -175,10 +175,11 @@ fn the_documented_commands_build_a_cluster_that_survives_the_loss_of_its_first_n
     hosts.stop(1, Signal::TERM);
     hosts.write_config(1, &file);
     hosts.serve(1, serve);
-    let mut joined = String::new();
+    let (mut invited, mut joined) = (String::new(), String::new());
     for (host, command) in commands {
         match command.split(' ').nth(1).unwrap() {
-            "join" => joined = hosts.run(host, command),
+            "node" if command.contains(" invite ") => invited = hosts.run(host, command),
+            "join" => joined = hosts.run(host, &command.replace("TOKEN", field(&invited, "token"))),
             // `sluice join` prints the next commands. For the last host, the test runs these
             // instead of the commands on the page.
             "serve" if host == HOSTS => hosts.serve(host, field(&joined, "next command")),

@@ -18,6 +18,7 @@ mod full_disk;
 mod membership;
 mod network_namespaces;
 mod node_faults;
+mod peer_access;
 mod random_kills;
 mod rejected_nodes;
 mod rolling_restarts;

@@ -1,7 +1,7 @@
 //! An operator's work on a cluster of real processes, through the command line: create it, add,
 //! remove and replace nodes, and read the errors of impossible commands.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -63,6 +63,11 @@ impl ManualCluster {
         run_sluice(&args)
     }
 
+    /// Returns a new join token.
+    fn invite(&self) -> String {
+        self.run_node_command("invite").json["token"].as_str().unwrap().to_owned()
+    }
+
     /// The id and the role of each member.
     fn roles(&self) -> Vec<(u64, String)> {
         let list = self.run_node_command("list");
@@ -101,8 +106,13 @@ impl ManualNode {
         self.run_with_launch(&["init"])
     }
 
-    fn join(&self, cluster: &str, deadline: &str) -> CommandResult {
-        self.run_with_launch(&["join", "--cluster", cluster, "--deadline", deadline])
+    fn join(&self, cluster: &ManualCluster) -> CommandResult {
+        self.join_with(&cluster.invite(), &cluster.peer_address, "10s")
+    }
+
+    fn join_with(&self, token: &str, address: &str, deadline: &str) -> CommandResult {
+        let flags = ["--join-token", token, "--cluster", address, "--deadline", deadline];
+        self.run_with_launch(&[&["join"][..], &flags].concat())
     }
 
     fn run_with_launch(&self, command: &[&str]) -> CommandResult {
@@ -122,22 +132,33 @@ fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-/// Opens a proxy that forwards requests to `to` but no answers. Returns its address.
+/// Opens a proxy that forwards a join request to `to`, but not its answer. Returns its address.
 fn start_proxy_without_answers(to: SocketAddr) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     thread::spawn(move || {
         for stream in listener.incoming() {
             let (mut from, mut to) = (stream.unwrap(), TcpStream::connect(to).unwrap());
-            let mut buffer = vec![0; 64 * 1024];
-            let len = from.read(&mut buffer).unwrap();
-            to.write_all(&buffer[..len]).unwrap();
+            // The frames are the handshake, the challenge and the proof.
+            let _ = forward_frame(&mut from, &mut to)
+                .and_then(|()| forward_frame(&mut to, &mut from))
+                .and_then(|()| forward_frame(&mut from, &mut to));
+            let _ = to.shutdown(Shutdown::Write);
             // Wait until the node has answered everything and closed the connection.
-            let _ = to.read_to_end(&mut buffer);
+            let _ = to.read_to_end(&mut Vec::new());
             let _ = from.shutdown(Shutdown::Both);
         }
     });
     address
+}
+
+/// Forwards one frame of the peer protocol. Its header has 16 bytes, with the length at byte 8.
+fn forward_frame(from: &mut TcpStream, to: &mut TcpStream) -> io::Result<()> {
+    let mut frame = vec![0; 16];
+    from.read_exact(&mut frame)?;
+    frame.resize(16 + u32::from_le_bytes(frame[8..12].try_into().unwrap()) as usize, 0);
+    from.read_exact(&mut frame[16..])?;
+    to.write_all(&frame)
 }
 
 #[test]
@@ -151,7 +172,7 @@ fn commands_create_extend_and_reduce_a_cluster() {
         let second = cluster.node("n2");
         let _second = join_after_a_lost_answer(&cluster, &first, &second).await;
         let third = cluster.node("n3");
-        assert_eq!(third.join(&cluster.peer_address, "10s").json["node"], 3);
+        assert_eq!(third.join(&cluster).json["node"], 3);
         let third_process = third.start_and_wait().await;
         assert_eq!(cluster.run_node_command("promote 3").code_and_outcome(), (0, "promoted"));
         check_list(&cluster);
@@ -182,21 +203,30 @@ async fn join_after_a_lost_answer(
     first: &ManualNode,
     second: &ManualNode,
 ) -> ServerProcess {
+    let token = cluster.invite();
     let closed_address = free_address().unwrap().to_string();
-    assert_eq!(second.join(&closed_address, "200ms").code_and_outcome(), (3, "unavailable"));
-    let unanswered = second.join(&start_proxy_without_answers(first.peers), "500ms");
+    assert_eq!(
+        second.join_with(&token, &closed_address, "200ms").code_and_outcome(),
+        (3, "unavailable")
+    );
+    let unanswered = second.join_with(&token, &start_proxy_without_answers(first.peers), "500ms");
     assert_eq!(unanswered.code_and_outcome(), (3, "unavailable"), "{unanswered:?}");
     assert!(unanswered.message().contains("run the same command again"), "{unanswered:?}");
     let roles = [(1, "leader"), (2, "learner")];
     // The cluster received the request.
     cluster.wait_for_roles(&roles).await;
-    let result = second.join(&cluster.peer_address, "10s");
+    let thief = cluster.node("thief").join_with(&token, &cluster.peer_address, "10s");
+    assert!(thief.message().contains("node 2 has already used the join token"), "{thief:?}");
+    let result = second.join_with(&token, &cluster.peer_address, "10s");
     assert_eq!(
         (result.code_and_outcome(), &result.json["node"]),
         ((0, "joined"), &json!(2)),
         "{result:?}"
     );
-    assert_eq!(second.join(&cluster.peer_address, "10s").code_and_outcome(), (1, "exists"));
+    assert_eq!(
+        second.join_with(&token, &cluster.peer_address, "10s").code_and_outcome(),
+        (1, "exists")
+    );
     // The repeated command did not add another member.
     cluster.wait_for_roles(&roles).await;
     let early_promotion = cluster.run_node_command("promote 2 --deadline 500ms");
@@ -280,7 +310,7 @@ fn check_refusals(cluster: &ManualCluster) {
 /// A learner replaces a voter. The process of the voter ends, and its id can never be used again.
 async fn check_replace(cluster: &ManualCluster, third: &ManualNode, process: ServerProcess) {
     let fourth = cluster.node("n4");
-    assert_eq!(fourth.join(&cluster.peer_address, "10s").json["node"], 4);
+    assert_eq!(fourth.join(cluster).json["node"], 4);
     let _fourth = fourth.start_and_wait().await;
     let result = cluster.run_node_command("replace 3 --by 4");
     assert_eq!(result.code_and_outcome(), (0, "replaced"), "{result:?}");
@@ -302,7 +332,7 @@ async fn check_replace(cluster: &ManualCluster, third: &ManualNode, process: Ser
     assert!(third.log_output()[log_offset..].contains("removed"), "{}", third.log_output());
     assert_eq!(cluster.run_node_command("promote 3").code_and_outcome(), (1, "refused"));
     let fifth = cluster.node("n5");
-    assert_eq!(fifth.join(&cluster.peer_address, "10s").json["node"], 5);
+    assert_eq!(fifth.join(cluster).json["node"], 5);
     assert_eq!(cluster.run_node_command("remove 5").code_and_outcome(), (0, "removed"));
     // Node 5 has never run, so it must ask the others to learn that it was removed.
     let status = fifth.start().wait_for_exit(TIMEOUT).await.unwrap();
@@ -311,7 +341,7 @@ async fn check_replace(cluster: &ManualCluster, third: &ManualNode, process: Ser
     let ids: Vec<u64> = cluster.roles().into_iter().map(|(id, _)| id).collect();
     assert_eq!(ids, [1, 2, 4]);
     let sixth = cluster.node("n6");
-    assert_eq!(sixth.join(&cluster.peer_address, "10s").json["node"], 6, "ids are never reused");
+    assert_eq!(sixth.join(cluster).json["node"], 6, "ids are never reused");
 }
 
 #[test]

@@ -15,7 +15,9 @@ use std::time::Duration;
 use sluice_checker::audit::AuditLog;
 use sluice_checker::recorded_run::RunEvidence;
 use sluice_server::peers::operator::{ClusterStatus, OperatorRequest};
+use sluice_server::peers::operator_client::OperatorClient;
 use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster, NodeEndpoints};
+use sluice_testkit::server_process::cluster_security::ClusterSecurity;
 
 use super::evidence::{EvidenceCollector, check_all_used};
 use super::{SaleHarness, TIMEOUT, snapshots_in, with_common};
@@ -55,6 +57,15 @@ impl ClusterHarness {
     /// Starts a new cluster of three nodes.
     pub async fn start(seed: u64, flags: &[&str]) -> Self {
         Self::start_for(env!("CARGO_BIN_EXE_sluice").into(), seed, flags, &[], None, &[]).await
+    }
+
+    /// Starts a new cluster of three nodes with mutual TLS, and with an account for each role.
+    pub async fn start_secured(seed: u64, flags: &[&str]) -> (Self, ClusterSecurity) {
+        let dir = tempfile::tempdir().unwrap();
+        let security = ClusterSecurity::create(&dir.path().join("security")).unwrap();
+        let mut launch = new_launch(env!("CARGO_BIN_EXE_sluice").into(), dir.path(), flags, &[]);
+        launch.flags.extend(security.flags());
+        (Self::start_in(dir, launch, seed, &[], None, security.operator()).await, security)
     }
 
     /// Starts a cluster and records its run, so that the checkers can examine it at the end. The
@@ -104,22 +115,22 @@ impl ClusterHarness {
         variables: &[(&str, &str)],
     ) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let mut launch = ClusterLaunch {
-            binary,
-            dir: dir.path().to_owned(),
-            nodes: 3,
-            flags: with_common(&["--records-expected", "100000"]),
-            variables: variables
-                .iter()
-                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
-                .collect(),
-            step_timeout: TIMEOUT,
-        };
-        launch.flags.extend(flags.iter().map(|flag| (*flag).to_owned()));
+        let launch = new_launch(binary, dir.path(), flags, variables);
+        Self::start_in(dir, launch, seed, endpoints, collector, OperatorClient::default()).await
+    }
+
+    async fn start_in(
+        dir: tempfile::TempDir,
+        launch: ClusterLaunch,
+        seed: u64,
+        endpoints: &[NodeEndpoints],
+        collector: Option<EvidenceCollector>,
+        operator: OperatorClient,
+    ) -> Self {
         let logs: Vec<PathBuf> =
             (1..=launch.nodes).map(|id| dir.path().join(format!("n{id}.log"))).collect();
         let mut sale = SaleHarness::new(seed, logs, LINES);
-        let cluster = LocalCluster::start_with_endpoints(&launch, endpoints).await;
+        let cluster = LocalCluster::start_as(operator, &launch, endpoints).await;
         let cluster = cluster.unwrap_or_else(|error| panic!("{error}\n{}", sale.log_output()));
         sale.url = cluster.url();
         if let Some(EvidenceCollector { recorder, .. }) = &collector {
@@ -297,6 +308,27 @@ impl ClusterHarness {
             }
         }
     }
+}
+
+fn new_launch(
+    binary: PathBuf,
+    dir: &Path,
+    flags: &[&str],
+    variables: &[(&str, &str)],
+) -> ClusterLaunch {
+    let mut launch = ClusterLaunch {
+        binary,
+        dir: dir.to_owned(),
+        nodes: 3,
+        flags: with_common(&["--records-expected", "100000"]),
+        variables: variables
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+            .collect(),
+        step_timeout: TIMEOUT,
+    };
+    launch.flags.extend(flags.iter().map(|flag| (*flag).to_owned()));
+    launch
 }
 
 fn compare_snapshots(dirs: &[PathBuf]) -> usize {

@@ -12,8 +12,9 @@
 
 use std::time::{Duration, Instant};
 
-use sluice_client::ConsumeError;
+use sluice_access::token::AccessToken;
 use sluice_client::node_events::{NodeEventReader, NodeEvents};
+use sluice_client::{ClientTls, ConsumeError};
 use sluice_protocol::event::EVENT_LEN;
 use sluice_protocol::ids::ClusterId;
 use sluice_storage::events::EventGap;
@@ -39,8 +40,12 @@ impl EventFetcher {
         address: &str,
         cluster: ClusterId,
         rate: u64,
+        node_token: &AccessToken,
+        tls: Option<ClientTls>,
     ) -> Result<Self, ConsumeError> {
-        let reader = NodeEventReader::connect(address, cluster, "sluice-events", "", None).await?;
+        let reader =
+            NodeEventReader::connect(address, cluster, "sluice-events", node_token.reveal(), tls)
+                .await?;
         Ok(Self { reader, bytes_per_second: rate })
     }
 

@@ -8,15 +8,21 @@
 use std::io;
 use std::time::{Duration, Instant};
 
+use sluice_access::{Access, AccessSettings};
+use sluice_client::ClientTls;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::replica::disk::Membership;
 use sluice_protocol::{ClusterId, NodeId};
 use sluice_storage::data_dir::{DataDir, DataDirIdentity};
+use sluice_storage::names::SECRET_FILE;
 use sluice_storage::recovery::{self, StorageError};
 use thiserror::Error;
 
 use crate::config::Config;
-use crate::peers::operator::{self, JoinResponse, OperatorRequest, OperatorResponse};
+use crate::peers::join_token::JoinToken;
+use crate::peers::operator::{JoinResponse, OperatorResponse};
+use crate::peers::operator_client::{repeat_until_leader_answers, send_join_request};
+use crate::peers::{ClusterSecret, node_tls_config};
 
 /// The id of the first node of a new cluster.
 const FIRST_NODE_ID: NodeId = NodeId(1);
@@ -58,6 +64,9 @@ pub enum BootstrapError {
     /// The cluster has refused the node.
     #[error("the cluster refused the request: {0}")]
     Refused(String),
+    /// The settings for TLS cannot be used.
+    #[error("{0}")]
+    Tls(String),
     /// The addresses of the other nodes cannot be stored.
     #[error("cannot store the addresses of the other nodes: {0}")]
     PeerAddresses(io::Error),
@@ -81,24 +90,38 @@ pub fn bootstrap_cluster(config: &Config) -> Result<DataDirIdentity, BootstrapEr
 pub fn join_cluster(
     config: &Config,
     addresses: &[String],
+    token: &JoinToken,
     deadline: Instant,
 ) -> Result<DataDirIdentity, BootstrapError> {
+    let tls = load_tls(config)?;
     let mut data_dir = open_empty_dir(config)?;
-    // If an earlier attempt has stored an incarnation, it is used instead of the random number. So
-    // the leader recognises the node, and does not add a second one.
-    let incarnation = data_dir.join_incarnation(random_u64()?).map_err(StorageError::from)?;
-    let response = request_join(addresses, incarnation, deadline)?;
+    // If an earlier attempt has stored a random number, it is used instead of the new one. So the
+    // leader recognises the node, and does not add a second one.
+    let random = data_dir.join_incarnation(random_u64()?).map_err(StorageError::from)?;
+    let send = |address: &str| send_join_request(address, tls.as_ref(), token, random, deadline);
+    let answer = repeat_until_leader_answers(addresses, deadline, JOIN_RETRY_INTERVAL, send);
+    let response = check_join_answer(answer, addresses)?;
+    let incarnation = token.invitation.incarnation(random);
     let cluster = response.cluster.parse();
     let cluster: ClusterId = cluster.map_err(|_| {
         BootstrapError::Refused(format!("{} is not a valid cluster id", response.cluster))
     })?;
     let identity = DataDirIdentity { cluster, node: NodeId(response.node), incarnation };
     response.addresses.save(&config.node.data).map_err(BootstrapError::PeerAddresses)?;
+    response.secret.save(&config.node.data).map_err(StorageError::from)?;
     let settings =
         LedgerSettings { records_max: response.records_max, retention_ms: response.retention_ms };
     write_initial_state(&mut data_dir, config, identity, Membership::default(), settings)?;
     data_dir.clear_join();
     Ok(identity)
+}
+
+/// Loads the certificate with which the node presents itself, if it uses TLS.
+fn load_tls(config: &Config) -> Result<Option<ClientTls>, BootstrapError> {
+    let settings = AccessSettings { accounts: None, ..config.access_settings() };
+    let access = Access::load(settings).map_err(|error| BootstrapError::Tls(error.to_string()))?;
+    let tls = node_tls_config(&access).map_err(|error| BootstrapError::Tls(error.to_string()))?;
+    Ok(tls.map(ClientTls::from_config))
 }
 
 fn open_empty_dir(config: &Config) -> Result<DataDir, BootstrapError> {
@@ -126,6 +149,10 @@ pub(super) fn create_cluster(
     data_dir: &mut DataDir,
     config: &Config,
 ) -> Result<DataDirIdentity, BootstrapError> {
+    if config.node.data.join(SECRET_FILE).exists() {
+        // An interrupted join has left the secret of another cluster.
+        ClusterSecret::generate().save(&config.node.data).map_err(StorageError::from)?;
+    }
     let cluster = ClusterId(random_u128()?);
     let identity = DataDirIdentity { cluster, node: FIRST_NODE_ID, incarnation: random_u64()? };
     // The membership must contain the incarnation of this node. Otherwise the nodes that join later
@@ -153,19 +180,12 @@ fn write_initial_state(
     recovery::write_initial_state(data_dir, identity, members, settings)
 }
 
-/// Sends the join request to one address after the other, and to the leader as soon as its address
-/// is known, until a node accepts.
-fn request_join(
+/// Converts each answer except `Joined` into an error. `addresses` are those that were tried.
+fn check_join_answer(
+    answer: io::Result<OperatorResponse>,
     addresses: &[String],
-    incarnation: u64,
-    deadline: Instant,
 ) -> Result<JoinResponse, BootstrapError> {
-    match operator::send_to_leader(
-        addresses,
-        &OperatorRequest::Join { incarnation },
-        deadline,
-        JOIN_RETRY_INTERVAL,
-    ) {
+    match answer {
         Ok(OperatorResponse::Joined(response)) => Ok(response),
         Ok(OperatorResponse::Refused { message, retryable: false, .. }) => {
             Err(BootstrapError::Refused(message))

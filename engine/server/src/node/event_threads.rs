@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use sluice_client::ConsumeError;
 use sluice_client::node_events::NodeEvents;
+use sluice_client::{ClientTls, ConsumeError};
 use sluice_protocol::ids::ClusterId;
 use sluice_storage::data_dir::DataDir;
 use sluice_storage::events::{EventGap, EventReader, EventStore, EventsToFetch};
@@ -17,6 +17,7 @@ use super::{NodeError, spawn};
 use crate::events::fetcher::EventFetcher;
 use crate::events::read_queue::{self, EventReadQueue, EventReadReceiver};
 use crate::events::writer::{self, EventWriter, EventWriterHandle};
+use crate::peers::node_tls_config;
 use crate::shared::{NodeShared, abort_untrusted};
 
 /// The state of the event threads before they are started.
@@ -178,7 +179,12 @@ async fn fetch(
     rate: u64,
     wanted: EventsToFetch,
 ) -> Result<MemberEvents, ConsumeError> {
-    let fetcher = EventFetcher::connect(address, cluster, rate).await?;
+    let Ok(tls) = node_tls_config(&shared.access) else {
+        // The peer thread reports this error, because it cannot connect to the member either.
+        return Ok(MemberEvents::Unknown);
+    };
+    let (token, tls) = (shared.access.accounts.node_token(), tls.map(ClientTls::from_config));
+    let fetcher = EventFetcher::connect(address, cluster, rate, &token, tls).await?;
     let (mut range, mut result) = (wanted.range(), MemberEvents::Unknown);
     while range.from <= range.to && !shared.is_stopping() {
         let answer = match fetcher.fetch_gap(range).await {

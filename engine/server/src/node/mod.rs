@@ -5,6 +5,7 @@
 //! - `bootstrap`: creates the data directory
 //! - `scheduler`: which thread runs the replica, and which one writes the log
 //! - `replica_loop`: the turns of the replica
+//! - `peer_port`: loads the cluster secret, and starts the peer thread
 //! - `peer_driver` and `operators`: what the replica thread does for peers and operators
 //! - `cluster_status`: the cluster as this node sees it
 //! - `log_writer`: the writes of the log
@@ -31,6 +32,7 @@ mod event_threads;
 mod log_writer;
 mod operators;
 mod peer_driver;
+mod peer_port;
 mod readiness;
 mod recovery;
 mod replica_loop;
@@ -50,7 +52,6 @@ use crossbeam_queue::{ArrayQueue, SegQueue};
 use sluice_access::{Access, FileWatcher};
 use sluice_core::frontend::FILE_READS_MAX;
 use sluice_core::published::PublishedState;
-use sluice_core::replica::peer;
 use sluice_core::replica::{CHUNK_LEN, LOG_STEPS_MAX, Replica, ReplicaConfig};
 use sluice_core::session::ServerInfo;
 use sluice_protocol::{ClusterId, NodeId};
@@ -67,6 +68,7 @@ pub use self::error::NodeError;
 use self::event_threads::EventThreads;
 use self::log_writer::LogWriter;
 use self::peer_driver::PeerDriver;
+use self::peer_port::PeerPortParts;
 use self::recovery::RecoveredNode;
 pub use self::recovery::RecoveryError;
 use self::replica_loop::ReplicaLoop;
@@ -83,7 +85,7 @@ use crate::metrics::health::NodeHealth;
 use crate::metrics::{Metrics, NodeIdentity};
 use crate::net::ClientPort;
 use crate::ops::server::OpsServer;
-use crate::peers::{self, PeerInbox, PeerOutbox, PeerThread};
+use crate::peers::{self, PeerOutbox, PeerThread};
 use crate::shared::{NetHandle, NodeShared};
 use crate::statement::StatementBuilder;
 use crate::thread_waker::{NetWaker, ThreadWaker};
@@ -141,13 +143,13 @@ impl Node {
         let published = Arc::new(new_published(config, &opened));
         let replica_config = replica_config(config, &opened);
         let replica_waker = Arc::<ThreadWaker>::default();
-        let peer_parts = peer_listener
-            .map(|listener| start_peers(config, &opened, listener, address, &replica_waker))
-            .transpose()?;
-        let (inbox, outbox, peer_thread) = peer_parts
-            .map_or((None, None, None), |(inbox, outbox, thread)| {
-                (Some(inbox), Some(outbox), Some(thread))
-            });
+        let peer_port = PeerPortParts { access: &access, metrics: &metrics, waker: &replica_waker };
+        let peer_parts =
+            peer_listener.map(|listener| peer_port.start(config, &opened, listener, address));
+        let (inbox, outbox, peer_thread) = match peer_parts.transpose()? {
+            Some((inbox, outbox, thread)) => (Some(inbox), Some(outbox), Some(thread)),
+            None => (None, None, None),
+        };
         let event_reader = opened.events.reader();
         let (workers, event_queues) = event_threads::new_workers(opened.events);
         let shared = new_shared(
@@ -352,41 +354,6 @@ fn server_info((cluster, node): (ClusterId, NodeId), limits: &LimitsConfig) -> S
     ServerInfo { cluster, node, frames_in_flight_max: limits.frames_in_flight_max as usize }
 }
 
-/// Starts the peer thread. `client_address` is the local address for client connections.
-fn start_peers(
-    config: &Config,
-    opened: &RecoveredNode,
-    listener: TcpListener,
-    client_address: SocketAddr,
-    replica: &Arc<ThreadWaker>,
-) -> Result<(Arc<PeerInbox>, PeerOutbox, PeerThread), NodeError> {
-    let peer_address = listener.local_addr().map_err(NodeError::Thread)?;
-    let peer_config = peers::PeerThreadConfig {
-        listener,
-        own_identity: peer_identity(opened),
-        own_addresses: peers::NodeAddresses {
-            boot_count: opened.data_dir.boot_count(),
-            peer_address: advertised_address(&config.peers.advertise, peer_address),
-            client_address: advertised_address(&config.node.advertise, client_address),
-        },
-        data_dir: config.node.data.clone(),
-        queue_bytes_max: config.peers.queue_bytes_max,
-        replica: Arc::clone(replica),
-    };
-    peers::start(peer_config).map_err(NodeError::Thread)
-}
-
-/// Returns the identity of this process for its peers.
-fn peer_identity(opened: &RecoveredNode) -> peer::PeerIdentity {
-    peer::PeerIdentity {
-        cluster: opened.identity.cluster,
-        node: opened.identity.node.0,
-        incarnation: opened.identity.incarnation,
-        boot: opened.data_dir.boot_count(),
-        nonce: opened.nonce,
-    }
-}
-
 /// Opens the port for clients. Returns its address too, because the system may choose the port.
 fn listen_for_clients(address: SocketAddr) -> Result<(TcpListener, SocketAddr), NodeError> {
     let to_error = |source| NodeError::Listen { address, flag: "listen", source };
@@ -397,11 +364,6 @@ fn listen_for_clients(address: SocketAddr) -> Result<(TcpListener, SocketAddr), 
 
 fn listen_for_peers(address: SocketAddr) -> Result<TcpListener, NodeError> {
     listener::listen(address).map_err(|source| NodeError::ListenForPeers { address, source })
-}
-
-/// Returns the address to announce: the configured one, or the listen address.
-fn advertised_address(setting: &str, listen_address: SocketAddr) -> String {
-    if setting == "auto" { listen_address.to_string() } else { setting.to_owned() }
 }
 
 /// Creates the empty published state. A full filter grows by adding a layer, and each layer makes
@@ -425,7 +387,7 @@ fn set_log_metrics(metrics: &Metrics, replica: &Replica, first_index: u64) {
 /// Returns the configuration of the replica.
 fn replica_config(config: &Config, opened: &RecoveredNode) -> ReplicaConfig {
     ReplicaConfig {
-        identity: peer_identity(opened),
+        identity: peer_port::peer_identity(opened),
         seed: opened.nonce,
         stripes: config.node.net_threads,
         snapshot_every_bytes: config.log.snapshot_every_bytes,

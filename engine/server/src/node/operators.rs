@@ -1,5 +1,5 @@
 //! Handles the requests of operators on the replica thread: it returns the members of the cluster,
-//! starts membership changes, and transfers the leadership.
+//! creates and checks join tokens, starts membership changes, and transfers the leadership.
 //!
 //! A request for a membership change is answered when the change is complete or has failed. All
 //! other requests are answered at once.
@@ -16,8 +16,10 @@ use tokio::sync::oneshot;
 use super::cluster_status;
 use crate::metrics::NodeIdentity;
 use crate::metrics::labels::snake_case;
+use crate::peers::join_token::JoinToken;
 use crate::peers::operator::{
-    JoinResponse, OperatorRequest, OperatorResponse, PendingOperatorRequest,
+    ClusterRequest, JOIN_TOKEN_VALIDITY_MAX, JoinRequest, JoinResponse, OperatorRequest,
+    OperatorResponse, PendingOperatorRequest,
 };
 use crate::peers::{PeerInbox, PeerOutbox};
 
@@ -42,16 +44,23 @@ pub(super) struct OperatorRequests {
 }
 
 impl OperatorRequests {
-    /// Answers a request at once, or starts the requested change.
+    /// Answers a request at once, or starts the requested change. `now_ms` is the system clock.
     pub(super) fn handle(
         &mut self,
         pending: PendingOperatorRequest,
         replica: &mut Replica,
         outbox: &PeerOutbox,
         inbox: &PeerInbox,
+        now_ms: u64,
     ) {
         let PendingOperatorRequest { request, reply } = pending;
-        let (change, joining_node) = match request {
+        let request = match request {
+            ClusterRequest::Operator(request) => request,
+            ClusterRequest::Join(request) => {
+                return self.join(request, reply, replica, inbox, now_ms);
+            }
+        };
+        let change = match request {
             OperatorRequest::ListMembers => {
                 let identity =
                     NodeIdentity { cluster: inbox.cluster(), node: NodeId(inbox.node()) };
@@ -69,26 +78,51 @@ impl OperatorRequests {
                 ));
                 return;
             }
-            OperatorRequest::Join { incarnation } => {
-                match member_with_incarnation(replica, incarnation) {
-                    Some(node) => {
-                        let _ = reply.send(join_response(node, replica, inbox));
-                        return;
-                    }
-                    None => {
-                        let node = next_node_id(replica);
-                        (MembershipChange::AddLearner { node, incarnation }, Some(node))
-                    }
-                }
+            OperatorRequest::Invite { valid_ms } => {
+                let _ = reply.send(invite(valid_ms, replica, inbox, now_ms));
+                return;
             }
-            OperatorRequest::Promote { node } => (MembershipChange::Promote { node }, None),
-            OperatorRequest::Remove { node } => (MembershipChange::Remove { node }, None),
+            OperatorRequest::Promote { node } => MembershipChange::Promote { node },
+            OperatorRequest::Remove { node } => MembershipChange::Remove { node },
             OperatorRequest::Replace { node, by } => {
-                (MembershipChange::Replace { node, replacement: by }, None)
+                MembershipChange::Replace { node, replacement: by }
             }
         };
+        self.start_change(change, PendingChange { reply, joining_node: None }, replica);
+    }
+
+    /// Adds a new node if its token is unused. The leader starts a change only after it has applied
+    /// all earlier ones. So it cannot miss an earlier use of the token.
+    fn join(
+        &mut self,
+        JoinRequest { invitation, random }: JoinRequest,
+        reply: oneshot::Sender<OperatorResponse>,
+        replica: &mut Replica,
+        inbox: &PeerInbox,
+        now_ms: u64,
+    ) {
+        let has_connected = |node| inbox.node_addresses(node).is_some();
+        let response = match invitation.check(random, replica.membership(), has_connected, now_ms) {
+            Ok(None) => {
+                let (node, incarnation) = (1 + last_node(replica), invitation.incarnation(random));
+                let pending = PendingChange { reply, joining_node: Some(node) };
+                let change = MembershipChange::AddLearner { node, incarnation };
+                return self.start_change(change, pending, replica);
+            }
+            Ok(Some(node)) => join_response(node, replica, inbox),
+            Err(error) => error.into(),
+        };
+        let _ = reply.send(response);
+    }
+
+    fn start_change(
+        &mut self,
+        change: MembershipChange,
+        pending: PendingChange,
+        replica: &mut Replica,
+    ) {
         self.last_ticket += 1;
-        self.pending_changes.insert(self.last_ticket, PendingChange { reply, joining_node });
+        self.pending_changes.insert(self.last_ticket, pending);
         replica.change_members(self.last_ticket, change);
     }
 
@@ -113,17 +147,26 @@ impl OperatorRequests {
     }
 }
 
-/// The member with this incarnation. It exists if the node has sent the same join request before
-/// and did not receive the answer.
-fn member_with_incarnation(replica: &Replica, incarnation: u64) -> Option<u64> {
-    let incarnations = &replica.membership().incarnations;
-    incarnations.iter().find(|(_, stored)| *stored == incarnation).map(|(node, _)| *node)
+/// Creates a join token. Only the leader does this, because another node may not know the latest
+/// members.
+fn invite(valid_ms: u64, replica: &Replica, inbox: &PeerInbox, now_ms: u64) -> OperatorResponse {
+    if u128::from(valid_ms) > JOIN_TOKEN_VALIDITY_MAX.as_millis() {
+        let message = "a join token can be valid for at most 7 days: choose a shorter time";
+        return OperatorResponse::final_refusal("validity_too_long", &message);
+    }
+    let leader = replica.status().leader;
+    if leader != inbox.node() {
+        return refusal_response(MembershipChangeError::NotLeader { leader }, inbox);
+    }
+    let expires_ms = now_ms + valid_ms;
+    let token = JoinToken::generate(inbox.secret(), last_node(replica), expires_ms);
+    OperatorResponse::Invited { token: token.reveal(), expires_ms }
 }
 
-/// An id that no node has ever had.
-fn next_node_id(replica: &Replica) -> u64 {
+/// The highest id that a node has ever had.
+fn last_node(replica: &Replica) -> u64 {
     let members = replica.membership();
-    1 + members.nodes().chain(members.removed.iter().copied()).max().unwrap_or(0)
+    members.nodes().chain(members.removed.iter().copied()).max().unwrap_or(0)
 }
 
 fn join_response(node: u64, replica: &Replica, inbox: &PeerInbox) -> OperatorResponse {
@@ -134,6 +177,7 @@ fn join_response(node: u64, replica: &Replica, inbox: &PeerInbox) -> OperatorRes
         records_max: settings.records_max,
         retention_ms: settings.retention_ms,
         addresses: inbox.addresses(),
+        secret: inbox.secret().clone(),
     })
 }
 

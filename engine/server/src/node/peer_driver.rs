@@ -121,7 +121,8 @@ impl PeerDriver {
         }
         while let Some(request) = inbox.next_operator_request() {
             had_input = true;
-            self.operators.handle(request, replica, outbox, inbox);
+            let now_ms = self.shared.clock.now().system_ms;
+            self.operators.handle(request, replica, outbox, inbox, now_ms);
         }
         had_input
     }

@@ -37,6 +37,12 @@ pub enum RecoveryError {
         remove the old one", .0.display()
     )]
     Empty(PathBuf),
+    /// The node has other members, and cannot prove to them that it belongs to the cluster.
+    #[error(
+        "the cluster secret {} is missing or damaged: copy this file from the data directory of \
+        another member", .0.display()
+    )]
+    NoSecret(PathBuf),
 }
 
 impl RecoveryError {

@@ -11,14 +11,14 @@ use std::time::Duration;
 use bytes::{Buf, Bytes, BytesMut};
 use sluice_core::replica::peer::{Envelope, PeerIdentity, PeerMessage};
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
 use super::PeerInbox;
 use super::addresses::PeerAddresses;
 use super::frame::{self, PeerFrame, PeerFrameError, PeerFrameKind};
 use super::queue::PeerQueue;
+use super::transport::PeerTransport;
 
 /// Minimum free space in the receive buffer before a read during the handshake, in bytes. The
 /// frames of a handshake are short.
@@ -56,13 +56,13 @@ pub(super) fn set_socket_options(stream: &TcpStream) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits for the next frame.
+/// Waits for the next frame of a handshake.
 pub(super) async fn read_frame(
     stream: &mut (impl AsyncReadExt + Unpin),
     receive_buffer: &mut BytesMut,
 ) -> io::Result<PeerFrame> {
     loop {
-        if let Some(frame) = frame::decode(receive_buffer)? {
+        if let Some(frame) = frame::decode_in_handshake(receive_buffer)? {
             return Ok(frame);
         }
         receive_buffer.reserve(HANDSHAKE_READ_SPACE);
@@ -84,12 +84,12 @@ pub(super) enum ConnectionOpener {
 /// Sends and receives messages until the connection ends. Returns the error that ended it.
 pub(super) async fn run_connection(
     inbox: &PeerInbox,
-    stream: TcpStream,
+    transport: PeerTransport,
     receive_buffer: BytesMut,
     queue: &PeerQueue,
     (peer, opener): (PeerIdentity, ConnectionOpener),
 ) -> io::Error {
-    let (read_half, write_half) = stream.into_split();
+    let (read_half, write_half) = tokio::io::split(transport.stream);
     let result = tokio::select! {
         result = receive(inbox, read_half, receive_buffer, (peer, opener)) => result,
         result = send(inbox, write_half, queue) => result,
@@ -99,7 +99,7 @@ pub(super) async fn run_connection(
 
 async fn receive(
     inbox: &PeerInbox,
-    mut stream: OwnedReadHalf,
+    mut stream: impl AsyncRead + Unpin,
     mut receive_buffer: BytesMut,
     (peer, opener): (PeerIdentity, ConnectionOpener),
 ) -> io::Result<()> {
@@ -157,7 +157,11 @@ fn invalid_data(error: impl std::error::Error + Send + Sync + 'static) -> io::Er
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
-async fn send(inbox: &PeerInbox, mut stream: OwnedWriteHalf, queue: &PeerQueue) -> io::Result<()> {
+async fn send(
+    inbox: &PeerInbox,
+    mut stream: impl AsyncWrite + Unpin,
+    queue: &PeerQueue,
+) -> io::Result<()> {
     let mut addresses = inbox.addresses.subscribe();
     // The addresses may have changed since the handshake, so they are sent again.
     addresses.mark_changed();
@@ -166,6 +170,8 @@ async fn send(inbox: &PeerInbox, mut stream: OwnedWriteHalf, queue: &PeerQueue) 
         while collect_frames(queue, &mut parts) {
             write_all(&mut stream, &mut parts).await?;
         }
+        // TLS may have kept a part of the data in its buffer.
+        stream.flush().await?;
         tokio::select! {
             () = queue.wait() => {}
             changed = addresses.changed() => {

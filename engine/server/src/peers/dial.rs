@@ -9,21 +9,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::PeerInbox;
 use super::connection::{ConnectionOpener, read_frame, run_connection, set_socket_options};
 use super::frame::{self, PeerFrameKind};
-use super::handshake::{
-    ConnectionPurpose, PeerHandshake, PeerHandshakeRejection, PeerHandshakeReply, ProcessIdentity,
-};
+use super::handshake::{HANDSHAKE_TIMEOUT, PeerHandshake, PeerHandshakeReply, expect_frame};
+use super::proof::HandshakeTranscript;
 use super::queue::PeerQueue;
+use super::transport::PeerTransport;
 use sluice_core::replica::peer::PeerIdentity;
 
-/// Maximum time to connect and to complete the handshake.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Maximum time to open the TCP connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The first and the longest delay between two attempts.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(20);
@@ -42,15 +41,12 @@ pub(super) async fn dial_loop(inbox: Arc<PeerInbox>, queue: Arc<PeerQueue>) {
             None => "its address is not known yet: this node learns it when the peer connects"
                 .to_owned(),
             Some(address) => {
-                match timeout(
-                    HANDSHAKE_TIMEOUT,
-                    connect_and_handshake(&inbox, address, queue.node()),
-                )
-                .await
-                {
-                    Err(_) => format!("{address} does not respond"),
-                    Ok(Err(error)) => format!("{address}: {error}"),
-                    Ok(Ok((stream, receive_buffer, peer))) => {
+                match connect(&inbox, address, queue.node()).await {
+                    Err(error) if error.kind() == io::ErrorKind::TimedOut => {
+                        format!("{address} does not respond")
+                    }
+                    Err(error) => format!("{address}: {error}"),
+                    Ok((stream, receive_buffer, peer)) => {
                         tracing::info!(node = queue.node(), %address, "connected to a peer");
                         (retry_delay, last_error) = (RETRY_DELAY_MIN, String::new());
                         queue.set_connected();
@@ -103,37 +99,47 @@ async fn wait_for_new_address(
 }
 
 /// Connects, performs the handshake, and returns the identity of the peer.
-async fn connect_and_handshake(
+async fn connect(
     inbox: &PeerInbox,
     address: &str,
     node: u64,
-) -> io::Result<(TcpStream, BytesMut, PeerIdentity)> {
-    let mut stream = TcpStream::connect(address).await?;
+) -> io::Result<(PeerTransport, BytesMut, PeerIdentity)> {
+    let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??;
     set_socket_options(&stream)?;
-    let handshake = PeerHandshake {
-        purpose: ConnectionPurpose::Peer,
-        from: Some(ProcessIdentity::of(&inbox.own_identity)),
-        to_node: node,
-        addresses: inbox.addresses(),
+    let handshakes = async {
+        let mut transport = PeerTransport::connect(stream, address, &inbox.access).await?;
+        let mut receive_buffer = BytesMut::new();
+        let peer = handshake(inbox, &mut transport, &mut receive_buffer, node).await?;
+        Ok((transport, receive_buffer, peer))
     };
-    stream.write_all(&frame::encode_json(PeerFrameKind::Handshake, &handshake)).await?;
-    let mut receive_buffer = BytesMut::new();
-    let frame = read_frame(&mut stream, &mut receive_buffer).await?;
-    match frame.kind {
-        PeerFrameKind::HandshakeReply => {
-            let reply: PeerHandshakeReply = frame.parse_json()?;
-            inbox.learn_addresses(&reply.addresses);
-            let peer = reply
-                .from
-                .identity()
-                .filter(|peer| peer.node == node && peer.cluster == inbox.own_identity.cluster)
-                .ok_or_else(|| io::Error::other("a different node responded at this address"))?;
-            Ok((stream, receive_buffer, peer))
-        }
-        PeerFrameKind::HandshakeRejection => Err(io::Error::other(format!(
-            "the peer rejected the connection: {}",
-            frame.parse_json::<PeerHandshakeRejection>()?.reason
-        ))),
-        _ => Err(io::Error::other("the response is not a valid handshake")),
-    }
+    timeout(HANDSHAKE_TIMEOUT, handshakes).await?
+}
+
+/// Proves the cluster secret, and checks the proof of the peer.
+async fn handshake(
+    inbox: &PeerInbox,
+    transport: &mut PeerTransport,
+    receive_buffer: &mut BytesMut,
+    node: u64,
+) -> io::Result<PeerIdentity> {
+    let handshake = frame::to_json(&PeerHandshake::of_peer(&inbox.own_identity, node));
+    transport.send(&frame::encode(PeerFrameKind::Handshake, &handshake)).await?;
+    let frame = read_frame(&mut transport.stream, receive_buffer).await?;
+    let challenge = expect_frame(frame, PeerFrameKind::Challenge)?;
+    let transcript = HandshakeTranscript {
+        tls_binding: &transport.tls_binding,
+        handshake: &handshake,
+        challenge: &challenge.body,
+    };
+    let keys = transcript.keys(&inbox.secret.peer_key());
+    transport.send(&keys.connecting.encrypt(&inbox.addresses())).await?;
+    let frame = read_frame(&mut transport.stream, receive_buffer).await?;
+    let reply = keys.accepting.decrypt(&expect_frame(frame, PeerFrameKind::Proof)?);
+    let reply: PeerHandshakeReply = reply.ok_or_else(|| {
+        io::Error::other("the process at this address has not proved the cluster secret")
+    })?;
+    inbox.learn_addresses(&reply.addresses);
+    let peer = reply.from.identity();
+    peer.filter(|peer| peer.node == node && peer.cluster == inbox.own_identity.cluster)
+        .ok_or_else(|| io::Error::other("a different node responded at this address"))
 }

@@ -12,8 +12,9 @@
 //! In a frame of the kind `Message`, the body is a message between replicas. Such a message already
 //! contains a checksum, so the checksum of the frame covers only the header.
 //!
-//! In all other frames, the body is JSON. These frames are rare, and an operator can read JSON in a
-//! packet dump.
+//! A `Challenge` contains random bytes, a `Proof` contains encrypted JSON, and a `HandshakeReply`
+//! is empty. In all other frames, the body is JSON. These frames are rare, and an operator can read
+//! JSON in a packet dump.
 //!
 //! Deliberately not here: the order of the frames in a connection.
 
@@ -50,7 +51,7 @@ const COPIED_LEN_MAX: usize = 32 * 1024;
 pub(super) enum PeerFrameKind {
     /// The first frame of the connecting side: who connects, and for what purpose.
     Handshake = 1,
-    /// The first frame of the accepting side: its identity.
+    /// The accepting side has accepted an operator or a new node, and executes its request.
     HandshakeReply = 2,
     /// Why the accepting side rejects the connection.
     HandshakeRejection = 3,
@@ -62,10 +63,14 @@ pub(super) enum PeerFrameKind {
     OperatorRequest = 6,
     /// The response to an operator.
     OperatorResponse = 7,
+    /// The nonce of the accepting side, for the proofs.
+    Challenge = 8,
+    /// Proves that the sender knows the cluster secret or a join token.
+    Proof = 9,
 }
 
 impl PeerFrameKind {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 9] = [
         Self::Handshake,
         Self::HandshakeReply,
         Self::HandshakeRejection,
@@ -73,6 +78,8 @@ impl PeerFrameKind {
         Self::Addresses,
         Self::OperatorRequest,
         Self::OperatorResponse,
+        Self::Challenge,
+        Self::Proof,
     ];
 
     fn body_len_max(self) -> usize {
@@ -122,6 +129,17 @@ impl PeerFrame {
         serde_json::from_slice(&self.body)
             .map_err(|_| PeerFrameError::Damaged("its body does not have the expected content"))
     }
+
+    /// Parses the JSON body of a frame that must have this kind.
+    pub(super) fn parse_as<T: DeserializeOwned>(
+        &self,
+        kind: PeerFrameKind,
+    ) -> Result<T, PeerFrameError> {
+        if self.kind != kind {
+            return Err(PeerFrameError::Damaged("its kind is not allowed at this point"));
+        }
+        self.parse_json()
+    }
 }
 
 /// Encodes the header of a message of `len` bytes.
@@ -131,10 +149,29 @@ pub(super) fn message_header(len: usize) -> [u8; HEADER_LEN] {
 
 /// Encodes a frame with the content as a JSON body.
 pub(super) fn encode_json(kind: PeerFrameKind, content: &impl Serialize) -> Vec<u8> {
-    let body = serde_json::to_vec(content).expect("all types sent between nodes have a JSON form");
-    let mut frame = header(kind, body.len(), &body).to_vec();
-    frame.extend_from_slice(&body);
-    frame
+    encode(kind, &to_json(content))
+}
+
+/// Encodes the content as a JSON body.
+pub(super) fn to_json(content: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(content).expect("all types sent between nodes have a JSON form")
+}
+
+/// Encodes a frame of any kind except `Message`.
+pub(super) fn encode(kind: PeerFrameKind, body: &[u8]) -> Vec<u8> {
+    [&header(kind, body.len(), body)[..], body].concat()
+}
+
+/// Like [`decode`], but rejects the header of a `Message`. So a connection cannot allocate the
+/// memory for a long message before its handshake is complete.
+pub(super) fn decode_in_handshake(
+    receive_buffer: &mut BytesMut,
+) -> Result<Option<PeerFrame>, PeerFrameError> {
+    let after_magic = receive_buffer.strip_prefix(&MAGIC).unwrap_or_default();
+    if after_magic.starts_with(&[FORMAT, PeerFrameKind::Message as u8]) {
+        return Err(PeerFrameError::Damaged("a message is not allowed during the handshake"));
+    }
+    decode(receive_buffer)
 }
 
 /// Encodes a header. `checked_body` is the part of the body that the checksum covers.

@@ -1,26 +1,52 @@
-//! The handshake of a connection to the port for peers. The connecting side says who it is, which
-//! node it expects, and for what purpose it connects. The accepting side answers with its own
-//! identity, or rejects the connection with a reason.
+//! The handshake of a connection to the peer port. The connecting side says who it is, which node
+//! it expects, and for what purpose it connects.
 //!
-//! After the handshake, two nodes know the cluster, the node id and the process of each other.
+//! ```text
+//! sender       a peer                  a new node              an operator
+//! connecting   Handshake               Handshake: invitation   Handshake: token, OperatorRequest
+//! accepting    Challenge               Challenge
+//! connecting   Proof: addresses        Proof: random number
+//! accepting    Proof: its identity     HandshakeReply          HandshakeReply
+//! accepting                            Proof: response         OperatorResponse
+//! ```
 //!
-//! Deliberately not here: whether the connecting node is a member of the cluster. The core checks
-//! that.
+//! In place of each of its frames, the accepting side can send a rejection with a reason. After the
+//! handshake, two nodes know the cluster, the node id and the process of each other.
+//!
+//! Deliberately not here: whether a node that knows the cluster secret is still a member. The core
+//! checks that, and tells a removed node that it was removed.
+
+use std::io;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sluice_core::replica::peer::PeerIdentity;
 use sluice_protocol::ids::ClusterId;
 
 use super::addresses::PeerAddresses;
+use super::frame::{PeerFrame, PeerFrameKind};
+use super::join_token::Invitation;
+use super::secret::random_bytes;
 
-/// The purpose of a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Maximum time for the handshake, including that of TLS. A working node needs far less time.
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Random bytes that one side of a connection chooses, so that the proofs cannot be replayed.
+pub(super) type HandshakeNonce = [u8; 16];
+
+/// The purpose of a connection. It has no `Debug`, because it may contain a token.
+#[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum ConnectionPurpose {
     /// A node that exchanges messages.
     Peer,
+    /// A new node that wants to join.
+    Join(Invitation),
     /// An operator that requests information or changes.
-    Operator,
+    Operator {
+        /// The token of the operator's account. Empty if there is none.
+        token: String,
+    },
 }
 
 /// The identity of a process, as it is sent in the handshake.
@@ -53,25 +79,30 @@ impl ProcessIdentity {
 }
 
 /// The first frame of the connecting side.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) struct PeerHandshake {
     pub(super) purpose: ConnectionPurpose,
-    /// The identity of the connecting node. `None` for an operator.
+    /// The identity of the connecting node. `None` for an operator and for a new node.
     pub(super) from: Option<ProcessIdentity>,
     /// The node that the connecting side expects. 0 = any.
     pub(super) to_node: u64,
-    pub(super) addresses: PeerAddresses,
+    nonce: HandshakeNonce,
 }
 
 impl PeerHandshake {
-    /// Whether the connecting side is a node of this cluster.
-    pub(super) fn is_from_peer_of(&self, cluster: ClusterId) -> bool {
-        let from = self.from.as_ref().filter(|_| self.purpose == ConnectionPurpose::Peer);
-        from.and_then(ProcessIdentity::identity).is_some_and(|from| from.cluster == cluster)
+    /// The handshake of a node of a cluster.
+    pub(super) fn of_peer(from: &PeerIdentity, to_node: u64) -> Self {
+        let from = Some(ProcessIdentity::of(from));
+        Self { from, to_node, ..Self::without_identity(ConnectionPurpose::Peer) }
+    }
+
+    /// The handshake of an operator or a new node.
+    pub(super) fn without_identity(purpose: ConnectionPurpose) -> Self {
+        Self { purpose, from: None, to_node: 0, nonce: random_bytes() }
     }
 }
 
-/// The first frame of the accepting side.
+/// The content of the proof that the accepting side sends to a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct PeerHandshakeReply {
     pub(super) from: ProcessIdentity,
@@ -84,16 +115,25 @@ pub(super) struct PeerHandshakeRejection {
     pub(super) reason: String,
 }
 
-/// Checks the handshake. Returns the identity of the connecting node, or `None` for an operator.
-/// `own` is the identity of the accepting node.
-pub(super) fn check_handshake(
+/// Returns the frame if it has the expected kind. Converts a rejection into an error.
+pub(super) fn expect_frame(frame: PeerFrame, kind: PeerFrameKind) -> io::Result<PeerFrame> {
+    match frame.kind {
+        received if received == kind => Ok(frame),
+        PeerFrameKind::HandshakeRejection => {
+            let PeerHandshakeRejection { reason } = frame.parse_json()?;
+            Err(io::Error::other(format!("the node rejected the connection: {reason}")))
+        }
+        _ => Err(io::Error::other("the response does not follow the peer protocol")),
+    }
+}
+
+/// Checks that the handshake names a node of this cluster, and returns its identity. The sender has
+/// not proved it yet. `own` is the identity of the accepting node.
+pub(super) fn check_cluster(
     handshake: &PeerHandshake,
     own: &PeerIdentity,
-) -> Result<Option<PeerIdentity>, PeerHandshakeRejection> {
+) -> Result<PeerIdentity, PeerHandshakeRejection> {
     let reject = |reason: String| Err(PeerHandshakeRejection { reason });
-    if handshake.purpose == ConnectionPurpose::Operator {
-        return Ok(None);
-    }
     let Some(from) = handshake.from.as_ref().and_then(ProcessIdentity::identity) else {
         return reject("the handshake does not contain a valid node identity".to_owned());
     };
@@ -104,10 +144,20 @@ pub(super) fn check_handshake(
             from.node, from.cluster, own.node, own.cluster
         ));
     }
-    if handshake.to_node != own.node && handshake.to_node != 0 {
+    Ok(from)
+}
+
+/// Checks that the sender has reached the node that it expects, and is not a copy of this node.
+pub(super) fn check_nodes(
+    from: &PeerIdentity,
+    to_node: u64,
+    own: &PeerIdentity,
+) -> Result<(), PeerHandshakeRejection> {
+    let reject = |reason: String| Err(PeerHandshakeRejection { reason });
+    if to_node != own.node && to_node != 0 {
         return reject(format!(
             "this is node {}, not node {}: check the address of node {}",
-            own.node, handshake.to_node, handshake.to_node
+            own.node, to_node, to_node
         ));
     }
     if from.node == own.node && from.nonce != own.nonce {
@@ -117,7 +167,7 @@ pub(super) fn check_handshake(
             own.node
         ));
     }
-    Ok(Some(from))
+    Ok(())
 }
 
 #[cfg(test)]
@@ -127,20 +177,16 @@ mod tests {
     const OWN: PeerIdentity =
         PeerIdentity { cluster: ClusterId(7), node: 1, incarnation: 3, boot: 4, nonce: 5 };
 
-    fn handshake(from: PeerIdentity, to: u64) -> PeerHandshake {
-        PeerHandshake {
-            purpose: ConnectionPurpose::Peer,
-            from: Some(ProcessIdentity::of(&from)),
-            to_node: to,
-            addresses: PeerAddresses::default(),
-        }
+    fn check(from: PeerIdentity, to: u64) -> Result<PeerIdentity, PeerHandshakeRejection> {
+        let from = check_cluster(&PeerHandshake::of_peer(&from, to), &OWN)?;
+        check_nodes(&from, to, &OWN).map(|()| from)
     }
 
     #[test]
     fn a_node_of_the_cluster_is_accepted() {
         let peer = PeerIdentity { node: 2, ..OWN };
         for to in [0, 1] {
-            assert_eq!(check_handshake(&handshake(peer, to), &OWN), Ok(Some(peer)));
+            assert_eq!(check(peer, to), Ok(peer));
         }
     }
 
@@ -152,10 +198,10 @@ mod tests {
             (peer, 3, "this is node 1, not node 3"),
             (PeerIdentity { nonce: 6, ..OWN }, 1, "another process already runs as node 1"),
         ] {
-            let rejection = check_handshake(&handshake(from, to), &OWN).unwrap_err();
+            let rejection = check(from, to).unwrap_err();
             assert!(rejection.reason.contains(why), "{rejection:?}");
         }
-        let without_identity = PeerHandshake { from: None, ..handshake(peer, 1) };
-        assert!(check_handshake(&without_identity, &OWN).is_err());
+        let without_identity = PeerHandshake::without_identity(ConnectionPurpose::Peer);
+        assert!(check_cluster(&without_identity, &OWN).is_err());
     }
 }

@@ -2,12 +2,15 @@
 //!
 //! - `frame`: the format of the frames
 //! - `handshake`: the first frames of a connection
+//! - `secret`, [`join_token`] and `proof`: how members and new nodes prove who they are
+//! - `transport`: TCP with or without TLS
 //! - `addresses`: where nodes can be reached
 //! - `queue`: the messages that are to be sent to one peer
 //! - `connection`: sends and receives on one connection
 //! - `dial`: maintains the connection to one peer
 //! - `accept`: accepts connections from peers and operators
-//! - [`operator`]: the requests of operators
+//! - `handshake_limits`: what a connection may use before it has proved who it is
+//! - [`operator`]: the requests of operators; [`operator_client`] sends them, and `answer` answers
 //! - `rate_limiter`: limits the speed of snapshot transfers
 //!
 //! Each node sends its messages over connections that it opened itself. So two nodes have two
@@ -24,15 +27,22 @@
 
 mod accept;
 mod addresses;
+mod answer;
 mod connection;
 mod dial;
 mod frame;
 mod handshake;
+mod handshake_limits;
+pub mod join_token;
 pub mod operator;
+pub mod operator_client;
+mod proof;
 mod queue;
 mod rate_limiter;
+mod secret;
 #[cfg(test)]
 mod tests;
+mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -44,6 +54,7 @@ use std::time::Duration;
 
 use crossbeam_queue::{ArrayQueue, SegQueue};
 use parking_lot::Mutex;
+use sluice_access::Access;
 use sluice_core::replica::peer::{Envelope, PeerIdentity, PeerMessage};
 use sluice_protocol::ids::ClusterId;
 use tokio::runtime;
@@ -54,22 +65,25 @@ pub(crate) use self::addresses::{NodeAddresses, PeerAddresses};
 use self::operator::PendingOperatorRequest;
 pub(crate) use self::queue::PeerQueue;
 pub(crate) use self::rate_limiter::RateLimiter;
+pub(crate) use self::secret::ClusterSecret;
+pub(crate) use self::transport::node_tls_config;
+use crate::metrics::Metrics;
 use crate::thread_waker::ThreadWaker;
 
-/// The maximum number of accepted connections. This is enough for one connection from each peer,
-/// for new connections that replace broken ones, and for operators.
-pub(crate) const CONNECTIONS_MAX: usize = 64;
+/// The maximum number of accepted connections from peers. This is enough for one connection from
+/// each peer, and for new connections that replace broken ones.
+const PEER_CONNECTIONS_MAX: usize = 40;
 
-/// The maximum number of file descriptors of this module. They are used for the accepted
-/// connections, for one connection to each peer, and by the runtime.
-pub(crate) const DESCRIPTORS_MAX: usize = 2 * CONNECTIONS_MAX;
+/// The maximum number of file descriptors of this module. The accepted connections use up to 88.
+/// The others are for one connection to each peer, and for the runtime.
+pub(crate) const DESCRIPTORS_MAX: usize =
+    PEER_CONNECTIONS_MAX + OPERATOR_REQUESTS_MAX + handshake_limits::HANDSHAKES_MAX + 40;
 
 /// The maximum size of received messages that the replica has not processed yet, in KiB.
 const INBOX_KIB: usize = 32 * 1024;
 
-/// The maximum number of operator requests in progress. Each request occupies one of the accepted
-/// connections.
-const OPERATOR_REQUESTS_MAX: usize = CONNECTIONS_MAX / 4;
+/// The maximum number of operator requests in progress. Each request has its own connection.
+const OPERATOR_REQUESTS_MAX: usize = 16;
 
 /// The time from the end of the last connection to a removed peer until its queue and addresses are
 /// deleted.
@@ -90,14 +104,15 @@ pub(crate) struct ReceivedMessage {
 #[derive(Debug)]
 pub(crate) struct PeerInbox {
     own_identity: PeerIdentity,
+    secret: ClusterSecret,
+    access: Arc<Access>,
+    metrics: Arc<Metrics>,
     address: SocketAddr,
     data_dir: PathBuf,
     queue_bytes_max: usize,
     messages: SegQueue<ReceivedMessage>,
     inbox_capacity: Arc<Semaphore>,
     operator_requests: ArrayQueue<PendingOperatorRequest>,
-    /// Permits for operators. Each operator holds one until it has received its response.
-    operator_slots: Semaphore,
     /// The queues for replies to the processes that have connected to this node. The key is the
     /// nonce of the process.
     reply_queues: Mutex<BTreeMap<u64, Arc<PeerQueue>>>,
@@ -122,6 +137,11 @@ impl PeerInbox {
     /// The id of the cluster.
     pub(crate) fn cluster(&self) -> ClusterId {
         self.own_identity.cluster
+    }
+
+    /// The secret of the cluster.
+    pub(crate) fn secret(&self) -> &ClusterSecret {
+        &self.secret
     }
 
     /// Removes the next received message from the inbox.
@@ -273,6 +293,9 @@ impl PeerOutbox {
 pub(crate) struct PeerThreadConfig {
     pub(crate) listener: TcpListener,
     pub(crate) own_identity: PeerIdentity,
+    pub(crate) secret: ClusterSecret,
+    pub(crate) access: Arc<Access>,
+    pub(crate) metrics: Arc<Metrics>,
     /// The addresses that this node announces to others.
     pub(crate) own_addresses: NodeAddresses,
     pub(crate) data_dir: PathBuf,
@@ -305,6 +328,9 @@ pub(crate) fn start(
     let PeerThreadConfig {
         listener,
         own_identity,
+        secret,
+        access,
+        metrics,
         own_addresses,
         data_dir,
         queue_bytes_max,
@@ -319,13 +345,15 @@ pub(crate) fn start(
     addresses.update(own_identity.node, own_addresses);
     let inbox = Arc::new(PeerInbox {
         own_identity,
+        secret,
+        access,
+        metrics,
         address,
         data_dir,
         queue_bytes_max,
         messages: SegQueue::new(),
         inbox_capacity: Arc::new(Semaphore::new(INBOX_KIB)),
         operator_requests: ArrayQueue::new(OPERATOR_REQUESTS_MAX),
-        operator_slots: Semaphore::new(OPERATOR_REQUESTS_MAX),
         reply_queues: Mutex::new(BTreeMap::new()),
         addresses: watch::Sender::new(addresses),
         nodes_to_ignore: Mutex::new(BTreeSet::from([own_identity.node])),

@@ -2,25 +2,22 @@
 //!
 //! Every node answers [`OperatorRequest::ListMembers`] with the status that it knows. Only the
 //! leader executes the other requests. The other nodes respond with the leader's address.
+//!
+//! Deliberately not here: the connection of an operator ([`super::operator_client`]).
 
-use std::io::{self, Read, Write};
-use std::net::TcpStream;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::fmt::Display;
+use std::time::Duration;
 
-use bytes::BytesMut;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
-use super::frame::{self, PeerFrame, PeerFrameKind};
-use super::handshake::{ConnectionPurpose, PeerHandshake, PeerHandshakeRejection};
-
 pub(crate) use super::addresses::PeerAddresses;
-use crate::http_client::connect;
+use super::join_token::{Invitation, JoinTokenError};
+use super::secret::ClusterSecret;
 pub use crate::metrics::members::{ClusterStatus, MemberStatus};
 
-/// Timeout for the connection and the handshake together. A working node needs far less time.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The maximum time for which a join token is valid.
+pub const JOIN_TOKEN_VALIDITY_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// A request of an operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,10 +25,10 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 pub enum OperatorRequest {
     /// List the members and their status.
     ListMembers,
-    /// Add a new node as a learner.
-    Join {
-        /// The incarnation of its data directory.
-        incarnation: u64,
+    /// Create a token with which one new node can join.
+    Invite {
+        /// How long the token is valid, in milliseconds. At most [`JOIN_TOKEN_VALIDITY_MAX`].
+        valid_ms: u64,
     },
     /// Make a learner that has caught up a voter.
     Promote {
@@ -63,6 +60,13 @@ pub enum OperatorRequest {
 pub enum OperatorResponse {
     /// The members and their status.
     Members(ClusterStatus),
+    /// A join token was created.
+    Invited {
+        /// The text of the token.
+        token: String,
+        /// The end of its validity, in milliseconds since 1970.
+        expires_ms: u64,
+    },
     /// The new node was added as a learner. The response contains its node id.
     Joined(JoinResponse),
     /// The membership change is complete.
@@ -90,7 +94,19 @@ pub enum OperatorResponse {
     },
 }
 
+impl From<JoinTokenError> for OperatorResponse {
+    fn from(error: JoinTokenError) -> Self {
+        let message = format!("{error}: get a new token with `sluice node invite`");
+        Self::final_refusal(error.code(), &message)
+    }
+}
+
 impl OperatorResponse {
+    /// A refusal that a retry does not change.
+    pub(crate) fn final_refusal(code: &str, message: &dyn Display) -> Self {
+        Self::Refused { code: code.to_owned(), message: message.to_string(), retryable: false }
+    }
+
     /// The response if the replica did not answer in time.
     pub(super) fn no_response() -> Self {
         Self::Refused {
@@ -118,123 +134,28 @@ pub struct JoinResponse {
     pub retention_ms: u64,
     /// The addresses of the other nodes.
     pub(crate) addresses: PeerAddresses,
+    /// The secret of the cluster.
+    pub(crate) secret: ClusterSecret,
+}
+
+/// The request of a new node that has proved its join token.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct JoinRequest {
+    pub(crate) invitation: Invitation,
+    /// The random number of the node's data directory. It is the same in each attempt.
+    pub(crate) random: u64,
+}
+
+/// A request that the replica thread answers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ClusterRequest {
+    Operator(OperatorRequest),
+    Join(JoinRequest),
 }
 
 /// A request that waits for the replica thread, and the channel for the response.
 #[derive(Debug)]
 pub(crate) struct PendingOperatorRequest {
-    pub(crate) request: OperatorRequest,
+    pub(crate) request: ClusterRequest,
     pub(crate) reply: oneshot::Sender<OperatorResponse>,
-}
-
-/// Sends a request to the node at `address`, and waits for the response until `deadline`. If the
-/// node is not the leader, it does not forward the request. If the node does not complete the
-/// handshake within `HANDSHAKE_TIMEOUT`, this function returns an error before the deadline. So the
-/// caller has time to try other nodes.
-///
-/// # Errors
-/// The I/O error, or [`io::ErrorKind::InvalidData`] if the response is not from a node of this
-/// version.
-pub fn send_request(
-    address: &str,
-    request: &OperatorRequest,
-    deadline: Instant,
-) -> io::Result<OperatorResponse> {
-    let mut step_deadline = deadline.min(Instant::now() + HANDSHAKE_TIMEOUT);
-    // A socket timeout must not be zero.
-    let time_until = |time: Instant| {
-        time.saturating_duration_since(Instant::now()).max(Duration::from_millis(1))
-    };
-    let mut stream = connect(address, time_until(step_deadline))?;
-    let handshake = PeerHandshake {
-        purpose: ConnectionPurpose::Operator,
-        from: None,
-        to_node: 0,
-        addresses: PeerAddresses::default(),
-    };
-    let mut frames = frame::encode_json(PeerFrameKind::Handshake, &handshake);
-    frames.extend_from_slice(&frame::encode_json(PeerFrameKind::OperatorRequest, request));
-    stream.set_write_timeout(Some(time_until(step_deadline)))?;
-    stream.write_all(&frames)?;
-    let mut receive_buffer = BytesMut::new();
-    loop {
-        stream.set_read_timeout(Some(time_until(step_deadline)))?;
-        let frame = read_frame(&mut stream, &mut receive_buffer)?;
-        match frame.kind {
-            PeerFrameKind::HandshakeReply => step_deadline = deadline,
-            PeerFrameKind::OperatorResponse => return Ok(frame.parse_json()?),
-            PeerFrameKind::HandshakeRejection => {
-                return Err(io::Error::other(frame.parse_json::<PeerHandshakeRejection>()?.reason));
-            }
-            _ => return Err(io::Error::other("the response does not follow the peer protocol")),
-        }
-    }
-}
-
-/// Sends a request to one address after the other until the leader accepts it, or refuses it with
-/// `retryable: false`. If a node responds with the address of the leader, the request is sent to
-/// that address once. If this fails too, the next address of the list is tried, because the leader
-/// may have crashed. There is a pause of `retry_delay` between the attempts. At the deadline, the
-/// last refusal is returned, even if it is retryable.
-///
-/// # Errors
-/// The last error, if no leader answered in time.
-pub fn send_to_leader(
-    addresses: &[String],
-    request: &OperatorRequest,
-    deadline: Instant,
-    retry_delay: Duration,
-) -> io::Result<OperatorResponse> {
-    let mut result = Err(io::Error::new(io::ErrorKind::InvalidInput, "no address was given"));
-    // Whether the leader may have executed an earlier attempt whose response was lost.
-    let mut may_be_done = false;
-    for address in addresses.iter().cycle() {
-        result = send_request(address, request, deadline);
-        if let Ok(OperatorResponse::NotLeader { address: Some(leader), .. }) = &result
-            && leader != address
-        {
-            result = send_request(&leader.clone(), request, deadline);
-        }
-        match &mut result {
-            Ok(
-                OperatorResponse::NotLeader { .. }
-                | OperatorResponse::Refused { retryable: true, .. },
-            ) => thread::sleep(retry_delay),
-            Err(error) => {
-                // If the connection was refused, the node has not received the request.
-                may_be_done |= error.kind() != io::ErrorKind::ConnectionRefused;
-                thread::sleep(retry_delay);
-            }
-            Ok(OperatorResponse::Refused { message, .. }) if may_be_done => {
-                message.push_str(
-                    "; the response to an earlier attempt was lost, so the change may already have been \
-                     made: check with `sluice node list`",
-                );
-                return result;
-            }
-            Ok(_) => return result,
-        }
-        if Instant::now() >= deadline {
-            break;
-        }
-    }
-    match result {
-        Ok(OperatorResponse::NotLeader { .. }) => {
-            Err(io::Error::other("none of the nodes that answered is the leader"))
-        }
-        result => result,
-    }
-}
-
-fn read_frame(stream: &mut TcpStream, receive_buffer: &mut BytesMut) -> io::Result<PeerFrame> {
-    let mut chunk = [0; 4096];
-    loop {
-        if let Some(frame) = frame::decode(receive_buffer)? {
-            return Ok(frame);
-        }
-        match stream.read(&mut chunk)? {
-            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-            len => receive_buffer.extend_from_slice(&chunk[..len]),
-        }
-    }
 }

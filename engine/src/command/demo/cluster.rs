@@ -75,7 +75,7 @@ impl DemoCluster {
 
     /// Waits until a node has caught up with the leader. Returns how long that took.
     pub(super) async fn wait_until_caught_up(&self, id: u64) -> Result<Duration, LaunchError> {
-        ClusterView::wait_until_caught_up(self.cluster.peer_addresses(), STEP_TIMEOUT, id).await
+        ClusterView::wait_until_caught_up(self.cluster.peer_ports(), STEP_TIMEOUT, id).await
     }
 
     /// Waits until every replica has all committed entries, and returns how many replicas have
@@ -95,7 +95,7 @@ impl DemoCluster {
         &self,
         condition: impl FnMut(&ClusterView) -> bool + Send + 'static,
     ) -> Result<ClusterView, LaunchError> {
-        ClusterView::wait_until(self.cluster.peer_addresses(), STEP_TIMEOUT, condition).await
+        ClusterView::wait_until(self.cluster.peer_ports(), STEP_TIMEOUT, condition).await
     }
 }
 

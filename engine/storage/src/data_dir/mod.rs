@@ -10,8 +10,8 @@
 //! - `BOOT` counts the starts (`boot`).
 //! - `JOIN` exists while a node joins a cluster (`join`).
 //!
-//! Deliberately not here: the file `PEERS` with the addresses of the other nodes, and the contents
-//! of the log and of the snapshots.
+//! Deliberately not here: the files `PEERS` and `SECRET` for the connections to other nodes, and
+//! the contents of the log and of the snapshots.
 
 mod boot;
 mod join;
@@ -28,7 +28,7 @@ use self::join::{JOIN_FILE, JOIN_TEMP_FILE};
 use crate::failpoint::{self, Point};
 use crate::file_system::{DiskPath, FileHandle, OpenMode};
 use crate::files;
-use crate::names::{IDENTITY_FILE, PEERS_FILE, PEERS_TEMP_FILE};
+use crate::names::{IDENTITY_FILE, PEERS_FILE, PEERS_TEMP_FILE, SECRET_FILE, SECRET_TEMP_FILE};
 use crate::wal::{Backend, StoreError};
 
 /// The format version of the directory that this build writes.
@@ -39,12 +39,14 @@ const IDENTITY_TEMP_FILE: &str = "IDENTITY.tmp";
 
 /// The names that a directory without an identity may contain. Files with these names remain if a
 /// crash has interrupted the creation. `lost+found` belongs to the file system.
-const CREATION_NAMES: [&str; 16] = [
+const CREATION_NAMES: [&str; 18] = [
     LOCK_FILE,
     JOIN_FILE,
     JOIN_TEMP_FILE,
     PEERS_FILE,
     PEERS_TEMP_FILE,
+    SECRET_FILE,
+    SECRET_TEMP_FILE,
     BOOT_FILE,
     BOOT_TEMP_FILE,
     IDENTITY_TEMP_FILE,

@@ -12,14 +12,18 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-use sluice_server::peers::operator::{self, ClusterStatus, OperatorRequest, OperatorResponse};
+use sluice_server::peers::operator::{ClusterStatus, OperatorRequest, OperatorResponse};
+use sluice_server::peers::operator_client::OperatorClient;
 use tokio::task::spawn_blocking;
 
-use super::cluster_view::{self, ClusterView};
+use super::cluster_view::{self, ClusterView, PeerPorts};
 use super::{LaunchError, ServerLaunch, ServerProcess, free_address};
 
 /// Interval between two attempts to send a request, while the leader cannot execute it yet.
 const RETRY_INTERVAL: Duration = Duration::from_millis(5);
+
+/// How long a join token is valid, in milliseconds. It covers the clock errors that tests inject.
+const JOIN_TOKEN_VALID_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// How to start a [`LocalCluster`].
 #[derive(Clone, Debug)]
@@ -91,6 +95,7 @@ impl LocalNode {
 #[derive(Debug)]
 pub struct LocalCluster {
     nodes: Vec<LocalNode>,
+    operator: OperatorClient,
     step_timeout: Duration,
 }
 
@@ -111,7 +116,20 @@ impl LocalCluster {
         launch: &ClusterLaunch,
         endpoints: &[NodeEndpoints],
     ) -> Result<Self, LaunchError> {
-        let mut cluster = Self { nodes: Vec::new(), step_timeout: launch.step_timeout };
+        Self::start_as(OperatorClient::default(), launch, endpoints).await
+    }
+
+    /// Like [`LocalCluster::start_with_endpoints`], for a cluster whose flags require TLS or a
+    /// token. See [`ClusterSecurity`](super::cluster_security::ClusterSecurity).
+    ///
+    /// # Errors
+    /// [`LaunchError`].
+    pub async fn start_as(
+        operator: OperatorClient,
+        launch: &ClusterLaunch,
+        endpoints: &[NodeEndpoints],
+    ) -> Result<Self, LaunchError> {
+        let mut cluster = Self { nodes: Vec::new(), operator, step_timeout: launch.step_timeout };
         for position in 0..launch.nodes {
             match endpoints.get(position) {
                 Some(node_endpoints) => {
@@ -169,13 +187,27 @@ impl LocalCluster {
             flags,
             variables: launch.variables.clone(),
         };
-        let peer_addresses = self.peer_addresses().join(",");
-        let command =
-            if id == 1 { vec!["init"] } else { vec!["join", "--cluster", &peer_addresses] };
-        run_command(&node, &command)?;
+        if id == 1 {
+            run_command(&node, &["init"])?;
+        } else {
+            let (cluster, token) = (self.peer_addresses().join(","), self.invite().await?);
+            run_command(&node, &["join", "--cluster", &cluster, "--join-token", &token])?;
+        }
         self.nodes.push(LocalNode { launch: node, peer_address, process: None });
         self.restart(id as u64).await?;
         Ok(id as u64)
+    }
+
+    /// Requests a join token from the leader.
+    ///
+    /// # Errors
+    /// [`LaunchError::ClusterNotFormed`] if the leader refused the request or did not answer.
+    pub async fn invite(&self) -> Result<String, LaunchError> {
+        let request = OperatorRequest::Invite { valid_ms: JOIN_TOKEN_VALID_MS };
+        match self.send_to_leader(request).await? {
+            OperatorResponse::Invited { token, .. } => Ok(token),
+            other => Err(LaunchError::ClusterNotFormed(format!("unexpected answer: {other:?}"))),
+        }
     }
 
     /// Starts a stopped node with its existing data directory and ports. Returns when the node
@@ -256,12 +288,22 @@ impl LocalCluster {
         self.nodes.iter().map(|node| node.peer_address.to_string()).collect()
     }
 
+    /// Uses other credentials from now on, for example after the certificates were replaced.
+    pub fn set_operator(&mut self, operator: OperatorClient) {
+        self.operator = operator;
+    }
+
+    /// The peer ports of all nodes, for a [`ClusterView`].
+    pub fn peer_ports(&self) -> PeerPorts {
+        PeerPorts { addresses: self.peer_addresses(), operator: self.operator.clone() }
+    }
+
     /// Requests the cluster status from one node.
     ///
     /// # Errors
     /// The I/O error, if the node does not answer.
     pub fn cluster_status(&self, id: u64) -> io::Result<ClusterStatus> {
-        cluster_view::request_status(&self.node(id).peer_address.to_string())
+        cluster_view::request_status(&self.operator, &self.node(id).peer_address.to_string())
     }
 
     /// Waits until a node reports that it is the leader. Returns its id.
@@ -272,28 +314,28 @@ impl LocalCluster {
     /// # Panics
     /// Never. The returned view always contains a leader.
     pub async fn wait_for_leader(&self) -> Result<u64, LaunchError> {
-        let view =
-            ClusterView::wait_until(self.running_peer_addresses(), self.step_timeout, |view| {
-                view.leader().is_some()
-            })
-            .await?;
+        let view = ClusterView::wait_until(self.running_peer_ports(), self.step_timeout, |view| {
+            view.leader().is_some()
+        })
+        .await?;
         Ok(view.leader().expect("`wait_until` returns a view with a leader").node)
     }
 
     /// The id of the node that reports that it is the leader, if any. Does not block other tasks of
     /// this thread.
     pub async fn current_leader(&self) -> Option<u64> {
-        let running = self.running_peer_addresses();
+        let running = self.running_peer_ports();
         let view = spawn_blocking(move || ClusterView::query(&running))
             .await
             .expect("querying the cluster status does not panic");
         view.leader().map(|leader| leader.node)
     }
 
-    /// The peer addresses of the nodes that run.
-    fn running_peer_addresses(&self) -> Vec<String> {
+    /// The peer ports of the nodes that run.
+    fn running_peer_ports(&self) -> PeerPorts {
         let running = self.nodes.iter().filter(|node| node.process.is_some());
-        running.map(|node| node.peer_address.to_string()).collect()
+        let addresses = running.map(|node| node.peer_address.to_string()).collect();
+        PeerPorts { addresses, operator: self.operator.clone() }
     }
 
     /// Sends a request to the leader. Does not block other tasks of this thread.
@@ -304,11 +346,12 @@ impl LocalCluster {
         &self,
         request: OperatorRequest,
     ) -> Result<OperatorResponse, LaunchError> {
-        let (peers, deadline) = (self.peer_addresses(), Instant::now() + self.step_timeout);
+        let PeerPorts { addresses, operator } = self.peer_ports();
+        let deadline = Instant::now() + self.step_timeout;
         // The call blocks until the leader answers, which can take as long as an election. So it
         // runs on another thread.
         let response = spawn_blocking(move || {
-            operator::send_to_leader(&peers, &request, deadline, RETRY_INTERVAL)
+            operator.send_to_leader(&addresses, &request, deadline, RETRY_INTERVAL)
         });
         match response.await.expect("sending a request does not panic") {
             Ok(OperatorResponse::Refused { message, .. }) => {

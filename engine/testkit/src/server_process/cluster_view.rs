@@ -10,7 +10,8 @@ use std::io;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use sluice_server::peers::operator::{self, ClusterStatus, OperatorRequest, OperatorResponse};
+use sluice_server::peers::operator::{ClusterStatus, OperatorRequest, OperatorResponse};
+use sluice_server::peers::operator_client::OperatorClient;
 use tokio::sync::oneshot;
 
 use super::LaunchError;
@@ -21,14 +22,22 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval between two status requests while a caller waits.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// The peer ports of some nodes, and the credentials for them.
+#[derive(Clone, Debug)]
+pub struct PeerPorts {
+    pub(super) addresses: Vec<String>,
+    pub(super) operator: OperatorClient,
+}
+
 /// The cluster status from each node that answered.
 #[derive(Debug)]
 pub struct ClusterView(Vec<ClusterStatus>);
 
 impl ClusterView {
     /// Requests the status from the nodes at these peer addresses.
-    pub fn query(peers: &[String]) -> Self {
-        Self(peers.iter().filter_map(|address| request_status(address).ok()).collect())
+    pub fn query(peers: &PeerPorts) -> Self {
+        let request = |address: &String| request_status(&peers.operator, address).ok();
+        Self(peers.addresses.iter().filter_map(request).collect())
     }
 
     /// Requests the status of all nodes repeatedly until `condition` returns true for it.
@@ -36,7 +45,7 @@ impl ClusterView {
     /// # Errors
     /// [`LaunchError::ClusterNotFormed`] after a timeout.
     pub async fn wait_until(
-        peers: Vec<String>,
+        peers: PeerPorts,
         timeout: Duration,
         mut condition: impl FnMut(&Self) -> bool + Send + 'static,
     ) -> Result<Self, LaunchError> {
@@ -68,7 +77,7 @@ impl ClusterView {
     /// # Errors
     /// [`LaunchError::ClusterNotFormed`] after a timeout.
     pub async fn wait_until_caught_up(
-        peers: Vec<String>,
+        peers: PeerPorts,
         timeout: Duration,
         node: u64,
     ) -> Result<Duration, LaunchError> {
@@ -101,8 +110,11 @@ impl ClusterView {
 }
 
 /// Requests the cluster status from the node at this peer address.
-pub(super) fn request_status(address: &str) -> io::Result<ClusterStatus> {
-    match operator::send_request(
+pub(super) fn request_status(
+    operator: &OperatorClient,
+    address: &str,
+) -> io::Result<ClusterStatus> {
+    match operator.send_request(
         address,
         &OperatorRequest::ListMembers,
         Instant::now() + STATUS_TIMEOUT,

@@ -6,10 +6,12 @@
 //! server is needed.
 //!
 //! [`cluster`] starts several servers as one cluster. [`cluster_view`] reads their status.
+//! [`cluster_security`] creates certificates and accounts for them.
 //!
 //! Deliberately not here: a server inside this process ([`crate::TestServer`]).
 
 pub mod cluster;
+pub mod cluster_security;
 pub mod cluster_view;
 
 use std::fs::{File, OpenOptions};
@@ -323,7 +325,13 @@ impl ServerProcess {
 
     /// The address of the ops port. It is empty until the server is ready.
     pub fn ops_address(&self) -> &str {
-        self.ready_line.split('"').find_map(|text| text.strip_prefix("http://")).unwrap_or_default()
+        self.port_address("ops")
+    }
+
+    /// The address of the port `ops`, `redis` or `http`. It is empty until the server is ready.
+    pub fn port_address(&self, name: &str) -> &str {
+        let url = self.ready_line.split('"').skip_while(|text| *text != name).nth(2);
+        url.and_then(|url| url.split_once("://")).map_or("", |(_, address)| address)
     }
 
     /// The URL for clients.

@@ -1,16 +1,23 @@
 //! Tests the peer threads of several nodes with real sockets on loopback, but without replicas.
 
+mod access;
+
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::sync::LazyLock;
 use std::time::Instant;
 
+use sluice_access::AccessSettings;
 use sluice_core::formats::Formats;
 use sluice_core::replica::peer::{PeerHello, PeerRefusal};
 
 use super::operator::{OperatorRequest, OperatorResponse};
+use super::operator_client::OperatorClient;
 use super::*;
 
 const CLUSTER: ClusterId = ClusterId(7);
+
+static SECRET: LazyLock<ClusterSecret> = LazyLock::new(ClusterSecret::generate);
 
 /// Longer than any step of these tests. It only ends a test that hangs.
 const TEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -29,17 +36,44 @@ fn identity(node: u64) -> PeerIdentity {
 
 /// Starts a peer thread that knows the addresses of some other nodes.
 fn start_peer(own_identity: PeerIdentity, known_peers: &[(u64, &TestPeer)]) -> TestPeer {
+    start_peer_with(own_identity, known_peers, SECRET.clone(), open_access())
+}
+
+/// No accounts and no TLS.
+fn open_access() -> Arc<Access> {
+    Arc::new(Access::load(AccessSettings::default()).unwrap())
+}
+
+fn start_peer_with(
+    own_identity: PeerIdentity,
+    known_peers: &[(u64, &TestPeer)],
+    secret: ClusterSecret,
+    access: Arc<Access>,
+) -> TestPeer {
+    start_peer_at("127.0.0.1:0", own_identity, known_peers, secret, access)
+}
+
+fn start_peer_at(
+    address: &str,
+    own_identity: PeerIdentity,
+    known_peers: &[(u64, &TestPeer)],
+    secret: ClusterSecret,
+    access: Arc<Access>,
+) -> TestPeer {
     let data_dir = tempfile::tempdir().unwrap();
     let mut addresses = PeerAddresses::default();
     for (node, peer) in known_peers {
         addresses.update(*node, addresses_at(peer.inbox.address, 1));
     }
     addresses.save(data_dir.path()).unwrap();
-    let listener = crate::listener::listen("127.0.0.1:0".parse().unwrap()).unwrap();
+    let listener = crate::listener::listen(address.parse().unwrap()).unwrap();
     let own_addresses = addresses_at(listener.local_addr().unwrap(), 1);
     let (inbox, outbox, thread) = start(PeerThreadConfig {
         listener,
         own_identity,
+        secret,
+        access,
+        metrics: Metrics::new(),
         own_addresses,
         data_dir: data_dir.path().to_owned(),
         queue_bytes_max: 1 << 20,
@@ -66,7 +100,7 @@ fn wait<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
             return value;
         }
         assert!(Instant::now() < deadline, "timeout while waiting for {what}");
-        std::thread::yield_now();
+        std::thread::sleep(Duration::from_millis(1));
     }
 }
 
@@ -127,8 +161,8 @@ fn replies_return_to_the_requesting_process() {
     [one, two, copy].into_iter().for_each(TestPeer::stop);
 }
 
-/// If a node accepts the message `Refused`, its process ends. Any process can connect and claim to
-/// be any node, so a node must ignore refusals on incoming connections.
+/// If a node accepts the message `Refused`, its process ends. A removed node still knows the secret
+/// and can claim to be any node, so a node must ignore refusals on incoming connections.
 #[test]
 fn a_refusal_is_accepted_only_on_a_connection_that_this_node_opened() {
     let mut two = start_peer(identity(2), &[]);
@@ -259,7 +293,7 @@ fn operator_requests_skip_nodes_that_hang_and_leaders_that_are_gone() {
     let deadline = Instant::now() + TEST_TIMEOUT;
     let operator = std::thread::spawn(move || {
         let request = OperatorRequest::ListMembers;
-        operator::send_to_leader(&addresses, &request, deadline, Duration::ZERO)
+        OperatorClient::default().send_to_leader(&addresses, &request, deadline, Duration::ZERO)
     });
     let pending = wait("a request to the last node", || {
         if let Some(pending) = one.inbox.next_operator_request() {
@@ -289,13 +323,12 @@ fn invalid_connections_do_not_disturb_peers() {
     response.clear();
     newer_node.read_to_end(&mut response).unwrap();
     assert!(String::from_utf8_lossy(&response).contains("speaks peer format 200"));
-    // These are more connections than the maximum. When they have ended, the node must accept a
-    // peer again.
-    let idle_connections: Vec<TcpStream> = (0..2 * CONNECTIONS_MAX).map(|_| connect()).collect();
+    // These are more connections than the maximum. The node must still accept a peer.
+    let idle_connections: Vec<TcpStream> = (0..DESCRIPTORS_MAX).map(|_| connect()).collect();
     let mut one = start_peer(identity(1), &[(2, &two)]);
     one.outbox.connect_new_peers();
-    drop(idle_connections);
     one.wait_until_connected(2);
+    drop(idle_connections);
     // Discard the failures of the attempts until now.
     let _ = one.outbox.take_failed_peers().count();
     // A message with the identity of another node must end its connection, and it must not be

@@ -1,0 +1,115 @@
+//! Answers operators and new nodes: checks the role of an operator, passes the request to the
+//! replica thread, and logs each change.
+//!
+//! Deliberately not here: the handshake (`accept`), and the execution of the requests.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use sluice_access::AUDIT_TARGET;
+use sluice_access::role::{Account, Permission};
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::PeerInbox;
+use super::frame::{self, PeerFrameKind};
+use super::operator::{
+    ClusterRequest, JoinRequest, OperatorRequest, OperatorResponse, PendingOperatorRequest,
+};
+use super::proof::ProofKey;
+use super::transport::PeerTransport;
+
+/// Maximum time to answer a request.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Returns the account of the token, or the refusal if it may not send this request.
+pub(super) fn authorize(
+    inbox: &PeerInbox,
+    token: &str,
+    request: OperatorRequest,
+) -> Result<Account, OperatorResponse> {
+    let login = inbox.access.accounts.log_in(token.as_bytes()).map_err(|error| {
+        inbox.metrics.logins_refused.inc();
+        OperatorResponse::final_refusal("unauthenticated", &error)
+    })?;
+    let permission = match request {
+        OperatorRequest::ListMembers => Permission::Observe,
+        _ => Permission::Operate,
+    };
+    login.account().check(permission).map_err(|error| {
+        inbox.metrics.requests_forbidden.inc();
+        OperatorResponse::final_refusal("forbidden", &error)
+    })?;
+    Ok(login.account().clone())
+}
+
+/// Executes a request that [`authorize`] has allowed, and sends the response.
+pub(super) async fn answer_operator(
+    inbox: &PeerInbox,
+    mut transport: PeerTransport,
+    source: SocketAddr,
+    account: &Account,
+    request: OperatorRequest,
+) -> io::Result<()> {
+    let response = execute(inbox, &mut transport, ClusterRequest::Operator(request)).await?;
+    if request != OperatorRequest::ListMembers
+        && let Some(outcome) = outcome_to_log(&response)
+    {
+        let account = &account.name;
+        tracing::info!(
+            target: AUDIT_TARGET, %account, %source, ?request, %outcome,
+            "an operator has requested a change of the cluster"
+        );
+    }
+    transport.send_last(&frame::encode_json(PeerFrameKind::OperatorResponse, &response)).await
+}
+
+/// Executes the request of a node that has proved its join token. The response is encrypted with
+/// `key`, because it may contain the cluster secret.
+pub(super) async fn answer_new_node(
+    inbox: &PeerInbox,
+    mut transport: PeerTransport,
+    source: SocketAddr,
+    request: JoinRequest,
+    key: ProofKey,
+) -> io::Result<()> {
+    let response = execute(inbox, &mut transport, ClusterRequest::Join(request)).await?;
+    if let Some(outcome) = outcome_to_log(&response) {
+        tracing::info!(target: AUDIT_TARGET, %source, %outcome, "a node has presented a join token");
+    }
+    transport.send_last(&key.encrypt(&response)).await
+}
+
+/// Confirms the handshake, passes a request to the replica thread, and waits for the response.
+async fn execute(
+    inbox: &PeerInbox,
+    transport: &mut PeerTransport,
+    request: ClusterRequest,
+) -> io::Result<OperatorResponse> {
+    transport.send(&frame::encode(PeerFrameKind::HandshakeReply, &[])).await?;
+    let (reply, response_receiver) = oneshot::channel();
+    let response = match inbox.operator_requests.push(PendingOperatorRequest { request, reply }) {
+        Ok(()) => {
+            inbox.wake_replica();
+            timeout(RESPONSE_TIMEOUT, response_receiver).await.ok().and_then(Result::ok)
+        }
+        Err(_) => None,
+    };
+    Ok(response.unwrap_or_else(OperatorResponse::no_response))
+}
+
+/// Describes a response without its secrets. `None` if nothing has changed and the sender repeats
+/// the request, which it does many times a second.
+fn outcome_to_log(response: &OperatorResponse) -> Option<String> {
+    match response {
+        OperatorResponse::Members(_) | OperatorResponse::NotLeader { .. } => None,
+        OperatorResponse::Refused { code, retryable, .. } => {
+            (!retryable || code == "timeout").then(|| code.clone())
+        }
+        OperatorResponse::Joined(response) => Some(format!("joined as node {}", response.node)),
+        OperatorResponse::Invited { .. } => Some("invited".to_owned()),
+        OperatorResponse::MembershipChanged { .. } => Some("changed".to_owned()),
+        OperatorResponse::TransferStarted => Some("started".to_owned()),
+    }
+}
