@@ -102,8 +102,7 @@ impl JoinArgs {
             })?,
             (None, Some(text)) => text.clone(),
             (None, None) => {
-                let why =
-                    "a new node needs a join token. Pass it with --join-token. To get one, run";
+                let why = "a new node needs --join-token. To get a token, run";
                 let invite = ["node", "invite", "--cluster", &self.cluster.join(",")];
                 return Err(to_error(why.to_owned()).command(ShellCommand::new(invite)));
             }
