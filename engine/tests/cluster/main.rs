@@ -18,6 +18,7 @@ mod full_disk;
 mod membership;
 mod network_namespaces;
 mod node_faults;
+mod peer_access;
 mod random_kills;
 mod redis_failover;
 mod rejected_nodes;

@@ -6,10 +6,12 @@
 //! server is needed.
 //!
 //! [`cluster`] starts several servers as one cluster. [`cluster_view`] reads their status.
+//! [`cluster_security`] creates certificates and accounts for them.
 //!
 //! Deliberately not here: a server inside this process ([`crate::TestServer`]).
 
 pub mod cluster;
+pub mod cluster_security;
 pub mod cluster_view;
 
 use std::fs::{File, OpenOptions};
