@@ -65,6 +65,7 @@
 //!    - `call`, `request`: requests and replies in the format of the protocol
 //! 2. Transport
 //!    - `pauses`, `router`: pauses between attempts, and the known servers
+//!    - `certificates`: certificate files, also for the PostgreSQL sink and the relay
 //!    - `tls`, `connector`, `connection_context`: TCP and TLS, and what all connections of a client share
 //!    - `reply_channel`, `send_queues`, `call_queue`: the queues that take a call to its
 //!      connection, and the channel that returns its reply
@@ -88,6 +89,8 @@ mod batch;
 mod builder;
 mod call;
 mod call_queue;
+#[doc(hidden)]
+pub mod certificates;
 mod client;
 mod connection;
 mod connection_context;
