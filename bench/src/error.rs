@@ -71,6 +71,12 @@ pub enum BenchError {
     /// PostgreSQL refused a statement, or the connection was lost.
     #[error("PostgreSQL failed: {0}")]
     Postgres(#[from] sluice_postgres::tokio_postgres::Error),
+    /// The connection string of the database is invalid.
+    #[error("the address of the database is invalid: {0}")]
+    PostgresTarget(#[from] sluice_postgres::PostgresTargetError),
+    /// There is no connection to PostgreSQL.
+    #[error("cannot connect to PostgreSQL: {0}")]
+    PostgresConnect(#[from] sluice_postgres::PostgresConnectError),
     /// The PostgreSQL sink failed.
     #[error("the PostgreSQL sink failed: {0}")]
     PostgresSink(#[from] sluice_postgres::PostgresSinkError),

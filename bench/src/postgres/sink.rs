@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use sluice_client::Client;
 use sluice_postgres::orders::OrdersTable;
-use sluice_postgres::tokio_postgres::{self, Config, NoTls};
-use sluice_postgres::{PostgresSink, SinkNotice, TableName};
+use sluice_postgres::tokio_postgres;
+use sluice_postgres::{PostgresSink, PostgresTarget, SinkNotice, TableName};
 use tokio::sync::Notify;
 
 use super::PostgresSetup;
@@ -27,15 +27,10 @@ impl PostgresSetup {
     }
 
     pub(super) async fn connect(&self) -> Result<tokio_postgres::Client, BenchError> {
-        let (client, connection) = self.config()?.connect(NoTls).await?;
-        // The task ends when the client is dropped. The client reports connection errors.
-        tokio::spawn(async {
-            let _ = connection.await;
-        });
-        Ok(client)
+        Ok(self.target()?.connect().await?)
     }
 
-    fn config(&self) -> Result<Config, BenchError> {
+    fn target(&self) -> Result<PostgresTarget, BenchError> {
         Ok(self.database.parse()?)
     }
 
@@ -47,7 +42,7 @@ impl PostgresSetup {
         let (notify, mut committed) = (Arc::clone(&all_committed), 0);
         let sink = PostgresSink::new(
             client.consume(group),
-            self.config()?,
+            self.target()?,
             OrdersTable::new(TableName::new(group)),
         );
         let sink = sink.batch_max(self.batch).observe(move |notice| {

@@ -3,44 +3,12 @@
 //! The sink discards a connection after any error. A new connection costs only milliseconds, and
 //! its state is known. Deliberately not here: when to retry ([`crate::runner`]).
 
-use std::pin::Pin;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::JoinHandle;
-use tokio_postgres::tls::{MakeTlsConnect, TlsConnect};
-use tokio_postgres::{Client, Config, Error, Socket};
+use tokio_postgres::Client;
 
-/// The task that moves the bytes of one connection.
-type ConnectionDriver = Pin<Box<dyn Future<Output = ()> + Send>>;
-/// The result of a connection attempt: a client, and the task that its connection needs.
-type PostgresConnectFuture =
-    Pin<Box<dyn Future<Output = Result<(Client, ConnectionDriver), Error>> + Send>>;
-
-/// Opens a connection, with or without TLS.
-pub(crate) type PostgresConnector = Arc<dyn Fn(Config) -> PostgresConnectFuture + Send + Sync>;
-
-/// Returns a connector that uses this TLS implementation.
-pub(crate) fn postgres_connector<T>(tls: T) -> PostgresConnector
-where
-    T: MakeTlsConnect<Socket> + Clone + Send + Sync + 'static,
-    T::Stream: Send + 'static,
-    T::TlsConnect: Send,
-    <T::TlsConnect as TlsConnect<Socket>>::Future: Send,
-{
-    Arc::new(move |config| {
-        let tls = tls.clone();
-        Box::pin(async move {
-            let (client, connection) = config.connect(tls).await?;
-            let driver: ConnectionDriver = Box::pin(async {
-                // The error is ignored here, because the statements on this client fail too and
-                // report it.
-                let _ = connection.await;
-            });
-            Ok((client, driver))
-        })
-    })
-}
+use crate::target::{PostgresConnectError, PostgresTarget};
 
 /// A client and the task that drives its connection.
 pub(crate) struct PostgresConnection {
@@ -53,14 +21,13 @@ impl PostgresConnection {
     /// wait for its next statement.
     ///
     /// # Errors
-    /// PostgreSQL cannot be reached or returned an error.
+    /// See [`PostgresConnectError`].
     pub(crate) async fn open(
-        connector: &PostgresConnector,
-        config: &Config,
+        target: &PostgresTarget,
         idle_timeout: Duration,
-    ) -> Result<Self, Error> {
-        let (client, driver) = connector(config.clone()).await?;
-        let connection = Self { client, driver: tokio::spawn(driver) };
+    ) -> Result<Self, PostgresConnectError> {
+        let (client, driver) = target.connect_with_task().await?;
+        let connection = Self { client, driver };
         connection.client.batch_execute(&session_settings_sql(idle_timeout)).await?;
         Ok(connection)
     }

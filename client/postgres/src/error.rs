@@ -11,6 +11,7 @@ use thiserror::Error;
 use crate::handler::EventHandlerError;
 use crate::postgres_error::error_text;
 use crate::schema::SchemaError;
+use crate::tls::PostgresTlsError;
 
 /// The reason why a sink ended before the application stopped it.
 ///
@@ -44,6 +45,9 @@ pub enum PostgresSinkError {
         error_text(.0)
     )]
     Postgres(tokio_postgres::Error),
+    /// TLS failed before the sink had its first connection. After that, the sink retries.
+    #[error(transparent)]
+    Tls(#[from] PostgresTlsError),
     /// The event handler returned a fatal error.
     #[error("the event handler failed: {0}")]
     Handler(EventHandlerError),

@@ -32,6 +32,7 @@
 //!
 //! # Overview
 //! - [`PostgresSink`]: the settings, and [`PostgresSink::run`]
+//! - [`PostgresTarget`]: the address of the database, the login and TLS
 //! - [`SinkNotice`], [`SinkCounts`]: what the sink reports while it runs and when it ends
 //! - [`PostgresSinkError`]: why the sink ended
 //! - [`orders`]: the event handler of this crate, which writes one row for each reservation
@@ -45,6 +46,7 @@
 //! A module uses only those before it. From the lowest to the highest:
 //!
 //! - `postgres_error`: the errors of PostgreSQL, and how the sink reacts to them
+//! - `connection_string`, `tls`, `target`: parse a connection string, and connect with it
 //! - `values`: converts numbers and ids to the types of PostgreSQL
 //! - `schema`: creates tables, and checks the columns of existing ones
 //! - `handler`: the interface of event handlers
@@ -63,6 +65,7 @@
 //! - `runner`: the main loop, which collects, retries and acknowledges events
 
 mod connection;
+mod connection_string;
 mod consistency;
 mod error;
 mod handler;
@@ -78,6 +81,8 @@ mod sink;
 mod sink_failure;
 pub mod snapshot;
 mod tables;
+mod target;
+mod tls;
 mod transaction;
 mod values;
 
@@ -90,4 +95,6 @@ pub use sink::{
     BATCH_DEFAULT, BATCH_MAX, GROUP_DEFAULT, PostgresSink, TRANSACTION_TIMEOUT_DEFAULT,
 };
 pub use tables::SinkTables;
+pub use target::{PostgresConnectError, PostgresTarget, PostgresTargetError};
+pub use tls::PostgresTlsError;
 pub use tokio_postgres;

@@ -339,11 +339,10 @@ impl<E: EventHandler> SinkRunner<E> {
     }
 
     async fn connect(&mut self) -> Result<(PostgresConnection, PreparedStatements), SinkFailure> {
-        let PostgresSink { config, connector, tables, handler, transaction_timeout, .. } =
-            &mut self.sink;
-        let connection = PostgresConnection::open(connector, config, *transaction_timeout)
+        let PostgresSink { target, tables, handler, transaction_timeout, .. } = &mut self.sink;
+        let connection = PostgresConnection::open(target, *transaction_timeout)
             .await
-            .map_err(SinkFailure::from_connect_error)?;
+            .map_err(|error| SinkFailure::from_connect_error(error, self.counts.connections > 0))?;
         let client = &connection.client;
         tables.create_missing(client).await.map_err(SinkFailure::from)?;
         handler.prepare(client).await.map_err(SinkFailure::from_handler_error)?;

@@ -6,14 +6,12 @@ use std::time::Duration;
 
 use sluice_client::ConsumerBuilder;
 use sluice_client::consume::{WINDOW_DEFAULT, WINDOW_MAX};
-use tokio_postgres::tls::{MakeTlsConnect, TlsConnect};
-use tokio_postgres::{Config, NoTls, Socket};
 
-use crate::connection::{PostgresConnector, postgres_connector};
 use crate::error::PostgresSinkError;
 use crate::handler::EventHandler;
 use crate::notice::SinkNotice;
 use crate::tables::SinkTables;
+use crate::target::PostgresTarget;
 
 /// The default name of the consumer group. Only sinks that write to the same database may share a
 /// group. If another consumer acknowledges an event, the sink does not receive it, and the event is
@@ -49,8 +47,7 @@ type Observer = Box<dyn FnMut(&SinkNotice) + Send>;
 #[must_use = "a PostgreSQL sink does nothing until it runs"]
 pub struct PostgresSink<E> {
     pub(crate) consumer: ConsumerBuilder,
-    pub(crate) config: Config,
-    pub(crate) connector: PostgresConnector,
+    pub(crate) target: PostgresTarget,
     pub(crate) handler: E,
     pub(crate) tables: SinkTables,
     pub(crate) batch_max: usize,
@@ -61,17 +58,16 @@ pub struct PostgresSink<E> {
 
 impl<E: EventHandler> PostgresSink<E> {
     /// Creates a sink that passes the events of a consumer group to `handler`, in transactions of
-    /// the database in `config`. Several sinks can share a group, also in several processes, but
+    /// the database in `target`. Several sinks can share a group, also in several processes, but
     /// all of them must use the same database.
     ///
     /// [`Client::consume`](sluice_client::Client::consume) returns the `consumer`, with the name of
     /// the group and its settings. The sink itself sets [`ConsumerBuilder::window`] and
     /// [`ConsumerBuilder::redeliver_after`].
-    pub fn new(consumer: ConsumerBuilder, config: Config, handler: E) -> Self {
+    pub fn new(consumer: ConsumerBuilder, target: PostgresTarget, handler: E) -> Self {
         Self {
             consumer,
-            config,
-            connector: postgres_connector(NoTls),
+            target,
             handler,
             tables: SinkTables::default(),
             batch_max: BATCH_DEFAULT,
@@ -99,19 +95,6 @@ impl<E: EventHandler> PostgresSink<E> {
     /// PostgreSQL also ends a transaction that is idle for this long.
     pub fn transaction_timeout(mut self, timeout: Duration) -> Self {
         self.transaction_timeout = timeout;
-        self
-    }
-
-    /// Encrypts the connection to PostgreSQL with the given TLS library. Without this setting there
-    /// is no TLS, and a server that requires it rejects the connection.
-    pub fn tls<T>(mut self, tls: T) -> Self
-    where
-        T: MakeTlsConnect<Socket> + Clone + Send + Sync + 'static,
-        T::Stream: Send + 'static,
-        T::TlsConnect: Send,
-        <T::TlsConnect as TlsConnect<Socket>>::Future: Send,
-    {
-        self.connector = postgres_connector(tls);
         self
     }
 

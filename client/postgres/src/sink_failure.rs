@@ -12,6 +12,7 @@ use crate::error::PostgresSinkError;
 use crate::handler::EventHandlerError;
 use crate::postgres_error::{PostgresErrorClass, classify, error_text};
 use crate::schema::SchemaError;
+use crate::target::PostgresConnectError;
 
 /// The maximum length of a stored reason in bytes. The rest is cut off.
 const REASON_BYTES_MAX: usize = 1_000;
@@ -47,10 +48,21 @@ impl SinkFailure {
         }
     }
 
-    /// Classifies an error of a connection attempt. If `Error::source` is `None`, the server did
-    /// not answer, or did not answer with the PostgreSQL protocol. Such an error is transient.
-    pub(crate) fn from_connect_error(error: tokio_postgres::Error) -> Self {
-        if error.source().is_none() { Self::Transient(error_text(&error)) } else { error.into() }
+    /// Classifies an error of a connection attempt.
+    ///
+    /// A TLS error before the first connection means that the settings are wrong. Later it means
+    /// that a certificate has expired or is being replaced. Then the sink retries, because it reads
+    /// the files again for each attempt.
+    pub(crate) fn from_connect_error(error: PostgresConnectError, has_connected: bool) -> Self {
+        match error {
+            PostgresConnectError::Tls(error) if has_connected => Self::Transient(error.to_string()),
+            PostgresConnectError::Tls(error) => Self::Fatal(error.into()),
+            // The server did not answer, or did not answer with the PostgreSQL protocol.
+            PostgresConnectError::Postgres(error) if error.source().is_none() => {
+                Self::Transient(error_text(&error))
+            }
+            PostgresConnectError::Postgres(error) => error.into(),
+        }
     }
 
     pub(crate) fn timed_out(time_limit: Duration) -> Self {

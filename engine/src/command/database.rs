@@ -5,8 +5,7 @@
 
 use clap::Args;
 use sluice_postgres::orders::TABLE_DEFAULT;
-use sluice_postgres::tokio_postgres::Config;
-use sluice_postgres::{GROUP_DEFAULT, SinkTables, TableName};
+use sluice_postgres::{GROUP_DEFAULT, PostgresTarget, SinkTables, TableName};
 
 use super::arguments::parse_group;
 use super::exit::Exit;
@@ -15,8 +14,8 @@ use super::printer::CommandError;
 /// The database and the tables of the PostgreSQL sink.
 #[derive(Debug, Args)]
 pub(super) struct DatabaseArgs {
-    /// Database to connect to, such as postgres://user:password@10.0.0.5:5432/shop. The connection
-    /// has no TLS
+    /// Database to connect to, such as postgres://user:password@10.0.0.5:5432/shop. For TLS, add
+    /// ?sslmode=verify-full&sslrootcert=FILE
     #[arg(long, value_name = "URL", env = "SLUICE_POSTGRES", hide_env_values = true)]
     postgres: String,
     /// Table of orders, with its schema if necessary, such as shop.sluice_orders
@@ -32,11 +31,11 @@ pub(super) struct DatabaseArgs {
 
 impl DatabaseArgs {
     /// Parses the address of the database. The error omits it, because it may contain a password.
-    pub(super) fn config(&self) -> Result<Config, CommandError> {
+    pub(super) fn target(&self) -> Result<PostgresTarget, CommandError> {
         self.postgres.parse().map_err(|error| {
             let message = format!(
-                "--postgres is the URL of a database, for example \
-                 postgres://shop@10.0.0.5:5432/shop: {error}"
+                "--postgres is invalid: {error}. A valid example is \
+                 postgres://shop@10.0.0.5:5432/shop"
             );
             CommandError::new(Exit::Usage, "usage", message)
         })

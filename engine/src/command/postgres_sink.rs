@@ -11,8 +11,7 @@ use clap::Args;
 use serde_json::{Value as Json, json};
 use sluice_client::Client;
 use sluice_postgres::orders::OrdersTable;
-use sluice_postgres::tokio_postgres::Config;
-use sluice_postgres::{PostgresSink, PostgresSinkError, SinkCounts, SinkNotice};
+use sluice_postgres::{PostgresSink, PostgresSinkError, PostgresTarget, SinkCounts, SinkNotice};
 
 use super::command_output::count_of;
 use super::database::DatabaseArgs;
@@ -41,7 +40,7 @@ impl PostgresSinkArgs {
     pub(super) fn run(&self) -> Exit {
         let as_json = self.remote.is_json();
         // Usage errors are reported before the command connects to a server.
-        match self.database.config() {
+        match self.database.target() {
             Ok(database) => {
                 self.remote.run_lines(async |client| self.run_sink(client, database).await)
             }
@@ -49,7 +48,11 @@ impl PostgresSinkArgs {
         }
     }
 
-    async fn run_sink(&self, client: Client, database: Config) -> Result<Exit, CommandError> {
+    async fn run_sink(
+        &self,
+        client: Client,
+        database: PostgresTarget,
+    ) -> Result<Exit, CommandError> {
         let as_json = self.remote.is_json();
         let orders_table = OrdersTable::new(self.database.orders_table());
         let mut progress_printer = SinkProgressPrinter::new(as_json);
@@ -155,6 +158,7 @@ impl From<PostgresSinkError> for CommandError {
     fn from(error: PostgresSinkError) -> Self {
         let (exit, code) = match &error {
             PostgresSinkError::InvalidSetting { .. } => (Exit::Usage, "usage"),
+            PostgresSinkError::Tls(_) => (Exit::Usage, "database_tls"),
             PostgresSinkError::Consume(_) => (Exit::Unavailable, "unavailable"),
             PostgresSinkError::EventsNotStored { .. } => (Exit::Usage, "unstored"),
             PostgresSinkError::GroupInUse { .. } => (Exit::Usage, "group_in_use"),

@@ -12,11 +12,10 @@ use indicatif::ProgressBar;
 use serde_json::{Value as Json, json};
 use sluice_client::Client;
 use sluice_client::statement::{StatementIntegrityError, encoding};
-use sluice_postgres::error_text;
 use sluice_postgres::reconcile::{
     Finding, ReconcileError, ReconcileReport, Reconciliation, StockStatement, TableRepair,
 };
-use sluice_postgres::tokio_postgres::{self, Config, NoTls};
+use sluice_postgres::{PostgresConnectError, PostgresTarget};
 
 use super::arguments::{parse_count, parse_ops_address, parse_sequence};
 use super::database::DatabaseArgs;
@@ -64,12 +63,13 @@ const EXIT_CODES: &str = "\
 Exit codes:
    0  all orders since the start of the sink are equal
    1  there are differences, or the comparison is impossible
-   2  the command line is wrong, or the addresses belong to different clusters
+   2  the command line is wrong, the TLS connection to the database failed, or
+      the addresses belong to different clusters
    3  the sink lags, or a server or the database did not answer";
 
 impl ReconcileArgs {
     pub(super) fn run(&self) -> Exit {
-        match self.database.config() {
+        match self.database.target() {
             Ok(database) => {
                 self.remote.run_lines(async |client| self.reconcile(client, database).await)
             }
@@ -77,7 +77,11 @@ impl ReconcileArgs {
         }
     }
 
-    async fn reconcile(&self, client: Client, database: Config) -> Result<Exit, CommandError> {
+    async fn reconcile(
+        &self,
+        client: Client,
+        database: PostgresTarget,
+    ) -> Result<Exit, CommandError> {
         let statement = self.fetch_statement()?;
         let sequence = statement.header.sequence;
         let reconcile = Reconciliation {
@@ -96,10 +100,7 @@ impl ReconcileArgs {
         bar.finish_and_clear();
         wait_result?;
 
-        let (mut db, connection) =
-            database.connect(NoTls).await.map_err(|error| database_unreachable(&error))?;
-        // If the connection fails, the next query returns the error.
-        tokio::spawn(connection);
+        let mut db = database.connect().await?;
         let (mut finding_count, mut repair) = (0, TableRepair::default());
         // This becomes `Ok(false)` if the program that reads standard output has closed the pipe.
         // Then nothing more is printed.
@@ -310,12 +311,18 @@ fn report_json(sequence: u64, report: &ReconcileReport) -> Json {
     })
 }
 
-fn database_unreachable(error: &tokio_postgres::Error) -> CommandError {
-    CommandError::new(
-        Exit::Unavailable,
-        "database_unavailable",
-        format!("cannot connect to the database: {}", error_text(error)),
-    )
+impl From<PostgresConnectError> for CommandError {
+    fn from(error: PostgresConnectError) -> Self {
+        match error {
+            PostgresConnectError::Tls(error) => {
+                Self::new(Exit::Usage, "database_tls", error.to_string())
+            }
+            PostgresConnectError::Postgres(_) => {
+                let message = format!("cannot connect to the database: {error}");
+                Self::new(Exit::Unavailable, "database_unavailable", message)
+            }
+        }
+    }
 }
 
 impl From<ReconcileError> for CommandError {

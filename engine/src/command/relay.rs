@@ -34,6 +34,21 @@ pub struct RelayArgs {
     /// File with the credentials of a NATS user
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     creds: Option<PathBuf>,
+    /// Use TLS to NATS, and trust only the certificate authorities in this file [default: those of
+    /// the operating system]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    nats_trust: Option<PathBuf>,
+    /// Use TLS to NATS, and send the client certificate in this file
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "nats_key")]
+    nats_certificate: Option<PathBuf>,
+    /// File with the private key of --nats-certificate
+    #[arg(
+        long,
+        value_name = "FILE",
+        value_hint = ValueHint::FilePath,
+        requires = "nats_certificate"
+    )]
+    nats_key: Option<PathBuf>,
     /// Consumer group of this command. No other consumer may use it. It is created if it does not
     /// exist
     #[arg(long, default_value = GROUP_DEFAULT, value_parser = parse_group)]
@@ -117,12 +132,17 @@ impl RelayArgs {
     fn destination(
         &self,
         client: &Client,
-        target: NatsTarget,
+        mut target: NatsTarget,
     ) -> Result<NatsDestination, CommandError> {
-        let target = match &self.creds {
-            Some(path) => target.credentials(path),
-            None => target,
-        };
+        if let Some(path) = &self.creds {
+            target = target.credentials(path);
+        }
+        if let Some(path) = &self.nats_trust {
+            target = target.trust(path);
+        }
+        if let (Some(certificate), Some(key)) = (&self.nats_certificate, &self.nats_key) {
+            target = target.client_certificate(certificate, key);
+        }
         let source = match &self.source {
             Some(name) => name.clone(),
             None => client

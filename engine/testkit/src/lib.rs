@@ -17,6 +17,7 @@ mod background_task;
 mod copy_dir;
 mod drivers;
 pub mod event_reader;
+mod fixed_port;
 mod memory_dir;
 mod nats;
 mod postgres;

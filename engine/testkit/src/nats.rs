@@ -7,28 +7,20 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::{BufRead, BufReader, ErrorKind};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
+use sluice_access::test_certificates::TestCertificates;
 use tempfile::TempDir;
+
+use crate::fixed_port::fixed_address;
 
 /// The command that installs the server.
 const INSTALL: &str = "apt-get install --no-install-recommends nats-server";
-
-/// The ports that are tried. They are below the range from which Linux chooses ports for outgoing
-/// connections. So no such connection takes the port of a server while the server is down.
-const PORTS: std::ops::Range<u16> = 10_000..15_000;
-
-/// The distance between the first ports that two processes with consecutive ids try.
-const PORT_STEP: u16 = 521;
-
-/// The number of ports that this process has tried.
-static PORTS_TRIED: AtomicU16 = AtomicU16::new(0);
 
 /// Maximum time until the server answers, including recovery after a kill.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -53,6 +45,20 @@ impl NatsServer {
         Self::start_with("")
     }
 
+    /// Starts a server that requires TLS, and a client certificate of the same authority. The
+    /// server reads the files again when it restarts.
+    ///
+    /// # Panics
+    /// As [`NatsServer::start`].
+    pub fn start_with_tls(certificates: &TestCertificates) -> Self {
+        let TestCertificates { ca, certificate, key } = certificates;
+        // The default timeout of 2 seconds for a handshake is too short on a busy machine.
+        Self::start_with(&format!(
+            "tls {{ cert_file: {certificate:?}, key_file: {key:?}, ca_file: {ca:?}, verify: true, \
+             timeout: 60 }}"
+        ))
+    }
+
     /// Starts a server with additional lines in its configuration file.
     ///
     /// # Panics
@@ -60,7 +66,7 @@ impl NatsServer {
     pub fn start_with(configuration: &str) -> Self {
         let folder = tempfile::Builder::new().prefix("sluice-nats-").tempdir();
         let folder = folder.expect("a temporary folder can be created");
-        let address = free_address();
+        let address = fixed_address();
         let store = folder.path().join("jetstream");
         let contents = format!(
             "listen: \"{address}\"\nlog_file: \"{}\"\njetstream {{ store_dir: \"{}\" }}\n{configuration}\n",
@@ -175,19 +181,4 @@ fn is_installed() -> bool {
         .stderr(Stdio::null())
         .status();
     !matches!(status, Err(error) if error.kind() == ErrorKind::NotFound)
-}
-
-/// Finds a free loopback address. A process never returns the same address twice.
-fn free_address() -> SocketAddr {
-    let count = PORTS.end - PORTS.start;
-    let first = (std::process::id() as u16).wrapping_mul(PORT_STEP) % count;
-    loop {
-        let tried = PORTS_TRIED.fetch_add(1, Ordering::Relaxed);
-        assert!(tried < count, "no port of {PORTS:?} is free");
-        let address =
-            SocketAddr::from((Ipv4Addr::LOCALHOST, PORTS.start + (first + tried) % count));
-        if TcpListener::bind(address).is_ok() {
-            return address;
-        }
-    }
 }

@@ -1,5 +1,5 @@
 //! Starts a PostgreSQL server with an empty database in a temporary folder. Clients connect to a
-//! Unix socket in the same folder.
+//! Unix socket in the same folder. A server with TLS also listens on a loopback port.
 //!
 //! Servers share nothing, so each test can have its own at the same time. A server ends when its
 //! [`PostgresServer`] is dropped. The kernel also kills it when the thread that started it ends, so
@@ -10,14 +10,17 @@
 use std::env;
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::chown;
+use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
+use sluice_access::test_certificates::TestCertificates;
 use tempfile::TempDir;
+
+use crate::fixed_port::fixed_address;
 
 /// The command that installs the server.
 const INSTALL: &str = "apt-get install --no-install-recommends postgresql";
@@ -28,7 +31,7 @@ const VERSIONS: &str = "/usr/lib/postgresql";
 /// The user that runs the server if the test runs as root.
 const USER: &str = "postgres";
 
-/// The port number in the name of the socket. The server does not listen on TCP.
+/// The port number in the name of the socket, if the server does not listen on TCP.
 const PORT: u16 = 5432;
 
 /// Maximum time until the server answers, including recovery after a kill.
@@ -47,6 +50,7 @@ pub struct PostgresServer {
     folder: TempDir,
     programs: PathBuf,
     settings: Vec<String>,
+    port: u16,
     server: Option<Child>,
 }
 
@@ -65,6 +69,45 @@ impl PostgresServer {
     /// # Panics
     /// As [`PostgresServer::start`].
     pub fn start_with(settings: &[&str]) -> Self {
+        let mut postgres = Self::create(settings);
+        postgres.restart();
+        postgres
+    }
+
+    /// Starts a server that offers TLS on [`PostgresServer::port`] of 127.0.0.1. `rules` are the
+    /// lines of `pg_hba.conf` for this port. The Unix socket accepts each user without TLS.
+    ///
+    /// # Panics
+    /// As [`PostgresServer::start`].
+    pub fn start_with_tls(certificates: &TestCertificates, rules: &[&str]) -> Self {
+        let mut postgres =
+            Self::create(&["listen_addresses=127.0.0.1", "ssl=on", "ssl_ca_file=root.crt"]);
+        postgres.port = fixed_address().port();
+        let rules = format!("local all all trust\n{}\n", rules.join("\n"));
+        fs::write(postgres.data().join("pg_hba.conf"), rules).expect("the rules can be written");
+        postgres.restart_with_certificates(certificates);
+        postgres
+    }
+
+    /// Copies these certificates to the server, and starts it again.
+    ///
+    /// # Panics
+    /// If the files cannot be copied, or if the server does not answer in time.
+    pub fn restart_with_certificates(&mut self, certificates: &TestCertificates) {
+        self.kill();
+        let TestCertificates { ca, certificate, key } = certificates;
+        let owner = fs::metadata(self.data()).expect("the data directory exists");
+        for (file, name) in [(ca, "root.crt"), (certificate, "server.crt"), (key, "server.key")] {
+            let copy = self.data().join(name);
+            fs::copy(file, &copy).expect("the file can be copied");
+            // PostgreSQL refuses a key that belongs to another user.
+            chown(&copy, Some(owner.uid()), Some(owner.gid())).expect("the owner can be set");
+        }
+        self.restart();
+    }
+
+    /// Creates the data directory, but does not start the server.
+    fn create(settings: &[&str]) -> Self {
         let programs = programs()
             .unwrap_or_else(|| panic!("PostgreSQL is not installed. Install it with `{INSTALL}`"));
         let folder = tempfile::Builder::new().prefix("sluice-postgres-").tempdir();
@@ -77,7 +120,7 @@ impl PostgresServer {
                 .expect("root can change the owner of the folder");
         }
         let settings = settings.iter().map(|setting| (*setting).to_owned()).collect();
-        let mut postgres = Self { folder, programs, settings, server: None };
+        let postgres = Self { folder, programs, settings, port: PORT, server: None };
         let status = postgres
             .command("initdb")
             .args([
@@ -94,18 +137,23 @@ impl PostgresServer {
             .status()
             .expect("initdb can be run");
         assert!(status.success(), "initdb failed: {}", postgres.log_text());
-        postgres.restart();
         postgres
     }
 
     /// The URL for clients. It stays the same after a restart.
     pub fn url(&self) -> String {
-        format!("postgres://{USER}@/postgres?host={}&port={PORT}", self.folder.path().display())
+        let (folder, port) = (self.folder.path().display(), self.port);
+        format!("postgres://{USER}@/postgres?host={folder}&port={port}")
+    }
+
+    /// The port of the server. Only a server with TLS listens on it.
+    pub fn port(&self) -> u16 {
+        self.port
     }
 
     /// The path of the server's socket.
     pub fn socket(&self) -> PathBuf {
-        self.folder.path().join(format!(".s.PGSQL.{PORT}"))
+        self.folder.path().join(format!(".s.PGSQL.{}", self.port))
     }
 
     /// Kills all processes of the server with SIGKILL. This is like a power failure in which the
@@ -144,7 +192,7 @@ impl PostgresServer {
         let settings = self.settings.iter().flat_map(|setting| ["-c", setting.as_str()]);
         let server = self
             .command("postgres")
-            .args(["-c", "listen_addresses=", "-c", &format!("port={PORT}"), "-k"])
+            .args(["-c", "listen_addresses=", "-c", &format!("port={}", self.port), "-k"])
             .arg(self.folder.path())
             .arg("-D")
             .arg(self.data())
@@ -171,7 +219,7 @@ impl PostgresServer {
             .args(["--quiet", "--username", USER, "--host"])
             .arg(self.folder.path())
             .arg("--port")
-            .arg(PORT.to_string());
+            .arg(self.port.to_string());
         command.status().is_ok_and(|status| status.success())
     }
 

@@ -148,6 +148,8 @@ fn valid_arguments_of_stream_commands_are_accepted_and_others_refused() {
             true,
         ),
         ("postgres-sink", false),
+        ("relay --nats a --nats-certificate c", false),
+        ("relay --nats a --nats-key k", false),
         ("relay --nats nats://host --payload xml", false),
         ("group list", true),
         (

@@ -10,12 +10,16 @@
 #[allow(dead_code, reason = "these tests use a part of it")]
 #[path = "../harness/command.rs"]
 mod command;
+#[allow(dead_code, reason = "these tests use a part of it")]
+#[path = "../harness/command_process.rs"]
+mod command_process;
 #[path = "../process/mod.rs"]
 mod process;
 
 mod arguments;
 mod bans;
 mod capacity;
+mod destination_tls;
 mod python_client;
 mod readme;
 mod reconcile;

@@ -94,7 +94,7 @@ impl RefusalFixture {
         };
         let consumer =
             self.shop.client.consume(GROUP).settings(SinkFixture::group_settings(attempts_max));
-        PostgresSink::new(consumer, self.shop.config(), handler)
+        PostgresSink::new(consumer, self.shop.target(), handler)
     }
 
     /// Returns the sequences of the skipped events, and the cursor of the product's partition.

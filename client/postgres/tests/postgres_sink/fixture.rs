@@ -12,10 +12,10 @@ use sluice_client::{
 };
 use sluice_postgres::orders::{Order, OrderState, OrdersTable, TABLE_DEFAULT};
 use sluice_postgres::snapshot::read_snapshot;
-use sluice_postgres::tokio_postgres::{self, Config, NoTls, Transaction};
+use sluice_postgres::tokio_postgres::{self, Transaction};
 use sluice_postgres::{
-    EventHandler, EventHandlerError, PostgresSink, PostgresSinkError, SinkCounts, SinkTables,
-    TableName,
+    EventHandler, EventHandlerError, PostgresSink, PostgresSinkError, PostgresTarget, SinkCounts,
+    SinkTables, TableName,
 };
 use sluice_protocol::event::partition_of;
 use sluice_testkit::TestServer;
@@ -44,7 +44,11 @@ pub(crate) struct SinkFixture {
 
 impl SinkFixture {
     pub(crate) async fn open() -> Self {
-        let (server, postgres) = (TestServer::start(), PostgresServer::start());
+        Self::open_with(PostgresServer::start()).await
+    }
+
+    pub(crate) async fn open_with(postgres: PostgresServer) -> Self {
+        let server = TestServer::start();
         let client = Client::connect(&server.url()).await.unwrap();
         let terms = ProductTerms {
             opens_ms: 0,
@@ -67,7 +71,7 @@ impl SinkFixture {
         Self { _server: server, postgres, client, reserved: Vec::new() }
     }
 
-    pub(crate) fn config(&self) -> Config {
+    pub(crate) fn target(&self) -> PostgresTarget {
         self.postgres.url().parse().unwrap()
     }
 
@@ -94,13 +98,11 @@ impl SinkFixture {
 
     /// Returns a sink with these settings of its consumer.
     pub(crate) fn sink_with(&self, consumer: ConsumerBuilder) -> PostgresSink<AuditedOrdersTable> {
-        PostgresSink::new(consumer, self.config(), AuditedOrdersTable::default())
+        PostgresSink::new(consumer, self.target(), AuditedOrdersTable::default())
     }
 
     pub(crate) async fn connect(&self) -> tokio_postgres::Client {
-        let (client, connection) = self.config().connect(NoTls).await.unwrap();
-        tokio::spawn(connection);
-        client
+        self.target().connect().await.unwrap()
     }
 
     /// Waits until the group has acknowledged all events. Returns the last sequence.

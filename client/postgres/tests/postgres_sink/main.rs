@@ -13,3 +13,4 @@ mod gaps;
 mod mismatched_databases;
 mod orders;
 mod reused_ids;
+mod tls;

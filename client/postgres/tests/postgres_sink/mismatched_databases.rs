@@ -217,7 +217,7 @@ async fn a_group_created_in_advance_starts_at_its_cursor_and_one_in_use_is_refus
     acknowledge_events(&mut consumer, 1).await;
     consumer.close().await.unwrap();
     let others = shop.client.consume("others");
-    let sink = || PostgresSink::new(others.clone(), shop.config(), OrdersTable::default());
+    let sink = || PostgresSink::new(others.clone(), shop.target(), OrdersTable::default());
     let error = start(sink()).failure().await;
     assert!(matches!(error, PostgresSinkError::GroupInUse { .. }), "{error:?}");
 }
@@ -249,7 +249,7 @@ async fn a_database_of_another_cluster_or_ahead_of_its_own_is_refused() {
     // Simulates servers whose data directory was deleted. The new cluster starts at sequence 1.
     let server = TestServer::start();
     let client = Client::connect(&server.url()).await.unwrap();
-    let sink = PostgresSink::new(client.consume(GROUP), shop.config(), OrdersTable::default());
+    let sink = PostgresSink::new(client.consume(GROUP), shop.target(), OrdersTable::default());
     let error = start(sink).failure().await;
     assert!(matches!(error, PostgresSinkError::OtherCluster { .. }), "{error:?}");
     // Simulates servers that were restored from an older backup: the database gets a cursor beyond
@@ -293,10 +293,9 @@ async fn a_login_without_rights_is_refused_until_its_tables_are_created() {
     )
     .await
     .unwrap();
-    let mut restricted_login = shop.config();
-    restricted_login.user("humble");
+    let login = |user: &str| format!("{}&user={user}", shop.postgres.url()).parse().unwrap();
     let sink = || {
-        PostgresSink::new(shop.client.consume(GROUP), restricted_login.clone(), orders.clone())
+        PostgresSink::new(shop.client.consume(GROUP), login("humble"), orders.clone())
             .tables(tables.clone())
     };
     let error = start(sink()).failure().await;
@@ -309,9 +308,7 @@ async fn a_login_without_rights_is_refused_until_its_tables_are_created() {
     let count = format!("SELECT count(*) FROM {}", orders.table());
     assert_eq!(db.query_one(&count, &[]).await.unwrap().get::<_, i64>(0), 40);
     running_sink.stop().await;
-    let mut unknown_login = shop.config();
-    unknown_login.user("nobody");
-    let sink = PostgresSink::new(shop.client.consume(GROUP), unknown_login, orders.clone());
+    let sink = PostgresSink::new(shop.client.consume(GROUP), login("nobody"), orders.clone());
     let error = start(sink).failure().await;
     assert!(matches!(error, PostgresSinkError::Postgres(_)), "{error:?}");
 }

@@ -156,7 +156,7 @@ async fn a_single_event_is_written_without_a_full_batch() {
     // One event at a time. A sink that waited for a full batch would never write it.
     let mut shop = SinkFixture::open().await;
     let consumer = shop.client.consume(GROUP);
-    let running_sink = start(PostgresSink::new(consumer, shop.config(), OrdersTable::default()));
+    let running_sink = start(PostgresSink::new(consumer, shop.target(), OrdersTable::default()));
     shop.wait_until_caught_up().await;
     for user in 0..20 {
         let id = shop.reserve(3, user, 1).await;

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use async_nats::jetstream::Context;
 use async_nats::jetstream::context::ContextBuilder;
-use async_nats::{ConnectErrorKind, ConnectOptions, Event};
+use async_nats::rustls::ClientConfig;
+use async_nats::{ConnectError, ConnectErrorKind, ConnectOptions, Event, ServerAddr};
+use sluice_client::certificates::{TlsSettingNames, explain_handshake};
 use tokio::sync::watch;
 
 use super::error::NatsError;
@@ -31,8 +33,31 @@ pub(super) struct NatsConnection {
 }
 
 impl NatsConnection {
+    /// Reads the certificate files, and tries the servers in their order. If all attempts fail,
+    /// the error is a TLS error only if each server has one. Otherwise a retry may reach a server
+    /// that is down now.
     pub(super) async fn open(target: &NatsTarget) -> Result<Self, NatsError> {
-        let mut options = ConnectOptions::new();
+        let tls = target.tls_config()?;
+        let mut reported = None;
+        for server in &target.servers {
+            match Self::open_server(target, server, tls.clone()).await {
+                Err(error @ NatsError::Unreachable { .. }) => reported = Some(error),
+                Err(error @ NatsError::Handshake { .. }) => reported = reported.or(Some(error)),
+                result => return result,
+            }
+        }
+        Err(reported.expect("a target has at least one server"))
+    }
+
+    async fn open_server(
+        target: &NatsTarget,
+        server: &ServerAddr,
+        tls: ClientConfig,
+    ) -> Result<Self, NatsError> {
+        // A server announces the other servers of its cluster without a scheme. `require_tls` also
+        // applies to them, if `async-nats` reconnects before the relay has dropped the connection.
+        let requires_tls = server.tls_required() || target.has_certificate_files();
+        let mut options = ConnectOptions::new().tls_client_config(tls).require_tls(requires_tls);
         if let Some(path) = &target.credentials {
             let unreadable = |source| NatsError::Credentials { path: path.clone(), source };
             options = options.credentials_file(path).await.map_err(unreadable)?;
@@ -43,7 +68,7 @@ impl NatsConnection {
         let (failure_sender, failure) = watch::channel(None);
         let failure_sender = Arc::new(failure_sender);
         // The relay wants no reconnects. But `async-nats` reads 0 as "no limit", so 1 is the lowest
-        // possible limit.
+        // possible limit. It also limits the first connection to one server.
         let client = options
             .name("sluice relay")
             .connection_timeout(REQUEST_TIMEOUT)
@@ -57,14 +82,9 @@ impl NatsConnection {
                     }
                 }
             })
-            .connect(&target.servers[..])
+            .connect(server.clone())
             .await
-            .map_err(|error| match error.kind() {
-                ConnectErrorKind::AuthorizationViolation | ConnectErrorKind::Authentication => {
-                    NatsError::NotAllowed { target: target.to_string() }
-                }
-                _ => NatsError::Unreachable { target: target.to_string(), source: error },
-            })?;
+            .map_err(|error| connect_error(server, error))?;
         let context =
             ContextBuilder::new().timeout(REQUEST_TIMEOUT).max_ack_inflight(ACKS_MAX).build(client);
         Ok(Self { context, failure })
@@ -75,6 +95,23 @@ impl NatsConnection {
         let failure = self.failure.wait_for(Option::is_some).await;
         let reason = failure.ok().and_then(|failure| failure.clone());
         NatsError::Lost(reason.unwrap_or_else(|| "connection closed".to_owned()))
+    }
+}
+
+/// Classifies the error of an attempt to connect to one server.
+fn connect_error(server: &ServerAddr, error: ConnectError) -> NatsError {
+    let target = format!("{}:{}", server.host(), server.port());
+    let names = TlsSettingNames {
+        authorities: "--nats-trust",
+        client_certificate: "--nats-certificate and --nats-key",
+    };
+    match (error.kind(), explain_handshake(&error, names)) {
+        (ConnectErrorKind::AuthorizationViolation | ConnectErrorKind::Authentication, _) => {
+            NatsError::NotAllowed { target }
+        }
+        (_, Some(why)) => NatsError::Handshake { target, why },
+        (ConnectErrorKind::Tls, None) => NatsError::Handshake { target, why: error.to_string() },
+        (_, None) => NatsError::Unreachable { target, source: error },
     }
 }
 

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 
 use async_nats::ConnectError;
 use async_nats::jetstream::context::{PublishError, PublishErrorKind};
+use sluice_client::certificates::CertificateFileError;
 use thiserror::Error;
 
 use crate::destination::DestinationError;
@@ -23,17 +24,17 @@ pub enum NatsError {
     /// No server could be reached.
     #[error("NATS cannot be reached at {target}: {source}")]
     Unreachable {
-        /// The addresses of the servers.
+        /// The address of the server.
         target: String,
         /// The connection error.
         source: ConnectError,
     },
-    /// The servers rejected the user, password or key.
+    /// A server rejected the user, password or key.
     #[error(
         "NATS at {target} rejected the login: check the user and password, or the file of --creds"
     )]
     NotAllowed {
-        /// The addresses of the servers.
+        /// The address of the server.
         target: String,
     },
     /// The credentials file cannot be read.
@@ -43,6 +44,17 @@ pub enum NatsError {
         path: PathBuf,
         /// The I/O error.
         source: io::Error,
+    },
+    /// A file with certificates or a key cannot be used.
+    #[error(transparent)]
+    CertificateFile(#[from] CertificateFileError),
+    /// The TLS handshake failed, usually because one side does not accept the other's certificate.
+    #[error("no TLS connection to NATS at {target}: {why}")]
+    Handshake {
+        /// The address of the server.
+        target: String,
+        /// The reason, and what the operator can do.
+        why: String,
     },
     /// The connection was closed, or the server reported an error.
     #[error("lost the connection to NATS: {0}")]
@@ -158,6 +170,8 @@ impl From<NatsError> for DestinationError {
             | NatsError::WrongPosition { .. } => true,
             NatsError::NotAllowed { .. }
             | NatsError::Credentials { .. }
+            | NatsError::CertificateFile(_)
+            | NatsError::Handshake { .. }
             | NatsError::CreateStream { .. }
             | NatsError::Mismatch { .. }
             | NatsError::ForeignMessages { .. }

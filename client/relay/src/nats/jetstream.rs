@@ -29,6 +29,8 @@ pub struct NatsDestination {
     settings: StreamSettings,
     /// The open connection. `None` before the first call of `resume` and after an error.
     connection: Option<NatsConnection>,
+    /// Whether there has ever been a connection.
+    has_connected: bool,
     /// The position in the stream of the last message that was sent, or that was found by `resume`.
     /// JetStream calls this number a sequence, but it is not the sequence of a Sluice event.
     last_position: u64,
@@ -63,6 +65,7 @@ impl NatsDestination {
             target,
             settings,
             connection: None,
+            has_connected: false,
             last_position: 0,
             last_message_id: None,
             publish_queue: PublishQueue::default(),
@@ -145,6 +148,7 @@ impl NatsDestination {
             Some(connection) => connection,
             None => NatsConnection::open(&self.target).await?,
         };
+        self.has_connected = true;
         let end = find_end(&connection.context, &self.settings).await?;
         self.connection = Some(connection);
         (self.last_position, self.last_message_id) = (end.last_position, None);
@@ -206,7 +210,14 @@ impl NatsDestination {
     fn disconnect(&mut self, error: NatsError) -> DestinationError {
         self.connection = None;
         self.publish_queue.clear();
-        error.into()
+        match error {
+            // The settings were right, so a certificate has expired or is being replaced. The next
+            // attempt reads the files again.
+            NatsError::CertificateFile(_) | NatsError::Handshake { .. } if self.has_connected => {
+                DestinationError::Transient(Box::new(error))
+            }
+            _ => error.into(),
+        }
     }
 }
 

@@ -26,7 +26,7 @@
 //!
 //! # Modules
 //!
-//! - [`NatsTarget`]: the addresses of the servers and the login
+//! - [`NatsTarget`]: the addresses of the servers, the login and TLS
 //! - `settings`: the settings and their limits
 //! - `connection`: one connection, which is replaced after any error
 //! - `stream`: creates and checks the stream, and finds its end

@@ -1,4 +1,4 @@
-//! The addresses of the NATS servers and the login.
+//! The addresses of the NATS servers, the login and the certificate files.
 //!
 //! Deliberately not here: printing passwords. `Display` and `Debug` show only the hosts.
 
@@ -6,14 +6,25 @@ use std::fmt;
 use std::path::PathBuf;
 
 use async_nats::ServerAddr;
+use async_nats::rustls::ClientConfig;
+use sluice_client::certificates::{
+    CertificateFileError, ClientCertificate, client_config, read_authorities, system_authorities,
+};
 use thiserror::Error;
 
 /// The servers to connect to. Create it with [`Self::parse`], and add a credentials file with
 /// [`Self::credentials`].
+///
+/// A connection uses TLS if its address starts with `tls://`, if the target has a certificate
+/// file, or if the server requires it. The certificate of the server must name the host of the
+/// address. The relay reads the files again for each connection.
 #[derive(Clone)]
 pub struct NatsTarget {
     pub(super) servers: Vec<ServerAddr>,
     pub(super) credentials: Option<PathBuf>,
+    /// The file of the trusted authorities. `None` trusts those of the operating system.
+    authorities: Option<PathBuf>,
+    client_certificate: Option<ClientCertificate>,
 }
 
 /// Why a text is not a valid target.
@@ -58,7 +69,7 @@ impl NatsTarget {
             }
             servers.push(server);
         }
-        Ok(Self { servers, credentials: None })
+        Ok(Self { servers, credentials: None, authorities: None, client_certificate: None })
     }
 
     /// Logs in with this credentials file, as `nsc` generates it.
@@ -66,6 +77,40 @@ impl NatsTarget {
     pub fn credentials(mut self, path: impl Into<PathBuf>) -> Self {
         self.credentials = Some(path.into());
         self
+    }
+
+    /// Requires TLS, and trusts only the certificate authorities in this PEM file. The default is
+    /// to trust those of the operating system.
+    #[must_use]
+    pub fn trust(mut self, path: impl Into<PathBuf>) -> Self {
+        self.authorities = Some(path.into());
+        self
+    }
+
+    /// Requires TLS, and sends this certificate if the server asks for one. Both are PEM files.
+    #[must_use]
+    pub fn client_certificate(
+        mut self,
+        certificate: impl Into<PathBuf>,
+        key: impl Into<PathBuf>,
+    ) -> Self {
+        let (certificate, key) = (certificate.into(), key.into());
+        self.client_certificate = Some(ClientCertificate { certificate, key });
+        self
+    }
+
+    pub(super) fn has_certificate_files(&self) -> bool {
+        self.authorities.is_some() || self.client_certificate.is_some()
+    }
+
+    /// Reads the certificate files. `async-nats` could read them too, but it panics if the program
+    /// contains two crypto providers and has not chosen one.
+    pub(super) fn tls_config(&self) -> Result<ClientConfig, CertificateFileError> {
+        let authorities = match &self.authorities {
+            Some(path) => read_authorities(path)?,
+            None => system_authorities(),
+        };
+        client_config(authorities, self.client_certificate.as_ref())
     }
 
     /// Returns the user and password of the first address that has them. They are also used for

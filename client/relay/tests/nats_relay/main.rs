@@ -9,3 +9,4 @@ mod fixture;
 mod exact_copy;
 mod refusals;
 mod stop;
+mod tls;
