@@ -66,7 +66,7 @@
 //! 2. Transport
 //!    - `pauses`, `router`: pauses between attempts, and the known servers
 //!    - `certificates`: certificate files, also for the PostgreSQL sink and the relay
-//!    - `tls`, `connector`, `connection_context`: TCP and TLS, and what all connections of a client share
+//!    - `tls`, `connector`, `connection_context`: TCP and TLS, and what all connections share
 //!    - `reply_channel`, `send_queues`, `call_queue`: the queues that take a call to its
 //!      connection, and the channel that returns its reply
 //!    - `session`: converts calls to bytes, and bytes to replies

@@ -60,10 +60,30 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("sluice-relay", &["sluice-protocol", "sluice-client"]),
     ("sluice-access", &["sluice-protocol"]),
     ("sluice-adapter", &["sluice-protocol", "sluice-client", "sluice-access"]),
-    ("sluice-server", &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-client", "sluice-access", "sluice-adapter"]),
+    (
+        "sluice-server",
+        &[
+            "sluice-protocol",
+            "sluice-core",
+            "sluice-storage",
+            "sluice-client",
+            "sluice-access",
+            "sluice-adapter",
+        ],
+    ),
     ("sluice-checker", &["sluice-protocol", "sluice-core", "sluice-client"]),
     ("sluice-sim", &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-checker"]),
-    ("sluice-testkit", &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-access", "sluice-server"]),
+    (
+        "sluice-testkit",
+        &[
+            "sluice-protocol",
+            "sluice-core",
+            "sluice-storage",
+            "sluice-client",
+            "sluice-access",
+            "sluice-server",
+        ],
+    ),
     (
         "sluice-engine",
         &[

@@ -186,7 +186,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> RedisConnection<'_, S> {
         mut timer: Pin<&mut Sleep>,
         is_sent: bool,
     ) -> Poll<io::Error> {
-        // The timer fires at most once in `SHRINK_AFTER`, so that a command does not have to move it.
+        // The timer fires once in `SHRINK_AFTER`, so a command does not have to move it.
         let limits = self.context.node.limits;
         while timer.as_mut().poll(cx).is_ready() {
             let (now, is_waiting) = (Instant::now(), !is_sent || self.has_partial_command());

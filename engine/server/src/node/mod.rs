@@ -1,6 +1,7 @@
 //! A node. This module creates the threads and queues around the core, and connects them. No other
 //! module knows all of them.
 //!
+//! - `services`: what a node needs before it reads its data
 //! - `recovery`: loads a replica from the data directory
 //! - `bootstrap`: creates the data directory
 //! - `scheduler`: which thread runs the replica, and which one writes the log
@@ -37,6 +38,7 @@ mod readiness;
 mod recovery;
 mod replica_loop;
 mod scheduler;
+mod services;
 mod snapshot_worker;
 mod upgrade;
 
@@ -46,10 +48,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, SyncSender};
 use std::thread::{Builder, JoinHandle};
-use std::time::Duration;
 
 use crossbeam_queue::{ArrayQueue, SegQueue};
-use sluice_access::{Access, FileWatcher};
+use sluice_access::FileWatcher;
 use sluice_core::frontend::FILE_READS_MAX;
 use sluice_core::published::PublishedState;
 use sluice_core::replica::{CHUNK_LEN, LOG_STEPS_MAX, Replica, ReplicaConfig};
@@ -73,9 +74,9 @@ use self::recovery::RecoveredNode;
 pub use self::recovery::RecoveryError;
 use self::replica_loop::ReplicaLoop;
 use self::scheduler::NodeScheduler;
+use self::services::NodeServices;
 use self::snapshot_worker::{SnapshotFiles, SnapshotJob};
 pub use self::upgrade::report_needed_upgrade;
-use crate::clock::NodeClock;
 use crate::config::{Config, LimitsConfig};
 use crate::descriptors;
 use crate::events::read_queue::EventReadQueue;
@@ -120,30 +121,23 @@ impl Node {
     /// [`NodeError`].
     pub fn start(config: &Config) -> Result<Self, NodeError> {
         failpoint::load_plan();
-        let (metrics, health) = (Metrics::new(), NodeHealth::new());
-        let limits = effective_limits(config, &metrics)?;
-        let (access, file_watcher) = load_access(config, &metrics)?;
-        // The ops port is opened first, so that monitoring can see that the node is starting.
-        let ops = OpsServer::start(&config.ops, access.clone(), metrics.clone(), health.clone())?;
-        let clock = NodeClock::start();
-        metrics.started.set(Duration::from_millis(clock.now().system_ms).as_secs_f64());
+        let (services, ops, file_watcher) = NodeServices::start(config)?;
+        let NodeServices { metrics, access, .. } = &services;
+        let limits = effective_limits(config, metrics)?;
         let (listener, address) = listen_for_clients(config.node.listen)?;
         let client_port =
-            ClientPort::new(listener, &config.node, &metrics).map_err(NodeError::Driver)?;
+            ClientPort::new(listener, &config.node, metrics).map_err(NodeError::Driver)?;
         let peer_listener = config.peers.listen.map(listen_for_peers).transpose()?;
         let adapter_listeners = adapters::listen(config)?;
         let opened = recovery::open(config)?;
-        opened.recovered.check_formats().map_err(|error| RecoveryError::Storage(error.into()))?;
-        if peer_listener.is_none() && !opened.recovered.is_only_member(opened.identity.node.0) {
-            return Err(NodeError::NoPeerPort);
-        }
+        check_recovered(&opened, peer_listener.is_some())?;
         let identity = (opened.identity.cluster, opened.identity.node);
         // `set` fails only if the cell has a value. The metrics are new, so it is empty.
         let _ = metrics.identity.set(NodeIdentity { cluster: identity.0, node: identity.1 });
         let published = Arc::new(new_published(config, &opened));
         let replica_config = replica_config(config, &opened);
         let replica_waker = Arc::<ThreadWaker>::default();
-        let peer_port = PeerPortParts { access: &access, metrics: &metrics, waker: &replica_waker };
+        let peer_port = PeerPortParts { access, metrics, waker: &replica_waker };
         let peer_parts =
             peer_listener.map(|listener| peer_port.start(config, &opened, listener, address));
         let (inbox, outbox, peer_thread) = match peer_parts.transpose()? {
@@ -152,15 +146,7 @@ impl Node {
         };
         let event_reader = opened.events.reader();
         let (workers, event_queues) = event_threads::new_workers(opened.events);
-        let shared = new_shared(
-            config,
-            Arc::clone(&published),
-            access,
-            clock,
-            metrics,
-            health,
-            event_queues,
-        );
+        let shared = new_shared(config, Arc::clone(&published), services, event_queues);
         let shared = Arc::new(NodeShared { replica: replica_waker, peer_inbox: inbox, ..shared });
         let replica = Replica::new(replica_config, opened.recovered, published)
             .map_err(|error| RecoveryError::Storage(error.into()))?;
@@ -279,17 +265,11 @@ impl Node {
     }
 }
 
-/// Loads the accounts and the certificates, and starts the thread that reloads them.
-fn load_access(
-    config: &Config,
-    metrics: &Metrics,
-) -> Result<(Arc<Access>, Option<FileWatcher>), NodeError> {
-    let access = Arc::new(Access::load(config.access_settings())?);
-    let reload_errors = metrics.reload_errors.clone();
-    let watcher = access.watch_files(move |errors| {
-        reload_errors.set(errors as u64);
-    });
-    Ok((access, watcher.map_err(NodeError::Thread)?))
+/// Checks that this build can use the recovered state, and that other members can reach the node.
+fn check_recovered(opened: &RecoveredNode, has_peer_port: bool) -> Result<(), NodeError> {
+    opened.recovered.check_formats().map_err(|error| RecoveryError::Storage(error.into()))?;
+    let is_alone = opened.recovered.is_only_member(opened.identity.node.0);
+    if has_peer_port || is_alone { Ok(()) } else { Err(NodeError::NoPeerPort) }
 }
 
 /// Returns the configured limits, with fewer connections if the process has too few descriptors.
@@ -398,10 +378,7 @@ fn replica_config(config: &Config, opened: &RecoveredNode) -> ReplicaConfig {
 fn new_shared(
     config: &Config,
     published: Arc<PublishedState>,
-    access: Arc<Access>,
-    clock: NodeClock,
-    metrics: Arc<Metrics>,
-    health: Arc<NodeHealth>,
+    NodeServices { access, clock, metrics, health }: NodeServices,
     (event_writer, event_read_queue): (EventWriterHandle, EventReadQueue),
 ) -> NodeShared {
     let limits = &config.limits;
