@@ -239,7 +239,9 @@ impl Client {
                 let remaining = deadline.saturating_duration_since(Instant::now());
                 for (nth, index) in indexes.iter().enumerate() {
                     let result = nth_result(&reply, nth);
-                    if let Some(pause) = self.record_attempt(batch, *index, result, remaining) {
+                    if let Some(pause) =
+                        self.record_attempt(batch, *index, kind_of(*index), result, remaining)
+                    {
                         longest_pause = longest_pause.max(pause);
                         still_open.push(*index);
                     }
@@ -258,6 +260,7 @@ impl Client {
         &self,
         batch: &mut CallBatch,
         index: usize,
+        kind: FrameKind,
         result: Result<CallReply, CallFailure>,
         remaining: Duration,
     ) -> Option<Duration> {
@@ -265,7 +268,9 @@ impl Client {
             RetryDecision::Pause(pause) => return Some(pause),
             RetryDecision::Done(reply) => reply.answer().ok_or(NoFinalAnswer::InDoubt),
             RetryDecision::InDoubt => Err(NoFinalAnswer::InDoubt),
-            RetryDecision::NotDone(reason) => Err(NoFinalAnswer::NotDone(self.error_for(reason))),
+            RetryDecision::NotDone(reason) => {
+                Err(NoFinalAnswer::NotDone(self.error_for(kind, reason)))
+            }
         };
         batch.results[index] = Some(final_result);
         None

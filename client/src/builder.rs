@@ -156,6 +156,8 @@ impl Builder {
     /// # Errors
     /// - [`Error::Url`], [`Error::InvalidSetting`], [`Error::Certificates`]: the arguments are
     ///   invalid.
+    /// - [`Error::TokenRefused`], [`Error::Tls`]: each server refuses the token, or fails in the
+    ///   TLS handshake. The client does not wait for its deadline.
     /// - [`Error::Disconnected`]: no server answers.
     /// - [`Error::NotLeader`]: the server is not the leader.
     /// - [`Error::Handshake`], [`Error::Fault`]: another program uses the address, or the server

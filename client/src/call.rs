@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use sluice_protocol::Answer;
 use sluice_protocol::ban::{AddBanItem, BanReply, ListBansItem, UserIdItem};
 use sluice_protocol::consumer_request::{
     AckItem, DeadLetterItem, FetchItem, MemberItem, NakItem, QueryStreamItem,
@@ -26,6 +25,7 @@ use sluice_protocol::sale::{
 };
 use sluice_protocol::ticket::TicketReserveItem;
 use sluice_protocol::tier::{PutTierItem, TierReply};
+use sluice_protocol::{Answer, Status};
 
 /// The items of a request, in the format of the protocol. Large items are boxed, so that the other
 /// calls need less space in the queues.
@@ -219,6 +219,15 @@ impl CallReply {
             Self::Delivery(header, _) => Some(header.answer),
             Self::Pong(_) | Self::Answers(_) => None,
         }
+    }
+
+    /// Returns whether the account may not send the request. All items of a frame get this answer.
+    pub(crate) fn is_forbidden(&self) -> bool {
+        let first = match self {
+            Self::Answers(answers) => answers.first().copied(),
+            _ => self.answer(),
+        };
+        first.is_some_and(|answer| answer.status() == Some(Status::Forbidden))
     }
 }
 

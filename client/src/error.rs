@@ -4,7 +4,7 @@
 //! been done. Deliberately not here: retries. The client has already retried before it returns an
 //! error.
 
-use sluice_protocol::{Answer, ClusterId, FaultCode, ReservationId, Status};
+use sluice_protocol::{Answer, ClusterId, FaultCode, FrameKind, ReservationId, Status};
 use thiserror::Error;
 
 use crate::server_failure::{ServerAttempt, ServerFailure, format_attempts};
@@ -35,6 +35,32 @@ pub enum Error {
         place: String,
         /// The reason.
         why: String,
+    },
+    /// The client does not trust the certificate of the server, or only one side uses TLS. Nothing
+    /// was done.
+    #[error("no TLS connection to {address}: {why}; nothing was done")]
+    Tls {
+        /// The address of the server.
+        address: String,
+        /// The reason, and what to check.
+        why: String,
+    },
+    /// The token of the client is missing, unknown or revoked. Nothing was done.
+    #[error("{address} refused the login: {why}; nothing was done")]
+    TokenRefused {
+        /// The address of the server.
+        address: String,
+        /// The explanation of the server.
+        why: String,
+    },
+    /// The roles of the client's account do not allow the request. Nothing was done.
+    #[error(
+        "the account may not send the request {request:?}: it probably needs {}; nothing was done",
+        needed_role(*.request)
+    )]
+    Forbidden {
+        /// The kind of the request. One call can send requests of several kinds.
+        request: FrameKind,
     },
     /// The server was overloaded until the deadline. Nothing was done.
     #[error(
@@ -202,6 +228,9 @@ impl Error {
             Self::Url(_)
             | Self::InvalidSetting { .. }
             | Self::Certificates { .. }
+            | Self::Tls { .. }
+            | Self::TokenRefused { .. }
+            | Self::Forbidden { .. }
             | Self::WrongCluster { .. }
             | Self::Handshake { .. }
             | Self::Protocol { .. }
@@ -221,6 +250,25 @@ impl Error {
     }
 }
 
+/// Names the roles that usually allow a request. The server does not say which one is missing.
+fn needed_role(request: FrameKind) -> &'static str {
+    use FrameKind as K;
+    match request {
+        K::Reserve | K::ReserveWithTicket | K::Confirm | K::Cancel | K::Resolve => "the role buy",
+        K::QueryReservation | K::QueryProduct | K::ListProducts => "the role buy",
+        K::ListSales | K::ListSaleProducts | K::ListTiers => "the role buy",
+        K::Join | K::Leave | K::Ack | K::Nak | K::SeekGroup | K::ListDeadLetters => {
+            "the role consume with this group"
+        }
+        K::Fetch => "the role consume with this group, or with the group * to read without a group",
+        K::ListGroups | K::ListMembers | K::QueryQueuePosition => {
+            "the role observe, or the role consume with this group"
+        }
+        K::QueryStream => "the role observe or consume",
+        _ => "the role operate",
+    }
+}
+
 /// Returns the answer about an id, unless the servers may have forgotten an outcome of this id.
 pub(crate) fn check_remembered(id: ReservationId, answer: Answer) -> Result<Answer, Error> {
     match (answer.status(), answer.remembers_from_ms()) {
@@ -233,14 +281,23 @@ pub(crate) fn check_remembered(id: ReservationId, answer: Answer) -> Result<Answ
 /// Converts the errors of all servers that were tried into the error of the call.
 impl From<Vec<ServerAttempt>> for Error {
     fn from(mut tried: Vec<ServerAttempt>) -> Self {
-        if tried.len() > 1 {
+        // If all servers refuse the token or fail in TLS, the settings of the client are wrong.
+        let all = |is: fn(&ServerFailure) -> bool| tried.iter().all(|attempt| is(&attempt.failure));
+        let is_clients_fault = all(ServerFailure::is_refused_token)
+            || all(|failure| matches!(failure, ServerFailure::Tls(_)));
+        if tried.len() > 1 && !is_clients_fault {
             return Self::NoServer { tried };
         }
         let Some(ServerAttempt { address, failure }) = tried.pop() else {
             return Self::NotSent;
         };
+        let is_refused_token = failure.is_refused_token();
         match failure {
             ServerFailure::Io(cause) => Self::Disconnected { address, cause },
+            ServerFailure::Tls(why) => Self::Tls { address, why },
+            ServerFailure::Fault { text: why, .. } if is_refused_token => {
+                Self::TokenRefused { address, why }
+            }
             ServerFailure::Fault { code, text } => Self::Fault { address, code, text },
             ServerFailure::Handshake(what) => Self::Handshake { address, what },
             ServerFailure::Protocol(what) => Self::Protocol { address, what },

@@ -3,9 +3,11 @@
 //! Deliberately not here: the choice of the address, and the reaction to a server that is not the
 //! leader ([`crate::leader_search`]).
 
+use std::io;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use sluice_protocol::FaultCode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
@@ -43,15 +45,17 @@ async fn exchange_hello(
     context: &ConnectionContext,
     address: ServerAddress,
 ) -> Result<EstablishedConnection, ServerFailure> {
-    let io_failure = |error: std::io::Error| ServerFailure::Io(error.to_string());
-    let mut transport = context.connector.connect(&address).await.map_err(io_failure)?;
+    let io_failure = |error: io::Error| ServerFailure::Io(error.to_string());
+    let mut transport =
+        context.connector.connect(&address).await.map_err(|error| connect_failure(&error))?;
     let hello = session::hello(&context.client_name, &context.token.0);
     transport.writer.write_all(&hello).await.map_err(io_failure)?;
     transport.writer.flush().await.map_err(io_failure)?;
     let mut inbound = BytesMut::with_capacity(WELCOME_BYTES);
     loop {
         if let Some((session, welcome)) =
-            ClientSession::from_welcome(&mut inbound, context.reply_grace)?
+            ClientSession::from_welcome(&mut inbound, context.reply_grace)
+                .map_err(welcome_failure)?
         {
             context.cluster.check(welcome.cluster)?;
             return Ok(EstablishedConnection {
@@ -67,5 +71,30 @@ async fn exchange_hello(
                 "the server closed the connection during the handshake".to_owned(),
             ));
         }
+    }
+}
+
+/// Tells the errors of TLS from those of the network. Another attempt cannot fix the former.
+fn connect_failure(error: &io::Error) -> ServerFailure {
+    match error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>()) {
+        None => ServerFailure::Io(error.to_string()),
+        Some(rustls::Error::InvalidCertificate(why)) => ServerFailure::Tls(format!(
+            "the certificate of the server is not trusted ({why}): check that the client trusts \
+             its certificate authority, and that the certificate names this host"
+        )),
+        Some(rustls::Error::InvalidMessage(_)) => ServerFailure::Tls(
+            "the server does not use TLS on this port: connect without TLS".to_owned(),
+        ),
+        Some(other) => ServerFailure::Tls(other.to_string()),
+    }
+}
+
+/// A server answers a valid hello with `BadMagic` only if it has expected a TLS handshake.
+fn welcome_failure(failure: ServerFailure) -> ServerFailure {
+    match failure {
+        ServerFailure::Fault { code, text } if code == FaultCode::BadMagic as u16 => {
+            ServerFailure::Tls(text)
+        }
+        other => other,
     }
 }

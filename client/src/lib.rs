@@ -154,7 +154,7 @@ pub use sluice_protocol::sale::{
 pub use sluice_protocol::ticket::{KeySecret, Ticket, TicketClaims, TicketFault, TicketTextError};
 pub use sluice_protocol::tier::TierTerms;
 pub use sluice_protocol::{
-    ClusterId, FaultCode, IdError, NodeId, ProductId, RefusedField, ReservationId,
+    ClusterId, FaultCode, FrameKind, IdError, NodeId, ProductId, RefusedField, ReservationId,
     ReservationState, Status, UserId,
 };
 pub use tail::{Tail, TailBatch};

@@ -90,6 +90,9 @@ impl NodeEventReader {
             .starting_after(sequence - 1, 0);
         let deadline = Instant::now() + RESPONSE_TIMEOUT;
         match self.0.call(FrameKind::Fetch, RequestBody::Fetch(item), deadline).await {
+            Ok(reply) if reply.is_forbidden() => {
+                Err(Error::Forbidden { request: FrameKind::Fetch }.into())
+            }
             Ok(CallReply::Delivery(header, events)) => decode_answer(&header, events, sequence),
             _ => Err(Error::Unanswered.into()),
         }

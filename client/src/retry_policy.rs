@@ -6,6 +6,7 @@
 //! each attempt what to do next. The rules:
 //!
 //! - After `Busy`, `Full` and `NotLeader` nothing was done. The call is retried after a pause.
+//! - After `Forbidden` nothing was done, and the call is not retried.
 //! - An attempt that was not sent does not count, so the next one has the same number.
 //! - After an attempt with an unknown outcome, the call can no longer end with "nothing was done".
 //!   It ends with a final answer, or as `InDoubt`. For a request with an id, the caller then
@@ -79,6 +80,7 @@ pub(crate) enum RetryDecision {
 pub(crate) enum NotDoneReason {
     Busy { retry_after_ms: u32 },
     Full { retry_after_ms: u32 },
+    Forbidden,
     NotLeader,
     NotSent,
     NoUsableServer,
@@ -111,6 +113,7 @@ impl Attempts {
         jitter: &Jitter,
     ) -> RetryDecision {
         match result {
+            Ok(reply) if reply.is_forbidden() => self.stop(NotDoneReason::Forbidden),
             Ok(reply) => self.next_step_after_reply(reply, time_left, jitter),
             Err(CallFailure::NotSent) => {
                 self.pause_for_leader(NotDoneReason::NotSent, time_left, jitter)

@@ -58,8 +58,8 @@ impl Client {
         self.send_sale_command(FrameKind::RemoveSale, request).await
     }
 
-    /// Adds a ticket key to a sale. The other keys stay valid. The secret is sent without
-    /// encryption, and the servers store it in their logs and snapshots.
+    /// Adds a ticket key to a sale. The other keys stay valid. Only TLS encrypts the secret on its
+    /// way, and the servers store it in their logs and snapshots.
     ///
     /// # Errors
     /// As [`Client::put_sale`].

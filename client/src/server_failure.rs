@@ -25,6 +25,9 @@ pub enum ServerFailure {
     /// The first frame was not a valid welcome.
     #[error("unexpected handshake, is this a Sluice server? {0}")]
     Handshake(String),
+    /// The client does not trust the certificate of the server, or only one side uses TLS.
+    #[error("TLS failed: {0}")]
+    Tls(String),
     /// A later frame violated the protocol.
     #[error("protocol violation: {0}")]
     Protocol(String),
@@ -59,9 +62,16 @@ impl ServerFailure {
     pub(crate) fn is_permanent(&self) -> bool {
         match self {
             Self::Io(_) | Self::Protocol(_) | Self::NotLeader { .. } => false,
-            Self::Handshake(_) | Self::WrongCluster { .. } => true,
-            Self::Fault { code, .. } => *code == FaultCode::NoCommonVersion as u16,
+            Self::Handshake(_) | Self::Tls(_) | Self::WrongCluster { .. } => true,
+            Self::Fault { code, .. } => {
+                *code == FaultCode::NoCommonVersion as u16 || self.is_refused_token()
+            }
         }
+    }
+
+    /// Returns whether the server has refused the token of the client.
+    pub(crate) fn is_refused_token(&self) -> bool {
+        matches!(self, Self::Fault { code, .. } if *code == FaultCode::CredentialsRefused as u16)
     }
 }
 

@@ -78,7 +78,8 @@ STATUSES = {
     22: "IdConflict", 23: "UnknownReservation", 24: "Sealed", 25: "StockDiffers", 26: "AlreadyConfirmed",
     27: "Invalid", 28: "Full", 29: "UnknownGroup", 30: "NotMember", 31: "Gap", 32: "UnknownDeadLetter",
     33: "TooOld", 34: "Retired", 35: "InUse", 36: "Banned", 37: "BadTicket", 38: "UnknownSale", 39: "InOtherSale",
-    40: "SaleInUse", 48: "Busy", 49: "NotLeader", 50: "OutcomeUnknown", 51: "Queueing", 52: "Limited",
+    40: "SaleInUse", 41: "Forbidden",
+    48: "Busy", 49: "NotLeader", 50: "OutcomeUnknown", 51: "Queueing", 52: "Limited",
 }
 STATES = ["None", "Held", "Confirmed", "Cancelled", "Expired", "Tombstone", "Refused", "Applied"]
 RESERVATION_FIELDS = ["id", "product", "user", "quantity", "reason", "sequence", "deadline_ms", "ended_ms"]

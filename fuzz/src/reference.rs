@@ -29,7 +29,6 @@ const BAD_TEXT: u16 = 10;
 const NO_COMMON_VERSION: u16 = 32;
 const HELLO_EXPECTED: u16 = 33;
 const HELLO_REPEATED: u16 = 34;
-const CREDENTIALS_REFUSED: u16 = 40;
 
 /// The specification of one frame kind.
 #[derive(Clone, Copy, Debug)]
@@ -282,9 +281,6 @@ pub fn parse_hello(body: &[u8]) -> Result<String, u16> {
     let name = String::from_utf8(body[8..8 + name_len].to_vec()).map_err(|_| BAD_TEXT)?;
     if body[0] > 1 || body[1] < 1 {
         return Err(NO_COMMON_VERSION);
-    }
-    if credentials_len > 0 {
-        return Err(CREDENTIALS_REFUSED);
     }
     Ok(name)
 }

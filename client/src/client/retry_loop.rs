@@ -122,7 +122,11 @@ impl Client {
         if let Some(read_router) = &self.shared.read_router
             && let Some(reply) = read_router.read(kind, request, deadline).await
         {
-            return Ok(reply);
+            return if reply.is_forbidden() {
+                Err(Error::Forbidden { request: kind })
+            } else {
+                Ok(reply)
+            };
         }
         self.send_repeatable_until(kind, request, deadline).await
     }
@@ -165,7 +169,7 @@ impl Client {
                 }
                 RetryDecision::InDoubt => return Err(NoFinalAnswer::InDoubt),
                 RetryDecision::NotDone(reason) => {
-                    return Err(NoFinalAnswer::NotDone(self.error_for(reason)));
+                    return Err(NoFinalAnswer::NotDone(self.error_for(kind, reason)));
                 }
             }
         }
@@ -205,7 +209,7 @@ impl Client {
     }
 
     /// Returns the error for a call that was not executed.
-    pub(crate) fn error_for(&self, reason: NotDoneReason) -> Error {
+    pub(crate) fn error_for(&self, request: FrameKind, reason: NotDoneReason) -> Error {
         let failures = || match self.leader() {
             // The connection is open, but had no capacity for the call before its deadline.
             Some(_) => Vec::new(),
@@ -214,11 +218,14 @@ impl Client {
         match reason {
             NotDoneReason::Busy { retry_after_ms } => Error::Busy { retry_after_ms },
             NotDoneReason::Full { retry_after_ms } => Error::Full { retry_after_ms },
+            NotDoneReason::Forbidden => Error::Forbidden { request },
             NotDoneReason::NotLeader => match failures() {
                 failures if failures.is_empty() => Error::NotLeader,
                 failures => Error::from(failures),
             },
-            NotDoneReason::NotSent | NotDoneReason::NoUsableServer => Error::from(failures()),
+            NotDoneReason::NotSent => Error::from(failures()),
+            // Another connection may still be open, for example after the token was revoked.
+            NotDoneReason::NoUsableServer => Error::from(self.server_failures()),
             NotDoneReason::RuntimeStopped => Error::RuntimeStopped,
         }
     }

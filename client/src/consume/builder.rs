@@ -121,7 +121,9 @@ impl ConsumerBuilder {
         &self.group_name
     }
 
-    /// Creates the group if it does not exist, without joining it, and returns it.
+    /// Creates the group if it does not exist, without joining it, and returns it. The role
+    /// `consume` is sufficient, unless the settings replace existing ones, limit the admission or
+    /// cancel reservations.
     ///
     /// # Errors
     /// [`ConsumeError::Call`] if a request failed. [`ConsumeError::InvalidGroupSettings`] if the

@@ -2,9 +2,9 @@
 //! failed deliveries, and sends heartbeats while the application works.
 //!
 //! At most one request of each kind is in flight. Lost requests are sent again, which is safe
-//! because all of them are idempotent. The task ends when the consumer is closed or dropped, or
-//! when its group no longer exists. Deliberately not here: the state of the deliveries
-//! ([`super::tracker`]).
+//! because all of them are idempotent. The task ends when the consumer is closed or dropped, when
+//! its group no longer exists, or when its account has lost the group. Deliberately not here: the
+//! state of the deliveries ([`super::tracker`]).
 
 use std::future::{pending, poll_fn};
 use std::pin::Pin;
@@ -299,6 +299,11 @@ impl ConsumerDriver {
         &mut self,
         result: Result<CallReply, CallFailure>,
     ) -> Option<ConsumeError> {
+        // The consumer fetches regularly. So it ends here, even if an ack was forbidden first.
+        if result.as_ref().is_ok_and(CallReply::is_forbidden) {
+            let request = if self.must_rejoin { FrameKind::Join } else { FrameKind::Fetch };
+            return Some(Error::Forbidden { request }.into());
+        }
         let reply = self.final_reply(result, |driver| &mut driver.fetch)?;
         let action = match (&self.fetch_kind, reply) {
             (FetchRequestKind::Events(pending_fetch), CallReply::Delivery(header, events)) => {
@@ -383,6 +388,7 @@ impl ConsumerDriver {
     ) -> Option<CallReply> {
         let now = Instant::now();
         let client = self.client.clone();
+        let is_unusable = matches!(result, Err(CallFailure::NoUsableServer));
         let attempts = &mut slot(self).attempts;
         let (pause, reason) = match attempts.next_step(result, Duration::MAX, client.jitter()) {
             RetryDecision::Done(reply) => {
@@ -391,13 +397,14 @@ impl ConsumerDriver {
                 return Some(reply);
             }
             RetryDecision::Pause(pause) => (pause, NotDoneReason::NotSent),
+            RetryDecision::InDoubt if is_unusable => (RETRY_DELAY, NotDoneReason::NoUsableServer),
             RetryDecision::InDoubt => (RETRY_DELAY, NotDoneReason::NotSent),
             RetryDecision::NotDone(reason) => (RETRY_DELAY, reason),
         };
         slot(self).not_before = now + pause;
         if now >= self.last_reply_at + self.session_timeout && !self.outage_reported {
             self.outage_reported = true;
-            let error = match client.error_for(reason) {
+            let error = match client.error_for(FrameKind::Fetch, reason) {
                 // The request was sent, but no server answered.
                 Error::NotSent => Error::Unanswered,
                 other => other,

@@ -20,7 +20,8 @@ pub struct RevokedDelivery;
 #[non_exhaustive]
 pub enum ConsumeError {
     /// A call failed. If [`crate::Consumer::next`] returns this error, no request of the consumer
-    /// has succeeded for a whole session timeout. The consumer keeps trying.
+    /// has succeeded for a whole session timeout. The consumer keeps trying. Only
+    /// [`Forbidden`](CallError::Forbidden) is returned at once, and ends the consumer.
     #[error(transparent)]
     Call(#[from] CallError),
     /// The group was never created or was removed. The consumer has ended.

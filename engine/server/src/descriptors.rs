@@ -25,6 +25,9 @@ const DESCRIPTORS_PER_NET_THREAD: usize = 8;
 /// thread.
 const DESCRIPTORS_PER_ADAPTER_THREAD: usize = 12;
 
+/// The maximum number of descriptors for the runtime of the thread for TLS handshakes.
+const HANDSHAKE_DESCRIPTORS: usize = 4;
+
 /// The node does not start if it has descriptors for fewer connections than this, unless they are
 /// enough for `limits.connections_max`.
 const CONNECTIONS_MIN: usize = 16;
@@ -49,6 +52,7 @@ pub(crate) fn connections_max(config: &Config) -> Result<usize, TooFewDescriptor
     let peers = if config.peers.listen.is_some() { peers::DESCRIPTORS_MAX } else { 0 };
     let reserved = RESERVED_DESCRIPTORS
         + peers
+        + config.tls.certificate.as_ref().map_or(0, |_| HANDSHAKE_DESCRIPTORS)
         + DESCRIPTORS_PER_NET_THREAD * config.node.net_threads
         + DESCRIPTORS_PER_ADAPTER_THREAD * config.adapters.threads
         + config.ops.connections_max;

@@ -14,6 +14,7 @@ use std::sync::mpsc::SyncSender;
 
 use bytes::Bytes;
 use crossbeam_queue::{ArrayQueue, SegQueue};
+use rustls::ServerConnection;
 use sluice_access::Access;
 use sluice_core::frontend::EventFileReadResult;
 use sluice_core::ledger::{Image, Ledger};
@@ -39,12 +40,28 @@ pub(crate) struct NetHandle {
     /// The results of requests to read events from files.
     pub(crate) event_read_results: ArrayQueue<EventFileReadResult>,
     /// New connections. `limits.connections_max` limits their number.
-    pub(crate) accepted: SegQueue<OwnedFd>,
+    pub(crate) accepted: SegQueue<AcceptedSocket>,
     /// Woken when a queue above has a new item, or when an applied entry matters to this thread.
     pub(crate) waker: NetWaker,
     /// Whether the thread must be woken after each applied entry, because requests are deferred or
     /// fetches wait for events.
     pub(crate) needs_recheck: AtomicBool,
+}
+
+impl NetHandle {
+    /// Passes a connection to this thread. The connection must already count as open.
+    pub(crate) fn add_connection(&self, socket: AcceptedSocket) {
+        self.accepted.push(socket);
+        self.waker.wake();
+    }
+}
+
+/// A new connection for a net thread.
+#[derive(Debug)]
+pub(crate) struct AcceptedSocket {
+    pub(crate) socket: OwnedFd,
+    /// The state of TLS after the handshake. `None` if the connection is not encrypted.
+    pub(crate) tls: Option<Box<ServerConnection>>,
 }
 
 /// Lets a net thread run the replica. The scheduler either runs it on the calling thread, or wakes

@@ -121,12 +121,22 @@ impl ServerArgs {
     }
 }
 
-/// Except for usage errors, all client errors become `Unavailable`, because a missing answer is not
-/// a refusal.
+/// Except for errors in the arguments or the credentials, all client errors become `Unavailable`,
+/// because a missing answer is not a refusal.
 impl From<Error> for CommandError {
     fn from(error: Error) -> Self {
         let (exit, code) = match &error {
             Error::Url(_) | Error::InvalidSetting { .. } => (Exit::Usage, "usage"),
+            Error::Certificates { .. } => (Exit::Usage, "certificates"),
+            Error::Forbidden { .. } => (Exit::Usage, "forbidden"),
+            Error::TokenRefused { .. } => {
+                let message = format!("{error}. Pass the token with --token-file or SLUICE_TOKEN");
+                return Self::new(Exit::Usage, "token_refused", message).field("retryable", false);
+            }
+            Error::Tls { .. } => {
+                let message = format!("{error}. --trust names the certificate authorities for TLS");
+                return Self::new(Exit::Usage, "tls", message).field("retryable", false);
+            }
             Error::TooOld { remembers_from_ms, .. }
             | Error::MaybeForgotten { remembers_from_ms, .. } => {
                 let code = if matches!(error, Error::TooOld { .. }) {

@@ -12,6 +12,7 @@
 mod harness;
 
 mod checkers;
+mod client_access;
 mod consumers;
 mod documented_setup;
 mod full_disk;

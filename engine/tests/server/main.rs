@@ -11,6 +11,8 @@
     reason = "a failing helper fails the test, and nothing outside uses the helpers"
 )]
 
+mod client_roles;
+mod client_tls;
 mod config;
 mod event_threads;
 mod hostile_clients;

@@ -143,12 +143,6 @@ fn protocol_violations_end_with_one_fault_frame() {
         Hello { version_min: 2, version_max: 9, name: "", credentials: b"" }.encode(&mut body);
         frame(FrameKind::Hello, 0, 0, 0, &body)
     };
-    let with_credentials = {
-        let mut body = Vec::new();
-        Hello { version_min: 1, version_max: 1, name: "", credentials: b"secret" }
-            .encode(&mut body);
-        frame(FrameKind::Hello, 0, 0, 0, &body)
-    };
     let mut corrupted = reserve(1, 1);
     corrupted[HEADER_LEN] ^= 1;
     let mut oversized = reserve(1, 1);
@@ -163,7 +157,6 @@ fn protocol_violations_end_with_one_fault_frame() {
         (&[&reserve(1, 1)], FaultCode::HelloExpected),
         (&[&hello(), &hello()], FaultCode::HelloRepeated),
         (&[&version_2], FaultCode::NoCommonVersion),
-        (&[&with_credentials], FaultCode::CredentialsRefused),
         (&[&hello(), &corrupted], FaultCode::BadChecksum),
         (&[&hello(), &oversized[..HEADER_LEN]], FaultCode::BodyTooLong),
         (&[&hello(), &unknown_version], FaultCode::BadVersion),

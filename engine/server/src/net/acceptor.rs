@@ -1,5 +1,5 @@
 //! Accepts client connections, and distributes them to the net threads in rotation. The first net
-//! thread runs this code.
+//! thread runs this code. With TLS, each connection first goes to the thread for handshakes.
 //!
 //! Deliberately not here: opening the port (`listener`).
 
@@ -16,7 +16,8 @@ use super::driver::{
     ACCEPTS_PER_WAIT_MAX, InputMode, LISTENER, OutgoingBytes, SocketDriver, SocketInterest,
     send_now,
 };
-use crate::shared::NodeShared;
+use super::handshakes::HandshakeQueue;
+use crate::shared::{AcceptedSocket, NodeShared};
 
 /// How long the acceptor waits after an error, usually because no file descriptor is free.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
@@ -31,6 +32,8 @@ pub(super) struct Acceptor {
     connections_max: usize,
     server_info: ServerInfo,
     shared: Arc<NodeShared>,
+    /// `None` if the node does not use TLS.
+    handshakes: Option<HandshakeQueue>,
     /// The net thread that gets the next connection.
     next_thread: usize,
     /// The input mode that was last passed to the driver.
@@ -45,9 +48,19 @@ impl Acceptor {
         connections_max: usize,
         server_info: ServerInfo,
         shared: Arc<NodeShared>,
+        handshakes: Option<HandshakeQueue>,
     ) -> Self {
         let (next_thread, mode, paused_until) = (0, InputMode::Paused, None);
-        Self { listener, connections_max, server_info, shared, next_thread, mode, paused_until }
+        Self {
+            listener,
+            connections_max,
+            server_info,
+            shared,
+            handshakes,
+            next_thread,
+            mode,
+            paused_until,
+        }
     }
 
     /// Accepts connections that wait in the kernel.
@@ -69,6 +82,10 @@ impl Acceptor {
         }
         if self.free_connections() == 0 {
             metrics.connections_refused.inc();
+            if self.handshakes.is_some() {
+                // After a fault without encryption, the client would assume that there is no TLS.
+                return;
+            }
             let mut session = ServerSession::new(self.server_info.clone());
             session.close(FaultCode::TooManyConnections);
             // The client gets the fault only if its socket accepts it at once.
@@ -81,10 +98,12 @@ impl Acceptor {
         // Small frames must not wait for an acknowledgement. If the call fails, the connection is
         // about to fail too.
         let _: io::Result<()> = stream.set_nodelay(true);
-        let net = &self.shared.nets[self.next_thread];
+        match &self.handshakes {
+            Some(handshakes) => handshakes.push(stream, self.next_thread),
+            None => self.shared.nets[self.next_thread]
+                .add_connection(AcceptedSocket { socket: stream.into(), tls: None }),
+        }
         self.next_thread = (self.next_thread + 1) % self.shared.nets.len();
-        net.accepted.push(stream.into());
-        net.waker.wake();
     }
 
     /// Stops accepting for a moment. The error is usually EMFILE, and descriptors become free when

@@ -1,9 +1,10 @@
-//! One client connection without its socket: a session, its limits and its deadlines.
+//! One client connection without its socket: a session, its login, its limits and its deadlines.
 //!
 //! Deliberately not here: the limits that all connections of a thread share (`admission`).
 
 use std::time::{Duration, Instant};
 
+use sluice_access::accounts::{Login, LoginError};
 use sluice_core::frontend::fair_queue::FairQueueKey;
 use sluice_core::frontend::{FrameReply, ReplyTarget};
 use sluice_core::session::{BufferUsage, RequestCost, SessionEvent};
@@ -41,6 +42,8 @@ pub(super) struct NetContext {
 pub(super) struct ClientConnection {
     id: u64,
     session: Box<dyn ConnectionSession>,
+    /// `None` before the hello, and after the token was refused.
+    login: Option<Login>,
     /// The client has closed its sending side. It may still read replies.
     is_half_closed: bool,
     /// The socket has not accepted all bytes, and has not become writable since then.
@@ -81,6 +84,7 @@ impl ClientConnection {
         Self {
             id,
             session,
+            login: None,
             is_half_closed: false,
             is_socket_full: false,
             is_aborted: false,
@@ -94,6 +98,11 @@ impl ClientConnection {
         }
     }
 
+    /// Processes the frames that have arrived together with the end of a TLS handshake.
+    pub(super) fn start(&mut self, context: &mut NetContext) {
+        self.process_input(&[], context);
+    }
+
     /// Takes bytes from the socket, and passes the complete frames to the frontend. An empty slice
     /// means that the client has closed its sending side.
     pub(super) fn receive(&mut self, bytes: &[u8], context: &mut NetContext) {
@@ -104,9 +113,7 @@ impl ClientConnection {
         failpoint::reach(Point::NetRead);
         context.requests.metrics().received_bytes.inc_by(bytes.len() as u64);
         self.last_activity = context.now;
-        context.admission.read_buffer.extend_from_slice(bytes);
-        self.session.receive(&mut context.admission.read_buffer);
-        self.process_requests(context, None);
+        self.process_input(bytes, context);
     }
 
     /// Queues a reply.
@@ -167,6 +174,10 @@ impl ClientConnection {
         let progress = self.session.progress();
         let is_done = progress.is_closed
             || self.is_half_closed && progress.in_flight == 0 && !self.is_waiting();
+        // While replies are unsent, buffered frames may still cause further replies.
+        if is_done && self.session.outgoing().is_empty() {
+            self.session.end_output();
+        }
         if self.is_aborted || is_done && self.session.outgoing().is_empty() {
             if let WaitReason::Queued(key, _) = self.wait_reason {
                 context.admission.leave_queue(key);
@@ -259,6 +270,12 @@ impl ClientConnection {
         share.saturating_sub(self.session.progress().buffered).min(READ_BYTES_MAX)
     }
 
+    fn process_input(&mut self, bytes: &[u8], context: &mut NetContext) {
+        self.session.receive(bytes, &mut context.admission.read_buffer);
+        self.is_half_closed |= self.session.progress().has_input_ended;
+        self.process_requests(context, None);
+    }
+
     /// Passes complete frames to the frontend until there is no capacity. If the first request was
     /// admitted from the queue, `queued_since_us` is the time when it started to wait. Such a
     /// request is processed without another check of the capacity.
@@ -294,16 +311,31 @@ impl ClientConnection {
     /// Processes the next frame. Returns `false` if there is none, or if it is invalid.
     fn process_event(&mut self, context: &mut NetContext, queued_since_us: Option<u64>) -> bool {
         let requests = &mut context.requests;
+        if let Some(Err(error)) =
+            self.login.as_mut().map(|login| requests.accounts().refresh(login))
+        {
+            self.refuse_login(error, requests);
+            return false;
+        }
         match self.session.next_event() {
             Ok(SessionEvent::Request { kind, correlation, budget_ms, items }) => {
                 failpoint::reach(Point::NetFrame);
                 let now_us = requests.now_us();
                 let arrived_us = queued_since_us.unwrap_or(now_us);
                 let target = ReplyTarget { connection: self.id, correlation, kind, arrived_us };
-                requests.submit(target, items, budget_ms, now_us.saturating_sub(arrived_us) / 1000);
+                let login = self.login.as_ref().expect("a session without a login has no requests");
+                let waited_ms = now_us.saturating_sub(arrived_us) / 1000;
+                requests.submit(login, target, items, budget_ms, waited_ms);
             }
-            Ok(SessionEvent::Hello { name, .. }) => {
+            Ok(SessionEvent::Hello { name, token }) => {
                 tracing::debug!(connection = self.id, name, "handshake received");
+                match requests.accounts().log_in(token) {
+                    Ok(login) => self.login = Some(login),
+                    Err(error) => {
+                        self.refuse_login(error, requests);
+                        return false;
+                    }
+                }
                 let published = requests.published();
                 let leader = NodeId(published.leader());
                 let address = requests.client_address(leader);
@@ -318,6 +350,16 @@ impl ClientConnection {
             }
         }
         true
+    }
+
+    /// Ends the session, because the token is missing, unknown or revoked.
+    fn refuse_login(&mut self, error: LoginError, requests: &RequestExchange) {
+        tracing::debug!(connection = self.id, %error, "closing after a refused token");
+        let (metrics, code) = (requests.metrics(), FaultCode::CredentialsRefused);
+        metrics.logins_refused.inc();
+        metrics.faults.get_or_create(&FaultLabel(code)).inc();
+        self.login = None;
+        self.session.reject(code, &error.to_string());
     }
 
     /// What the next complete request must wait for.

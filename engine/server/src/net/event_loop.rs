@@ -87,7 +87,8 @@ impl EventLoop {
 
     /// Adds a connection with a new id.
     pub(super) fn accepted(&mut self, id: u64, session: Box<dyn ConnectionSession>) {
-        let connection = ClientConnection::new(id, session, self.context.now);
+        let mut connection = ClientConnection::new(id, session, self.context.now);
+        connection.start(&mut self.context);
         let entry = ConnectionEntry { connection, interest: None, timer: None, is_changed: true };
         self.connections.insert(id, entry);
         self.changed.push(id);

@@ -2,24 +2,30 @@
 //!
 //! - `thread`: a net thread, which connects a driver with the event loop
 //! - `acceptor`: accepts connections, and distributes them to the threads
+//! - `handshakes`: the thread for TLS handshakes; `tls_session`: an encrypted connection
 //! - `event_loop`: all connections of a thread, as a state machine without sockets
 //! - `connection`: one client connection; `session`: its protocol
 //! - `stall`: how long a client has not been reading its replies
 //! - `admission`: which connections must wait when capacity or memory is short
 //! - `requests`: the frontend, and its queues to the other threads
+//! - `permissions`: which frames an account may send; `audit`: logs the changes of operators
 //! - `driver`: waits for sockets with epoll or io_uring
 //!
 //! Deliberately not here: the protocol, and decisions about requests.
 
 mod acceptor;
 mod admission;
+mod audit;
 mod connection;
 mod driver;
 mod event_loop;
+mod handshakes;
+mod permissions;
 mod requests;
 mod session;
 mod stall;
 mod thread;
+mod tls_session;
 
 use std::io;
 use std::net::TcpListener;
@@ -30,6 +36,7 @@ use sluice_core::session::ServerInfo;
 
 use self::acceptor::Acceptor;
 use self::driver::NewDriver;
+use self::handshakes::HandshakeQueue;
 use self::thread::NetThreadParts;
 use crate::config::{LimitsConfig, NodeConfig};
 use crate::metrics::Metrics;
@@ -56,7 +63,7 @@ impl ClientPort {
         Ok(Self { listener, drivers })
     }
 
-    /// Starts the net threads.
+    /// Starts the net threads, and the thread for handshakes if the node uses TLS.
     ///
     /// # Errors
     /// The I/O error if a thread cannot be started.
@@ -68,9 +75,17 @@ impl ClientPort {
         replica: &Arc<dyn ReplicaScheduler>,
     ) -> io::Result<Vec<JoinHandle<()>>> {
         let (connections_max, info) = (limits.connections_max, server_info.clone());
-        let mut acceptor =
-            Some(Acceptor::new(self.listener, connections_max, info, Arc::clone(shared)));
-        let mut threads = Vec::new();
+        let start_handshakes =
+            |_| HandshakeQueue::start(Arc::clone(shared), info.clone(), limits.handshake_timeout);
+        let (handshakes, thread) = shared.access.tls().map(start_handshakes).transpose()?.unzip();
+        let mut acceptor = Some(Acceptor::new(
+            self.listener,
+            connections_max,
+            info,
+            Arc::clone(shared),
+            handshakes,
+        ));
+        let mut threads = Vec::from_iter(thread);
         for (index, (driver, signal)) in self.drivers.into_iter().enumerate() {
             shared.nets[index].waker.register(signal);
             let parts = NetThreadParts {

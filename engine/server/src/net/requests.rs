@@ -8,16 +8,20 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use prometheus_client::metrics::counter::Counter;
+use sluice_access::accounts::{Accounts, Login};
 use sluice_core::frontend::{
     EVENTS_PER_FILE_READ_MAX, EventFileRead, EventFileReadFailure, EventFileReadResult, FrameReply,
     Frontend, FrontendCounts, FrontendLimits, ReplyTarget,
 };
 use sluice_core::published::PublishedState;
+use sluice_core::request::ReplyItems;
 use sluice_core::session::RequestItems;
 use sluice_core::stream::EventBlock;
 use sluice_protocol::{FrameKind, NodeId};
 use sluice_storage::failpoint::{self, Point};
 
+use super::audit::ChangeAudit;
+use super::permissions::{FrameVerdict, check_frame};
 use crate::config::LimitsConfig;
 use crate::events::read_queue::EventReadRequest;
 use crate::metrics::Metrics;
@@ -35,6 +39,10 @@ pub(super) struct RequestExchange {
     index: usize,
     shared: Arc<NodeShared>,
     frontend: Frontend,
+    /// The replies to frames with unknown consumer groups, since the last flush.
+    unknown_group_replies: Vec<FrameReply>,
+    /// `None` if the node has no accounts, so that there is no name to log.
+    audit: Option<ChangeAudit>,
     /// The number of items that were submitted since the last flush.
     unflushed_items: usize,
     /// When deferred requests were last checked.
@@ -67,6 +75,8 @@ impl RequestExchange {
         Self {
             index,
             frontend: Frontend::new(index as u16, Arc::clone(&shared.published), frontend_limits),
+            unknown_group_replies: Vec::new(),
+            audit: (!shared.access.accounts.is_open()).then(ChangeAudit::default),
             unflushed_items: 0,
             last_recheck: now,
             reported_counts: FrontendCounts::default(),
@@ -82,6 +92,10 @@ impl RequestExchange {
 
     pub(super) fn metrics(&self) -> &Metrics {
         &self.shared.metrics
+    }
+
+    pub(super) fn accounts(&self) -> &Accounts {
+        &self.shared.access.accounts
     }
 
     pub(super) fn published(&self) -> &PublishedState {
@@ -102,10 +116,11 @@ impl RequestExchange {
             .map_or_else(String::new, |addresses| addresses.client_address)
     }
 
-    /// Passes a frame to the frontend. The frame has already waited in a queue for `waited_ms`,
-    /// which counts towards its time budget.
+    /// Passes a frame to the frontend, if the account may send it. The frame has already waited in
+    /// a queue for `waited_ms`, which counts towards its time budget.
     pub(super) fn submit(
         &mut self,
+        login: &Login,
         target: ReplyTarget,
         items: RequestItems<'_>,
         budget_ms: u32,
@@ -116,6 +131,23 @@ impl RequestExchange {
         metrics.items.inc_by(items.len() as u64);
         metrics.frame_items.record(items.len() as u64);
         self.unflushed_items += items.len();
+        let account = login.account();
+        match check_frame(account, items, &self.shared.published) {
+            FrameVerdict::Allowed => {}
+            FrameVerdict::Forbidden => {
+                tracing::debug!(account = account.name, request = ?target.kind, "request forbidden");
+                metrics.requests_forbidden.inc_by(items.len() as u64);
+                return self.frontend.forbid(target, items.len());
+            }
+            FrameVerdict::UnknownGroup(answers) => {
+                let items = ReplyItems::from_answers(target.kind, answers);
+                return self.unknown_group_replies.push(FrameReply { target, items });
+            }
+        }
+        // The Redis port and the HTTP port log their changes themselves, with the real account.
+        if let Some(audit) = self.audit.as_mut().filter(|_| !login.is_node()) {
+            audit.record_request(&account.name, target, items);
+        }
         let remaining_ms = u64::from(self.frontend.budget_ms(budget_ms)).saturating_sub(waited_ms);
         match remaining_ms {
             0 => self.frontend.reject(target, items.len()),
@@ -183,6 +215,10 @@ impl RequestExchange {
             self.own_handle().waker.wake();
         }
         replies.extend(self.frontend.drain_replies());
+        replies.append(&mut self.unknown_group_replies);
+        if let Some(audit) = &mut self.audit {
+            replies.iter().for_each(|reply| audit.record_reply(reply));
+        }
         let now_us = self.now_us();
         replies.iter().for_each(|reply| self.count_reply(reply, now_us));
         self.update_counts();

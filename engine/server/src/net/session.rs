@@ -1,23 +1,26 @@
 //! What the event loop needs from a protocol: bytes in, requests out; replies in, bytes out.
 //!
-//! Another protocol, or encryption around this one, needs only another [`ConnectionSession`].
-//! Deliberately not here: the protocol itself ([`ServerSession`]).
+//! Deliberately not here: the protocol itself ([`ServerSession`]), and encryption (`tls_session`).
 
 use bytes::BytesMut;
 use sluice_core::frontend::FrameReply;
 use sluice_core::session::{BufferUsage, RequestCost, ServerSession, SessionEvent, SessionFault};
 use sluice_protocol::{FaultCode, NodeId};
 
-/// The protocol of one connection. Each method corresponds to a method of [`ServerSession`]. The
+/// The protocol of one connection. Most methods correspond to a method of [`ServerSession`]. The
 /// module `sluice_core::session` describes the order of the calls.
 pub(super) trait ConnectionSession {
-    fn receive(&mut self, shared: &mut BytesMut);
+    /// Takes bytes from the socket. `shared` is the empty buffer that all sessions share.
+    fn receive(&mut self, bytes: &[u8], shared: &mut BytesMut);
     fn next_request_cost(&self) -> Option<RequestCost>;
     fn next_event(&mut self) -> Result<SessionEvent<'_>, SessionFault>;
     fn return_buffer(&mut self, shared: &mut BytesMut);
     fn send_welcome(&mut self, leader: NodeId, leader_address: &str, time_ms: u64);
     fn send_reply(&mut self, reply: &FrameReply);
     fn close(&mut self, code: FaultCode);
+    fn reject(&mut self, code: FaultCode, text: &str);
+    /// Queues the bytes that must precede the close of the socket. Later calls do nothing.
+    fn end_output(&mut self) {}
     fn outgoing(&self) -> &[u8];
     fn mark_written(&mut self, bytes: usize);
     fn progress(&self) -> SessionProgress;
@@ -29,6 +32,8 @@ pub(super) struct SessionProgress {
     pub(super) is_handshake_done: bool,
     /// The session has ended, and decodes no further bytes.
     pub(super) is_closed: bool,
+    /// The received bytes say that the client will send no more.
+    pub(super) has_input_ended: bool,
     /// The number of received bytes that are not decoded yet.
     pub(super) buffered: usize,
     /// The number of unanswered frames, and their cost.
@@ -40,7 +45,8 @@ pub(super) struct SessionProgress {
 }
 
 impl ConnectionSession for ServerSession {
-    fn receive(&mut self, shared: &mut BytesMut) {
+    fn receive(&mut self, bytes: &[u8], shared: &mut BytesMut) {
+        shared.extend_from_slice(bytes);
         self.receive(shared);
     }
 
@@ -68,6 +74,10 @@ impl ConnectionSession for ServerSession {
         self.close(code);
     }
 
+    fn reject(&mut self, code: FaultCode, text: &str) {
+        self.reject(code, text);
+    }
+
     fn outgoing(&self) -> &[u8] {
         self.outgoing()
     }
@@ -80,6 +90,7 @@ impl ConnectionSession for ServerSession {
         SessionProgress {
             is_handshake_done: self.is_handshake_done(),
             is_closed: self.is_closed(),
+            has_input_ended: false,
             buffered: self.buffered(),
             in_flight: self.in_flight(),
             in_flight_cost: self.in_flight_cost(),

@@ -20,8 +20,9 @@ use super::driver::{
     ClientSocket, LISTENER, OutgoingBytes, SocketDriver, SocketEvent, SocketInterest, send_now,
 };
 use super::event_loop::EventLoop;
+use super::tls_session::TlsSession;
 use crate::config::LimitsConfig;
-use crate::shared::{NodeShared, ReplicaScheduler};
+use crate::shared::{AcceptedSocket, NodeShared, ReplicaScheduler};
 
 /// How long clients can read their last replies when the node shuts down.
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
@@ -150,12 +151,18 @@ impl NetThread {
 
     /// Adds the connections that the acceptor has given to this thread.
     fn add_accepted(&mut self) {
-        while let Some(stream) = self.parts.shared.nets[self.parts.index].accepted.pop() {
+        let accepted = &self.parts.shared.nets[self.parts.index].accepted;
+        while let Some(AcceptedSocket { socket: stream, tls }) = accepted.pop() {
             self.last_id += 1;
             let open_count = self.parts.shared.metrics.connections_open.clone();
             self.sockets.insert(self.last_id, ClientSocket { stream, open_count });
             let session = ServerSession::new(self.parts.server_info.clone());
-            self.event_loop.accepted(self.last_id, Box::new(session));
+            match tls {
+                Some(tls) => {
+                    self.event_loop.accepted(self.last_id, Box::new(TlsSession::new(session, tls)));
+                }
+                None => self.event_loop.accepted(self.last_id, Box::new(session)),
+            }
         }
     }
 

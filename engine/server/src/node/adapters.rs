@@ -15,7 +15,7 @@ use sluice_adapter::{
 use super::NodeError;
 use crate::config::{AdapterAddress, Config, LimitsConfig};
 use crate::listener;
-use crate::shared::NodeShared;
+use crate::shared::{AcceptedSocket, NodeShared};
 
 /// The default ports.
 const REDIS_PORT: u16 = 7379;
@@ -93,8 +93,7 @@ fn local_connect(shared: Arc<NodeShared>) -> LocalConnect {
         let (client_side, server_side) = UnixStream::pair()?;
         let net = &shared.nets[next_thread.fetch_add(1, Ordering::Relaxed) % shared.nets.len()];
         shared.metrics.connections_open.inc();
-        net.accepted.push(server_side.into());
-        net.waker.wake();
+        net.add_connection(AcceptedSocket { socket: server_side.into(), tls: None });
         Ok(client_side)
     })
 }

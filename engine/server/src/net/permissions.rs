@@ -1,0 +1,125 @@
+//! Decides whether the account of a connection may send a frame. The table "Accounts and roles" in
+//! docs/PROTOCOL.md lists the same rules.
+//!
+//! A frame is allowed only if all its items are. Deliberately not here: the check of tokens
+//! (`sluice_access`), and the log of changes (`audit`).
+
+use sluice_access::role::{ALL_GROUPS, Account, Permission, Role};
+use sluice_core::frontend::BUSY_RETRY_MS;
+use sluice_core::published::PublishedState;
+use sluice_core::session::RequestItems;
+use sluice_protocol::consumer_request::DeadLetterItem;
+use sluice_protocol::group::{GROUP_KEEP_SETTINGS, GroupName, PutGroupItem};
+use sluice_protocol::{Answer, Status};
+
+/// Whether a frame may go to the frontend.
+#[derive(Debug)]
+pub(super) enum FrameVerdict {
+    Allowed,
+    Forbidden,
+    /// The frame contains the id of a consumer group that this node does not know. Its items get
+    /// these answers.
+    UnknownGroup(Vec<Answer>),
+}
+
+/// Checks one frame.
+#[inline]
+pub(super) fn check_frame(
+    account: &Account,
+    items: RequestItems<'_>,
+    published: &PublishedState,
+) -> FrameVerdict {
+    use Permission::{Buy, Observe, Operate, Read};
+    use RequestItems as R;
+    let may = |permission| account.check(permission).is_ok();
+    let consumes = |name: GroupName| may_consume(account, name);
+    let is_allowed = match items {
+        R::Reserve(_) | R::ReserveWithTicket(_) | R::Confirm(_) | R::Cancel(_) | R::Resolve(_) => {
+            may(Buy)
+        }
+        R::QueryReservations(_) | R::QueryProducts(_) | R::ListProducts(_) => may(Read),
+        R::ListSales(_) | R::ListSaleProducts(_) | R::ListTiers(_) => may(Read),
+        R::QueryStream(_) => account.roles.contains(&Role::Consume) || may(Observe),
+        // A shop needs the id of one group to ask for a queue position.
+        R::ListGroups(item) => {
+            consumes(item.name()) || may(Observe) || item.name().is_valid() && may(Read)
+        }
+        R::ListMembers(item) => consumes(item.name()) || may(Observe),
+        R::QueryQueuePositions(_) if may(Read) || may(Observe) => true,
+        R::PutGroup(item) if is_harmless_creation(item) => consumes(item.name()),
+        R::Join(item) | R::SeekGroup(item) => consumes(item.name()),
+        R::Fetch(item) if item.member.group_id() == 0 => may(Permission::Consume(ALL_GROUPS)),
+        R::Fetch(item) => return check_ids(account, [item.member.group_id()], published),
+        R::Leave(item) => return check_ids(account, [item.group_id()], published),
+        R::ListDeadLetters(item) => return check_ids(account, [item.group_id()], published),
+        R::Ack(items) => {
+            return check_ids(account, items.iter().map(|item| item.member.group_id()), published);
+        }
+        R::Nak(items) => {
+            return check_ids(account, items.iter().map(|item| item.member.group_id()), published);
+        }
+        R::QueryQueuePositions(items) => {
+            return check_ids(account, items.iter().map(DeadLetterItem::group_id), published);
+        }
+        R::PutProducts(_) | R::Restock(_) | R::WriteOff(_) | R::Seal(_) => may(Operate),
+        R::Retire(_) | R::RaiseLimits(_) | R::PutTier(_) => may(Operate),
+        R::PutGroup(_) | R::RemoveGroup(_) => may(Operate),
+        R::RedriveDeadLetters(_) | R::DropDeadLetters(_) => may(Operate),
+        R::PutSale(_) | R::OpenSale(_) | R::CloseSale(_) | R::RemoveSale(_) => may(Operate),
+        R::AddSaleProduct(_) | R::RemoveSaleProduct(_) => may(Operate),
+        R::AddSaleKey(_) | R::RemoveSaleKey(_) => may(Operate),
+        R::AddBan(_) | R::RemoveBan(_) | R::ListBans(_) => may(Operate),
+    };
+    if is_allowed { FrameVerdict::Allowed } else { FrameVerdict::Forbidden }
+}
+
+/// Whether the account may act as a member of a group. The empty name stands for all groups.
+fn may_consume(account: &Account, name: GroupName) -> bool {
+    let name = if name.is_valid() { name.as_str() } else { ALL_GROUPS };
+    account.check(Permission::Consume(name)).is_ok()
+}
+
+/// Whether the item changes no existing group, and creates no group that can stop the sale or
+/// cancel reservations.
+fn is_harmless_creation(item: &PutGroupItem) -> bool {
+    let settings = item.settings();
+    item.kept() == GROUP_KEEP_SETTINGS
+        && settings.admission_lag_max == 0
+        && settings.dead_letter_cancel_reason.is_none()
+}
+
+/// Checks a frame whose items name their groups by id.
+///
+/// The ledger never assigns an id twice, so the name of a known id cannot change. But an unknown id
+/// must not reach the ledger: it may belong to a forbidden group when the ledger applies the frame.
+fn check_ids(
+    account: &Account,
+    ids: impl IntoIterator<Item = u32> + Clone,
+    published: &PublishedState,
+) -> FrameVerdict {
+    // The gate and the position are loaded first, so that the groups are at least as new.
+    let (is_gate_open, at) = (published.gate().is_some(), published.applied());
+    let groups = published.stream.groups();
+    let mut has_unknown = false;
+    for id in ids.clone() {
+        match groups.get(id) {
+            Some(group) if may_consume(account, group.name()) => {}
+            Some(_) => return FrameVerdict::Forbidden,
+            None => has_unknown = true,
+        }
+    }
+    if !has_unknown || may_consume(account, GroupName::NONE) {
+        return FrameVerdict::Allowed;
+    }
+    if !account.roles.contains(&Role::Consume) {
+        return FrameVerdict::Forbidden;
+    }
+    // A leader with an open gate has published each group whose id a client can know. Any other
+    // node may lag, so it sends the client to the leader.
+    let answer = |id| match groups.get(id) {
+        _ if !is_gate_open => published.gate_shut_answer(),
+        None => Answer::status_only(at, Status::UnknownGroup),
+        Some(_) => Answer::busy(BUSY_RETRY_MS),
+    };
+    FrameVerdict::UnknownGroup(ids.into_iter().map(answer).collect())
+}

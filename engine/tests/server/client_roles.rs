@@ -1,0 +1,302 @@
+//! Tests the tokens and roles on the client port, with raw frames and with the client crate.
+//!
+//! Deliberately not here: the log of changes, which needs a process (`cluster`).
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::io::Read;
+
+use sluice_access::accounts_file::{AccountEntry, AccountsFile};
+use sluice_access::role::Role;
+use sluice_access::token::AccessToken;
+use sluice_client::{
+    Client, ConsumeError, Consumer, Error, GroupName, GroupSettings, ReadFrom, Reserve, Start,
+    new_reservation_id,
+};
+use sluice_protocol::consumer_request::{AckItem, MemberItem, NakItem};
+use sluice_protocol::event::EventRecord;
+use sluice_protocol::handshake::{Hello, ProtocolFault};
+use sluice_protocol::{FaultCode, FrameKind, Status};
+use sluice_testkit::raw_client::{RawClient, TERMS, TIMEOUT, frame, reserve_frame, reserve_item};
+use sluice_testkit::{TestServer, until};
+use tokio::time::timeout;
+use zerocopy::{FromZeros, IntoBytes};
+
+use crate::hostile_clients::start_server;
+
+/// The name, the role and the groups of each account.
+const ACCOUNTS: [(&str, Role, &[&str]); 7] = [
+    ("shop", Role::Buy, &[]),
+    ("orders", Role::Consume, &["orders"]),
+    ("mails", Role::Consume, &["mails"]),
+    ("archive", Role::Consume, &["*"]),
+    ("lobby", Role::Issue, &[]),
+    ("monitor", Role::Observe, &[]),
+    ("admin", Role::Operate, &[]),
+];
+
+/// A server with [`ACCOUNTS`], and their tokens.
+struct ServerWithAccounts {
+    server: TestServer,
+    file: AccountsFile,
+    tokens: BTreeMap<&'static str, AccessToken>,
+    directory: tempfile::TempDir,
+}
+
+impl ServerWithAccounts {
+    fn start() -> Self {
+        let (mut file, mut tokens) = (AccountsFile::default(), BTreeMap::new());
+        for (name, role, groups) in ACCOUNTS {
+            let token = AccessToken::generate();
+            let groups = groups.iter().map(|group| (*group).to_owned()).collect();
+            let entry = AccountEntry { roles: vec![role], groups, tokens: vec![token.hash()] };
+            file.0.insert(name.to_owned(), entry);
+            tokens.insert(name, token);
+        }
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("accounts.toml");
+        std::fs::write(&path, file.to_text()).unwrap();
+        let server = start_server("auto", &[("access.accounts", path.to_str().unwrap())]);
+        Self { server, file, tokens, directory }
+    }
+
+    /// Changes one account in the file. The server notices this later.
+    fn change(&mut self, name: &str, change: impl FnOnce(&mut AccountEntry)) {
+        change(self.file.0.get_mut(name).unwrap());
+        let [new, path] = ["new", "accounts.toml"].map(|name| self.directory.path().join(name));
+        std::fs::write(&new, self.file.to_text()).unwrap();
+        std::fs::rename(new, path).unwrap();
+    }
+
+    async fn connect(&self, token: &str) -> Result<Client, Error> {
+        let builder = Client::builder().token(token).deadline(TIMEOUT).connect_deadline(TIMEOUT);
+        builder.connect(&self.server.url()).await
+    }
+
+    async fn client(&self, name: &str) -> Client {
+        self.connect(self.tokens[name].reveal()).await.unwrap()
+    }
+
+    fn raw_client(&self, name: &str) -> RawClient {
+        let (mut raw, mut body) = (RawClient::connect(self.server.address()), Vec::new());
+        let credentials = self.tokens[name].reveal().as_bytes();
+        Hello { version_min: 1, version_max: 1, name, credentials }.encode(&mut body);
+        raw.send(&frame(FrameKind::Hello, 0, 0, &body));
+        assert_eq!(raw.receive().0.kind, FrameKind::Welcome);
+        raw
+    }
+
+    /// Creates a group, and returns its id.
+    async fn create_group(&self, name: &str) -> u32 {
+        self.client("admin").await.consume(name).create_group().await.unwrap().id
+    }
+}
+
+/// Reads the table of roles in the documentation: the roles for the name of each request.
+fn documented_roles() -> BTreeMap<&'static str, &'static str> {
+    let lines = include_str!("../../../docs/PROTOCOL.md").lines();
+    let rows = lines.skip_while(|line| *line != "| requests | roles |").skip(2);
+    let mut roles_by_request = BTreeMap::new();
+    for row in rows.take_while(|line| line.starts_with('|')) {
+        let (requests, roles) = row.trim_matches(['|', ' ']).split_once(" | ").unwrap();
+        roles_by_request.extend(requests.split(", ").map(|request| (request, roles)));
+    }
+    roles_by_request
+}
+
+/// A frame with one item. It names the group `orders` if it can, and all its other bytes are zero.
+fn minimal_frame(kind: FrameKind, group_id: u32) -> Vec<u8> {
+    use FrameKind as K;
+    let start = match kind {
+        K::PutGroup | K::RemoveGroup | K::ListGroups | K::ListMembers | K::SeekGroup | K::Join => {
+            GroupName::new("orders").unwrap().bytes().to_vec()
+        }
+        K::Leave | K::Fetch | K::Ack | K::Nak => group_id.to_le_bytes().to_vec(),
+        K::ListDeadLetters | K::Redrive | K::DropDeadLetter | K::QueryQueuePosition => {
+            group_id.to_le_bytes().to_vec()
+        }
+        _ => Vec::new(),
+    };
+    let mut item = vec![0; kind.item_len().unwrap()];
+    item[..start.len()].copy_from_slice(&start);
+    frame(kind, 1, 7, &item)
+}
+
+#[track_caller]
+fn assert_forbidden<T: Debug>(result: Result<T, Error>, request: FrameKind) {
+    assert_eq!(result.unwrap_err(), Error::Forbidden { request });
+}
+
+/// Acknowledges events until the consumer returns an error.
+async fn next_error(consumer: &mut Consumer) -> ConsumeError {
+    loop {
+        match timeout(TIMEOUT, consumer.next()).await.unwrap().unwrap() {
+            Ok(message) => drop(message.delivery().map(|delivery| delivery.ack())),
+            Err(error) => return error,
+        }
+    }
+}
+
+#[tokio::test]
+async fn each_role_may_send_exactly_the_documented_requests() {
+    let (server, documented) = (ServerWithAccounts::start(), documented_roles());
+    assert_eq!(documented.len(), FrameKind::ITEM_REQUESTS.len());
+    let group_id = server.create_group("orders").await;
+    // The operator comes last, because it removes the group.
+    for (name, role, _) in ACCOUNTS {
+        let mut raw = server.raw_client(name);
+        for kind in FrameKind::ITEM_REQUESTS {
+            let has_role = documented[format!("{kind:?}").as_str()].contains(role.name());
+            let names_other_group = name == "mails" && kind != FrameKind::QueryStream;
+            let is_allowed = role == Role::Operate || has_role && !names_other_group;
+            raw.send(&minimal_frame(kind, group_id));
+            let (header, body) = raw.receive();
+            assert_eq!(header.kind, kind.reply_kind(), "{name}");
+            let is_forbidden = body.first() == Some(&(Status::Forbidden as u8));
+            assert_eq!(is_forbidden, !is_allowed, "{name} sent {kind:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn each_item_of_an_ack_or_a_nak_must_name_an_allowed_group() {
+    let server = ServerWithAccounts::start();
+    let (own, other) = (server.create_group("orders").await, server.create_group("mails").await);
+    let mut raw = server.raw_client("orders");
+    let mut statuses = |kind, groups: [u32; 2]| {
+        let item = |group| match (kind, MemberItem::new(group, 1)) {
+            (FrameKind::Ack, member) => AckItem::new(member, 1, 1, 0).as_bytes().to_vec(),
+            (_, member) => {
+                NakItem::new(member, 1, EventRecord::new_zeroed(), 0).as_bytes().to_vec()
+            }
+        };
+        raw.send(&frame(kind, 2, 1, &groups.map(item).concat()));
+        raw.receive_answers().1.iter().map(|answer| answer.status().unwrap()).collect::<Vec<_>>()
+    };
+    for kind in [FrameKind::Ack, FrameKind::Nak] {
+        assert!(!statuses(kind, [own, own]).contains(&Status::Forbidden));
+        assert_eq!(statuses(kind, [own, other]), [Status::Forbidden; 2]);
+        assert_eq!(statuses(kind, [other + 1, other]), [Status::Forbidden; 2]);
+        assert_eq!(statuses(kind, [own, other + 1]), [Status::Busy, Status::UnknownGroup]);
+    }
+}
+
+#[tokio::test]
+async fn the_client_reports_a_forbidden_call_of_any_shape_as_forbidden() {
+    use FrameKind as K;
+    let server = ServerWithAccounts::start();
+    server.create_group("orders").await;
+    let group = server.client("admin").await.group("orders").await.unwrap().unwrap();
+    let (client, id) = (server.client("lobby").await, new_reservation_id());
+    let error = client.reserve(1, 1, 1).await.unwrap_err();
+    assert!(error.to_string().contains("the role buy") && !error.is_retryable(), "{error}");
+    assert_forbidden(client.confirm(id).await, K::Confirm);
+    assert_forbidden(client.restock(1, 1).await, K::Restock);
+    assert_forbidden(client.put_product(1, 1, TERMS).await, K::PutProduct);
+    for result in client.reserve_many(&[Reserve::new(1, 1, 1), Reserve::new(1, 2, 1)]).await {
+        assert_forbidden(result, K::Reserve);
+    }
+    assert_forbidden(client.cancel_many(&[id], 0).await.remove(0), K::Cancel);
+    assert_forbidden(client.remove_bans(&[1.into()]).await.remove(0), K::RemoveBan);
+    assert_forbidden(client.reservation(id).await, K::QueryReservation);
+    assert_forbidden(client.watch(id).next().await, K::QueryReservation);
+    assert_forbidden(client.products().all().await, K::ListProducts);
+    assert_forbidden(client.sales().await, K::ListSales);
+    assert_forbidden(client.tiers(1).await, K::ListTiers);
+    assert_forbidden(client.ban_of(1).await, K::ListBans);
+    assert_forbidden(client.groups().await, K::ListGroups);
+    assert_forbidden(client.members("orders").await, K::ListMembers);
+    assert_forbidden(client.partition_cursors(&group).await, K::QueryQueuePosition);
+    // With two addresses, reads use their own connections.
+    let url = format!("{},localhost:{}", server.server.url(), server.server.address().port());
+    let builder = Client::builder().token(server.tokens["lobby"].reveal()).deadline(TIMEOUT);
+    let reader = builder.connect_deadline(TIMEOUT).read_from(ReadFrom::Any).connect(&url).await;
+    assert_forbidden(reader.unwrap().product(1).await, K::QueryProduct);
+}
+
+#[tokio::test]
+async fn a_consumer_needs_only_the_role_consume_and_gets_only_its_groups() {
+    let mut server = ServerWithAccounts::start();
+    let (admin, shop) = (server.client("admin").await, server.client("shop").await);
+    let client = server.client("orders").await;
+    let _ = admin.put_product(1, 10, TERMS).await.unwrap();
+    let forbidden = |request| ConsumeError::Call(Error::Forbidden { request });
+    let other_group = client.consume("mails").open().await;
+    assert_eq!(other_group.err(), Some(forbidden(FrameKind::ListGroups)));
+    let stops_sale = GroupSettings { admission_lag_max: 1, ..GroupSettings::default() };
+    let cancels = GroupSettings { dead_letter_cancel_reason: Some(1), ..GroupSettings::default() };
+    for settings in [stops_sale, cancels] {
+        let result = client.create_group("orders", Start::End, &settings).await;
+        assert_forbidden(result, FrameKind::PutGroup);
+    }
+    let mut consumer = client.consume("orders").start(Start::End).open().await.unwrap();
+    let order = Reserve::new(1, 7, 1);
+    assert!(shop.reserve_with(order).await.unwrap().is_reserved());
+    let message = timeout(TIMEOUT, consumer.next()).await.unwrap().unwrap().unwrap();
+    message.delivery().unwrap().ack().unwrap();
+    consumer.flush().await.unwrap();
+    let reservation = shop.reservation(order.reservation_id()).await.unwrap().unwrap();
+    let position = shop.queue_position("orders", &reservation).await.unwrap().unwrap();
+    assert_eq!(position.cursor, reservation.sequence);
+    assert_forbidden(shop.groups().await, FrameKind::ListGroups);
+    assert_forbidden(client.groups().await, FrameKind::ListGroups);
+    let mut tail = client.tail(Start::Beginning).await.unwrap();
+    assert_forbidden(tail.next(TIMEOUT).await, FrameKind::Fetch);
+    let mut tail = server.client("archive").await.tail(Start::Beginning).await.unwrap();
+    tail.next(TIMEOUT).await.unwrap();
+    assert_eq!(tail.last_sequence(), reservation.sequence);
+
+    let _ = admin.remove_group("orders").await.unwrap();
+    assert_eq!(
+        next_error(&mut consumer).await,
+        ConsumeError::UnknownGroup { name: "orders".into() }
+    );
+
+    let mut consumer = client.consume("orders").start(Start::End).open().await.unwrap();
+    server.change("orders", |account| account.groups = vec!["bills".to_owned()]);
+    assert_eq!(next_error(&mut consumer).await, forbidden(FrameKind::Fetch));
+    assert!(timeout(TIMEOUT, consumer.next()).await.unwrap().is_none());
+}
+
+#[tokio::test]
+async fn connect_ends_at_once_if_the_token_is_refused() {
+    let (server, open) = (ServerWithAccounts::start(), start_server("auto", &[]));
+    let unknown = AccessToken::generate();
+    let two_addresses = format!("{},localhost:{}", open.url(), open.address().port());
+    for (url, token, reason) in [
+        (server.server.url(), "", "requires a token"),
+        (server.server.url(), unknown.reveal(), "no account has this token"),
+        (two_addresses, unknown.reveal(), "has no accounts"),
+    ] {
+        let connect = Client::builder().token(token).connect_deadline(TIMEOUT).connect(&url);
+        let error = timeout(TIMEOUT / 2, connect).await.expect("no retries").unwrap_err();
+        assert!(
+            matches!(&error, Error::TokenRefused { why, .. } if why.contains(reason)),
+            "{error}"
+        );
+        assert!(!error.is_retryable());
+    }
+}
+
+#[tokio::test]
+async fn a_token_is_rotated_and_revoked_without_a_restart() {
+    let mut server = ServerWithAccounts::start();
+    let admin = server.client("admin").await;
+    let _ = admin.put_product(1, 10, TERMS).await.unwrap();
+    let (mut old, new) = (server.raw_client("shop"), AccessToken::generate());
+    server.change("shop", |account| account.tokens.push(new.hash()));
+    until("the new token", async || server.connect(new.reveal()).await.is_ok()).await;
+    let rotated = server.connect(new.reveal()).await.unwrap();
+    assert_eq!(old.reserve(reserve_item(1, 1, 1, 1)), Status::Reserved);
+
+    server.change("shop", |account| account.tokens = vec![new.hash()]);
+    let old_token = server.tokens["shop"].reveal();
+    until("the revocation", async || server.connect(old_token).await.is_err()).await;
+    old.send(&reserve_frame(2, &[reserve_item(2, 1, 1, 1)]));
+    let (header, body) = old.receive();
+    assert_eq!(header.kind, FrameKind::Fault);
+    assert_eq!(ProtocolFault::decode(&body).unwrap().code, FaultCode::CredentialsRefused as u16);
+    assert_eq!(old.stream.read(&mut [0]).unwrap(), 0);
+    assert!(rotated.reserve(1, 2, 1).await.unwrap().is_reserved());
+    assert_eq!(admin.product(1).await.unwrap().unwrap().held, 2, "the last frame takes nothing");
+}
