@@ -31,17 +31,25 @@ fn single_voter() -> Membership {
     Membership { voters: vec![1], ..Membership::default() }
 }
 
-/// If the node accepted this snapshot, it would apply entry 2 to a ledger that has not applied
-/// entry 1.
+/// If the node accepted this snapshot, it would apply later entries to a ledger that has not
+/// applied the earlier ones.
 #[test]
 fn a_snapshot_whose_index_differs_from_its_ledger_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
     let config = config(&data, Backend::DEFAULT);
-    Node::start(&config).unwrap().stop();
+    let node = Node::start(&config).unwrap();
+    assert!(node.health().wait_until_up());
+    node.stop();
 
+    // The index of the last snapshot depends on how many entries the node had time to apply.
+    let files = std::fs::read_dir(data.join("snapshots")).unwrap();
+    let newest = files.map(|file| file.unwrap().path()).max().unwrap();
+    let digits = newest.file_stem().unwrap().to_str().unwrap().strip_prefix("snapshot-").unwrap();
+    let index = u64::from_str_radix(digits, 16).unwrap();
+    std::fs::remove_file(&newest).unwrap();
     let cluster = DataDir::open(&data).unwrap().identity().unwrap().cluster;
-    let meta = SnapshotMeta { index: 1, term: 1, membership: single_voter() };
+    let meta = SnapshotMeta { index, term: 1, membership: single_voter() };
     let empty = Ledger::new(LedgerSettings::default(), HashKey::new(0)).freeze();
     SnapshotStore::open(&data, cluster).unwrap().save(&meta, empty.sections(), |_| {}).unwrap();
 
