@@ -102,6 +102,18 @@ impl Client {
         ConnectionHandle::open(Arc::clone(&self.shared.context), route)
     }
 
+    /// Returns a client with the same settings, and with one connection of its own.
+    pub(crate) fn with_own_connection(&self) -> Self {
+        let shared = ClientShared {
+            context: Arc::clone(&self.shared.context),
+            connections: vec![self.open_connection(Route::Leader)],
+            read_router: None,
+            next_connection: AtomicUsize::new(0),
+            resolve_budget: self.shared.resolve_budget,
+        };
+        Self { shared: Arc::new(shared), deadline: self.deadline }
+    }
+
     /// Returns the address of the leader, if this client is connected to it now.
     pub fn leader(&self) -> Option<ServerAddress> {
         self.shared.connections.iter().find_map(ConnectionHandle::server)

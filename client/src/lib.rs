@@ -80,6 +80,7 @@
 //!    - `batch`, `products`, `tail`, `watch`: calls that consist of several requests
 //!    - `sales`, `bans`, `ticket_issuer`: the rules on who may buy
 //!    - [`consume`]: consumers. Each has its own task and its own connection
+//!    - `member_requests`: single requests of a group's member, for the HTTP port
 //!    - `node_events`: the events of one particular node, for the other nodes of its cluster
 //!    - `builder`: the settings of a client, and its creation
 
@@ -100,6 +101,8 @@ mod handshake;
 mod ids;
 mod leader_search;
 mod leader_watchdog;
+#[doc(hidden)]
+pub mod member_requests;
 #[doc(hidden)]
 pub mod node_events;
 pub mod outcome;

@@ -1,0 +1,99 @@
+//! Single requests of a group's member, for the HTTP port. That port keeps no state between the
+//! requests of a consumer, so it cannot use [`crate::consume`].
+//!
+//! Each function repeats its request until it has a final answer, or until the deadline of the
+//! client. Deliberately not here: the meaning of the answers (`docs/PROTOCOL.md`).
+
+use std::time::Duration;
+
+use sluice_protocol::consumer_request::{AckItem, DeadLetterItem, FetchItem, MemberItem, NakItem};
+use sluice_protocol::consumer_response::DeliveryHeader;
+use sluice_protocol::event::EventRecord;
+use sluice_protocol::group::{GroupName, JoinOrSeekItem};
+use sluice_protocol::{Answer, FrameKind, Status};
+
+use crate::call::{CallReply, RequestBody};
+use crate::client::Client;
+use crate::error::Error;
+
+/// A separate connection to the leader. A fetch that waits on it delays no call of the client.
+#[derive(Clone, Debug)]
+pub struct FetchConnection(Client);
+
+impl FetchConnection {
+    /// Opens the connection. It is closed when the last clone is dropped.
+    pub fn open(client: &Client) -> Self {
+        Self(client.with_own_connection())
+    }
+
+    /// Fetches events. The wait of the fetch is added to the deadline.
+    pub async fn fetch(
+        &self,
+        item: FetchItem,
+    ) -> Result<(DeliveryHeader, Vec<EventRecord>), Error> {
+        let wait = Duration::from_millis(item.wait_ms().into());
+        fetch(&self.0.with_deadline(self.0.deadline() + wait), item).await
+    }
+}
+
+/// Adds a member to a group.
+pub async fn join(client: &Client, group: GroupName, member: u64) -> Result<Answer, Error> {
+    let request = RequestBody::Join(JoinOrSeekItem::new(group, member));
+    client.send_repeatable(FrameKind::Join, &request).await?.answer().ok_or(Error::Unanswered)
+}
+
+/// Removes a member from its group.
+pub async fn leave(client: &Client, member: MemberItem) -> Result<Answer, Error> {
+    let request = RequestBody::Member(member);
+    client.send_repeatable(FrameKind::Leave, &request).await?.answer().ok_or(Error::Unanswered)
+}
+
+/// Acknowledges events.
+pub async fn ack(client: &Client, item: AckItem) -> Result<Answer, Error> {
+    send_item(client, FrameKind::Ack, item, RequestBody::Acks).await
+}
+
+/// Reports a failed delivery.
+pub async fn nak(client: &Client, item: NakItem) -> Result<Answer, Error> {
+    send_item(client, FrameKind::Nak, item, RequestBody::Naks).await
+}
+
+/// Returns the event with this sequence. `None` if the stream does not contain it.
+pub async fn stream_event(client: &Client, sequence: u64) -> Result<Option<EventRecord>, Error> {
+    let item = FetchItem::new(MemberItem::new(0, 0), 0).with_events_max(1);
+    let (_, events) = fetch(client, item.starting_after(sequence.saturating_sub(1), 0)).await?;
+    Ok(events.into_iter().find(|event| event.sequence() == sequence))
+}
+
+/// Returns the event of a dead letter. `None` if the group has no dead letter with this sequence.
+pub async fn dead_letter_event(
+    client: &Client,
+    group: u32,
+    sequence: u64,
+) -> Result<Option<EventRecord>, Error> {
+    let request = RequestBody::DeadLetter(DeadLetterItem::page(group, sequence, 1));
+    let reply = client.send_repeatable(FrameKind::ListDeadLetters, &request).await?;
+    let CallReply::DeadLetters(rows) = reply else { return Err(Error::Unanswered) };
+    let found = rows.iter().filter(|row| row.answer.status() == Some(Status::Done));
+    Ok(found.map(|row| row.event).find(|event| event.sequence() == sequence))
+}
+
+async fn fetch(
+    client: &Client,
+    item: FetchItem,
+) -> Result<(DeliveryHeader, Vec<EventRecord>), Error> {
+    match client.send_repeatable(FrameKind::Fetch, &RequestBody::Fetch(item)).await? {
+        CallReply::Delivery(header, events) => Ok((*header, events)),
+        _ => Err(Error::Unanswered),
+    }
+}
+
+async fn send_item<I: Copy>(
+    client: &Client,
+    kind: FrameKind,
+    item: I,
+    to_body: fn(Vec<I>) -> RequestBody,
+) -> Result<Answer, Error> {
+    let mut results = client.send_repeatable_batch(kind, &[item], to_body, |a| Some(*a)).await;
+    results.pop().expect("each item has a result")
+}
