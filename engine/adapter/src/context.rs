@@ -1,16 +1,22 @@
 //! What the connections of one adapter thread share: the parts of their node, and one client.
 
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use sluice_access::Access;
+use sluice_client::member_requests::FetchConnection;
 use sluice_client::{Client, SaleName};
 use sluice_protocol::ticket::TicketKey;
+use tokio::sync::Semaphore;
 
 use crate::node_connector::{LocalConnect, NodeConnector, THIS_NODE};
+
+/// The most polls and event streams that one thread serves at once. Each has its own connection
+/// to the leader.
+const GROUP_READERS_MAX: usize = 256;
 
 /// Returns the key of a sale with this id. The state of a follower may lag.
 pub type TicketKeyLookup = Arc<dyn Fn(SaleName, u32) -> Option<TicketKey> + Send + Sync>;
@@ -70,12 +76,22 @@ pub(crate) struct AdapterContext {
     pub(crate) node: AdapterNode,
     /// The unread replies of all Redis connections, in bytes.
     pub(crate) unread_bytes: AtomicUsize,
+    /// One permit for each poll or event stream that may start.
+    pub(crate) group_readers: Arc<Semaphore>,
+    /// Connections that earlier polls have used.
+    pub(crate) idle_fetch_connections: Mutex<Vec<FetchConnection>>,
     client: OnceLock<Client>,
 }
 
 impl AdapterContext {
     pub(crate) fn new(node: AdapterNode) -> Self {
-        Self { node, unread_bytes: AtomicUsize::new(0), client: OnceLock::new() }
+        Self {
+            node,
+            unread_bytes: AtomicUsize::new(0),
+            group_readers: Arc::new(Semaphore::new(GROUP_READERS_MAX)),
+            idle_fetch_connections: Mutex::default(),
+            client: OnceLock::new(),
+        }
     }
 
     /// The client of this thread. It has the account of the node, so the caller must check the

@@ -6,7 +6,7 @@
 //!
 //! The modules from the top down. No module uses one above it:
 //! - `threads`: the threads of both ports, and the acceptance of connections
-//! - [`redis`]: the Redis protocol; `http`: HTTP and JSON
+//! - [`redis`]: the Redis protocol; [`http`]: HTTP and JSON
 //! - [`command`]: the commands of both ports, and their replies
 //! - `context`: what the connections of one thread share
 //! - `node_connector`: connections to this node and to the leader
@@ -15,7 +15,7 @@
 
 pub mod command;
 mod context;
-mod http;
+pub mod http;
 mod node_connector;
 pub mod redis;
 mod threads;

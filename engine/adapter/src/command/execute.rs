@@ -11,6 +11,7 @@ use sluice_client::{Client, Error, ProductId, ReservationId, Reserve, StockChang
 
 use super::outcomes::{ToReply, no_product, no_reservation};
 use super::{AdapterCommand, AdapterReply, ProductAction, ReplyStatus, ReservationAction};
+use super::{groups, lists, sales};
 use crate::context::AdapterContext;
 
 /// Executes one command for an account.
@@ -20,16 +21,27 @@ pub(crate) async fn execute(
     command: &AdapterCommand,
 ) -> AdapterReply {
     let permission = command.permission();
-    if let Err(error) = account.check(permission) {
-        context.node.metrics.requests_forbidden.inc();
-        return AdapterReply::error(ReplyStatus::Forbidden, error);
+    if let Err(forbidden) = authorize(context, account, permission) {
+        return forbidden;
     }
-    let reply = call(context.client(), command).await.unwrap_or_else(|error| error.to_reply());
+    let reply = call(context, command).await.unwrap_or_else(|error| error.to_reply());
     if permission == Permission::Operate {
         let (account, status) = (&account.name, reply.status.name());
         tracing::info!(target: AUDIT_TARGET, %account, ?command, %status, "an operator sent a change");
     }
     reply
+}
+
+/// Checks that an account has a permission. The error is the reply to its request.
+pub(crate) fn authorize(
+    context: &AdapterContext,
+    account: &Account,
+    permission: Permission<'_>,
+) -> Result<(), AdapterReply> {
+    account.check(permission).map_err(|error| {
+        context.node.metrics.requests_forbidden.inc();
+        AdapterReply::error(ReplyStatus::Forbidden, error)
+    })
 }
 
 /// Executes commands concurrently. Returns their replies in the order of the commands.
@@ -67,7 +79,8 @@ fn to_reserve(command: &AdapterCommand) -> Option<Reserve> {
     Some(ticket.map_or(request, |ticket| request.with_ticket(ticket)))
 }
 
-async fn call(client: &Client, command: &AdapterCommand) -> Result<AdapterReply, Error> {
+async fn call(context: &AdapterContext, command: &AdapterCommand) -> Result<AdapterReply, Error> {
+    let client = context.client();
     // The other calls have large futures. In boxes, they do not slow down a reserve.
     match *command {
         AdapterCommand::Reserve { .. } => {
@@ -80,6 +93,10 @@ async fn call(client: &Client, command: &AdapterCommand) -> Result<AdapterReply,
         AdapterCommand::Product(product, action) => {
             Box::pin(call_product(client, product, action)).await
         }
+        AdapterCommand::ListProducts(page) => Box::pin(lists::products(client, page)).await,
+        AdapterCommand::ListSales => Box::pin(lists::sales(client)).await,
+        AdapterCommand::Sale(name, action) => Box::pin(sales::call(context, name, action)).await,
+        AdapterCommand::Group(name, action) => Box::pin(groups::call(context, name, action)).await,
     }
 }
 

@@ -5,21 +5,33 @@
 //! [`AdapterReply`].
 //!
 //! - `execute`: checks the permission, and calls the client
+//! - `lists`, `sales`, `groups`: the commands that only the HTTP port has
+//! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `outcomes`: converts outcomes and errors of the client to replies
 //! - `reply`: a reply and its fields; `status`: all statuses
 //!
 //! Deliberately not here: the syntax of requests and replies.
 
 mod execute;
+mod group_reader;
+mod groups;
+mod lists;
 mod outcomes;
+mod receipt;
 mod reply;
+mod sales;
 mod status;
 
 use sluice_access::role::Permission;
-use sluice_client::{ProductId, ProductPut, ReservationId, Ticket, UserId};
+use sluice_client::{GroupName, ProductId, ProductPut, ReservationId, SaleName, Ticket, UserId};
 
-pub(crate) use self::execute::{execute, execute_all};
+pub(crate) use self::execute::{authorize, execute, execute_all};
+pub(crate) use self::group_reader::{GroupReader, event_kind_name};
+pub use self::groups::GroupAction;
+pub use self::lists::ProductPage;
+pub use self::receipt::DeliveryReceipt;
 pub use self::reply::{AdapterReply, ReplyValue};
+pub use self::sales::{SaleAction, TicketOrder};
 pub use self::status::ReplyStatus;
 
 /// A request of a Redis client or an HTTP client. Executing it twice has the same effect as once.
@@ -49,6 +61,14 @@ pub enum AdapterCommand {
     },
     /// Changes or reads a product.
     Product(ProductId, ProductAction),
+    /// Lists products.
+    ListProducts(ProductPage),
+    /// Changes or reads a sale, or issues one of its tickets.
+    Sale(SaleName, SaleAction),
+    /// Lists all sales.
+    ListSales,
+    /// Changes or reads a consumer group, or acts as one of its members.
+    Group(GroupName, GroupAction),
 }
 
 /// What a command does with a reservation.
@@ -89,6 +109,9 @@ impl AdapterCommand {
             | Self::Product(_, ProductAction::Show) => Permission::Read,
             Self::Reserve { .. } | Self::Reservation { .. } => Permission::Buy,
             Self::Product(..) => Permission::Operate,
+            Self::ListProducts(_) | Self::ListSales => Permission::Read,
+            Self::Sale(_, action) => action.permission(),
+            Self::Group(name, action) => action.permission(name),
         }
     }
 }

@@ -272,7 +272,7 @@ impl ToReply for Error {
     }
 }
 
-fn done(sequence: u64) -> AdapterReply {
+pub(super) fn done(sequence: u64) -> AdapterReply {
     AdapterReply::success(ReplyStatus::Done).with("sequence", sequence)
 }
 
@@ -307,13 +307,13 @@ fn refused(status: Status) -> AdapterReply {
 }
 
 /// The reply for an outcome that the client has gained after this module was written.
-fn unknown_outcome(outcome: impl Debug) -> AdapterReply {
+pub(super) fn unknown_outcome(outcome: impl Debug) -> AdapterReply {
     let detail = format!("this port cannot express the outcome {outcome:?}");
     AdapterReply::error(ReplyStatus::OutcomeUnknown, detail)
 }
 
 /// Converts the name of a variant, such as `TooEarly`, to `too_early`.
-fn snake_case(variant: impl Debug) -> String {
+pub(super) fn snake_case(variant: impl Debug) -> String {
     let mut name = String::new();
     for letter in format!("{variant:?}").chars() {
         if letter.is_ascii_uppercase() && !name.is_empty() {

@@ -33,6 +33,10 @@ pub enum ReplyValue {
     Id(ReservationId),
     /// A text.
     Text(String),
+    /// Several values.
+    List(Vec<ReplyValue>),
+    /// The name and the value of several fields.
+    Object(Vec<(&'static str, ReplyValue)>),
 }
 
 impl AdapterReply {
@@ -83,7 +87,15 @@ impl Serialize for ReplyValue {
             Self::Flag(flag) => serializer.serialize_bool(*flag),
             Self::Id(id) => serializer.collect_str(id),
             Self::Text(text) => serializer.serialize_str(text),
+            Self::List(values) => serializer.collect_seq(values),
+            Self::Object(fields) => serializer.collect_map(fields.iter().map(|(k, v)| (k, v))),
         }
+    }
+}
+
+impl FromIterator<ReplyValue> for ReplyValue {
+    fn from_iter<I: IntoIterator<Item = Self>>(values: I) -> Self {
+        Self::List(values.into_iter().collect())
     }
 }
 

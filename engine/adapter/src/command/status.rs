@@ -92,6 +92,24 @@ statuses! {
         Retired = "retired",
         /// The product has holds or unacknowledged events, so it cannot be retired yet.
         InUse = "in_use",
+        /// The sale does not exist.
+        UnknownSale = "unknown_sale",
+        /// The sale has products that are not retired, so it cannot be removed.
+        SaleInUse = "sale_in_use",
+        /// The product belongs to another sale.
+        InOtherSale = "in_other_sale",
+        /// The sale has a key with this id and another secret. Use a new id.
+        KeyConflict = "key_conflict",
+        /// The sale has no such key, so it cannot issue the ticket. Add the key first.
+        NoKey = "no_key",
+        /// The consumer group does not exist.
+        UnknownGroup = "unknown_group",
+        /// The member has left the group, or has lost partitions. Poll again.
+        NotMember = "not_member",
+        /// The event has become a dead letter. Continue with the next event.
+        Parked = "parked",
+        /// The events from `gap_from` to `gap_to` were deleted before the group has read them.
+        Gap = "gap",
     }
     errors {
         /// The request is invalid. Nothing was done.

@@ -1,20 +1,50 @@
-//! The HTTP port.
+//! The HTTP port: JSON over HTTP/1.1. `docs/HTTP.md` describes it for users.
+//!
+//! The modules from the top down. No module uses one above it:
+//! - `handler`: answers one request; `event_stream`: the body with server-sent events
+//! - `request`: converts a request to an [`HttpCall`]
+//! - `openapi`: generates `/openapi.json` from the routes
+//! - `routes`: all routes; `calls`: creates the call of a route from its arguments
+//! - `fields`: the fields of requests and responses
+//! - `arguments`: the checked values of a request; `field`: the types of fields
+//! - `connection`: the limits of a connection; `timed_stream`: its timeouts
+//! - `problem`: the responses for errors and refusals
+//!
+//! Deliberately not here: the calls of the engine ([`crate::command`]), and TLS.
+
+mod arguments;
+mod calls;
+mod connection;
+mod event_stream;
+mod field;
+mod fields;
+mod handler;
+mod openapi;
+mod problem;
+mod request;
+mod routes;
+mod timed_stream;
 
 use std::io;
 use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
+pub use self::calls::{EventStreamRequest, HttpCall};
+pub use self::problem::HttpProblem;
+pub use self::request::parse_connection;
 use crate::context::AdapterContext;
 
 /// The response to a connection beyond the maximum.
-pub(crate) const TOO_MANY_CONNECTIONS: &[u8] =
-    b"HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
+pub(crate) const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\n\
+    connection: close\r\nretry-after: 1\r\ncontent-length: 0\r\n\r\n";
 
 /// Serves one connection until it ends.
 pub(crate) async fn serve(
-    _stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    _context: Arc<AdapterContext>,
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    context: Arc<AdapterContext>,
 ) -> io::Result<()> {
-    Ok(())
+    let timeout = context.node.limits.request_timeout;
+    let respond = |head, body| handler::respond(Arc::clone(&context), head, body);
+    connection::serve(&connection::settings(), stream, timeout, respond).await
 }

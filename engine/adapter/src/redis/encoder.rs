@@ -51,6 +51,9 @@ impl RespEncoder {
                 ReplyValue::Flag(flag) => self.bulk(if *flag { "1" } else { "0" }),
                 ReplyValue::Id(id) => self.bulk(id.to_string()),
                 ReplyValue::Text(text) => self.bulk(text),
+                ReplyValue::List(_) | ReplyValue::Object(_) => {
+                    self.bulk(serde_json::to_string(value).expect("a value is valid JSON"));
+                }
             }
         }
     }

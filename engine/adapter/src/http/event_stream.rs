@@ -1,0 +1,89 @@
+//! Sends the batches of a member as server-sent events.
+//!
+//! The stream fetches only while hyper can write. So a consumer that does not read uses no memory.
+//! The stream never joins the group: a web page can send a `GET` without `Origin`, and must not be
+//! able to take partitions with it.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use futures_util::stream::unfold;
+use hyper::Response;
+use hyper::header::HeaderValue;
+use serde::Serialize;
+use sluice_access::accounts::Login;
+use sluice_access::role::Permission;
+use sluice_client::GroupName;
+use tokio::time::Instant;
+
+use super::calls::EventStreamRequest;
+use super::problem::{EVENT_STREAM, HttpProblem, response};
+use crate::command::{AdapterReply, GroupReader, ReplyStatus, authorize};
+use crate::context::AdapterContext;
+
+/// A comment. It shows the client and the proxies that the stream is alive.
+const KEEP_ALIVE: &str = ":\n\n";
+
+/// One open stream.
+struct BatchStream {
+    context: Arc<AdapterContext>,
+    login: Login,
+    group: GroupName,
+    reader: GroupReader,
+    /// The stream ends at this time. So a consumer whose machine has failed keeps its partitions
+    /// only for a limited time.
+    end: Instant,
+}
+
+/// Checks the permission and the member, and starts the stream.
+pub(super) async fn open(
+    context: Arc<AdapterContext>,
+    login: Login,
+    request: EventStreamRequest,
+) -> Result<Response<Body>, HttpProblem> {
+    let EventStreamRequest { group, member, limit, duration_ms } = request;
+    authorize(&context, login.account(), Permission::Consume(group.as_str()))?;
+    let reader = GroupReader::open(&context, group, member, limit).await?;
+    let end = Instant::now() + Duration::from_millis(duration_ms.into());
+    let stream = BatchStream { context, login, group, reader, end };
+    let chunks = unfold(Some(stream), |stream| async {
+        let mut stream = stream?;
+        let (text, continues) = match stream.next_messages().await {
+            Ok(text) => (text, Instant::now() < stream.end),
+            Err(failure) => (message("problem", &HttpProblem::from(failure).document()), false),
+        };
+        Some((Ok::<_, Infallible>(text), continues.then_some(stream)))
+    });
+    let mut response = response(EVENT_STREAM, Body::from_stream(chunks));
+    // Without this header, nginx collects the messages before it forwards them.
+    response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
+    Ok(response)
+}
+
+impl BatchStream {
+    /// Fetches once, which takes up to about a second if there are no events.
+    async fn next_messages(&mut self) -> Result<String, AdapterReply> {
+        let scanned_before = self.reader.scanned_upto();
+        let mut batches = self.reader.read(self.end).await?;
+        // The token is checked after the wait, so that a revoked token gets no later event.
+        self.context.node.access.accounts.refresh(&mut self.login).map_err(|error| {
+            self.context.node.metrics.logins_refused.inc();
+            AdapterReply::error(ReplyStatus::Unauthenticated, error)
+        })?;
+        authorize(&self.context, self.login.account(), Permission::Consume(self.group.as_str()))?;
+        if batches.is_empty() && self.reader.scanned_upto() > scanned_before {
+            batches.extend(self.reader.empty_batch());
+        }
+        if batches.is_empty() {
+            return Ok(KEEP_ALIVE.to_owned());
+        }
+        Ok(batches.iter().map(|batch| message("batch", batch)).collect())
+    }
+}
+
+fn message(name: &str, data: &impl Serialize) -> String {
+    let data = serde_json::to_string(data).expect("a reply is valid JSON");
+    format!("event: {name}\ndata: {data}\n\n")
+}

@@ -1,0 +1,254 @@
+//! The fields of all requests and responses. Times are in milliseconds since 1970.
+//!
+//! Deliberately not here: which route has which fields (`routes`).
+
+use sluice_protocol::limits::{
+    HOLD_MS_MAX, QUANTITY_MAX, RATE_PERIOD_MS_MAX, RETRY_DELAY_MS_MAX, SESSION_TIMEOUT_MS_MAX,
+    SESSION_TIMEOUT_MS_MIN, STOCK_MAX,
+};
+
+use super::field::FieldType::{
+    Flag, Id, List, Long, Name, Number, Object, PositiveLong, QuotedId, Receipt, Secret, Stock,
+    Text, Ticket,
+};
+use super::field::{FieldType, HttpField};
+
+const ANY_NUMBER: FieldType = Number(0, u32::MAX);
+const RATE: FieldType = Object(&[RATE_REQUESTS, RATE_PERIOD, RATE_BURST]);
+
+// Reservations.
+pub(super) const KEY_HEADER: HttpField = field(
+    "Idempotency-Key",
+    QuotedId,
+    "The id of this reservation or stock change. Use a UUID of version 7.",
+);
+pub(super) const ID: HttpField = field("id", Id, "The id of a reservation or of a stock change.");
+pub(super) const PRODUCT: HttpField = field("product", PositiveLong, "The number of the product.");
+pub(super) const USER: HttpField = field("user", Long, "The number of the user.");
+pub(super) const QUANTITY: HttpField =
+    field("quantity", Number(1, QUANTITY_MAX), "A number of units.");
+pub(super) const TICKET: HttpField = field("ticket", Ticket, "An admission ticket.");
+pub(super) const REASON: HttpField =
+    field("reason", ANY_NUMBER, "A code that your application defines.");
+pub(super) const SEQUENCE: HttpField = field("sequence", Long, "The sequence of the event.");
+pub(super) const DEADLINE: HttpField =
+    field("deadline_ms", Long, "When the hold expires.").optional();
+pub(super) const REPEATED: HttpField =
+    field("repeated", Flag, "Whether an earlier request has got this outcome.").optional();
+pub(super) const REFUSAL: HttpField =
+    field("refusal", Text, "The status of the earlier refusal.").optional();
+
+// Products.
+pub(super) const STOCK: HttpField = field("stock", Stock(STOCK_MAX), "The units of a new product.");
+pub(super) const PER_USER_LIMIT: HttpField =
+    field("per_user_limit", ANY_NUMBER, "The most units for one user. 0 = no limit.");
+pub(super) const HOLD: HttpField =
+    field("hold_ms", Number(1, HOLD_MS_MAX), "How long a hold lasts.");
+pub(super) const OPENS: HttpField = field("opens_ms", Long, "When selling starts.");
+pub(super) const CLOSES: HttpField = field("closes_ms", Long, "When selling ends. 0 = never.");
+pub(super) const FREE: HttpField = field("free", Long, "The units that can be reserved.");
+pub(super) const HELD: HttpField = field("held", Long, "The units in holds.");
+pub(super) const FROM: HttpField =
+    field("from", Long, "The smallest product number to return.").optional();
+pub(super) const PAGE_LIMIT: HttpField =
+    field("limit", Number(1, 1000), "The most products to return.").or(100);
+
+// Sales and tickets.
+pub(super) const SALE: HttpField = field("sale", Name, "The name of the sale.");
+pub(super) const REQUIRES_TICKET: HttpField =
+    field("requires_ticket", Flag, "Whether each reservation needs a ticket.");
+pub(super) const RATE_REQUESTS: HttpField =
+    field("requests", ANY_NUMBER, "The requests in each period.");
+pub(super) const RATE_PERIOD: HttpField =
+    field("period_ms", Number(0, RATE_PERIOD_MS_MAX), "The length of the period.");
+pub(super) const RATE_BURST: HttpField =
+    field("burst", ANY_NUMBER, "The requests that may arrive at once.");
+pub(super) const USER_RATE: HttpField =
+    field("user_rate", RATE, "The limit for each user. All 0 = no limit.");
+pub(super) const SALE_RATE: HttpField =
+    field("sale_rate", RATE, "The limit for all users. All 0 = no limit.");
+pub(super) const KEY: HttpField = field("key", ANY_NUMBER, "The id of a ticket key.");
+pub(super) const SECRET: HttpField = field("secret", Secret, "32 random bytes.");
+pub(super) const TIER: HttpField =
+    field("tier", Number(0, 255), "The tier of the user. 0 = none.").or(0);
+pub(super) const VALID: HttpField =
+    field("valid_ms", Number(1000, 3_600_000), "How long the ticket is valid.").or(60_000);
+pub(super) const SINGLE_USE: HttpField =
+    field("single_use", Flag, "Whether the ticket names a new reservation id.").optional();
+
+// Consumer groups.
+pub(super) const GROUP: HttpField = field("group", Name, "The name of the consumer group.");
+pub(super) const START_AFTER: HttpField =
+    field("start_after", Long, "The group gets the events after this sequence. Default: 0.")
+        .optional();
+pub(super) const KINDS: HttpField =
+    field("kinds", List(&FieldType::EventKind), "The kinds of events for the group. Default: all.")
+        .optional();
+pub(super) const ATTEMPTS_MAX: HttpField =
+    field("attempts_max", ANY_NUMBER, "The failed deliveries that make a dead letter. 0 = never.");
+pub(super) const RETRY_DELAY: HttpField = field(
+    "retry_delay_ms",
+    Number(1, RETRY_DELAY_MS_MAX),
+    "The delay after the first failed delivery.",
+);
+pub(super) const RETRY_DELAY_MAX: HttpField = field(
+    "retry_delay_ms_max",
+    Number(1, RETRY_DELAY_MS_MAX),
+    "The longest delay after a failed delivery.",
+);
+pub(super) const SESSION_TIMEOUT: HttpField = field(
+    "session_timeout_ms",
+    Number(SESSION_TIMEOUT_MS_MIN, SESSION_TIMEOUT_MS_MAX),
+    "The group removes a member that is silent for this time.",
+);
+pub(super) const MEMBER: HttpField =
+    field("member", PositiveLong, "A number that only this process uses in the group.");
+pub(super) const BATCH_LIMIT: HttpField =
+    field("limit", Number(1, 1000), "The most events in a batch.").or(100);
+pub(super) const WAIT: HttpField =
+    field("wait_ms", Number(0, 30_000), "How long to wait if there is no event.").or(10_000);
+pub(super) const DURATION: HttpField =
+    field("duration_ms", Number(0, 600_000), "The server ends the stream after this time.")
+        .or(60_000);
+pub(super) const RECEIPT: HttpField = field("receipt", Receipt, "Identifies a batch.");
+pub(super) const UPTO: HttpField =
+    field("upto", Long, "Acknowledge only the events up to this sequence.").optional();
+pub(super) const CAUSE: HttpField =
+    field("cause", ANY_NUMBER, "A code of your own for the dead letter.").or(0);
+pub(super) const PERMANENT: HttpField =
+    field("permanent", Flag, "Whether the event becomes a dead letter at once.").optional();
+
+// Responses. Each also has the field `status`.
+const ATTEMPTS: HttpField = field("attempts", ANY_NUMBER, "The failed deliveries of the event.");
+const RETRY_AFTER: HttpField =
+    field("retry_after_ms", ANY_NUMBER, "When to try again, from now.").optional();
+const TIME: HttpField = field("time_ms", Long, "The ledger time.");
+
+pub(super) const RESERVATION_REPLY: &[HttpField] = &[
+    SEQUENCE.optional(),
+    DEADLINE,
+    REPEATED,
+    REFUSAL,
+    REASON.optional(),
+    PRODUCT.optional(),
+    USER.optional(),
+    QUANTITY.optional(),
+];
+
+pub(super) const PRODUCT_CHANGE_REPLY: &[HttpField] = &[SEQUENCE, REPEATED];
+
+pub(super) const PRODUCT_REPLY: &[HttpField] = &[
+    PRODUCT,
+    field("stock", Long, "All units: free, held and sold."),
+    FREE,
+    HELD,
+    field("sold", Long, "The confirmed units."),
+    field("unlimited", Flag, "Whether the stock has no limit."),
+    PER_USER_LIMIT,
+    HOLD,
+    OPENS,
+    CLOSES,
+    field("sealed", Flag, "Whether the product can never be restocked."),
+    field("retired", Flag, "Whether the product can never change again."),
+];
+
+pub(super) const PRODUCTS_REPLY: &[HttpField] = &[
+    field("products", List(&Object(PRODUCT_REPLY)), "The products, sorted by number."),
+    field("next", Long, "The value of `from` for the next page, if there is one.").optional(),
+];
+
+pub(super) const SALE_CHANGE_REPLY: &[HttpField] =
+    &[field("changed", Flag, "Whether anything had to change.")];
+
+const SALE_KEY: &[HttpField] = &[KEY, field("fingerprint", Text, "Identifies the secret.")];
+
+pub(super) const SALE_REPLY: &[HttpField] = &[
+    SALE,
+    OPENS,
+    CLOSES,
+    REQUIRES_TICKET,
+    USER_RATE,
+    SALE_RATE,
+    field("product_count", ANY_NUMBER, "The number of products."),
+    field("keys", List(&Object(SALE_KEY)), "The ticket keys."),
+    TIME,
+];
+
+pub(super) const SALES_REPLY: &[HttpField] =
+    &[field("sales", List(&Object(SALE_REPLY)), "The sales, sorted by name.")];
+
+pub(super) const TICKET_REPLY: &[HttpField] = &[
+    TICKET,
+    KEY,
+    field("earliest_ms", Long, "The earliest use."),
+    field("latest_ms", Long, "The latest use."),
+    field("id", Id, "The `Idempotency-Key` that a single-use ticket needs.").optional(),
+];
+
+pub(super) const GROUP_REPLY: &[HttpField] = &[
+    GROUP,
+    field("cursor", Long, "All events up to this sequence are acknowledged."),
+    field("last", Long, "The sequence of the last event."),
+    field("members", ANY_NUMBER, "The number of members."),
+    field("dead_letters", ANY_NUMBER, "The number of dead letters."),
+    ATTEMPTS_MAX,
+    RETRY_DELAY,
+    RETRY_DELAY_MAX,
+    SESSION_TIMEOUT,
+];
+
+const EVENT: &[HttpField] = &[
+    SEQUENCE,
+    field("index", Long, "The log index."),
+    field("time", Text, "The ledger time in UTC."),
+    TIME,
+    field("kind", FieldType::EventKind, "What has happened."),
+    PRODUCT,
+    USER.optional(),
+    ID.optional(),
+    field("quantity", Long, "A number of units.").optional(),
+    DEADLINE,
+    REASON.optional(),
+    ATTEMPTS,
+    field("redriven", Flag, "Whether this is a dead letter that is delivered again."),
+];
+
+pub(super) const BATCH_REPLY: &[HttpField] = &[
+    RECEIPT,
+    field("events", List(&Object(EVENT)), "The events, in the order of their sequences."),
+    field("gap_from", Long, "The first sequence that may be lost.").optional(),
+    field("gap_to", Long, "The last sequence that may be lost.").optional(),
+];
+
+pub(super) const NAK_REPLY: &[HttpField] = &[ATTEMPTS, RETRY_AFTER];
+
+/// The fields of a problem document, without `code`.
+pub(super) const PROBLEM: &[HttpField] = &[
+    field("type", Text, "`urn:sluice:problem:` and the code."),
+    field("title", Text, "The code as words."),
+    field("status", Number(400, 599), "The HTTP status."),
+    field("detail", Text, "What has happened and what to do, for people."),
+    field("field", Text, "The field that is invalid.").optional(),
+    SEQUENCE.optional(),
+    REPEATED,
+    REFUSAL,
+    FREE.optional(),
+    HELD.optional(),
+    field("earliest_return_ms", Long, "When the first hold expires.").optional(),
+    field("limit", Long, "The most units for one user.").optional(),
+    field("user_units", Long, "The units that the user has.").optional(),
+    OPENS.optional(),
+    field("opens_in_ms", Long, "The time until selling starts.").optional(),
+    CLOSES.optional(),
+    field("until_ms", Long, "When the ban ends.").optional(),
+    REASON.optional(),
+    field("fault", Text, "What is wrong with the ticket.").optional(),
+    field("scope", Text, "The rate limit that is reached: `user` or `sale`.").optional(),
+    RETRY_AFTER,
+    field("stock_at_creation", Long, "The stock with which the product was created.").optional(),
+];
+
+/// Creates a required field.
+const fn field(name: &'static str, kind: FieldType, help: &'static str) -> HttpField {
+    HttpField { name, kind, help, is_required: true, default: None }
+}

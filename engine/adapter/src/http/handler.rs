@@ -1,0 +1,101 @@
+//! Answers one request: checks it against web pages, checks its token, and executes its call.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue, ORIGIN};
+use hyper::http::request::Parts;
+use hyper::{Method, Response, StatusCode};
+use sluice_access::accounts::Login;
+use sluice_access::role::Permission;
+use sluice_access::web_guard::{WebGuardError, WebRequest};
+
+use super::calls::HttpCall;
+use super::event_stream;
+use super::openapi::{OPENAPI, OPENAPI_PATH};
+use super::problem::{HttpProblem, JSON, response};
+use super::request::{find_route, parse_request};
+use crate::command::{AdapterCommand, AdapterReply, ReplyStatus, execute};
+use crate::context::AdapterContext;
+
+pub(super) async fn respond(
+    context: Arc<AdapterContext>,
+    head: Parts,
+    body: Vec<u8>,
+) -> Response<Body> {
+    try_respond(context, head, body).await.unwrap_or_else(HttpProblem::into_response)
+}
+
+async fn try_respond(
+    context: Arc<AdapterContext>,
+    head: Parts,
+    body: Vec<u8>,
+) -> Result<Response<Body>, HttpProblem> {
+    let is_json = check_web_guard(&context, &head)?;
+    if head.uri.path() == OPENAPI_PATH {
+        return match head.method {
+            Method::GET => Ok(response(JSON, OPENAPI.as_str())),
+            _ => Err(HttpProblem::wrong_method(&["GET"])),
+        };
+    }
+    // A wrong path or method is reported first, because no other correction would help.
+    let route = find_route(&head)?;
+    let login = log_in(&context, &head)?;
+    if !is_json {
+        return Err(HttpProblem::invalid(
+            StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            WebGuardError::NotJson,
+        ));
+    }
+    let reply = match parse_request(route, &head, &body)? {
+        HttpCall::Command(command) => run(context, login, command).await,
+        HttpCall::EventStream(request) => return event_stream::open(context, login, request).await,
+    };
+    if !reply.is_success {
+        return Err(reply.into());
+    }
+    Ok(response(JSON, serde_json::to_vec(&reply).expect("a reply is valid JSON")))
+}
+
+/// Checks the host and the origin. Returns `false` if the request is a change without JSON.
+fn check_web_guard(context: &AdapterContext, head: &Parts) -> Result<bool, HttpProblem> {
+    let header = |name| head.headers.get(name).map(HeaderValue::as_bytes);
+    let request = WebRequest {
+        method: head.method.as_str(),
+        host: header(HOST),
+        origin: header(ORIGIN),
+        content_type: header(CONTENT_TYPE),
+    };
+    match context.node.access.web_guard.check(&request) {
+        Ok(()) => Ok(true),
+        Err(WebGuardError::NotJson) => Ok(false),
+        Err(error) => Err(AdapterReply::error(ReplyStatus::Forbidden, error).into()),
+    }
+}
+
+fn log_in(context: &AdapterContext, head: &Parts) -> Result<Login, HttpProblem> {
+    let refuse = |detail: String| {
+        context.node.metrics.logins_refused.inc();
+        HttpProblem::from(AdapterReply::error(ReplyStatus::Unauthenticated, detail))
+    };
+    let token = match head.headers.get(AUTHORIZATION) {
+        None => &[],
+        Some(value) => match value.as_bytes().split_at_checked("Bearer ".len()) {
+            Some((scheme, token)) if scheme.eq_ignore_ascii_case(b"Bearer ") => token.trim_ascii(),
+            _ => return Err(refuse("send the header as Authorization: Bearer TOKEN".to_owned())),
+        },
+    };
+    context.node.access.accounts.log_in(token).map_err(|error| refuse(error.to_string()))
+}
+
+async fn run(context: Arc<AdapterContext>, login: Login, command: AdapterCommand) -> AdapterReply {
+    let is_audited = command.permission() == Permission::Operate;
+    let executed = async move { execute(&context, login.account(), &command).await };
+    if !is_audited {
+        return executed.await;
+    }
+    // hyper drops a request when its client disconnects. In a task, the change is still logged.
+    tokio::spawn(executed).await.unwrap_or_else(|_| {
+        AdapterReply::error(ReplyStatus::OutcomeUnknown, "the node stops: send the request again")
+    })
+}

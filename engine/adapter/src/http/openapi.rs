@@ -1,0 +1,126 @@
+//! Generates the OpenAPI document from the routes and their fields.
+
+use std::sync::LazyLock;
+
+use serde_json::{Value as Json, json};
+
+use super::field::{HttpField, object_schema};
+use super::fields::PROBLEM;
+use super::problem::{EVENT_STREAM, JSON, PROBLEM_JSON};
+use super::routes::{HttpRoute, ROUTES};
+use crate::command::ReplyStatus;
+
+/// The path of the document.
+pub(super) const OPENAPI_PATH: &str = "/openapi.json";
+
+/// The document as text.
+pub(super) static OPENAPI: LazyLock<String> = LazyLock::new(|| document().to_string());
+
+/// The HTTP statuses of problems.
+const PROBLEM_STATUSES: [(&str, &str); 9] = [
+    ("400", "The request is malformed. Nothing was done."),
+    ("401", "The token is missing or unknown. Nothing was done."),
+    ("403", "The account, the host or the origin is not allowed. Nothing was done."),
+    ("404", "The product, the reservation, the sale or the group does not exist."),
+    ("409", "The engine has refused the request. `code` says why."),
+    ("413", "The body is too large. Nothing was done."),
+    ("415", "The header Content-Type is not application/json. Nothing was done."),
+    ("429", "A limit is reached. Send the same request again after `Retry-After` seconds."),
+    ("503", "The outcome is not known. Send the same request again."),
+];
+
+fn document() -> Json {
+    let mut document = json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "Sluice",
+            "version": env!("CARGO_PKG_VERSION"),
+            "description": "The stock engine of flash sales. Numbers of 64 bits are strings. \
+                Times are in milliseconds since 1970. A node without accounts needs no token.",
+        },
+        "security": [{ "token": [] }],
+        "components": {
+            "securitySchemes": { "token": { "type": "http", "scheme": "bearer" } },
+            "schemas": { "Problem": schema_with_status(PROBLEM, "code"), "Status": status_schema() },
+        },
+    });
+    for (status, help) in PROBLEM_STATUSES {
+        let schema = json!({ "$ref": "#/components/schemas/Problem" });
+        let mut response =
+            json!({ "description": help, "content": { PROBLEM_JSON: { "schema": schema } } });
+        if matches!(status, "429" | "503") {
+            response["headers"]["Retry-After"] = json!({ "schema": { "type": "integer" } });
+        }
+        document["components"]["responses"][format!("Problem{status}")] = response;
+    }
+    for route in ROUTES {
+        document["paths"][route.path][route.method.to_ascii_lowercase()] = operation(route);
+    }
+    document
+}
+
+fn operation(route: &HttpRoute) -> Json {
+    let path = route.path_fields();
+    let places = [("path", &path[..]), ("query", route.query), ("header", route.headers)];
+    let parameters = places.into_iter().flat_map(|(place, fields)| {
+        fields.iter().map(move |field| {
+            let HttpField { name, is_required, .. } = field;
+            json!({ "name": name, "in": place, "required": is_required, "schema": field.schema() })
+        })
+    });
+    let mut operation = json!({
+        "operationId": route.name,
+        "summary": route.summary,
+        "tags": [route.path.split('/').nth(2)],
+        "parameters": parameters.collect::<Json>(),
+        "responses": { "200": success_response(route) },
+    });
+    for (status, _) in PROBLEM_STATUSES {
+        operation["responses"][status]["$ref"] =
+            format!("#/components/responses/Problem{status}").into();
+    }
+    if route.has_body() {
+        // Even a body without fields is required, so that generated clients send its Content-Type.
+        let content = json!({ JSON: { "schema": object_schema(route.body) } });
+        operation["requestBody"] = json!({ "required": true, "content": content });
+    }
+    operation
+}
+
+fn success_response(route: &HttpRoute) -> Json {
+    let schema = schema_with_status(route.reply, "status");
+    if !route.is_stream {
+        let help = "The state is as the request has asked for.";
+        return json!({ "description": help, "content": { JSON: { "schema": schema } } });
+    }
+    let data = json!({ "anyOf": [schema, { "$ref": "#/components/schemas/Problem" }] });
+    let message = json!({
+        "type": "object",
+        "properties": {
+            "event": { "type": "string", "enum": ["batch", "problem"] },
+            "data": { "type": "string", "contentMediaType": JSON, "contentSchema": data },
+        },
+    });
+    json!({
+        "description": "Server-sent events. The schema describes one of them.",
+        "content": { EVENT_STREAM: { "schema": message } },
+    })
+}
+
+/// The schema of an object with these fields, and with a status in the field `name`.
+fn schema_with_status(fields: &[HttpField], name: &str) -> Json {
+    let mut schema = object_schema(fields);
+    schema["properties"][name] = json!({ "$ref": "#/components/schemas/Status" });
+    schema["required"].as_array_mut().expect("the schema has this list").push(name.into());
+    schema
+}
+
+fn status_schema() -> Json {
+    let statuses = ReplyStatus::ALL.iter();
+    let help = statuses.clone().map(|s| format!("- `{}`: {}\n", s.name(), s.description()));
+    json!({
+        "type": "string",
+        "enum": statuses.map(|status| status.name()).collect::<Json>(),
+        "description": help.collect::<String>(),
+    })
+}
