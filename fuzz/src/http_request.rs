@@ -1,0 +1,35 @@
+//! Parses arbitrary bytes as one connection to the HTTP port. The parser must not panic, each
+//! problem must be a complete document, and the end of the bytes must not change earlier requests.
+//!
+//! The first byte selects whether the other bytes are used unchanged, or become one request with a
+//! valid head. With a valid head, the fuzzer reaches the checks of the fields. Deliberately not
+//! here: tokens, and the execution of a request.
+
+use sluice_adapter::http::parse_connection;
+
+/// The fuzz target.
+pub fn target(data: &[u8]) {
+    let Some((mode, bytes)) = data.split_first() else { return };
+    let bytes = if mode & 1 == 1 { with_valid_head(bytes) } else { bytes.to_vec() };
+    let results = parse_connection(&bytes);
+    for problem in results.iter().filter_map(|result| result.as_ref().err()) {
+        let document = problem.document();
+        assert!(matches!(document["status"].as_u64(), Some(400 | 404 | 405)), "{document}");
+        assert_eq!(document["code"], "invalid");
+        let detail = document["detail"].as_str().expect("a problem has a detail");
+        assert!((1..1000).contains(&detail.len()), "a problem quotes little of the request");
+    }
+    // A request that is cut off must never become another valid request.
+    let cut = bytes.len().saturating_sub(usize::from(mode >> 1) + 1);
+    assert!(results.starts_with(&parse_connection(&bytes[..cut])));
+}
+
+/// Converts `METHOD TARGET`, a line feed and a body to a request.
+fn with_valid_head(bytes: &[u8]) -> Vec<u8> {
+    let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
+    let (line, body) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let key = "01990000-0000-7000-8000-0000000000a1";
+    let headers =
+        format!(" HTTP/1.1\r\nIdempotency-Key: {key}\r\nContent-Length: {}\r\n\r\n", body.len());
+    [line, headers.as_bytes(), body].concat()
+}
