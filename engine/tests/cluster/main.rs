@@ -15,6 +15,7 @@ mod checkers;
 mod consumers;
 mod documented_setup;
 mod full_disk;
+mod http_port;
 mod membership;
 mod network_namespaces;
 mod node_faults;

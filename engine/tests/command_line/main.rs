@@ -16,6 +16,7 @@ mod process;
 mod arguments;
 mod bans;
 mod capacity;
+mod http_tools;
 mod python_client;
 mod readme;
 mod reconcile;

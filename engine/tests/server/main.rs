@@ -14,6 +14,7 @@
 mod config;
 mod event_threads;
 mod hostile_clients;
+mod http_port;
 mod ops_port;
 mod random_bytes;
 mod recovery;

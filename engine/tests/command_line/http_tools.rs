@@ -1,0 +1,114 @@
+//! Runs programs that are not written in Rust against the HTTP port: schemathesis, and the example
+//! in Java. `.ci/run` installs both.
+
+#[allow(dead_code, reason = "these tests use a part of it")]
+#[path = "../harness/http_client.rs"]
+mod client;
+
+use std::io::{self, Read};
+use std::net::{Shutdown, SocketAddr, TcpListener};
+use std::path::Path;
+use std::process::Command;
+use std::thread;
+
+use sluice_access::token::AccessToken;
+use sluice_testkit::TestServer;
+
+use self::client::{HttpClient, connect};
+
+const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
+
+/// Starts a server with one operator and the product 1. Returns the token too.
+fn start(directory: &Path) -> (TestServer, HttpClient, AccessToken) {
+    let (token, file) = (AccessToken::generate(), directory.join("accounts.toml"));
+    let account = format!("[test]\nroles = ['operate']\ntokens = ['{}']\n", token.hash());
+    std::fs::write(&file, account).unwrap();
+    let server = TestServer::start_with_config(|config| {
+        config.with("access.accounts", file.display()).with("adapters.deadline", "30s")
+    });
+    let bearer = format!("Bearer {}", token.reveal());
+    let http = HttpClient::new(server.http_address()).with("Authorization", &bearer);
+    http.done(r#"PUT /v1/products/1 {"stock":"100"}"#);
+    (server, http, token)
+}
+
+/// A command that is killed if it hangs.
+fn limited(program: impl AsRef<Path>) -> Command {
+    let mut command = Command::new("timeout");
+    command.args(["--signal", "KILL", "600"]).arg(program.as_ref());
+    command
+}
+
+/// Runs a command that must succeed, and returns its output.
+fn output_of(command: &mut Command) -> String {
+    let output = command.output().unwrap();
+    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(output.status.success(), "{}\n{out}\n{err}", output.status);
+    out.into_owned()
+}
+
+#[test]
+#[ignore = "needs schemathesis"]
+fn schemathesis_finds_nothing() {
+    let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap();
+    let environment = target.join("libraries/schemathesis");
+    assert!(
+        environment.join("bin/schemathesis").exists(),
+        "schemathesis is not installed: python3 -m venv {0} && {0}/bin/pip install --requirement \
+         {PACKAGE}/tests/schemathesis/requirements.txt",
+        environment.display()
+    );
+    let directory = tempfile::tempdir().unwrap();
+    let (server, http, token) = start(directory.path());
+    http.done("PUT /v1/sales/drop");
+    http.done(&format!(r#"PUT /v1/sales/drop/keys/1 {{"secret":"{}"}}"#, "a".repeat(64)));
+    http.done("PUT /v1/groups/orders");
+    let report = output_of(
+        limited(environment.join("bin/schemathesis"))
+            .current_dir(directory.path())
+            .args(["--config-file", &format!("{PACKAGE}/tests/schemathesis/schemathesis.toml")])
+            .args(["run", &format!("http://{}/openapi.json", server.http_address())])
+            .args(["--checks", "all", "--seed", "1"])
+            .args(["--header", &format!("Authorization: Bearer {}", token.reveal())]),
+    );
+    println!("{report}");
+}
+
+/// Starts a proxy that closes the first connection instead of passing on the first response.
+fn start_lossy_proxy(server: SocketAddr) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for (number, client) in listener.incoming().enumerate() {
+            let (mut client, mut upstream) = (client.unwrap(), connect(server));
+            let (mut from, mut to) = (client.try_clone().unwrap(), upstream.try_clone().unwrap());
+            thread::spawn(move || io::copy(&mut from, &mut to));
+            thread::spawn(move || {
+                match number {
+                    0 => upstream.read_exact(&mut [0])?,
+                    _ => drop(io::copy(&mut upstream, &mut client)?),
+                }
+                client.shutdown(Shutdown::Both)
+            });
+        }
+    });
+    address
+}
+
+#[test]
+#[ignore = "needs Java: apt-get install --no-install-recommends default-jdk-headless"]
+fn the_java_example_buys_once_although_a_response_is_lost() {
+    let directory = tempfile::tempdir().unwrap();
+    let (server, http, token) = start(directory.path());
+    let output = output_of(
+        limited("java")
+            .arg(format!("{PACKAGE}/../client/examples/java/Reserve.java"))
+            .args([&format!("http://{}", start_lossy_proxy(server.http_address())), "1", "42"])
+            .env("SLUICE_TOKEN", token.reveal()),
+    );
+    for expected in ["no response", r#""repeated":true"#, r#""status":"confirmed""#] {
+        assert!(output.contains(expected), "{output}");
+    }
+    let product = http.done("GET /v1/products/1");
+    assert_eq!([&product["free"], &product["held"], &product["sold"]], ["99", "0", "1"]);
+}

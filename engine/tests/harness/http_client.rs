@@ -1,0 +1,197 @@
+//! A blocking client for the HTTP port. It opens a connection for each request, and compares each
+//! JSON response with the schema in `/openapi.json`.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use rustls::{ClientConfig, ClientConnection, StreamOwned};
+use serde_json::Value;
+
+/// The longest wait for bytes from the server.
+pub const READ_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The address of the port, and the headers of each request.
+#[derive(Clone, Debug)]
+pub struct HttpClient {
+    pub address: SocketAddr,
+    pub tls: Option<Arc<ClientConfig>>,
+    headers: Vec<(String, String)>,
+}
+
+/// A complete response.
+#[derive(Debug)]
+pub struct HttpAnswer {
+    pub status: u16,
+    /// The status line and the headers, in lower case.
+    pub head: String,
+    pub json: Value,
+}
+
+/// An open response with server-sent events.
+pub struct ServerEvents(BufReader<Box<dyn Read>>);
+
+impl HttpClient {
+    pub fn new(address: SocketAddr) -> Self {
+        let client = Self { address, tls: None, headers: Vec::new() };
+        client.with("Host", &address.to_string()).with("Content-Type", "application/json")
+    }
+
+    /// Returns a client that sends this header instead of an earlier one with the same name.
+    pub fn with(&self, name: &str, value: &str) -> Self {
+        let mut client = self.clone();
+        client.headers.retain(|(other, _)| other != name);
+        client.headers.push((name.to_owned(), value.to_owned()));
+        client
+    }
+
+    /// Sends a request such as `PUT /v1/products/1 {"stock":"5"}`.
+    pub fn send(&self, request: &str) -> HttpAnswer {
+        static OPENAPI: OnceLock<Value> = OnceLock::new();
+        let openapi = OPENAPI.get_or_init(|| {
+            let plain = Self { tls: self.tls.clone(), ..Self::new(self.address) };
+            plain.send_unchecked("GET /openapi.json").json
+        });
+        let answer = self.send_unchecked(request);
+        let (media_type, schema) = match answer.status {
+            200 => ("application/json", success_schema(openapi, request)),
+            _ => ("application/problem+json", &openapi["components"]["schemas"]["Problem"]),
+        };
+        assert!(answer.head.contains(&format!("content-type: {media_type}\r\n")), "{answer:?}");
+        assert!(answer.status == 200 || answer.json["status"] == answer.status, "{answer:?}");
+        check_schema(schema, &answer.json);
+        answer
+    }
+
+    /// Sends a request, checks its HTTP status and its status name, and returns its body.
+    #[track_caller]
+    pub fn expect(&self, request: &str, status: u16, name: &str) -> Value {
+        let answer = self.send(request);
+        let found = &answer.json[if answer.status == 200 { "status" } else { "code" }];
+        assert_eq!((answer.status, found.as_str()), (status, Some(name)), "{request}: {answer:?}");
+        answer.json
+    }
+
+    #[track_caller]
+    pub fn done(&self, request: &str) -> Value {
+        self.expect(request, 200, "done")
+    }
+
+    pub fn send_unchecked(&self, request: &str) -> HttpAnswer {
+        let (head, mut reader) = self.start(request);
+        let length = head.split_once("content-length: ").unwrap().1.lines().next().unwrap();
+        let mut body = vec![0; length.parse().unwrap()];
+        reader.read_exact(&mut body).unwrap();
+        let json = serde_json::from_slice(&body).unwrap();
+        HttpAnswer { status: head[9..12].parse().unwrap(), head, json }
+    }
+
+    pub fn events(&self, path: &str) -> ServerEvents {
+        let (head, reader) = self.start(&format!("GET {path}"));
+        assert!(head.contains("content-type: text/event-stream"), "{head}");
+        ServerEvents(reader)
+    }
+
+    /// Sends a request, and reads the head of its response.
+    fn start(&self, request: &str) -> (String, BufReader<Box<dyn Read>>) {
+        let mut words = request.splitn(3, ' ');
+        let [method, target, body] = [(); 3].map(|()| words.next().unwrap_or_default());
+        let mut text = format!("{method} {target} HTTP/1.1\r\nConnection: close\r\n");
+        text.extend(self.headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")));
+        text += &format!("Content-Length: {}\r\n\r\n{body}", body.len());
+        let mut socket = connect(self.address);
+        let stream: Box<dyn Read> = match self.tls.clone() {
+            Some(config) => {
+                let session = ClientConnection::new(config, self.address.ip().into()).unwrap();
+                let mut stream = StreamOwned::new(session, socket);
+                stream.write_all(text.as_bytes()).unwrap();
+                Box::new(stream)
+            }
+            None => {
+                socket.write_all(text.as_bytes()).unwrap();
+                Box::new(socket)
+            }
+        };
+        let (mut head, mut reader) = (String::new(), BufReader::new(stream));
+        while !head.ends_with("\r\n\r\n") {
+            assert_ne!(reader.read_line(&mut head).unwrap(), 0, "{request}: no response");
+        }
+        (head.to_ascii_lowercase(), reader)
+    }
+}
+
+impl ServerEvents {
+    /// Returns the name and the data of the next message. `None` at the end of the stream.
+    pub fn next_message(&mut self) -> Option<(String, Value)> {
+        // Each chunk has only whole lines, so its framing can be skipped like a comment.
+        let mut lines = self.0.by_ref().lines().map(Result::unwrap);
+        let name = lines.find_map(|line| Some(line.strip_prefix("event: ")?.to_owned()))?;
+        Some((name, serde_json::from_str(lines.next()?.strip_prefix("data: ").unwrap()).unwrap()))
+    }
+
+    /// Returns the next batch that has events.
+    pub fn next_batch(&mut self) -> Value {
+        loop {
+            let (name, batch) = self.next_message().expect("the stream has ended");
+            assert_eq!(name, "batch", "{batch}");
+            if !sequences(&batch).is_empty() {
+                return batch;
+            }
+        }
+    }
+}
+
+pub fn connect(address: SocketAddr) -> TcpStream {
+    let socket = TcpStream::connect(address).unwrap();
+    socket.set_read_timeout(Some(READ_TIMEOUT)).unwrap();
+    socket.set_write_timeout(Some(READ_TIMEOUT)).unwrap();
+    socket
+}
+
+/// The sequences of the events in a batch.
+pub fn sequences(batch: &Value) -> Vec<u64> {
+    let events = batch["events"].as_array().unwrap();
+    events.iter().map(|event| event["sequence"].as_str().unwrap().parse().unwrap()).collect()
+}
+
+/// The request that acknowledges a batch of the group `orders`.
+pub fn ack_request(batch: &Value) -> String {
+    format!(r#"POST /v1/groups/orders/ack {{"receipt":{}}}"#, batch["receipt"])
+}
+
+fn success_schema<'a>(openapi: &'a Value, request: &str) -> &'a Value {
+    let words: Vec<_> = request.split([' ', '?']).collect();
+    let matches = |pattern: &str| {
+        let mut pairs = pattern.split('/').zip(words[1].split('/'));
+        pattern.matches('/').count() == words[1].matches('/').count()
+            && pairs.all(|(pattern, segment)| pattern == segment || pattern.starts_with('{'))
+    };
+    let paths = openapi["paths"].as_object().unwrap();
+    let (_, path) = paths.iter().find(|(pattern, _)| matches(pattern)).unwrap();
+    &path[words[0].to_ascii_lowercase()]["responses"]["200"]["content"]["application/json"]["schema"]
+}
+
+/// Checks the names and the types of all fields.
+fn check_schema(schema: &Value, value: &Value) {
+    // The only reference is the one to the status, which is a string.
+    let expected =
+        if schema["$ref"].is_string() { Some("string") } else { schema["type"].as_str() };
+    match (expected, value) {
+        (Some("object"), Value::Object(fields)) => {
+            for name in schema["required"].as_array().unwrap() {
+                assert!(fields.contains_key(name.as_str().unwrap()), "{value} lacks {name}");
+            }
+            fields
+                .iter()
+                .for_each(|(name, value)| check_schema(&schema["properties"][name], value));
+        }
+        (Some("array"), Value::Array(values)) => {
+            values.iter().for_each(|value| check_schema(&schema["items"], value));
+        }
+        (Some("string"), Value::String(_))
+        | (Some("integer"), Value::Number(_))
+        | (Some("boolean"), Value::Bool(_)) => {}
+        _ => panic!("{value} does not match the schema {schema}"),
+    }
+}

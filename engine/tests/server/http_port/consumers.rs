@@ -1,0 +1,179 @@
+//! Consumer groups by long poll and by server-sent events.
+
+use std::thread;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use sluice_client::{Client, Start, TailBatch};
+use sluice_testkit::TestServer;
+
+use super::client::{HttpClient, READ_TIMEOUT, ack_request, sequences};
+use super::{reserve, start, with_new_key};
+
+const POLL: &str = "POST /v1/groups/orders/members/1/poll?wait_ms=0";
+
+/// Starts a server with the group `orders`, and with events that have the sequences 1 to `events`.
+fn start_with_events(events: u64) -> (TestServer, HttpClient) {
+    let (server, http) = start();
+    http.done(r#"PUT /v1/groups/orders {"attempts_max":2,"session_timeout_ms":600000}"#);
+    for product in 1..=events {
+        create_event(&http, product);
+    }
+    (server, http)
+}
+
+fn create_event(http: &HttpClient, product: u64) {
+    let created = http.done(&format!(r#"PUT /v1/products/{product} {{"stock":"unlimited"}}"#));
+    assert_eq!(created["sequence"], product.to_string());
+}
+
+fn with_native_client<T>(server: &TestServer, calls: impl AsyncFnOnce(Client) -> T) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(async {
+        calls(Client::builder().deadline(READ_TIMEOUT).connect(&server.url()).await.unwrap()).await
+    })
+}
+
+#[test]
+fn a_poll_repeats_events_until_they_are_acknowledged() {
+    let (_server, http) = start_with_events(5);
+    http.expect("POST /v1/groups/other/members/1/poll", 404, "unknown_group");
+    let first = http.done(&format!("{POLL}&limit=3"));
+    assert_eq!(sequences(&first), [1, 2, 3]);
+    assert_eq!(sequences(&http.done(POLL)), [1, 2, 3, 4, 5]);
+
+    let ack_upto = |upto| {
+        format!(
+            "POST /v1/groups/orders/ack {}",
+            json!({ "receipt": first["receipt"], "upto": upto })
+        )
+    };
+    http.done(&ack_upto("2"));
+    assert_eq!(sequences(&http.done(POLL)), [3, 4, 5]);
+    // A receipt never acknowledges more than its batch.
+    http.done(&ack_upto("5"));
+    let rest = http.done(POLL);
+    assert_eq!(sequences(&rest), [4, 5]);
+    http.done(&ack_request(&rest));
+    http.done(&ack_request(&first));
+    assert_eq!(http.done(POLL)["events"], json!([]));
+    assert_eq!(http.done("GET /v1/groups/orders")["cursor"], "5");
+}
+
+#[test]
+fn events_have_the_fields_of_the_relay_with_numbers_as_strings() {
+    let (server, http) = start_with_events(1);
+    let (buyer, path) = with_new_key(&http);
+    buyer.expect(&reserve(1, u64::MAX), 200, "reserved");
+    http.expect(&format!(r#"POST {path}/cancel {{"reason":4}}"#), 200, "cancelled");
+    http.done(r#"PATCH /v1/products/1 {"hold_ms":77}"#);
+    let native = with_native_client(&server, async |client| {
+        client.tail(Start::Beginning).await.unwrap().next(Duration::ZERO).await.unwrap()
+    });
+    let TailBatch::Events(native) = native else { panic!("{native:?}") };
+    let expected = native.iter().map(|event| {
+        let mut object = sluice_relay::event_json(event);
+        for (name, value) in object.as_object_mut().unwrap() {
+            if value.is_number() && name != "reason" {
+                *value = value.to_string().into();
+            }
+        }
+        (object["attempts"], object["redriven"]) = (0.into(), false.into());
+        object
+    });
+    assert_eq!(native.len(), 4);
+    assert_eq!(http.done(POLL)["events"], expected.collect::<Value>());
+
+    http.done(r#"PUT /v1/groups/cancels {"kinds":["cancelled"]}"#);
+    assert_eq!(sequences(&http.done("POST /v1/groups/cancels/members/1/poll")), [3]);
+}
+
+#[test]
+fn many_waiting_polls_get_the_next_event() {
+    let (_server, http) = start_with_events(0);
+    http.done("PUT /v1/groups/orders/members/1");
+    let request = "POST /v1/groups/orders/members/1/poll?wait_ms=30000";
+    let poll = || (0..4).map(|_| sequences(&http.done(request))).find(|found| !found.is_empty());
+    thread::scope(|scope| {
+        let polls: Vec<_> = (0..80).map(|_| scope.spawn(poll)).collect();
+        http.done("GET /v1/groups/orders");
+        create_event(&http, 1);
+        polls.into_iter().for_each(|poll| assert_eq!(poll.join().unwrap(), Some(vec![1])));
+    });
+}
+
+#[test]
+fn an_old_receipt_does_not_acknowledge_the_events_of_another_member() {
+    let (_server, http) = start_with_events(20);
+    let old = http.done(POLL);
+    let other_poll = "POST /v1/groups/orders/members/2/poll?wait_ms=0";
+    let moved = sequences(&http.done(other_poll));
+    assert!(!moved.is_empty() && moved.len() < 20, "{moved:?}");
+    http.expect(&ack_request(&old), 409, "not_member");
+    assert_eq!(sequences(&http.done(other_poll)), moved);
+
+    http.done("DELETE /v1/groups/orders/members/2");
+    assert_eq!(sequences(&http.done(POLL)), moved);
+}
+
+#[test]
+fn a_failed_event_is_repeated_parked_and_redriven() {
+    let (server, http) = start_with_events(2);
+    let nak = |batch: &Value, sequence: &str| {
+        let body = json!({ "receipt": batch["receipt"], "sequence": sequence, "cause": 7 });
+        format!("POST /v1/groups/orders/nak {body}")
+    };
+    let batch = http.done(POLL);
+    http.expect(&nak(&batch, "3"), 409, "invalid");
+    assert_eq!(http.done(&nak(&batch, "1"))["retry_after_ms"], 1000);
+    let batch = http.done(POLL);
+    assert_eq!((sequences(&batch), &batch["events"][0]["attempts"]), (vec![1, 2], &json!(1)));
+    http.expect(&nak(&batch, "1"), 200, "parked");
+    assert_eq!(sequences(&http.done(POLL)), [2]);
+
+    let redrive = || {
+        with_native_client(&server, async |client| {
+            assert_eq!(client.dead_letters("orders", 0).await.unwrap().unwrap()[0].cause, 7);
+            assert!(client.redrive("orders", 1).await.unwrap().is_done());
+        });
+        let batch = http.done(POLL);
+        assert_eq!((sequences(&batch), &batch["events"][0]["redriven"]), (vec![1], &json!(true)));
+        batch
+    };
+    http.expect(&nak(&redrive(), "1"), 200, "parked");
+    let redriven = redrive();
+    http.done(&ack_request(&redriven));
+    http.done(&ack_request(&redriven));
+    assert_eq!(http.done("GET /v1/groups/orders")["dead_letters"], 0);
+    assert_eq!(sequences(&http.done(POLL)), [2]);
+}
+
+#[test]
+fn a_stream_continues_after_the_last_acknowledgement() {
+    let (server, http) = start_with_events(1);
+    let path = "/v1/groups/orders/members/1/events";
+    http.expect(&format!("GET {path}"), 409, "not_member");
+    http.done("PUT /v1/groups/orders/members/1");
+    let mut stream = http.events(path);
+    let first = stream.next_batch();
+    assert_eq!(sequences(&first), [1]);
+    create_event(&http, 2);
+    assert_eq!(sequences(&stream.next_batch()), [2]);
+    http.done(&ack_request(&first));
+    drop(stream);
+
+    let mut short = http.events(&format!("{path}?duration_ms=0"));
+    assert_eq!(sequences(&short.next_batch()), [2]);
+    assert_eq!(short.next_message(), None);
+
+    let mut stream = http.with("Last-Event-ID", "2").events(path);
+    assert_eq!(sequences(&stream.next_batch()), [2]);
+    with_native_client(&server, async |client| {
+        assert!(client.seek_group("orders", 0).await.unwrap().is_done());
+    });
+    assert_eq!(sequences(&stream.next_batch()), [1, 2]);
+    http.done("DELETE /v1/groups/orders/members/1");
+    let (name, problem) = stream.next_message().unwrap();
+    assert_eq!((&name[..], &problem["code"]), ("problem", &json!("not_member")));
+    assert_eq!(stream.next_message(), None);
+}

@@ -1,0 +1,188 @@
+//! Reservations, products, sales and tickets, and the problems of malformed requests.
+
+use serde_json::{Value, json};
+
+use super::{reserve, start, with_new_key};
+
+#[test]
+fn a_repeated_reservation_takes_its_units_once() {
+    let (_server, http) = start();
+    http.done(r#"PUT /v1/products/7 {"stock":"2","per_user_limit":1}"#);
+    let (buyer, path) = with_new_key(&http);
+    let first = buyer.expect(&reserve(7, u64::MAX), 200, "reserved");
+    let id = path.rsplit('/').next().unwrap().to_uppercase();
+    let uuid = [&id[..8], &id[8..12], &id[12..16], &id[16..20], &id[20..]].join("-");
+    let quoting = http.with("Idempotency-Key", &format!("\"{uuid}\""));
+    let copy = quoting.expect(&reserve(7, u64::MAX), 200, "reserved");
+    assert_eq!((&copy["sequence"], &copy["repeated"]), (&first["sequence"], &json!(true)));
+    buyer.expect(&reserve(7, 2), 409, "id_conflict");
+    let second = with_new_key(&http).0.expect(&reserve(7, u64::MAX), 409, "limit_reached");
+    assert_eq!(second["type"], "urn:sluice:problem:limit_reached");
+
+    http.expect(&format!("POST {path}/confirm"), 200, "confirmed");
+    http.expect(&format!("POST {path}/cancel {{}}"), 409, "confirmed");
+    assert_eq!(http.expect(&format!("GET {path}"), 200, "confirmed")["user"], u64::MAX.to_string());
+    let product = http.done("GET /v1/products/7");
+    assert_eq!([&product["free"], &product["held"], &product["sold"]], ["1", "0", "1"]);
+}
+
+#[test]
+fn a_late_copy_of_a_refused_or_resolved_request_takes_nothing() {
+    let (_server, http) = start();
+    http.done(r#"PUT /v1/products/7 {"stock":"1"}"#);
+    let [(winner, won), (loser, _), (slow, resolved)] = [(); 3].map(|()| with_new_key(&http));
+    winner.expect(&reserve(7, 1), 200, "reserved");
+    assert_eq!(loser.expect(&reserve(7, 2), 409, "insufficient")["held"], "1");
+    http.expect(&format!("GET {resolved}"), 404, "unknown_reservation");
+    http.expect(&format!("POST {resolved}/resolve"), 200, "tombstone");
+    http.expect(&format!(r#"POST {won}/cancel {{"reason":9}}"#), 200, "cancelled");
+    assert_eq!(http.expect(&format!("GET {won}"), 200, "cancelled")["reason"], 9);
+
+    loser.expect(&reserve(7, 2), 409, "insufficient");
+    slow.expect(&reserve(7, 3), 409, "tombstone");
+    assert_eq!(http.done("GET /v1/products/7")["free"], "1");
+}
+
+#[test]
+fn products_are_changed_and_listed() {
+    let (_server, http) = start();
+    http.expect(r#"PATCH /v1/products/1 {"hold_ms":5}"#, 404, "unknown_product");
+    http.done(r#"PUT /v1/products/1 {"stock":"10","per_user_limit":3}"#);
+    http.expect(r#"PUT /v1/products/1 {"stock":"11"}"#, 409, "stock_differs");
+    http.done(r#"PATCH /v1/products/1 {"hold_ms":5000,"opens_ms":"99999999999999"}"#);
+    let conflict = http.expect(r#"PATCH /v1/products/1 {"closes_ms":"5"}"#, 409, "invalid");
+    assert_eq!(conflict["field"], "closes_ms");
+    with_new_key(&http).0.expect(&reserve(1, 1), 409, "not_open");
+    let [(restock, _), (write_off, _), (late, _)] = [(); 3].map(|()| with_new_key(&http));
+    for _ in 0..2 {
+        restock.done(r#"POST /v1/products/1/restock {"quantity":5}"#);
+        write_off.done(r#"POST /v1/products/1/write-off {"quantity":2}"#);
+    }
+    http.done("POST /v1/products/1/seal");
+    late.expect(r#"POST /v1/products/1/restock {"quantity":5}"#, 409, "sealed");
+    http.done(r#"PUT /v1/products/2 {"stock":"unlimited"}"#);
+    http.done(r#"PUT /v1/products/3 {"stock":"0"}"#);
+    http.done("POST /v1/products/3/retire");
+
+    let page = http.done("GET /v1/products?limit=2");
+    let first = &page["products"][0];
+    assert_eq!(
+        json!([first["stock"], first["per_user_limit"], first["hold_ms"]]),
+        json!(["13", 3, 5000])
+    );
+    assert_eq!(json!([page["products"][1]["unlimited"], page["next"]]), json!([true, "3"]));
+    let page = http.done("GET /v1/products?from=3&limit=1");
+    assert_eq!(json!([page["products"][0]["retired"], page["next"]]), json!([true, null]));
+}
+
+#[test]
+fn a_sale_admits_only_the_tickets_that_it_has_issued() {
+    let (_server, http) = start();
+    let add_key = |id: u32, digit: &str| {
+        format!(r#"PUT /v1/sales/drop/keys/{id} {{"secret":"{}"}}"#, digit.repeat(64))
+    };
+    let issue = r#"POST /v1/sales/drop/tickets {"user":"5","single_use":true}"#;
+    http.expect(issue, 404, "unknown_sale");
+    http.done(r#"PUT /v1/sales/drop {"requires_ticket":true}"#);
+    http.expect(issue, 409, "no_key");
+    http.done(&add_key(1, "a"));
+    http.done(&add_key(2, "b"));
+    http.expect(&add_key(2, "c"), 409, "key_conflict");
+    http.done(r#"PUT /v1/products/7 {"stock":"5"}"#);
+    http.done("PUT /v1/sales/drop/products/7");
+    http.done("POST /v1/sales/drop/open");
+
+    let buy = |issued: &Value| {
+        let body =
+            json!({ "product": "7", "user": "5", "quantity": 1, "ticket": issued["ticket"] });
+        format!("POST /v1/reservations {body}")
+    };
+    let fault =
+        |request: &str| with_new_key(&http).0.expect(request, 409, "bad_ticket")["fault"].clone();
+    let once = http.done(issue);
+    assert_eq!(once["key"], 2);
+    assert_eq!(fault(&reserve(7, 5)), "missing");
+    assert_eq!(fault(&buy(&once)), "wrong_reservation");
+    http.with("Idempotency-Key", once["id"].as_str().unwrap()).expect(&buy(&once), 200, "reserved");
+    let reusable = http.done(r#"POST /v1/sales/drop/tickets {"user":"5","key":1}"#);
+    with_new_key(&http).0.expect(&buy(&reusable), 200, "reserved");
+    http.done("DELETE /v1/sales/drop/keys/1");
+    assert_eq!(fault(&buy(&reusable)), "unknown_key");
+
+    let sale = http.done("GET /v1/sales/drop");
+    assert_eq!(json!([sale["keys"][0]["key"], sale["product_count"]]), json!([2, 1]));
+    assert_eq!(http.done("GET /v1/sales/drop/products")["products"][0]["held"], "2");
+}
+
+#[test]
+fn a_sale_limits_rates_closes_and_is_removed() {
+    let (_server, http) = start();
+    let rate = json!({ "requests": 1, "period_ms": 3_600_000, "burst": 1 });
+    http.done(&format!("PUT /v1/sales/drop {}", json!({ "opens_ms": "1", "user_rate": rate })));
+    http.done("PUT /v1/sales/other");
+    assert_eq!(http.done("GET /v1/sales")["sales"][0]["user_rate"], rate);
+    http.done(r#"PUT /v1/products/7 {"stock":"5"}"#);
+    http.done("PUT /v1/sales/drop/products/7");
+    http.expect("PUT /v1/sales/other/products/7", 409, "in_other_sale");
+
+    with_new_key(&http).0.expect(&reserve(7, 1), 200, "reserved");
+    let limited = with_new_key(&http).0.send(&reserve(7, 1));
+    let seconds = limited.json["retry_after_ms"].as_u64().unwrap().div_ceil(1000);
+    assert_eq!((limited.status, &limited.json["code"]), (429, &json!("limited")));
+    assert!(limited.head.contains(&format!("retry-after: {seconds}\r\n")), "{limited:?}");
+
+    http.done("POST /v1/sales/drop/close");
+    with_new_key(&http).0.expect(&reserve(7, 2), 409, "closed");
+    http.expect("DELETE /v1/sales/drop", 409, "sale_in_use");
+    http.done("DELETE /v1/sales/drop/products/7");
+    http.done("DELETE /v1/sales/drop");
+    http.expect("GET /v1/sales/drop", 404, "unknown_sale");
+}
+
+#[test]
+fn a_malformed_request_names_its_field() {
+    let (_server, http) = start();
+    for (request, field) in [
+        (&reserve(7, 1)[..], Some("Idempotency-Key")),
+        (r#"PUT /v1/products/1 {"stock":5}"#, Some("stock")),
+        (r#"PUT /v1/products/1 {"stock":"1099511627777"}"#, Some("stock")),
+        (r#"PUT /v1/products/1 {"stock":"5","hold":1}"#, Some("hold")),
+        (r#"PUT /v1/products/1 {"stock":"5","hold_ms":1.5}"#, Some("hold_ms")),
+        (r#"PUT /v1/products/1 {"stock":"5","hold_ms":null}"#, Some("hold_ms")),
+        (r#"PUT /v1/products/1 {"stock":"5""#, None),
+        ("PUT /v1/products/1 []", None),
+        ("GET /v1/products/0", Some("product")),
+        ("GET /v1/products/18446744073709551616", Some("product")),
+        ("GET /v1/products?limit=1&limit=2", Some("limit")),
+        ("GET /v1/products?size=1", Some("size")),
+        ("GET /v1/sales/drop%00", Some("sale")),
+        (r#"PUT /v1/sales/drop {"user_rate":{"requests":1,"burst":1}}"#, Some("period_ms")),
+        (r#"PUT /v1/groups/orders {"kinds":["sold"]}"#, Some("kinds")),
+    ] {
+        assert_eq!(http.expect(request, 400, "invalid")["field"].as_str(), field, "{request}");
+    }
+    http.expect("GET /v2/products", 404, "invalid");
+    let answer = http.send("DELETE /v1/products/1");
+    assert!(
+        answer.status == 405 && answer.head.contains("allow: get, put, patch\r\n"),
+        "{answer:?}"
+    );
+    assert_eq!(http.done("GET /v1/products")["products"], json!([]));
+}
+
+#[test]
+fn the_documentation_lists_each_route_and_status() {
+    let (_server, http) = start();
+    let page = include_str!("../../../../docs/HTTP.md");
+    let openapi = http.send_unchecked("GET /openapi.json").json;
+    for (path, methods) in openapi["paths"].as_object().unwrap() {
+        for method in methods.as_object().unwrap().keys() {
+            let route = format!("`{} {path}`", method.to_uppercase());
+            assert!(page.contains(&route), "docs/HTTP.md lacks {route}");
+        }
+    }
+    for status in openapi["components"]["schemas"]["Status"]["enum"].as_array().unwrap() {
+        let status = format!("`{}`", status.as_str().unwrap());
+        assert!(page.contains(&status), "docs/HTTP.md lacks {status}");
+    }
+}
