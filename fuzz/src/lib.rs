@@ -7,7 +7,7 @@
 //! to run them.
 //!
 //! The targets are [`frame`], [`session`], [`ledger`], [`entry`], [`snapshot`], [`wal`],
-//! [`segments`], [`peer`], [`resp`], and [`canary`], which must fail.
+//! [`segments`], [`peer`], [`resp`], [`http_request`], and [`canary`], which must fail.
 //! They share these modules:
 //!
 //! - [`reference`]: a simple implementation of the protocol, written from its documentation
@@ -23,6 +23,7 @@ pub mod allocations;
 pub mod canary;
 pub mod entry;
 pub mod frame;
+pub mod http_request;
 pub mod ledger;
 pub mod observed_ledger;
 pub mod observed_state;
@@ -41,7 +42,7 @@ pub mod wal;
 pub type TargetFunction = fn(&[u8]);
 
 /// The functions by name. A test compares the names with `targets.txt`.
-pub const TARGETS: [(&str, TargetFunction); 10] = [
+pub const TARGETS: [(&str, TargetFunction); 11] = [
     ("frame", frame::target),
     ("session", session::target),
     ("ledger", ledger::target),
@@ -51,5 +52,6 @@ pub const TARGETS: [(&str, TargetFunction); 10] = [
     ("segments", segments::target),
     ("peer", peer::target),
     ("resp", resp::target),
+    ("http_request", http_request::target),
     ("canary", canary::target),
 ];

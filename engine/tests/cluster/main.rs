@@ -16,6 +16,7 @@ mod client_access;
 mod consumers;
 mod documented_setup;
 mod full_disk;
+mod http_port;
 mod membership;
 mod network_namespaces;
 mod node_faults;

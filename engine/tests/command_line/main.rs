@@ -21,6 +21,7 @@ mod arguments;
 mod bans;
 mod capacity;
 mod destination_tls;
+mod http_tools;
 mod python_client;
 mod readme;
 mod reconcile;

@@ -17,6 +17,7 @@ mod config;
 mod event_threads;
 mod hostile_clients;
 mod ops_access;
+mod http_port;
 mod ops_port;
 mod random_bytes;
 mod recovery;

@@ -260,7 +260,10 @@ async fn a_client_needs_a_token_and_a_role() {
 #[test]
 fn the_documentation_lists_every_status_and_every_command() {
     let page = include_str!("../../../docs/REDIS.md");
-    for status in ReplyStatus::ALL {
+    let only_on_http = "unknown_sale sale_in_use in_other_sale key_conflict no_key unknown_group \
+                        not_member parked gap";
+    let is_on_redis = |status: &&ReplyStatus| !only_on_http.split(' ').any(|n| n == status.name());
+    for status in ReplyStatus::ALL.iter().filter(is_on_redis) {
         let name = match status {
             ReplyStatus::Unauthenticated => "NOAUTH".to_owned(),
             ReplyStatus::Forbidden => "NOPERM".to_owned(),
