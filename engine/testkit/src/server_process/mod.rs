@@ -323,7 +323,13 @@ impl ServerProcess {
 
     /// The address of the ops port. It is empty until the server is ready.
     pub fn ops_address(&self) -> &str {
-        self.ready_line.split('"').find_map(|text| text.strip_prefix("http://")).unwrap_or_default()
+        self.port_address("ops")
+    }
+
+    /// The address of the port `ops`, `redis` or `http`. It is empty until the server is ready.
+    pub fn port_address(&self, name: &str) -> &str {
+        let url = self.ready_line.split('"').skip_while(|text| *text != name).nth(2);
+        url.and_then(|url| url.split_once("://")).map_or("", |(_, address)| address)
     }
 
     /// The URL for clients.
