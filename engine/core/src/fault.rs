@@ -255,7 +255,7 @@ mutants! {
     SetAsideUnitsSoldToAll = "set_aside_units_sold_to_all";
     /// A user gets `SoldOut` while set-aside units can still become available.
     SoldOutWhileSetAside = "sold_out_while_set_aside";
-    /// The leader does not remember that it refused an unmarked request, so a late copy takes units.
+    /// The leader forgets that it refused an unmarked request, so a late copy takes units.
     UnmarkedRefusalForgotten = "unmarked_refusal_forgotten";
     /// An unmarked request is refused without the log while a copy of it is in flight.
     CopyInFlightIgnored = "copy_in_flight_ignored";

@@ -4,7 +4,8 @@
 //! Redis clients, HTTP clients and proxies repeat requests without saying so. The leader refuses
 //! such a request without a log entry, like a first attempt. Two rules make this safe:
 //!
-//! 1. No copy is refused without the log while another copy is in flight to the log.
+//! 1. No copy is refused without the log while another copy is in flight to the log. A *flight*
+//!    lasts from the decision of the net thread until the replica has returned the request.
 //! 2. After one copy was refused without the log, no other copy is sent to the log.
 //!
 //! This memory is not replicated, and its size is limited. So the second rule needs the time in
@@ -85,6 +86,9 @@ pub(crate) enum FlightObstacle {
     EarlierRefusal(Status),
     /// Another copy may have been refused, because the id was created before this time.
     IdTooOld(u64),
+    /// The id has become too old while another copy is in flight. That copy may take units, so this
+    /// one must wait for its outcome.
+    CopyInFlight,
 }
 
 /// The refusals of unmarked requests, and the unmarked requests in flight. Each node has one, and
@@ -100,6 +104,9 @@ pub(crate) struct RefusalMemory {
     id_age_ms_max: u64,
     /// The ledger clock when the gate of this node last opened.
     leader_since_ms: AtomicU64,
+    /// The highest horizon for which this leadership has rejected an id because of its age. Threads
+    /// read the clock at different times, but none may admit an id that another has rejected.
+    aged_until_ms: AtomicU64,
     hash_key: HashKey,
 }
 
@@ -112,7 +119,7 @@ struct RefusalShard {
     /// request, and their eviction makes no id too old. Otherwise such a caller could make the ids
     /// of honest buyers useless.
     by_request: RefusalGenerations,
-    /// The hash of each id in flight, and the number of its copies in flight.
+    /// The number of flights for each hash of an id, and for each hash of a request.
     in_flight: HashTable<(u64, u32)>,
 }
 
@@ -139,6 +146,7 @@ impl RefusalMemory {
             generation_len: limits.refusals.div_ceil(shards),
             id_age_ms_max: limits.id_age_ms_max,
             leader_since_ms: AtomicU64::new(0),
+            aged_until_ms: AtomicU64::new(0),
             hash_key,
         }
     }
@@ -146,6 +154,7 @@ impl RefusalMemory {
     /// Records the start of a leadership. Call it before the gate is published.
     pub(crate) fn begin_leadership(&self, clock_ms: u64) {
         self.leader_since_ms.store(clock_ms, Ordering::Relaxed);
+        self.aged_until_ms.store(0, Ordering::Relaxed);
     }
 
     pub(crate) fn key(&self, command: &ReserveCommand, ticket: Option<&Ticket>) -> CopyKey {
@@ -174,28 +183,24 @@ impl RefusalMemory {
         may_have_outcome: impl FnOnce() -> bool,
     ) -> Result<(), RefusalObstacle> {
         let mut shard = self.shard(key);
-        let is_known = shard.refusal(key).is_some();
-        if !is_known
-            && shard.flights(key) > own_flights
-            && !fault::is_on(Mutant::CopyInFlightIgnored)
-        {
+        // A request with a forged ticket is no copy of the honest request with the same id. It must
+        // not reach the log, where its refusal could become the outcome of the id.
+        let is_by_request =
+            matches!(status, Status::BadTicket | Status::Banned | Status::UnknownProduct);
+        let hash = if is_by_request { key.request_hash } else { key.id_hash };
+        if shard.flights(hash) > own_flights && !fault::is_on(Mutant::CopyInFlightIgnored) {
             return Err(RefusalObstacle::CopyInFlight);
         }
         if may_have_outcome() {
             return Err(RefusalObstacle::MayHaveOutcome);
         }
-        if is_known || fault::is_on(Mutant::UnmarkedRefusalForgotten) {
+        let table = if is_by_request { &mut shard.by_request } else { &mut shard.by_id };
+        if table.find(hash).is_some() || fault::is_on(Mutant::UnmarkedRefusalForgotten) {
             return Ok(());
         }
         // A client whose clock is ahead must not make the ids of all other clients too old.
         let latest_ms = clock_ms.saturating_add(REFUSED_ID_LEAD_MS_MAX);
         let until_ms = key.created_ms.map_or(0, |created_ms| created_ms.min(latest_ms) + 1);
-        let (table, hash) = match status {
-            Status::BadTicket | Status::Banned | Status::UnknownProduct => {
-                (&mut shard.by_request, key.request_hash)
-            }
-            _ => (&mut shard.by_id, key.id_hash),
-        };
         table.insert(hash, status, until_ms, self.generation_len);
         Ok(())
     }
@@ -206,42 +211,52 @@ impl RefusalMemory {
         if let Some(status) = shard.refusal(key) {
             return Err(FlightObstacle::EarlierRefusal(status));
         }
-        let horizon_ms = self.horizon_ms(&shard, key, clock_ms);
-        if key.created_ms.is_some_and(|created_ms| created_ms < horizon_ms) {
-            return Err(FlightObstacle::IdTooOld(horizon_ms));
+        if let Some(horizon_ms) = self.missed_horizon_ms(&shard, key, clock_ms) {
+            return Err(match shard.flights(key.id_hash) {
+                0 => FlightObstacle::IdTooOld(horizon_ms),
+                _ => FlightObstacle::CopyInFlight,
+            });
         }
-        let entry = shard.in_flight.entry(
-            position(key.id_hash),
-            |(hash, _)| *hash == key.id_hash,
-            |(hash, _)| position(*hash),
-        );
-        entry.or_insert((key.id_hash, 0)).into_mut().1 += 1;
+        for hash in [key.id_hash, key.request_hash] {
+            let entry =
+                shard.in_flight.entry(position(hash), |(h, _)| *h == hash, |(h, _)| position(*h));
+            entry.or_insert((hash, 0)).into_mut().1 += 1;
+        }
         Ok(())
     }
 
     /// Records that the replica has returned a request.
     pub(crate) fn end_flight(&self, key: CopyKey) {
         let mut shard = self.shard(key);
-        let entry = shard.in_flight.find_entry(position(key.id_hash), |(h, _)| *h == key.id_hash);
-        let mut entry = entry.expect("each flight has begun before it ends");
-        entry.get_mut().1 -= 1;
-        if entry.get().1 == 0 {
-            entry.remove();
+        for hash in [key.id_hash, key.request_hash] {
+            let entry = shard.in_flight.find_entry(position(hash), |(other, _)| *other == hash);
+            let mut entry = entry.expect("each flight has begun before it ends");
+            entry.get_mut().1 -= 1;
+            if entry.get().1 == 0 {
+                entry.remove();
+            }
         }
     }
 
-    /// Ids that were created before the returned time may not take units.
-    fn horizon_ms(&self, shard: &RefusalShard, key: CopyKey, clock_ms: u64) -> u64 {
-        let mut horizon_ms = 0;
-        if !fault::is_on(Mutant::EvictedCopyAdmitted) {
-            horizon_ms = shard.by_id.evicted_until_ms;
+    /// Returns the time before which ids may not take units, if this id was created before it.
+    fn missed_horizon_ms(&self, shard: &RefusalShard, key: CopyKey, clock_ms: u64) -> Option<u64> {
+        let created_ms = key.created_ms?;
+        if created_ms < shard.by_id.evicted_until_ms && !fault::is_on(Mutant::EvictedCopyAdmitted) {
+            return Some(shard.by_id.evicted_until_ms);
         }
-        if !key.is_named_by_ticket && !fault::is_on(Mutant::OldCopyAdmitted) {
-            // The clock of the client may be ahead, so a slightly newer id counts as older too.
-            let since_ms = self.leader_since_ms.load(Ordering::Relaxed) + REFUSED_ID_LEAD_MS_MAX;
-            horizon_ms = horizon_ms.max(since_ms.min(clock_ms.saturating_sub(self.id_age_ms_max)));
+        if key.is_named_by_ticket || fault::is_on(Mutant::OldCopyAdmitted) {
+            return None;
         }
-        horizon_ms
+        // The clock of the client may be ahead, so a slightly newer id counts as older too.
+        let since_ms = self.leader_since_ms.load(Ordering::Relaxed) + REFUSED_ID_LEAD_MS_MAX;
+        let horizon_ms = since_ms.min(clock_ms.saturating_sub(self.id_age_ms_max));
+        let horizon_ms = horizon_ms.max(self.aged_until_ms.load(Ordering::Relaxed));
+        if created_ms >= horizon_ms {
+            return None;
+        }
+        // All copies use the same shard, so its lock makes this value visible to them.
+        self.aged_until_ms.fetch_max(horizon_ms, Ordering::Relaxed);
+        Some(horizon_ms)
     }
 
     fn shard(&self, key: CopyKey) -> MutexGuard<'_, RefusalShard> {
@@ -255,8 +270,8 @@ impl RefusalShard {
         self.by_id.find(key.id_hash).or_else(|| self.by_request.find(key.request_hash))
     }
 
-    fn flights(&self, key: CopyKey) -> u32 {
-        let entry = self.in_flight.find(position(key.id_hash), |(hash, _)| *hash == key.id_hash);
+    fn flights(&self, hash: u64) -> u32 {
+        let entry = self.in_flight.find(position(hash), |(other, _)| *other == hash);
         entry.map_or(0, |(_, count)| *count)
     }
 }

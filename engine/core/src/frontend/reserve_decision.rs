@@ -26,7 +26,7 @@ use crate::gate::{ProductGate, ProductRules, Tokens};
 use crate::ledger::ProductState;
 use crate::ledger::command::{ReserveCommand, TicketVerdict};
 use crate::published::PublishedState;
-use crate::refusal_memory::{CopyKey, FlightObstacle, RefusalObstacle};
+use crate::refusal_memory::{FlightObstacle, RefusalObstacle};
 use crate::time::Moment;
 
 /// The decision about one request.
@@ -45,9 +45,9 @@ pub(super) enum ReserveDecision {
     CheckOutcome(Answer),
     /// The request is refused with this answer.
     Refuse(Answer),
-    /// The request cannot be decided yet. There are three possible reasons: other requests in
-    /// flight hold the remaining tokens, expired holds of the product are not swept yet, or a
-    /// ReadIndex has not completed.
+    /// The request cannot be decided yet. There are four possible reasons: other requests in flight
+    /// hold the remaining tokens, expired holds of the product are not swept yet, a ReadIndex has
+    /// not completed, or the id is too old and a copy of the request is in flight.
     Defer,
 }
 
@@ -95,28 +95,26 @@ impl DecisionContext<'_> {
         let (Some(key), Admit | Propose | CheckLedger) = (attempt.copy_key, decision) else {
             return decision;
         };
-        let Err(answer) = self.begin_flight(key) else { return decision };
+        let Err(obstacle) = self.published.refusals.begin_flight(key, self.clock_ms()) else {
+            return decision;
+        };
         if let Some(product_gate) = product_gate.filter(|_| decision == Admit) {
             product_gate.tokens.put_back(self.stripe, attempt.command.quantity.into());
         }
-        self.answer_unless_known(answer, &attempt.command)
-    }
-
-    /// Tells the refusal memory that an unmarked request goes to the replica. Returns the answer
-    /// instead if a copy of the request was refused, or may have been.
-    fn begin_flight(&self, key: CopyKey) -> Result<(), Answer> {
-        let result = self.published.refusals.begin_flight(key, self.clock_ms());
-        result.map_err(|obstacle| match obstacle {
+        let answer = match obstacle {
             FlightObstacle::EarlierRefusal(status) => Answer::already_refused(self.applied, status),
             FlightObstacle::IdTooOld(horizon_ms) => {
                 Answer::status_only(self.applied, Status::TooOld).with_id_horizon(horizon_ms)
             }
-        })
+            FlightObstacle::CopyInFlight => return ReserveDecision::Defer,
+        };
+        self.answer_unless_known(answer, &attempt.command)
     }
 
+    /// The ledger clock. It is at least the ledger time of `applied`.
     #[inline]
     fn clock_ms(&self) -> u64 {
-        self.published.ledger_clock_ms(self.now)
+        self.published.ledger_clock_ms(self.now).max(self.applied.time_ms)
     }
 
     /// Decides one request from the published state.

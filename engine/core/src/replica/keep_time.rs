@@ -102,7 +102,8 @@ impl Replica {
                 || !self.accepts_confirms())
         {
             let published = self.applied.published();
-            published.refusals.begin_leadership(published.ledger_clock_ms(now));
+            let clock_ms = published.ledger_clock_ms(now).max(self.applied.ledger().now_ms());
+            published.refusals.begin_leadership(clock_ms);
             self.leadership.open(self.applied.open_gate(self.node.raft.term));
         }
     }

@@ -183,6 +183,7 @@ pub(super) fn answer_from_ledger(
         // If another copy of an unmarked request is in flight, the log must decide both.
         let may_refuse = |answer: &Answer| {
             copy_key.zip(answer.status()).is_none_or(|((_, key), status)| {
+                let clock_ms = clock_ms.max(ledger.now_ms());
                 refusals.record_refusal(*key, status, clock_ms, 1, || false).is_ok()
             })
         };

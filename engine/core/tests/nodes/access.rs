@@ -2,6 +2,7 @@
 //! entry, and must never hide the outcome of an id.
 
 mod rate_limits;
+mod unmarked;
 
 use sluice_core::session::RequestItems;
 use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};

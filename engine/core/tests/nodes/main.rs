@@ -30,3 +30,4 @@ mod restart;
 mod session;
 mod snapshot_transfer;
 mod stream;
+mod unmarked;

@@ -14,6 +14,7 @@ use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::ledger::{Image, Ledger};
 use sluice_core::published::PublishedState;
+use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::disk::{HardState, LogEntry, LogStep, Membership, SnapshotMeta};
 use sluice_core::replica::membership::MembershipChangeError;
 use sluice_core::replica::peer::{Envelope, PeerIdentity, SnapshotChunk, SnapshotFileId};
@@ -42,6 +43,8 @@ pub(crate) struct TestDisk {
     /// The index to which the log was last reset, or 0.
     pub(crate) log_reset_index: u64,
     pub(crate) boots: u64,
+    /// A setting that the node reads at each start.
+    pub(crate) refusal_limits: RefusalLimits,
 }
 
 impl TestDisk {
@@ -146,7 +149,8 @@ impl TestNode {
     ) -> Self {
         crate::mutants::enable_from_env();
         disk.boots += 1;
-        let published = new_published_state(node);
+        let published =
+            Arc::new(new_published_state(node).with_refusal_limits(disk.refusal_limits));
         let (snapshot, ledger) = match &disk.snapshot {
             Some((meta, sections)) => (meta.clone(), load(sections)),
             None => (
@@ -468,7 +472,7 @@ fn from_file(mut file: &[u8]) -> Vec<Vec<u8>> {
 
 /// Creates the published state with a short ring of event blocks. Some tests start thousands of
 /// nodes, and would spend most of their time dropping the long ring of a server.
-fn new_published_state(node: u64) -> Arc<PublishedState> {
+fn new_published_state(node: u64) -> PublishedState {
     let recent_events = RecentEvents::new(64 << 20, 1024);
-    Arc::new(PublishedState::with_recent_events(NodeId(node), 1, HashKey::new(7), recent_events))
+    PublishedState::with_recent_events(NodeId(node), 1, HashKey::new(7), recent_events)
 }
