@@ -16,3 +16,4 @@ mod random_faults;
 mod retries;
 mod sales;
 mod tickets;
+mod unmarked;
