@@ -23,7 +23,7 @@ use crate::workload::{Workload, WorkloadKind};
 /// a C `int`. A larger number would overflow, and all requests would come from the same buyer.
 const BUYERS: &str = "2147483647";
 
-/// `redis-benchmark` replaces each `__rand_int__` by twelve random digits, so this becomes a UUID of
+/// `redis-benchmark` replaces each `__rand_int__` by twelve random digits. The result is a UUID of
 /// version 4.
 const RANDOM_ID: &str = "__rand_int__40008000__rand_int__";
 

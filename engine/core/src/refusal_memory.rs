@@ -19,6 +19,12 @@
 //! Deliberately not here: the decision about a request (`frontend`), and the refusals that the log
 //! has stored (`ledger`).
 
+#![expect(
+    clippy::disallowed_types,
+    reason = "a refusal must count the flights and add an entry in one step; a lock is held only \
+              for lookups in memory (decision 037)"
+)]
+
 use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};

@@ -5,9 +5,12 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use sluice_client::new_reservation_id;
+use sluice_access::role::Role;
+use sluice_client::connector::{Connector, TcpConnector};
+use sluice_client::{ClientTls, new_reservation_id};
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, until};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::harness::{ClusterHarness, run, seed};
 
@@ -112,5 +115,47 @@ fn a_fail_over_is_invisible_to_redis_clients_that_retry() {
         let product = client(0).call("SLUICE.PRODUCT 7 SHOW");
         let counts = ["sold", "held"].map(|name| product.field(name).status().to_owned());
         assert_eq!(counts, [sold.to_string(), "0".to_owned()]);
+    });
+}
+
+/// Sends bytes over TLS, and reads until the node closes the connection.
+async fn exchange(tls: &ClientTls, address: &str, request: &str) -> String {
+    let connector = TcpConnector { tls: Some(tls.clone()) };
+    let mut transport = connector.connect(&address.parse().unwrap()).await.unwrap();
+    transport.writer.write_all(request.as_bytes()).await.unwrap();
+    transport.writer.flush().await.unwrap();
+    let mut response = String::new();
+    transport.reader.read_to_string(&mut response).await.unwrap();
+    response
+}
+
+#[test]
+fn each_node_forwards_with_accounts_and_tls_and_logs_the_name_of_the_operator() {
+    run(async {
+        let flags = ["--adapter-deadline", "30s"];
+        let (harness, security) = ClusterHarness::start_secured(seed(), &flags).await;
+        let (operator, shop) = (security.token(Role::Operate), security.token(Role::Buy));
+        for node in harness.cluster.ids() {
+            let (process, id) =
+                (harness.cluster.node(node).process().unwrap(), new_reservation_id());
+            let commands = format!(
+                "AUTH {operator}\nSLUICE.PRODUCT {node} PUT 1\nAUTH {shop}\n\
+                 SLUICE.RESERVE {node} {id} 7 1\nSLUICE.PRODUCT {node} SEAL\nQUIT\n"
+            );
+            let replies =
+                exchange(&security.client_tls, process.port_address("redis"), &commands).await;
+            assert!(replies.contains("\nreserved\r") && replies.contains("-NOPERM"), "{replies}");
+            let request = format!(
+                "GET /v1/reservations/{id} HTTP/1.1\r\nHost: localhost\r\n\
+                 Authorization: Bearer {shop}\r\nConnection: close\r\n\r\n"
+            );
+            let response =
+                exchange(&security.client_tls, process.port_address("http"), &request).await;
+            assert!(response.contains(r#""status":"reserved""#), "{response}");
+            let log = harness.node_log(node);
+            let is_change = |line: &&str| line.contains("account=operate command=Product");
+            assert_eq!(log.lines().filter(is_change).count(), 1, "{log}");
+            assert!(!log.contains(operator) && !log.contains("account=node"), "{log}");
+        }
     });
 }

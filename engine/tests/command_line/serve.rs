@@ -159,7 +159,8 @@ fn serve_prints_the_address_of_each_open_port() {
         let flags = [&free[..], &["--redis-listen", redis]].concat();
         let mut child = spawn_server(&data.path().join(redis), &flags);
         let mut stdout = BufReader::new(child.stdout.take().unwrap());
-        let server = ServingProcess { child, url: String::new(), ops: String::new() };
+        let server =
+            ServingProcess { redis: String::new(), child, url: String::new(), ops: String::new() };
         let mut first = String::new();
         stdout.read_line(&mut first).unwrap();
         assert!(first.contains(" serves clients at sluice://127.0.0.1:"), "{first}");

@@ -12,8 +12,10 @@ use std::process::ExitStatus;
 use std::rc::Rc;
 use std::time::Duration;
 
+use sluice_access::role::Role;
 use sluice_checker::audit::AuditLog;
 use sluice_checker::recorded_run::RunEvidence;
+use sluice_client::Client;
 use sluice_server::peers::operator::{ClusterStatus, OperatorRequest};
 use sluice_server::peers::operator_client::OperatorClient;
 use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster, NodeEndpoints};
@@ -65,7 +67,10 @@ impl ClusterHarness {
         let security = ClusterSecurity::create(&dir.path().join("security")).unwrap();
         let mut launch = new_launch(env!("CARGO_BIN_EXE_sluice").into(), dir.path(), flags, &[]);
         launch.flags.extend(security.flags());
-        (Self::start_in(dir, launch, seed, &[], None, security.operator()).await, security)
+        let mut harness = Self::start_in(dir, launch, seed, &[], None, security.operator()).await;
+        harness.sale.client_settings =
+            Client::builder().token(security.token(Role::Operate)).tls(security.client_tls.clone());
+        (harness, security)
     }
 
     /// Starts a cluster and records its run, so that the checkers can examine it at the end. The

@@ -11,7 +11,7 @@ use std::time::Duration;
 use sluice_checker::audit::{
     AuditLog, FinalState, Findings, InitialTerms, RecordingClient, read_final_state,
 };
-use sluice_client::{Client, Product, ProductId, ProductTerms, ReadFrom, Reserve};
+use sluice_client::{Builder, Client, Product, ProductId, ProductTerms, ReadFrom, Reserve};
 use sluice_testkit::server_process::cluster::log_tail;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -30,6 +30,8 @@ pub struct SaleHarness {
     pub seed: u64,
     pub rng: SeededRng,
     pub url: String,
+    /// The settings with which each client starts. They contain its token and its TLS settings.
+    pub client_settings: Builder,
     /// The log files of the servers.
     logs: Vec<PathBuf>,
     /// Number of lines from the end of each log that are shown when a test fails.
@@ -44,6 +46,7 @@ impl SaleHarness {
             seed,
             rng: SeededRng::new(seed),
             url: String::new(),
+            client_settings: Client::builder(),
             logs,
             lines,
             products: Cell::new(0),
@@ -55,7 +58,7 @@ impl SaleHarness {
     }
 
     async fn client_reading(&self, from: ReadFrom) -> Client {
-        let builder = Client::builder().deadline(TIMEOUT).resolve_budget(TIMEOUT);
+        let builder = self.client_settings.clone().deadline(TIMEOUT).resolve_budget(TIMEOUT);
         builder
             .connections(2)
             .read_from(from)

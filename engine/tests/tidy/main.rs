@@ -109,7 +109,10 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-testkit",
         ],
     ),
-    ("sluice-fuzz", &["sluice-protocol", "sluice-core", "sluice-storage"]),
+    (
+        "sluice-fuzz",
+        &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-access", "sluice-adapter"],
+    ),
 ];
 
 /// Files outside of `tests/` that only tests use. Like a test, they may unwrap.

@@ -142,7 +142,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> RedisConnection<'_, S> {
             match Pin::new(&mut self.stream).poll_write(cx, &output[self.written..])? {
                 Poll::Ready(0) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 Poll::Ready(bytes) => {
-                    (self.written, self.needs_flush) = (self.written + bytes, true)
+                    (self.written, self.needs_flush) = (self.written + bytes, true);
                 }
                 Poll::Pending => break,
             }

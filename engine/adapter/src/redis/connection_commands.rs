@@ -72,7 +72,7 @@ impl<'a> RedisClientState<'a> {
             )),
             (RedisVerb::Select, [b"0"]) => out.simple("OK"),
             (RedisVerb::Select, [_]) => {
-                out.error("ERR", "DB index is out of range: use database 0")
+                out.error("ERR", "DB index is out of range: use database 0");
             }
             (RedisVerb::Reset, []) => {
                 (self.login, self.name, out.is_resp3) = (self.accounts.log_in(b""), None, false);
@@ -116,7 +116,7 @@ impl<'a> RedisClientState<'a> {
         while let [option, values @ ..] = options {
             match (&option.to_ascii_uppercase()[..], values) {
                 (b"AUTH", [name, token, rest @ ..]) => {
-                    (credentials, options) = (Some((name, token)), rest)
+                    (credentials, options) = (Some((name, token)), rest);
                 }
                 (b"SETNAME", [value, rest @ ..]) => (name, options) = (Some(value.to_vec()), rest),
                 // The word is not quoted, because it may be a misplaced token.

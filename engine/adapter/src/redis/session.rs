@@ -195,9 +195,9 @@ impl<'a> RedisSession<'a> {
             (b"EXEC" | b"DISCARD", _) if self.is_in_transaction => {
                 self.is_in_transaction = false;
                 if name == b"EXEC" {
-                    out.error("EXECABORT", no_transactions)
+                    out.error("EXECABORT", no_transactions);
                 } else {
-                    out.simple("OK")
+                    out.simple("OK");
                 }
             }
             // For the code `ERR`, phpredis would return `false` instead of throwing the text.

@@ -10,11 +10,9 @@ use sluice_core::ledger::command::EntryError;
 use sluice_core::replica::StartError;
 use sluice_storage::recovery::StorageError;
 
-use super::load_access;
 use super::recovery::RecoveryError;
+use super::services::NodeServices;
 use crate::config::Config;
-use crate::metrics::Metrics;
-use crate::metrics::health::NodeHealth;
 use crate::ops::server::OpsServer;
 
 /// Opens the ops port if only an upgrade can solve this error. The caller keeps the port and the
@@ -31,11 +29,9 @@ pub fn report_needed_upgrade(
     else {
         return None;
     };
-    let (health, reason) = (NodeHealth::new(), format!("this node waits for an upgrade: {error}"));
-    health.set_not_ready(reason.clone());
-    let metrics = Metrics::new();
-    let (access, file_watcher) = load_access(config, &metrics).ok()?;
-    let ops = OpsServer::start(&config.ops, access, metrics, health).ok()?;
+    let (services, ops, file_watcher) = NodeServices::start(config).ok()?;
+    let reason = format!("this node waits for an upgrade: {error}");
+    services.health.set_not_ready(reason.clone());
     tracing::error!("{reason}");
     Some((ops, file_watcher))
 }

@@ -39,7 +39,8 @@ async fn wait_until_snapshot_used(harness: &ClusterHarness, node: u64, log_offse
 #[test]
 fn a_node_fetches_missing_events_and_its_consumers_receive_all() {
     run(async {
-        let mut harness = ClusterHarness::start(seed(), &FLAGS).await;
+        // With accounts and TLS, the node needs its token to fetch the events.
+        let (mut harness, _) = ClusterHarness::start_secured(seed(), &FLAGS).await;
         let load = harness.start_sale(&PRODUCTS).await;
         harness.wait("answers", load.callers.wait_for_answers(1_000)).await;
         let leader = harness.leader().await;
