@@ -143,17 +143,9 @@ impl Client {
     /// # Errors
     /// As [`Client::sale`].
     pub async fn sale_products(&self, name: &str) -> Result<Option<Vec<Product>>, Error> {
-        let (name, mut products) = (parse_sale_name(name)?, Vec::new());
-        let mut next = Some(ProductId(0));
+        let (mut products, mut next) = (Vec::new(), Some(ProductId(0)));
         while let Some(first) = next {
-            let request = RequestBody::SalePage(SalePageItem::new(name, first, Self::PAGE_MAX));
-            let CallReply::Products(rows) =
-                self.send_read(FrameKind::ListSaleProducts, &request).await?
-            else {
-                return Err(Error::Unanswered);
-            };
-            let Some(page) = rows.iter().map(Product::from_reply).collect::<Option<Vec<_>>>()
-            else {
+            let Some(page) = self.list_sale_products(name, first, Self::PAGE_MAX).await? else {
                 return Ok(None);
             };
             let last_of_full_page = page.get(Self::PAGE_MAX as usize - 1);
@@ -161,6 +153,25 @@ impl Client {
             products.extend(page);
         }
         Ok(Some(products))
+    }
+
+    /// Returns one page of the products of a sale, as [`Client::list_products`] does for all
+    /// products. `None` if the sale does not exist.
+    ///
+    /// # Errors
+    /// `limit` is out of range, or as [`Client::sale`].
+    pub async fn list_sale_products(
+        &self,
+        name: &str,
+        from: ProductId,
+        limit: u32,
+    ) -> Result<Option<Vec<Product>>, Error> {
+        Self::check_page_limit(limit)?;
+        let request = RequestBody::SalePage(SalePageItem::new(parse_sale_name(name)?, from, limit));
+        match self.send_read(FrameKind::ListSaleProducts, &request).await? {
+            CallReply::Products(rows) => Ok(rows.iter().map(Product::from_reply).collect()),
+            _ => Err(Error::Unanswered),
+        }
     }
 
     /// Replaces what a product gives to a tier. `tier` is 1 to 255. [`TierTerms::default`] removes

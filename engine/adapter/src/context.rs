@@ -1,7 +1,8 @@
 //! What the connections of one adapter thread share: the parts of their node, and one client.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
@@ -10,13 +11,13 @@ use sluice_access::Access;
 use sluice_client::member_requests::FetchConnection;
 use sluice_client::{Client, SaleName};
 use sluice_protocol::ticket::TicketKey;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::node_connector::{LocalConnect, NodeConnector, THIS_NODE};
 
-/// The most polls and event streams that one thread serves at once. Each has its own connection
-/// to the leader.
-const GROUP_READERS_MAX: usize = 256;
+/// The most polls and event streams of one consumer group that one thread serves at once. This is
+/// two for each possible member. Each has its own connection to the leader.
+const GROUP_READERS_MAX: usize = 128;
 
 /// Returns the key of a sale with this id. The state of a follower may lag.
 pub type TicketKeyLookup = Arc<dyn Fn(SaleName, u32) -> Option<TicketKey> + Send + Sync>;
@@ -76,8 +77,8 @@ pub(crate) struct AdapterContext {
     pub(crate) node: AdapterNode,
     /// The unread replies of all Redis connections, in bytes.
     pub(crate) unread_bytes: AtomicUsize,
-    /// One permit for each poll or event stream that may start.
-    pub(crate) group_readers: Arc<Semaphore>,
+    /// For each group id, one permit for each poll or event stream that may start.
+    group_readers: Mutex<BTreeMap<u32, Arc<Semaphore>>>,
     /// Connections that earlier polls have used.
     pub(crate) idle_fetch_connections: Mutex<Vec<FetchConnection>>,
     client: OnceLock<Client>,
@@ -88,10 +89,18 @@ impl AdapterContext {
         Self {
             node,
             unread_bytes: AtomicUsize::new(0),
-            group_readers: Arc::new(Semaphore::new(GROUP_READERS_MAX)),
+            group_readers: Mutex::default(),
             idle_fetch_connections: Mutex::default(),
             client: OnceLock::new(),
         }
+    }
+
+    /// Returns the permit for one more poll or event stream of a group. `None` if it has too many.
+    pub(crate) fn group_reader_permit(&self, group_id: u32) -> Option<OwnedSemaphorePermit> {
+        let mut groups = self.group_readers.lock().unwrap_or_else(PoisonError::into_inner);
+        groups.retain(|_, permits| permits.available_permits() < GROUP_READERS_MAX);
+        let new_permits = || Arc::new(Semaphore::new(GROUP_READERS_MAX));
+        Arc::clone(groups.entry(group_id).or_insert_with(new_permits)).try_acquire_owned().ok()
     }
 
     /// The client of this thread. It has the account of the node, so the caller must check the

@@ -154,7 +154,7 @@ fn each_node_forwards_with_accounts_and_tls_and_logs_the_name_of_the_operator() 
             assert!(response.contains(r#""status":"reserved""#), "{response}");
             let log = harness.node_log(node);
             let is_change = |line: &&str| line.contains("account=operate command=Product");
-            assert_eq!(log.lines().filter(is_change).count(), 1, "{log}");
+            assert_eq!(log.lines().filter(is_change).count(), 2, "{log}");
             assert!(!log.contains(operator) && !log.contains("account=node"), "{log}");
         }
     });

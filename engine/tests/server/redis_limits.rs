@@ -116,3 +116,16 @@ fn a_connection_beyond_the_maximum_gets_the_error_of_redis() {
     let reply = connect(&server).receive().unwrap();
     assert_eq!(format!("{reply:?}"), "Error(\"ERR max number of clients reached\")");
 }
+
+#[test]
+fn a_client_without_a_login_is_closed_even_if_it_never_stops_sending() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("accounts.toml");
+    std::fs::write(&path, "[shop]\nroles = [\"buy\"]\n").unwrap();
+    let server = TestServer::start_with_config(|config| {
+        config.with("access.accounts", path.display()).with("limits.handshake_timeout", "100ms")
+    });
+    let (mut client, empty_lines) = (connect(&server), vec![b'\n'; 1 << 20]);
+    let error = (0..200).find_map(|_| client.send(&empty_lines).err()).expect("it is closed");
+    assert_ne!(error.kind(), std::io::ErrorKind::WouldBlock);
+}

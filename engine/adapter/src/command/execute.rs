@@ -24,10 +24,16 @@ pub(crate) async fn execute(
     if let Err(forbidden) = authorize(context, account, permission) {
         return forbidden;
     }
+    // The first message remains if this node fails after the leader has executed the change.
+    let is_logged = permission == Permission::Operate && !context.node.access.accounts.is_open();
+    let account = &account.name;
+    if is_logged {
+        tracing::info!(target: AUDIT_TARGET, %account, ?command, "an operator sent a change");
+    }
     let reply = call(context, command).await.unwrap_or_else(|error| error.to_reply());
-    if permission == Permission::Operate {
-        let (account, status) = (&account.name, reply.status.name());
-        tracing::info!(target: AUDIT_TARGET, %account, ?command, %status, "an operator sent a change");
+    if is_logged {
+        let status = reply.status.name();
+        tracing::info!(target: AUDIT_TARGET, %account, ?command, %status, "the node answered a change");
     }
     reply
 }

@@ -3,7 +3,7 @@
 //! A reader always starts at the cursors of the group, and never acknowledges. So a consumer that
 //! crashes or connects to another node gets each event again that it has not acknowledged.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use sluice_client::member_requests::{self, FetchConnection};
@@ -64,8 +64,8 @@ impl GroupReader {
         member: u64,
         events_max: u32,
     ) -> Result<Self, AdapterReply> {
-        let permit = Arc::clone(&context.group_readers).try_acquire_owned().map_err(|_| {
-            let detail = "this node serves too many consumers: try again, or use another node";
+        let permit = context.group_reader_permit(group.id).ok_or_else(|| {
+            let detail = "this node serves too many polls and streams of this group: close some";
             AdapterReply::error(ReplyStatus::Unavailable, detail)
         })?;
         let idle =
@@ -90,11 +90,15 @@ impl GroupReader {
     ) -> Result<AdapterReply, AdapterReply> {
         // A poll that does not wait must still have the time to join and to read.
         let give_up = end + context.node.limits.deadline;
+        // Only the first read may join, and it does not wait. Otherwise a waiting poll would undo
+        // the request with which its member leaves.
+        let mut is_first = true;
         let batch = loop {
-            match self.read(end).await {
+            let may_join = std::mem::take(&mut is_first);
+            match self.read(if may_join { Instant::now() } else { end }).await {
                 Ok(batches) if !batches.is_empty() => break batches.into_iter().next(),
                 Ok(_) => {}
-                Err(failure) if failure.status == ReplyStatus::NotMember => {
+                Err(failure) if may_join && failure.status == ReplyStatus::NotMember => {
                     let member = self.position.member.member_id();
                     member_requests::join(context.client(), self.group.name, member).await?;
                 }

@@ -10,6 +10,7 @@ use sluice_client::{
     Client, Error, Group, GroupName, GroupOutcome, GroupSettings, Start, member_requests,
 };
 use sluice_protocol::consumer_request::{AckItem, MemberItem, NakItem};
+use sluice_protocol::event::EventRecord;
 use sluice_protocol::{Answer, Status};
 use tokio::time::Instant;
 
@@ -98,7 +99,7 @@ pub(super) async fn call(
         }
         GroupAction::Ack(receipt, upto) => ack(client, receipt, upto.unwrap_or(u64::MAX)).await?,
         GroupAction::Nak { receipt, sequence, cause, permanent } => {
-            nak(client, receipt, sequence, cause, permanent).await?
+            nak(client, &group.settings, receipt, sequence, cause, permanent).await?
         }
     })
 }
@@ -119,6 +120,7 @@ async fn ack(client: &Client, receipt: DeliveryReceipt, upto: u64) -> Result<Ada
 
 async fn nak(
     client: &Client,
+    settings: &GroupSettings,
     receipt: DeliveryReceipt,
     sequence: u64,
     cause: u32,
@@ -130,7 +132,9 @@ async fn nak(
             member_requests::dead_letter_event(client, receipt.member.group_id(), sequence).await?
         }
         false if sequence <= receipt.upto => {
-            member_requests::stream_event(client, sequence).await?
+            // The node may read every event, and the consumer only those of its group.
+            let event = member_requests::stream_event(client, sequence).await?;
+            event.filter(|event| is_selected(settings, event))
         }
         _ => None,
     };
@@ -141,6 +145,13 @@ async fn nak(
     let item = NakItem::new(receipt.member, receipt.epoch, event, cause);
     let item = if permanent { item.without_retry() } else { item };
     Ok(nak_reply(&member_requests::nak(client, item).await?))
+}
+
+/// Whether a group with these settings receives the event.
+fn is_selected(settings: &GroupSettings, event: &EventRecord) -> bool {
+    let has_all_products = settings.products.iter().all(|product| product.0 == 0);
+    (settings.kinds == 0 || settings.kinds & event.kind_bit() != 0)
+        && (has_all_products || settings.products.contains(&event.product()))
 }
 
 fn nak_reply(answer: &Answer) -> AdapterReply {

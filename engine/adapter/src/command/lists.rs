@@ -24,7 +24,7 @@ pub(super) async fn sale_products(
     sale: SaleName,
     page: ProductPage,
 ) -> Result<AdapterReply, Error> {
-    Ok(match client.sale_products(sale.as_str()).await? {
+    Ok(match client.list_sale_products(sale.as_str(), page.from, page.limit + 1).await? {
         Some(products) => page.select(&products),
         None => AdapterReply::refusal(ReplyStatus::UnknownSale),
     })
@@ -36,8 +36,7 @@ pub(super) async fn sales(client: &Client) -> Result<AdapterReply, Error> {
 
 impl ProductPage {
     fn select(self, products: &[Product]) -> AdapterReply {
-        let rest = &products[products.partition_point(|product| product.id < self.from)..];
-        let (page, later) = rest.split_at(rest.len().min(self.limit as usize));
+        let (page, later) = products.split_at(products.len().min(self.limit as usize));
         let reply = AdapterReply::success(ReplyStatus::Done).with("products", to_list(page));
         match later.first() {
             Some(next) => reply.with("next", next.id.0),

@@ -251,7 +251,7 @@ impl ToReply for Error {
                     Utc(*remembers_from_ms)
                 ),
             ),
-            Self::MaybeForgotten { .. } => (ReplyStatus::TooOld, self.to_string()),
+            Self::MaybeForgotten { .. } => (ReplyStatus::MaybeForgotten, self.to_string()),
             Self::InvalidSetting { .. } => (ReplyStatus::Invalid, self.to_string()),
             Self::Busy { .. } | Self::NotSent => (
                 ReplyStatus::Unavailable,

@@ -116,6 +116,8 @@ statuses! {
         Invalid = "invalid",
         /// The id is too old, so this request took no units.
         TooOld = "too_old",
+        /// The id contains no time, and has taken no units in the time that the nodes remember.
+        MaybeForgotten = "maybe_forgotten",
         /// There is no leader, or it is overloaded. Send the same request again.
         Unavailable = "unavailable",
         /// The request may have been executed. Send the same request again.

@@ -32,6 +32,9 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 /// 60 seconds, so they do not send a request while this port closes.
 const IDLE_MAX: Duration = Duration::from_secs(75);
 
+/// The detail of the problem with a body that cannot be read.
+const INCOMPLETE_BODY: &str = "the body is incomplete or malformed: send the request again";
+
 /// The settings of hyper.
 pub(super) fn settings() -> Builder {
     let mut settings = Builder::new();
@@ -50,7 +53,11 @@ pub(super) async fn serve<F: Future<Output = Response<Body>>>(
     let (respond, is_receiving) = (&respond, &is_receiving);
     let service = service_fn(move |request: Request<Incoming>| async move {
         let (head, body) = request.into_parts();
-        Ok::<_, Infallible>(match read_body(body).await {
+        // The stream does not notice the start of a request that hyper has already buffered. So
+        // the body needs its own timeout.
+        let too_slow = |_| HttpProblem::invalid(StatusCode::BAD_REQUEST, INCOMPLETE_BODY);
+        let body = tokio::time::timeout(timeout, read_body(body)).await.map_err(too_slow);
+        Ok::<_, Infallible>(match body.flatten() {
             Ok(body) => {
                 is_receiving.store(false, Ordering::Relaxed);
                 respond(head, body).await
@@ -77,8 +84,7 @@ async fn read_body(mut body: Incoming) -> Result<Vec<u8>, HttpProblem> {
             None => return Ok(bytes),
             Some(Ok(frame)) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),
             Some(Err(_)) => {
-                let detail = "the body is incomplete or malformed: send the request again";
-                return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, detail));
+                return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, INCOMPLETE_BODY));
             }
         }
     }

@@ -85,6 +85,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> RedisConnection<'_, S> {
             if !self.session.is_closed() && self.may_add_replies() {
                 needs_input = self.process().await;
             }
+            // A client that never stops sending does not reach the timer.
+            self.check_login_deadline()?;
             let has_ended = self.session.is_closed() || needs_input && self.is_half_closed;
             if poll_fn(|cx| self.poll_socket(cx, timer.as_mut(), needs_input, has_ended)).await? {
                 return Ok(());
@@ -190,8 +192,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> RedisConnection<'_, S> {
         let limits = self.context.node.limits;
         while timer.as_mut().poll(cx).is_ready() {
             let (now, is_waiting) = (Instant::now(), !is_sent || self.has_partial_command());
-            if self.logged_out_since.is_some_and(|since| now >= since + limits.handshake_timeout) {
-                return Poll::Ready(io::Error::other("the client did not log in in time"));
+            if let Err(error) = self.check_login_deadline() {
+                return Poll::Ready(error);
             }
             if is_waiting && now >= self.last_progress + limits.request_timeout {
                 return Poll::Ready(io::Error::other("the client was too slow"));
@@ -208,6 +210,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> RedisConnection<'_, S> {
             timer.as_mut().reset(now + SHRINK_AFTER);
         }
         Poll::Pending
+    }
+
+    fn check_login_deadline(&self) -> io::Result<()> {
+        let timeout = self.context.node.limits.handshake_timeout;
+        match self.logged_out_since.is_some_and(|since| since.elapsed() >= timeout) {
+            true => Err(io::Error::other("the client did not log in in time")),
+            false => Ok(()),
+        }
     }
 
     fn has_partial_command(&self) -> bool {

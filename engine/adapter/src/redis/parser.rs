@@ -42,6 +42,8 @@ pub enum RespError {
 pub enum RespEvent {
     /// There is a command with at least one word.
     Command,
+    /// There is an empty line or an empty array. It gets no reply.
+    Empty,
     /// An oversized command has ended. Its bytes were dropped.
     Oversized,
     /// More bytes are needed. Fewer than [`COMMAND_BYTES_MAX`] + 16 bytes remain in the input.
@@ -65,21 +67,20 @@ impl RespParser {
         input: &mut &'a [u8],
         words: &mut Vec<&'a [u8]>,
     ) -> Result<RespEvent, RespError> {
-        loop {
-            words.clear();
-            let is_complete = match input.first() {
-                _ if self.skipping.is_some() => return self.skip(input),
-                None => false,
-                Some(b'*') => self.array(input, words)?,
-                // The first byte of a TLS handshake.
-                Some(0x16) => return Err(RespError::Tls),
-                Some(_) => line(input, words)?,
-            };
-            match is_complete {
-                true if !words.is_empty() => return Ok(RespEvent::Command),
-                false if self.skipping.is_none() => return Ok(RespEvent::NeedsInput),
-                _ => {}
-            }
+        words.clear();
+        let is_complete = match input.first() {
+            _ if self.is_skipping() => false,
+            None => false,
+            Some(b'*') => self.array(input, words)?,
+            // The first byte of a TLS handshake.
+            Some(0x16) => return Err(RespError::Tls),
+            Some(_) => line(input, words)?,
+        };
+        match is_complete {
+            true if words.is_empty() => Ok(RespEvent::Empty),
+            true => Ok(RespEvent::Command),
+            false if self.is_skipping() => self.skip(input),
+            false => Ok(RespEvent::NeedsInput),
         }
     }
 

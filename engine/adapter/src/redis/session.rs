@@ -78,6 +78,7 @@ impl<'a> RedisSession<'a> {
                 .map(|entry| syntax::parse(entry, &words[1..]));
             match (parsed, event) {
                 (Some(Ok((command, form))), _) if self.try_add(command, form) => continue,
+                (_, Ok(RespEvent::Empty)) => {}
                 // The replies of the batch must come first. So this command is parsed again later.
                 _ if !self.commands.is_empty() => {
                     (*input, self.parser) = before;

@@ -52,11 +52,13 @@ pub(super) async fn answer_operator(
     account: &Account,
     request: OperatorRequest,
 ) -> io::Result<()> {
+    // The first message remains if this node fails after the change was committed.
+    let (account, is_change) = (&account.name, request != OperatorRequest::ListMembers);
+    if is_change && !inbox.access.accounts.is_open() {
+        tracing::info!(target: AUDIT_TARGET, %account, %source, ?request, "an operator sent a change");
+    }
     let response = execute(inbox, &mut transport, ClusterRequest::Operator(request)).await?;
-    if request != OperatorRequest::ListMembers
-        && let Some(outcome) = outcome_to_log(&response)
-    {
-        let account = &account.name;
+    if let Some(outcome) = outcome_to_log(&response).filter(|_| is_change) {
         tracing::info!(
             target: AUDIT_TARGET, %account, %source, ?request, %outcome,
             "an operator has requested a change of the cluster"

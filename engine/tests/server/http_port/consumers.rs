@@ -177,3 +177,26 @@ fn a_stream_continues_after_the_last_acknowledgement() {
     assert_eq!((&name[..], &problem["code"]), ("problem", &json!("not_member")));
     assert_eq!(stream.next_message(), None);
 }
+
+#[test]
+fn a_consumer_cannot_park_an_event_that_its_group_does_not_select() {
+    let (_server, http) = start_with_events(1);
+    http.done(r#"PUT /v1/groups/paid {"kinds":["confirmed"]}"#);
+    let batch = http.done("POST /v1/groups/paid/members/1/poll?wait_ms=0");
+    let body = json!({ "receipt": batch["receipt"], "sequence": "1", "permanent": true });
+    http.expect(&format!("POST /v1/groups/paid/nak {body}"), 409, "invalid");
+    assert_eq!(http.done("GET /v1/groups/paid")["dead_letters"], 0);
+}
+
+#[test]
+fn a_waiting_poll_does_not_undo_a_leave() {
+    let (_server, http) = start_with_events(0);
+    let members = || http.done("GET /v1/groups/orders")["members"].clone();
+    let poll = "POST /v1/groups/orders/members/1/poll?wait_ms=30000";
+    std::thread::scope(|scope| {
+        let poll = scope.spawn(|| http.expect(poll, 409, "not_member"));
+        while members() == 0 && !poll.is_finished() {}
+        http.done("DELETE /v1/groups/orders/members/1");
+    });
+    assert_eq!(members(), 0);
+}

@@ -42,7 +42,8 @@ fn slow_clients_are_disconnected_and_disturb_no_other() {
         socket
     };
     let half_body = format!("{HEAD}Content-Length: 14\r\n\r\n{{\"stock\":\"5\"}}");
-    let silent = ["", HEAD, &half_body].map(sending);
+    let after_another = format!("GET /none HTTP/1.1\r\nHost: localhost\r\n\r\n{half_body}");
+    let silent = ["", HEAD, &half_body, &after_another].map(sending);
     let get = "GET /v1/products HTTP/1.1\r\nHost: localhost\r\n\r\n";
     let mut idle = sending(get);
     thread::scope(|scope| {
