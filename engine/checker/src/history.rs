@@ -9,6 +9,7 @@ use sluice_protocol::ban::BanReply;
 use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
+use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::request::{
     ListProductsItem, PUT_MUST_EXIST, PUT_UNLIMITED, ProductIdItem, PutProductItem,
     ReservationIdItem, ReserveItem, StockChangeItem,
@@ -232,9 +233,15 @@ impl RecordedRequest {
     }
 
     /// Whether the server may answer the request without a log entry. This is true for first
-    /// attempts to reserve, and for queries.
+    /// attempts to reserve, for unmarked requests, and for queries.
     pub fn may_bypass_log(&self) -> bool {
-        self.reserve_item().map_or(self.command_kind().is_none(), |item| item.attempt == 0)
+        self.is_unmarked()
+            || self.reserve_item().map_or(self.command_kind().is_none(), |item| item.attempt == 0)
+    }
+
+    /// Whether this is a reserve request whose sender does not know if it was sent before.
+    pub fn is_unmarked(&self) -> bool {
+        self.reserve_item().is_some_and(|item| item.attempt == ATTEMPT_UNMARKED)
     }
 }
 

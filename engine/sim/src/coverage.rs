@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use sluice_checker::checkers::CopyCase;
 use sluice_protocol::Status;
 
 macro_rules! paths {
@@ -235,6 +236,23 @@ paths! {
     /// A client read the tiers of a product.
     TiersListed = "tier: tiers listed", true;
 
+    /// A copy got the refusal of an earlier copy from the memory of the leader.
+    RefusalRepeated = "copy: refusal repeated from memory", true;
+    /// A copy got the outcome of its id without a log entry.
+    OutcomeRepeated = "copy: outcome without the log", true;
+    /// The log contains several copies of one request.
+    SeveralCopiesLogged = "copy: several in the log", true;
+    /// An id that was created before the leadership took units.
+    IdOlderThanLeaderAdmitted = "copy: id older than the leader admitted", true;
+    /// An id that was created before the leadership was too old.
+    TooOldForNewLeader = "copy: too old for a new leader", true;
+    /// An id was too old because the leader had evicted refusals.
+    TooOldAfterEviction = "copy: too old after an eviction", true;
+    /// A copy took units although an earlier leader had refused the request.
+    ReservedByNextLeader = "copy: refused, then reserved by next leader", true;
+    /// A copy took units because the leader had evicted the refusal of the request.
+    ReservedAfterEviction = "copy: refused, evicted, then reserved", true;
+
     /// A learner was added.
     LearnerAdded = "learner added", true;
     /// A learner became a voter.
@@ -271,6 +289,21 @@ paths! {
     StoppedAfterRemoval = "stopped: removed", true;
     /// A process stopped because its disk had failed.
     StoppedAfterDiskFailure = "stopped: disk failed", true;
+}
+
+impl From<CopyCase> for Path {
+    fn from(case: CopyCase) -> Self {
+        match case {
+            CopyCase::RefusalRepeated => Self::RefusalRepeated,
+            CopyCase::OutcomeRepeated => Self::OutcomeRepeated,
+            CopyCase::SeveralCopiesLogged => Self::SeveralCopiesLogged,
+            CopyCase::IdOlderThanLeaderAdmitted => Self::IdOlderThanLeaderAdmitted,
+            CopyCase::TooOldForNewLeader => Self::TooOldForNewLeader,
+            CopyCase::TooOldAfterEviction => Self::TooOldAfterEviction,
+            CopyCase::ReservedByNextLeader => Self::ReservedByNextLeader,
+            CopyCase::ReservedAfterEviction => Self::ReservedAfterEviction,
+        }
+    }
 }
 
 /// The counts of all paths and statuses, for one run or for a campaign.
@@ -314,7 +347,9 @@ impl Coverage {
 
     /// Returns all counts with their names.
     pub fn rows(&self) -> Vec<(String, u64)> {
-        let statuses = Status::ALL.iter().map(|status| {
+        // The server checks the roles of an account. The simulated nodes have no accounts.
+        let possible = Status::ALL.iter().filter(|status| **status != Status::Forbidden);
+        let statuses = possible.map(|status| {
             (
                 format!("status: {status:?}"),
                 self.statuses.get(&(*status as u8)).copied().unwrap_or(0),

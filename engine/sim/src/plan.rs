@@ -5,6 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use sluice_core::ledger::settings::LedgerSettings;
+use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::OutageRules;
 use sluice_protocol::ReservationId;
 
@@ -84,10 +85,14 @@ pub struct RunPlan {
     /// The time during which faults and client jobs can start, in microseconds of virtual time.
     /// After it, all faults end, and the cluster must recover.
     pub span_us: u64,
-    /// The number of client jobs, without those of `ticket_buyers`.
+    /// The number of client jobs, without those of `ticket_buyers` and `repeating_buyers`.
     pub jobs: usize,
-    /// The number of buyers and bots with tickets. If it is 0, the run has no sales, tiers or bans.
+    /// The number of buyers and bots with tickets. If it is 0, the run has no sales or tiers.
     pub ticket_buyers: usize,
+    /// The number of buyers whose requests are unmarked, and arrive several times.
+    pub repeating_buyers: usize,
+    /// How the nodes remember their refusals of unmarked requests.
+    pub refusal_limits: RefusalLimits,
     /// The number of clients.
     pub clients: usize,
     /// The number of products.
@@ -122,6 +127,9 @@ const RETENTION_MS: u64 = 8 * 24 * 3600 * 1000;
 const TICKET_BUYERS: u64 = 300;
 const JOBS_WITH_SALES_MAX: u64 = 500;
 
+/// The number of buyers with unmarked requests in a run that has them.
+const REPEATING_BUYERS: usize = 200;
+
 impl RunPlan {
     /// Computes the parameters from the seed and the mode. `span_us` replaces the duration that the
     /// seed determines.
@@ -148,6 +156,7 @@ impl RunPlan {
             (true, false) => (jobs.min(JOBS_WITH_SALES_MAX), TICKET_BUYERS),
             (true, true) => (jobs / 2, jobs / 2),
         };
+        let (repeating_buyers, refusal_limits) = draw_copy_parameters(seed, small);
         Self {
             seed,
             mode,
@@ -157,6 +166,8 @@ impl RunPlan {
             span_us,
             jobs: jobs as usize,
             ticket_buyers: ticket_buyers as usize,
+            repeating_buyers,
+            refusal_limits,
             clients: if small { 3 } else { random.between(3, 16) as usize },
             products: if small { random.between(1, 2) } else { random.between(2, 6) },
             steps: if small {
@@ -207,4 +218,20 @@ impl RunPlan {
     pub fn random(&self, name: &str, number: u64) -> SimRng {
         SimRng::new(self.seed).fork(name, number)
     }
+}
+
+/// Returns the number of buyers with unmarked requests, and the limits of the refusal memory. Half
+/// of the runs have a tiny memory, so that the leaders evict refusals. Small runs have no such
+/// buyers, because the search for an order of the calls does not know the refusal memory.
+fn draw_copy_parameters(seed: u64, is_small: bool) -> (usize, RefusalLimits) {
+    let mut random = SimRng::new(seed).fork("copies", 0);
+    let buyers = if random.chance(1, 2) && !is_small { REPEATING_BUYERS } else { 0 };
+    let mut limits = RefusalLimits::default();
+    if random.chance(1, 2) {
+        limits.refusals = random.log_uniform(1, 16) as usize;
+    }
+    if random.chance(1, 2) {
+        limits.id_age_ms_max = random.log_uniform(1_000, 10_000);
+    }
+    (buyers, limits)
 }

@@ -298,6 +298,10 @@ const BANK: &[(&str, BugCheck)] = &[
     ("tier_units_not_returned", Simulator),
     ("set_aside_units_sold_to_all", Simulator),
     ("sold_out_while_set_aside", Simulator),
+    ("unmarked_refusal_forgotten", Simulator),
+    ("copy_in_flight_ignored", Simulator),
+    ("evicted_copy_admitted", Simulator),
+    ("old_copy_admitted", Simulator),
     ("directory_not_synced", Test("faults", EXISTING_DIR)),
     ("path_not_synced", Test("faults", EXISTING_DIR)),
 ];

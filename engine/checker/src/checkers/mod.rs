@@ -21,6 +21,7 @@
 //! - 15, [`liveness`]: without faults, every call is answered in time.
 //! - 16, `tickets`: each ticket verdict in the log is true for a ticket that a client has sent.
 //! - 17, `rates`: rate limits hold, and `Limited` is true.
+//! - 18, `copies`: all copies of an unmarked request agree.
 //! - [`groups`]: each member of a consumer group receives the correct events.
 //!
 //! The other modules:
@@ -42,6 +43,7 @@
 mod call_window;
 mod claim;
 pub mod conservation;
+mod copies;
 mod events;
 pub mod exclusion;
 pub mod existence;
@@ -76,7 +78,9 @@ pub use self::events::OpenedEventFiles;
 use self::node_disks::NodeDisks;
 pub(crate) use self::run_checkers::RunCheckers;
 use self::setup::violation;
-pub use self::setup::{CheckCounts, CheckerSetup, MemberAction, RecoveredDisk, Violation};
+pub use self::setup::{
+    CheckCounts, CheckerSetup, CopyCase, MemberAction, RecoveredDisk, Violation,
+};
 use crate::history::{CallId, RecordedCall, RecordedReply};
 use crate::model::Timeline;
 
@@ -97,6 +101,7 @@ pub struct Checkers {
     windows: CallWindows,
     tickets: tickets::TicketChecker,
     rates: rates::RateChecker,
+    copies: copies::CopyChecker,
 }
 
 impl Checkers {
@@ -114,6 +119,7 @@ impl Checkers {
             windows: CallWindows::default(),
             tickets: tickets::TicketChecker::default(),
             rates: rates::RateChecker::new(setup.drift_ppm_max),
+            copies: copies::CopyChecker::new(setup.refusal_limits),
             setup,
         }
     }
@@ -166,6 +172,11 @@ impl Checkers {
             let (window, timeline) = (self.windows.get(id), &self.run_checkers.timeline);
             self.rates.check_limited((id, call), &answer, window, timeline)?;
         }
+        if let Some(answer) = reply.answer()
+            && answer.status() == Some(Status::TooOld)
+        {
+            self.copies.on_too_old(id, &answer, &self.run_checkers.timeline);
+        }
         self.run_checkers.check_reply(id, reply).into_iter().next().map_or(Ok(()), Err)
     }
 
@@ -180,6 +191,12 @@ impl Checkers {
         } else {
             Ok(())
         }
+    }
+
+    /// Reports the ledger clock of the leader of a term. Call this when its gate opens, and
+    /// whenever it may have decided an unmarked request.
+    pub fn on_leader_clock(&mut self, term: u64, clock_ms: u64) {
+        self.copies.on_leader_clock(term, clock_ms);
     }
 
     /// Reports the membership after a committed entry. Call this when the first node applies the
@@ -385,6 +402,7 @@ impl Checkers {
             }
             let RunCheckers { history, timeline, .. } = &self.run_checkers;
             self.rates.finish(history.calls(), &self.windows, timeline)?;
+            self.copies.finish(history.calls(), &self.windows, timeline)?;
             if self.setup.searches_order {
                 sequential_search.run(history.calls(), timeline, self.setup.settings)?;
             }
@@ -401,7 +419,9 @@ impl Checkers {
             ("groups", self.groups.checks),
             ("tickets", self.tickets.checks),
             ("rates", self.rates.checks),
+            ("copies", self.copies.checks),
         ]);
+        counts.copy_cases = self.copies.cases;
         Ok(counts)
     }
 }

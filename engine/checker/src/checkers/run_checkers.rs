@@ -75,7 +75,8 @@ impl RunCheckers {
             }
         };
         self.finality.on_reply(id, source);
-        if source == AnswerSource::NoSource {
+        // An answer from the memory of a leader is not the outcome of its id.
+        if matches!(source, AnswerSource::NoSource | AnswerSource::RefusalMemory) {
             return violations;
         }
         violations.extend(self.existence.check_reply(call, reply, &self.timeline).err());

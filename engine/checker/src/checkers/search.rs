@@ -8,7 +8,8 @@
 //! never. If its command is in the log, the search uses the ledger time of the log entry. Otherwise
 //! the search omits the call. The calls are divided into *sets*, so that calls of different sets
 //! share no product and no id. Each set is searched separately. Sales and bans concern several
-//! products, so a run that changes them has only one set.
+//! products, so a run that changes them has only one set. The sequential server has no memory of
+//! unmarked requests, so runs with such requests are not searched.
 
 use std::collections::hash_map::DefaultHasher;
 use std::collections::{BTreeMap, BTreeSet};
@@ -111,7 +112,7 @@ impl SequentialSearch {
         let first_ms = times.next().unwrap_or(0);
         if timeline.at(timeline.last_index()).time_ms - first_ms >= settings.retention_ms
             || timeline.state().may_have_evicted()
-            || calls.iter().any(sets_units_aside)
+            || calls.iter().any(|call| sets_units_aside(call) || call.request.is_unmarked())
         {
             self.undecided += 1;
             return Ok(());

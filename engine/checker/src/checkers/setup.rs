@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use sluice_core::ledger::settings::LedgerSettings;
+use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::disk::{HardState, LogEntry, Membership};
 
 /// The settings of a run. Start with [`CheckerSetup::new`] and change single fields.
@@ -15,6 +16,8 @@ pub struct CheckerSetup {
     pub members: Membership,
     /// The ledger settings in the first image.
     pub settings: LedgerSettings,
+    /// How the nodes remember their refusals of unmarked requests.
+    pub refusal_limits: RefusalLimits,
     /// The digests of the ledgers are compared at each multiple of this log index, and at the end.
     /// 0 disables this. Each comparison reads the whole state.
     pub digest_every: u64,
@@ -38,6 +41,7 @@ impl CheckerSetup {
             nodes: voters.to_vec(),
             members: Membership { voters: voters.to_vec(), ..Membership::default() },
             settings: LedgerSettings::default(),
+            refusal_limits: RefusalLimits::default(),
             digest_every: 512,
             wait_us_max: 15_000_000,
             drift_ppm_max: 0,
@@ -102,6 +106,29 @@ pub struct CheckCounts {
     pub checks: BTreeMap<&'static str, u64>,
     /// The highest index that any node has applied.
     pub committed: u64,
+    /// Each occurrence of a situation that the checker `copies` distinguishes.
+    pub copy_cases: Vec<CopyCase>,
+}
+
+/// A correct situation of an unmarked request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyCase {
+    /// A copy got the refusal of an earlier copy from the memory of the leader.
+    RefusalRepeated,
+    /// A copy got the outcome of its id without a log entry.
+    OutcomeRepeated,
+    /// The log contains several copies of one request.
+    SeveralCopiesLogged,
+    /// An id that was created before the leadership took units.
+    IdOlderThanLeaderAdmitted,
+    /// An id that was created before the leadership was too old.
+    TooOldForNewLeader,
+    /// An id was too old because the leader had evicted refusals.
+    TooOldAfterEviction,
+    /// A copy took units although an earlier leader had refused the request.
+    ReservedByNextLeader,
+    /// A copy took units because the leader had evicted the refusal of the request.
+    ReservedAfterEviction,
 }
 
 /// Returns a [`Violation`] as an error.

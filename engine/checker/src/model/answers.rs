@@ -7,7 +7,7 @@ use sluice_protocol::response::{LedgerPosition, ProductReply, RefusedField, Rese
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, ReservationState, Status, limits};
 
-use super::access::{ModelAccess, ProductOffer};
+use super::access::{ACCESS_REFUSALS, ModelAccess, OFFER_REFUSALS, ProductOffer};
 use super::state::{ModelRecord, RecordKind};
 use super::timeline::{AnswerSource, Timeline};
 use crate::history::{RecordedReply, RecordedRequest};
@@ -54,6 +54,9 @@ impl Timeline {
             }
             return Ok(AnswerSource::Log);
         }
+        if self.may_be_from_memory(request, &answer) {
+            return Ok(AnswerSource::RefusalMemory);
+        }
         match (request, reply) {
             (_, RecordedReply::Answer(_)) if request.reserve_item().is_some() => {
                 self.check_unlogged_answer(request, &answer)?;
@@ -99,6 +102,19 @@ impl Timeline {
             return false;
         };
         entry.answers.iter().any(|(logged, expected)| *logged == command && expected == answer)
+    }
+
+    /// Whether a leader can give this answer from its memory of unmarked requests.
+    fn may_be_from_memory(&self, request: &RecordedRequest, answer: &Answer) -> bool {
+        let Some(item) = request.reserve_item().filter(|_| request.is_unmarked()) else {
+            return false;
+        };
+        let (at, horizon_ms) = (answer.as_of(), answer.remembers_from_ms());
+        let is_too_old = item.id().created_ms().is_some_and(|created_ms| created_ms < horizon_ms)
+            && *answer == Answer::status_only(at, Status::TooOld).with_id_horizon(horizon_ms);
+        let mut refusals = OFFER_REFUSALS.into_iter().chain(ACCESS_REFUSALS);
+        self.is_unused(item.id().0, at.index)
+            && (is_too_old || refusals.any(|status| *answer == Answer::already_refused(at, status)))
     }
 
     fn not_logged_error(&self, request: &RecordedRequest, answer: &Answer) -> String {
@@ -226,7 +242,7 @@ impl Timeline {
         if unknown.status() == Some(Status::TooOld) {
             return self.check_equal(answer, &unknown);
         }
-        if item.attempt != 0 {
+        if !request.may_bypass_log() {
             return Err(self.not_logged_error(request, answer));
         }
         let offer = self.offer(item.product().0, request.tier(), at.index);

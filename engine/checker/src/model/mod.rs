@@ -32,7 +32,7 @@ mod ticket;
 mod tier_commands;
 mod timeline;
 
-pub(crate) use self::access::OFFER_REFUSALS;
+pub(crate) use self::access::{ACCESS_REFUSALS, OFFER_REFUSALS};
 pub use self::access::{ModelAccess, ModelSale, ProductOffer};
 pub(crate) use self::answers::unlogged_refusals;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};

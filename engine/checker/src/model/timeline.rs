@@ -66,6 +66,9 @@ pub enum AnswerSource {
     /// state if the entry has only returned a stored outcome, or has stored a refusal and then
     /// evicted it.
     LogOrState,
+    /// The leader's memory of unmarked requests. The id has no outcome at the answer's index. Only
+    /// the checker `copies` can decide whether the answer is justified.
+    RefusalMemory,
     /// No source, because the answer says nothing about the ledger. An example is `Busy`.
     NoSource,
 }

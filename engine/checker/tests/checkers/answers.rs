@@ -91,8 +91,8 @@ fn a_correct_run_passes_and_is_checked_by_each_checker() {
     run.check_idle().unwrap();
     let counts = run.checkers.finish().unwrap();
     for (checker, checks) in &counts.checks {
-        let is_unused = ["search undecided", "rates"].contains(checker); // The run has no limits.
-        assert!(*checks > 0 || is_unused, "{checker} checked nothing");
+        let unused = ["search undecided", "rates", "copies"]; // The run has no limits or copies.
+        assert!(*checks > 0 || unused.contains(checker), "{checker} checked nothing");
     }
     assert_eq!(counts.unanswered, 1);
     assert_eq!(counts.statuses["Reserved"], 3);

@@ -8,6 +8,7 @@ mod scripted;
 
 mod access;
 mod answers;
+mod copies;
 mod correct_runs;
 mod model;
 mod nodes;

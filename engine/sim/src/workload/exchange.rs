@@ -129,6 +129,9 @@ impl SimWorkload {
     fn current_request(&self, job: usize) -> Option<RecordedRequest> {
         let job = &self.jobs[job];
         let mut request = job.requests.front()?.request;
+        if request.is_unmarked() {
+            return Some(request);
+        }
         match &mut request {
             RecordedRequest::Reserve(item) => item.attempt = job.attempt,
             RecordedRequest::TicketReserve(item) => item.reserve.attempt = job.attempt,
@@ -281,7 +284,7 @@ impl SimWorkload {
         let backoff_us = self.random.log_uniform(1, 4) * after_us;
         self.probe_retries += usize::from(job_index >= self.probes_from);
         let job = &mut self.jobs[job_index];
-        job.attempt = job.attempt.saturating_add(1);
+        job.count_attempt();
         job.retries += 1;
         if job.retries > self.retries_max && !self.is_healed {
             return self.abandon_job(job_index);
@@ -296,7 +299,7 @@ impl SimWorkload {
     fn wait_for_token(&mut self, job_index: usize, wait_us: u64) -> Option<u64> {
         let choice = self.random.below(4);
         let job = &mut self.jobs[job_index];
-        job.attempt = job.attempt.saturating_add(1);
+        job.count_attempt();
         match choice {
             0 | 1 if !self.is_healed => self.advance(job_index, true),
             2 if !self.is_healed => Some(US_PER_MS),
@@ -396,7 +399,8 @@ impl SimWorkload {
             if job.requests.front().is_some_and(|current| current.request.id().is_some()) {
                 job.requests.clear();
             }
-            (job.attempt, job.retries) = (job.attempt.saturating_add(1), 0);
+            job.count_attempt();
+            job.retries = 0;
             next_jobs.push((job_index, wait_us));
         }
         for id in std::mem::take(&mut self.ids_with_unknown_outcome) {

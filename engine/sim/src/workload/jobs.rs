@@ -8,7 +8,7 @@ use sluice_protocol::request::{
 };
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
-use super::{ClientJob, JobRequest, JobSteps, sale_jobs, ticket_jobs};
+use super::{ClientJob, JobRequest, JobSteps, copy_jobs, sale_jobs, ticket_jobs};
 use crate::clock::START_MS;
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
@@ -104,6 +104,8 @@ pub(super) fn draw_jobs(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob
         jobs.extend(operators);
         jobs.extend(ticket_jobs::draw_jobs(plan, buyers, &busy_times_us));
     }
+    let repeating_buyers = plan.repeating_buyers * count / plan.jobs;
+    copy_jobs::add_jobs(plan, repeating_buyers, fault_times_us, &mut jobs);
     jobs
 }
 

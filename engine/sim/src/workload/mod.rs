@@ -2,6 +2,7 @@
 //!
 //! - `jobs`: the jobs, computed from the seed
 //! - `sale_jobs`, `ticket_jobs`: the additional jobs in a run with sales; `gateway`: their tickets
+//! - `copy_jobs`: the additional jobs in a run with unmarked requests
 //! - `access_paths`: counts which rules of sales, tiers and bans the replies have reached
 //! - `exchange`: sends requests and processes replies
 //! - `consumers`: members of consumer groups
@@ -18,6 +19,7 @@
 mod access_paths;
 mod consumer_requests;
 pub(crate) mod consumers;
+mod copy_jobs;
 mod deliveries;
 mod exchange;
 mod gateway;
@@ -32,6 +34,7 @@ use sluice_checker::history::{CallId, RecordedRequest};
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::command::SaleCommand;
 use sluice_protocol::FrameKind;
+use sluice_protocol::limits::ATTEMPT_MAX;
 
 use self::access_paths::AccessPaths;
 pub(crate) use self::consumers::ConsumerAction;
@@ -62,7 +65,7 @@ pub(crate) struct ClientJob {
     /// Jobs whose first request is sent in the same frame.
     batched_jobs: Vec<usize>,
     /// The attempt number in the current request. Requests after the first one of a job never have
-    /// attempt 0, because the server may already know the id.
+    /// attempt 0, because the server may already know the id. Unmarked requests ignore this number.
     attempt: u8,
     /// How often the current request was repeated.
     retries: u32,
@@ -73,6 +76,10 @@ pub(crate) struct ClientJob {
 }
 
 impl ClientJob {
+    fn count_attempt(&mut self) {
+        self.attempt += u8::from(self.attempt < ATTEMPT_MAX);
+    }
+
     fn with_steps(client: usize, begins_us: u64, steps: JobSteps) -> Self {
         let requests =
             steps.into_iter().map(|(after_us, request)| JobRequest { after_us, request });

@@ -14,6 +14,17 @@ impl World {
         self.check_true_time(host_index);
         self.check_leadership(host_index);
         self.check_gate(host_index);
+        self.report_leader_clock(host_index);
+    }
+
+    /// Reports the ledger clock of a process whose gate is open.
+    pub(super) fn report_leader_clock(&mut self, host_index: usize) {
+        let now = self.hosts[host_index].clock.now(self.now_us());
+        let Some(process) = &self.hosts[host_index].process else { return };
+        let Some(gate) = process.published.gate() else { return };
+        let clock_ms = process.published.ledger_clock_ms(now);
+        let ledger_ms = process.replica.ledger().now_ms();
+        self.checkers.on_leader_clock(gate.term(), clock_ms.max(ledger_ms));
     }
 
     /// Reports each newly applied entry, or a newly installed snapshot.

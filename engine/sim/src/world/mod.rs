@@ -155,6 +155,7 @@ impl World {
         let setup = CheckerSetup {
             members: members.clone(),
             settings: plan.settings,
+            refusal_limits: plan.refusal_limits,
             disks_are_reliable: plan.disks_are_reliable,
             searches_order: plan.mode == RunMode::Small,
             drift_ppm_max: nemesis::DRIFT_PPM_MAX,
@@ -282,6 +283,7 @@ impl World {
                 Err(violation) => self.fail(violation.checker, violation.what),
             }
         }
+        check_counts.copy_cases.iter().for_each(|case| self.coverage.hit((*case).into()));
         RunOutcome {
             failure: self.failure,
             hash: self.trace.hash(),

@@ -11,6 +11,7 @@ use sluice_checker::history::{RecordedDelivery, RecordedReply, RecordedRequest};
 use sluice_core::frontend::{EventFileRead, FrameReply, Frontend, FrontendLimits, ReplyTarget};
 use sluice_core::hash_key::HashKey;
 use sluice_core::published::PublishedState;
+use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::disk::{EntryKind, LogEntry, Membership};
 use sluice_core::replica::peer::PeerIdentity;
 use sluice_core::replica::{
@@ -116,6 +117,7 @@ pub(crate) struct ProcessConfig {
     pub(crate) stripes: usize,
     pub(crate) snapshot_every_bytes: u64,
     pub(crate) outage_rules: OutageRules,
+    pub(crate) refusal_limits: RefusalLimits,
     pub(crate) now_us: u64,
 }
 
@@ -125,18 +127,26 @@ impl SimProcess {
         process_config: &ProcessConfig,
         recovered_stores: RecoveredStores,
     ) -> Result<Self, StartError> {
-        let ProcessConfig { identity, seed, stripes, snapshot_every_bytes, outage_rules, now_us } =
-            *process_config;
+        let ProcessConfig {
+            identity,
+            seed,
+            stripes,
+            snapshot_every_bytes,
+            outage_rules,
+            refusal_limits,
+            now_us,
+        } = *process_config;
         let RecoveredStores { log, snapshots, events, recovered, log_first } = recovered_stores;
         let synced = (recovered.hard_state, log_first + recovered.entries.len() as u64 - 1);
         let stores = SimStores::new(log, synced, snapshots, events);
         let recent_events = RecentEvents::new(RECENT_BYTES_MAX, RECENT_BLOCKS_MAX);
-        let published = Arc::new(PublishedState::with_recent_events(
+        let published = PublishedState::with_recent_events(
             NodeId(identity.node),
             FILTER_KEYS,
             HashKey::new(seed.into()),
             recent_events,
-        ));
+        );
+        let published = Arc::new(published.with_refusal_limits(refusal_limits));
         let frontends = (0..stripes)
             .map(|thread| Frontend::new(thread as u16, Arc::clone(&published), LIMITS))
             .collect();
