@@ -51,7 +51,7 @@ pub(crate) fn check_zero(bytes: &[u8], offset: u32) -> Result<(), DecodeError> {
 /// 16  8 product
 /// 24  8 user
 /// 32  4 quantity   1 to QUANTITY_MAX
-/// 36  1 attempt    0 when the client first sends this id, 1 or more in each retry
+/// 36  1 attempt    0 when the client first sends this id, 1 to 254 in a retry, 255 = unmarked
 /// 37  3 reserved   zero
 /// ```
 #[derive(
