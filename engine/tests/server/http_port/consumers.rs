@@ -193,7 +193,7 @@ fn a_waiting_poll_does_not_undo_a_leave() {
     let (_server, http) = start_with_events(0);
     let members = || http.done("GET /v1/groups/orders")["members"].clone();
     let poll = "POST /v1/groups/orders/members/1/poll?wait_ms=30000";
-    std::thread::scope(|scope| {
+    thread::scope(|scope| {
         let poll = scope.spawn(|| http.expect(poll, 409, "not_member"));
         while members() == 0 && !poll.is_finished() {}
         http.done("DELETE /v1/groups/orders/members/1");
