@@ -343,8 +343,13 @@ fn the_random_entries_cancel_holds_by_bans_and_take_set_aside_units() {
 #[test]
 fn the_random_entries_produce_every_status() {
     let coverage = coverage_of(step(), 100);
-    let server_statuses =
-        [Status::Busy, Status::NotLeader, Status::OutcomeUnknown, Status::Limited];
+    let server_statuses = [
+        Status::Busy,
+        Status::NotLeader,
+        Status::OutcomeUnknown,
+        Status::Limited,
+        Status::Forbidden,
+    ];
     let group_statuses = [
         Status::Parked,
         Status::UnknownGroup,
