@@ -14,8 +14,9 @@ use sluice_access::token::AccessToken;
 use sluice_client::connector::{Connector, TcpConnector, Transport};
 use sluice_client::{Builder, Client, ClientTls, KeySecret, SaleChange, ServerAddress};
 use sluice_protocol::FrameKind;
-use sluice_protocol::header::{FrameHeader, HEADER_LEN};
-use sluice_testkit::raw_client::{TERMS, hello};
+use sluice_protocol::handshake::Hello;
+use sluice_protocol::header::{FrameHeader, HEADER_LEN, write_header};
+use sluice_testkit::raw_client::TERMS;
 use sluice_testkit::until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::{JoinSet, spawn_blocking};
@@ -109,23 +110,30 @@ fn a_node_keeps_its_certificate_if_the_changed_file_is_broken() {
 }
 
 /// Completes both handshakes.
-async fn try_connect(connector: &TcpConnector, address: &ServerAddress) -> Option<Transport> {
+async fn try_connect(
+    connector: &TcpConnector,
+    address: &ServerAddress,
+    hello: &[u8],
+) -> Option<Transport> {
     let (mut transport, mut header) = (connector.connect(address).await.ok()?, [0; HEADER_LEN]);
-    transport.writer.write_all(&hello()).await.ok()?;
+    transport.writer.write_all(hello).await.ok()?;
     transport.writer.flush().await.ok()?;
     transport.reader.read_exact(&mut header).await.ok()?;
     (FrameHeader::parse(&header).unwrap().unwrap().kind == FrameKind::Welcome).then_some(transport)
 }
 
 /// Connects all clients at once, and keeps them connected until the last one has its welcome.
-async fn connect_crowd(tls: ClientTls, address: ServerAddress) {
+async fn connect_crowd(tls: ClientTls, address: ServerAddress, token: String) {
+    let (mut hello, credentials) = (vec![0; HEADER_LEN], token.as_bytes());
+    Hello { version_min: 1, version_max: 1, name: "crowd", credentials }.encode(&mut hello);
+    write_header(&mut hello, FrameKind::Hello, 0, 0, 0, 0);
     let (connector, mut clients) = (Arc::new(TcpConnector { tls: Some(tls) }), JoinSet::new());
     for _ in 0..CROWD {
-        let (connector, address) = (Arc::clone(&connector), address.clone());
+        let (connector, address, hello) = (Arc::clone(&connector), address.clone(), hello.clone());
         clients.spawn(async move {
             // The kernel drops connections while the backlog of the port is full.
             loop {
-                match try_connect(&connector, &address).await {
+                match try_connect(&connector, &address, &hello).await {
                     Some(transport) => return transport,
                     None => tokio::time::sleep(Duration::from_secs(1)).await,
                 }
@@ -147,18 +155,16 @@ fn the_leader_keeps_its_leadership_while_ten_thousand_clients_connect_with_tls()
     setrlimit(Resource::Nofile, Rlimit { current: maximum.or(Some(needed)), maximum }).unwrap();
     assert!(maximum.is_none_or(|limit| limit >= needed), "run this test with `ulimit -n {needed}`");
     run(async {
-        let directory = tempfile::tempdir().unwrap();
-        let files = TestCertificates::create(directory.path(), &[]).unwrap();
-        let timeouts = vec!["--handshake-timeout", "1m"];
-        let harness = ClusterHarness::start(seed(), &[tls_flags(&files), timeouts].concat()).await;
-        let tls = ClientTls::from_ca_file(&files.ca).unwrap();
-        let buyer = patient_client().tls(tls.clone()).connect(&harness.url).await.unwrap();
+        let flags = ["--handshake-timeout", "1m"];
+        let (harness, security) = ClusterHarness::start_secured(seed(), &flags).await;
+        let (tls, token) = (security.client_tls.clone(), security.token(Role::Buy).to_owned());
+        let buyer = harness.client().await;
         let _ = buyer.put_product(1, 1 << 40, TERMS).await.unwrap();
         let id = harness.leader().await;
         let term = harness.wait_for_status(id, "the term", |_| true).await.term;
         let leader = buyer.leader().unwrap();
         // The clients have their own thread, so that their handshakes do not delay the buyer.
-        let crowd = spawn_blocking(|| run(connect_crowd(tls, leader)));
+        let crowd = spawn_blocking(|| run(connect_crowd(tls, leader, token)));
         let mut purchases = 0_u64;
         while !crowd.is_finished() {
             purchases += 1;
