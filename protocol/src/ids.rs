@@ -174,18 +174,19 @@ fn parse_decimal(text: &str) -> Result<u64, IdError> {
 }
 
 fn parse_hexadecimal(text: &str) -> Result<u128, IdError> {
-    let hyphens = text.chars().filter(|c| *c == '-').count();
+    let (mut value, mut digits) = (0_u128, 0);
+    for found in text.chars().filter(|c| *c != '-') {
+        let digit = found.to_digit(16).ok_or(IdError::Character { found })?;
+        (value, digits) = (value << 4 | u128::from(digit), digits + 1);
+    }
+    if digits != HEXADECIMAL_DIGITS {
+        return Err(IdError::Digits { got: digits });
+    }
+    let hyphens = text.len() - digits;
     let is_uuid = hyphens == UUID_HYPHENS.len()
-        && UUID_HYPHENS.iter().all(|at| text.as_bytes().get(*at) == Some(&b'-'));
-    if let Some(found) = text.chars().find(|c| !(c.is_ascii_hexdigit() || *c == '-')) {
-        return Err(IdError::Character { found });
-    }
-    let digits: String = text.chars().filter(|c| *c != '-').collect();
-    if digits.len() != HEXADECIMAL_DIGITS {
-        return Err(IdError::Digits { got: digits.len() });
-    }
+        && UUID_HYPHENS.iter().all(|at| text.as_bytes()[*at] == b'-');
     if hyphens > 0 && !is_uuid {
         return Err(IdError::Character { found: '-' });
     }
-    Ok(u128::from_str_radix(&digits, 16).expect("32 hexadecimal digits must fit into 128 bits"))
+    Ok(value)
 }

@@ -3,6 +3,7 @@
 //!
 //! Deliberately not here: the decision about one request (`reserve_decision`).
 
+use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::{Ticket, TicketReserveItem};
@@ -175,6 +176,9 @@ impl Frontend {
             ReserveDecision::Refuse(_) => self.published.prefetch_id_lookup(later.id()),
             ReserveDecision::Admit => {
                 self.published.prefetch_buyer_lookup(later.product(), later.user());
+                if later.attempt == ATTEMPT_UNMARKED {
+                    self.published.prefetch_id_lookup(later.id());
+                }
             }
             _ => {}
         }
