@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::mem::discriminant;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
@@ -36,6 +37,8 @@ pub struct AccessSettings {
     pub tls: Option<TlsFiles>,
     /// The names under which the HTTP ports may be reached.
     pub host_names: Vec<String>,
+    /// The hosts that the certificate must name. Empty if the node has no peer port.
+    pub advertised_hosts: Vec<String>,
 }
 
 /// Why a file for accounts or TLS cannot be used.
@@ -88,6 +91,9 @@ impl Access {
         let accounts = settings.accounts.as_deref().map(AccountsFile::read).transpose()?;
         let digests = settings.tls.as_ref().map(tls_digests);
         let tls = settings.tls.as_ref().map(NodeTls::load).transpose()?;
+        if let Some(tls) = &tls {
+            warn_about_certificate(tls, &settings.advertised_hosts);
+        }
         Ok(Self {
             accounts: Accounts::new(accounts.as_ref()),
             web_guard: WebGuard::new(settings.host_names.clone()),
@@ -127,6 +133,7 @@ impl Access {
                     tracing::error!("{error}; the node keeps the previous version");
                 }
                 if errors != reported {
+                    log_corrected_files(&reported, &errors);
                     report(errors.len());
                     reported = errors;
                 }
@@ -164,11 +171,33 @@ impl Access {
     fn reload_tls(&self, files: &TlsFiles, loaded: &mut LoadedFiles) -> Result<(), AccessError> {
         let digests = tls_digests(files);
         if loaded.tls.take().as_ref() != Some(&digests) {
-            self.tls.store(Some(Arc::new(NodeTls::load(files)?)));
+            let tls = NodeTls::load(files)?;
+            warn_about_certificate(&tls, &self.settings.advertised_hosts);
+            self.tls.store(Some(Arc::new(tls)));
             tracing::info!(target: AUDIT_TARGET, "reloaded the certificates");
         }
         loaded.tls = Some(digests);
         Ok(())
+    }
+}
+
+/// Logs the end of an error. If a file has its old content again, no reload shows this.
+fn log_corrected_files(before: &[AccessError], now: &[AccessError]) {
+    let has_ended =
+        |old: &&AccessError| now.iter().all(|new| discriminant(new) != discriminant(*old));
+    for error in before.iter().filter(has_ended) {
+        match error {
+            AccessError::Accounts(_) => tracing::info!("the accounts file is valid again"),
+            AccessError::Tls(_) => tracing::info!("the files for TLS are valid again"),
+        }
+    }
+}
+
+/// Only warns, because the problem may be temporary. For example, the clock may be wrong, or the
+/// operator may be changing the authority.
+fn warn_about_certificate(tls: &NodeTls, advertised_hosts: &[String]) {
+    for problem in tls.check_own_certificate(advertised_hosts) {
+        tracing::warn!("other nodes or clients may reject the certificate of this node: {problem}");
     }
 }
 

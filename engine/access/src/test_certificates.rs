@@ -70,6 +70,17 @@ impl TestCertificates {
     }
 }
 
+/// Returns [`LOOPBACK_HOSTS`] and then `hosts`, each host once.
+pub fn with_loopback_hosts(hosts: &[String]) -> Vec<String> {
+    let mut all = LOOPBACK_HOSTS.map(str::to_owned).to_vec();
+    for host in hosts {
+        if !all.contains(host) {
+            all.push(host.clone());
+        }
+    }
+    all
+}
+
 /// Returns the certificate of a new authority, the certificate of the nodes, and its key.
 fn sign(hosts: &[String]) -> Result<[String; 3], rcgen::Error> {
     let (ca_key, node_key) = (KeyPair::generate()?, KeyPair::generate()?);
@@ -77,8 +88,7 @@ fn sign(hosts: &[String]) -> Result<[String; 3], rcgen::Error> {
     ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     let ca_text = ca.self_signed(&ca_key)?.pem();
-    let hosts = LOOPBACK_HOSTS.map(str::to_owned).into_iter().chain(hosts.iter().cloned());
-    let mut node = parameters("Sluice test node", hosts.collect())?;
+    let mut node = parameters("Sluice test node", with_loopback_hosts(hosts))?;
     node.use_authority_key_identifier_extension = true;
     node.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     node.extended_key_usages =

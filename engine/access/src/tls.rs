@@ -5,11 +5,14 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::WebPkiClientVerifier;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use thiserror::Error;
 
 /// The files of a node for TLS. All have the format PEM.
@@ -51,6 +54,10 @@ pub struct MutualTls {
     pub server: Arc<ServerConfig>,
     /// For connections to any port of another node.
     pub client: Arc<ClientConfig>,
+    /// The certificate of this node, followed by the intermediate certificates.
+    chain: Vec<CertificateDer<'static>>,
+    client_verifier: Arc<dyn ClientCertVerifier>,
+    server_verifier: Arc<WebPkiServerVerifier>,
 }
 
 impl NodeTls {
@@ -79,22 +86,82 @@ impl NodeTls {
             roots.add(certificate).map_err(file_error(ca))?;
         }
         let roots = Arc::new(roots);
-        let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider())
-            .allow_unauthenticated()
+        let client_verifier =
+            WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider())
+                .allow_unauthenticated()
+                .build()
+                .map_err(file_error(ca))?;
+        let server_verifier = WebPkiServerVerifier::builder_with_provider(roots, provider())
             .build()
             .map_err(file_error(ca))?;
         let peer_server = servers
-            .with_client_cert_verifier(verifier)
+            .with_client_cert_verifier(Arc::clone(&client_verifier))
             .with_single_cert(chain.clone(), key.clone_key())
             .map_err(bad_key)?;
         let client = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions of TLS")
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain, key)
+            .with_webpki_verifier(Arc::clone(&server_verifier))
+            .with_client_auth_cert(chain.clone(), key)
             .map_err(bad_key)?;
-        let mutual = MutualTls { server: Arc::new(peer_server), client: Arc::new(client) };
+        let mutual = MutualTls {
+            server: Arc::new(peer_server),
+            client: Arc::new(client),
+            chain,
+            client_verifier,
+            server_verifier,
+        };
         Ok(Self { server: Arc::new(server), mutual: Some(mutual) })
+    }
+
+    /// Checks the certificate of this node as another node with the same authorities does. Returns
+    /// each problem with advice. A node without `advertised_hosts` has no peer port, so nothing is
+    /// checked.
+    pub fn check_own_certificate(&self, advertised_hosts: &[String]) -> Vec<String> {
+        let Some(mutual) = &self.mutual else { return Vec::new() };
+        let (own, intermediates) = mutual.chain.split_first().expect("a chain is never empty");
+        let (now, mut problems) = (UnixTime::now(), Vec::new());
+        for host in advertised_hosts {
+            let as_client = mutual.client_verifier.verify_client_cert(own, intermediates, now);
+            let as_server = ServerName::try_from(host.as_str())
+                .map_err(|_| CertificateError::NotValidForName.into())
+                .and_then(|name| {
+                    mutual.server_verifier.verify_server_cert(own, intermediates, &name, &[], now)
+                });
+            for (error, usage) in [(as_client.err(), "clientAuth"), (as_server.err(), "serverAuth")]
+            {
+                let problem = error.map(|error| explain_rejection(&error, usage, host));
+                problems.extend(problem.filter(|problem| !problems.contains(problem)));
+            }
+        }
+        problems
+    }
+}
+
+/// Says why a verifier has rejected the certificate for this extended key usage and this host.
+fn explain_rejection(error: &rustls::Error, usage: &str, host: &str) -> String {
+    use CertificateError as E;
+    let rustls::Error::InvalidCertificate(error) = error else { return error.to_string() };
+    match error {
+        E::UnknownIssuer | E::BadSignature => "no authority in tls.ca has signed it: add its \
+            authority to tls.ca, or append the intermediate certificates to tls.certificate"
+            .to_owned(),
+        E::Expired | E::ExpiredContext { .. } => {
+            "it has expired: renew it, or correct the clock".to_owned()
+        }
+        E::NotValidYet | E::NotValidYetContext { .. } => {
+            "it is not valid yet: check the clock".to_owned()
+        }
+        E::InvalidPurpose | E::InvalidPurposeContext { .. } => {
+            format!(
+                "it lacks the extended key usage {usage}: get one with serverAuth and clientAuth"
+            )
+        }
+        E::NotValidForName | E::NotValidForNameContext { .. } => format!(
+            "it does not name the advertised host {host}: get one that names it, or change \
+             node.advertise and peers.advertise"
+        ),
+        other => format!("it is invalid ({other}): get a new one"),
     }
 }
 

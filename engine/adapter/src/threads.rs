@@ -11,11 +11,12 @@ use std::time::Duration;
 
 use prometheus_client::metrics::gauge::Gauge;
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
 
 use crate::context::{AdapterContext, AdapterNode};
 use crate::{http, redis};
@@ -26,6 +27,12 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// TCP checks after this time without traffic whether the client still exists. Pools keep idle
 /// connections for a long time, so the Redis port never closes one for being idle.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
+
+/// The first byte of a TLS handshake.
+const TLS_FIRST_BYTE: u8 = 0x16;
+
+/// How many bytes a port with TLS reads and discards from a client without TLS.
+const DISCARDED_BYTES_MAX: u64 = 32 * 1024;
 
 /// The listening sockets. They must be non-blocking. `None` if the port is off.
 #[derive(Debug, Default)]
@@ -146,7 +153,7 @@ async fn serve(
     };
     // The state of TLS is large. In a box, it costs no memory for connections without TLS.
     Box::pin(async move {
-        let handshake = TlsAcceptor::from(Arc::clone(&tls.server)).accept(stream);
+        let handshake = accept_tls(port, stream, TlsAcceptor::from(Arc::clone(&tls.server)));
         let result = timeout(context.node.limits.handshake_timeout, handshake).await;
         let stream = result.unwrap_or_else(|late| Err(late.into())).inspect_err(|_| {
             context.node.metrics.handshakes_failed.inc();
@@ -154,6 +161,27 @@ async fn serve(
         serve_protocol(port, stream, context).await
     })
     .await
+}
+
+/// Makes the TLS handshake. A client without TLS gets an error in the protocol of the port.
+async fn accept_tls(
+    port: AdapterPort,
+    mut stream: TcpStream,
+    acceptor: TlsAcceptor,
+) -> io::Result<TlsStream<TcpStream>> {
+    let mut first_byte = [0];
+    if stream.peek(&mut first_byte).await? == 0 || first_byte == [TLS_FIRST_BYTE] {
+        return acceptor.accept(stream).await;
+    }
+    let reply = match port {
+        AdapterPort::Redis => redis::TLS_REQUIRED,
+        AdapterPort::Http => http::TLS_REQUIRED,
+    };
+    stream.write_all(reply).await?;
+    stream.shutdown().await?;
+    // If the socket were closed with unread bytes, the reset could destroy the reply.
+    tokio::io::copy(&mut stream.take(DISCARDED_BYTES_MAX), &mut tokio::io::sink()).await?;
+    Err(io::Error::other("the client does not use TLS"))
 }
 
 async fn serve_protocol(

@@ -13,11 +13,16 @@ use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, StreamOwned};
 use sluice_client::ClientTls;
 
+use crate::tls_mismatch::{TlsMismatch, explain_tls_error};
+
 /// The maximum size of a response. `/metrics` needs about a tenth of it.
 const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 
 /// The maximum size of the status line and headers.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
+
+/// The first byte of a TLS alert. A port with TLS answers a request without TLS with an alert.
+const TLS_ALERT: u8 = 0x15;
 
 /// The body of a response. It may have any length.
 pub type OpsBody = BufReader<Box<dyn Read + Send>>;
@@ -71,8 +76,10 @@ impl OpsCredentials {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
         let connection = ClientConnection::new(tls.config(), name.map_err(io::Error::other)?);
         let mut stream = StreamOwned::new(connection.map_err(io::Error::other)?, socket);
-        stream.write_all(request.as_bytes())?;
-        stream.flush()?;
+        stream
+            .write_all(request.as_bytes())
+            .and_then(|()| stream.flush())
+            .map_err(explain_tls_error)?;
         stream.sock.set_read_timeout(Some(read_timeout))?;
         read_head(Box::new(stream), address)
     }
@@ -117,6 +124,9 @@ fn read_head(stream: Box<dyn Read + Send>, address: &str) -> io::Result<(u16, Op
         io::Error::new(io::ErrorKind::InvalidData, format!("{address} did not answer with HTTP"))
     };
     let mut response = BufReader::with_capacity(HEAD_BYTES_MAX, stream);
+    if response.fill_buf()?.first() == Some(&TLS_ALERT) {
+        return Err(TlsMismatch::io_error("this port requires TLS".to_owned()));
+    }
     let (mut line, mut status, mut head_bytes_left) = (String::new(), None, HEAD_BYTES_MAX);
     loop {
         line.clear();

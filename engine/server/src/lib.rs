@@ -10,7 +10,7 @@
 //! - `descriptors`: how many connections the operating system allows
 //! - [`config`]: the configuration
 //! - [`metrics`]: what a node reports about itself
-//! - [`clock`], `listener`, `thread_waker`, [`http_client`]: small tools
+//! - [`clock`], `listener`, `thread_waker`, [`http_client`], [`tls_mismatch`]: small tools
 //!
 //! Deliberately not here: decisions about requests (`sluice-core`), files (`sluice-storage`), and
 //! the command line (`sluice-engine`).
@@ -29,3 +29,4 @@ pub mod peers;
 mod shared;
 pub mod statement;
 mod thread_waker;
+pub mod tls_mismatch;

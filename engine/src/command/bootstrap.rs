@@ -18,6 +18,10 @@ use super::printer::{self, CommandError};
 use super::shell_command::ShellCommand;
 use super::time::parse_duration;
 
+/// The printed command cannot contain the flag, because only the operator knows the file.
+const PROMOTE_NOTE: &str = "`sluice node promote` needs the token of an account with the role \
+    operate. Add --token-file FILE, or set SLUICE_TOKEN.";
+
 /// Create the data directory of a new cluster with one node.
 #[derive(Debug, Args)]
 pub struct InitArgs {
@@ -87,9 +91,11 @@ impl JoinArgs {
             let trust = ca.iter().flat_map(|path| ["--trust", path.as_str()]);
             let promote = ["node", "promote", &node, "--cluster", &cluster];
             let promote = ShellCommand::new(promote.into_iter().chain(trust));
-            Ok(created_output("joined", &config, &identity)
+            let output = created_output("joined", &config, &identity)
                 .field("next_command", Command(serve))
-                .field("then", Command(promote)))
+                .field("then", Command(promote));
+            let has_accounts = config.access.accounts.is_some();
+            Ok(if has_accounts { output.note(PROMOTE_NOTE.to_owned()) } else { output })
         });
         printer::print_result(result, self.json)
     }

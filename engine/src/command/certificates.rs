@@ -8,7 +8,7 @@ use std::path::{self, PathBuf};
 
 use clap::{Args, ValueHint};
 use serde_json::json;
-use sluice_access::test_certificates::{LOOPBACK_HOSTS, TestCertificates, VALID_DAYS};
+use sluice_access::test_certificates::{TestCertificates, VALID_DAYS, with_loopback_hosts};
 
 use super::command_output::FieldValue::{Command, Number, Structure, Text};
 use super::command_output::{CommandOutput, FieldValue};
@@ -52,7 +52,7 @@ impl CertificatesArgs {
         let node_flags = ["--tls-certificate", &certificate, "--tls-key", &key, "--tls-ca", &ca];
         let client_flags = ["--trust", &ca];
         let command = |name, flags: &[&str]| Command(ShellCommand::new([&[name], flags].concat()));
-        let hosts = LOOPBACK_HOSTS.iter().map(ToString::to_string).chain(self.host.clone());
+        let hosts = with_loopback_hosts(&self.host).into_iter();
         Ok(CommandOutput::success("created")
             .field("hosts", FieldValue::list(hosts))
             .field("valid_days", Number(VALID_DAYS.unsigned_abs()))

@@ -3,6 +3,7 @@
 //! There is no flag for the token itself, because other users of the machine can read the arguments
 //! of a process.
 
+use std::fmt::Display;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -52,4 +53,20 @@ impl CredentialArgs {
         let tls = self.trust.as_ref().map(ClientTls::from_ca_file).transpose();
         tls.map_err(|error| CommandError::new(Exit::Usage, "certificates", error.to_string()))
     }
+}
+
+/// The error for a token that a node has refused. The advice also fits a node without accounts,
+/// which refuses every token.
+pub(super) fn token_refused(why: impl Display) -> CommandError {
+    let message = format!("{why}. The command reads its token from --token-file or SLUICE_TOKEN");
+    CommandError::new(Exit::Usage, "token_refused", message).field("retryable", false)
+}
+
+/// The error for TLS settings that do not match those of a node.
+pub(super) fn tls_mismatch(why: impl Display) -> CommandError {
+    let message = format!(
+        "{why}. If the node uses TLS, add --trust FILE with its certificate authority. If it does \
+        not, use neither --trust nor SLUICE_TRUST, and no scheme for TLS in the address"
+    );
+    CommandError::new(Exit::Usage, "tls", message).field("retryable", false)
 }

@@ -68,6 +68,7 @@ pub(super) fn find_problems(stats: &Stats) -> Vec<StatusProblem> {
             duration(stats.ledger.clock_offset_seconds.abs())
         )));
     }
+    problems.extend(reload_problem(stats));
     problems.extend(stats.ledger.warning.clone().map(StatusProblem::warning));
     problems.extend(event_problem(&stats.events));
     problems.extend(stats.groups.iter().filter_map(group_problem));
@@ -145,6 +146,13 @@ fn member_problem(stats: &Stats, member: &MemberStatus) -> Option<StatusProblem>
         _ => return None,
     };
     Some(StatusProblem::warning(text))
+}
+
+fn reload_problem(stats: &Stats) -> Option<StatusProblem> {
+    let text = "The node cannot use its changed files for accounts or TLS, and keeps the previous \
+        version. So a revoked token may stay valid, and the node would not start again. To see the \
+        error, read its log or run `sluice check-config` with its settings. Then correct the file.";
+    (stats.node.reload_errors > 0).then(|| StatusProblem::warning(text.to_owned()))
 }
 
 fn event_problem(events: &EventStats) -> Option<StatusProblem> {

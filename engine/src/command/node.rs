@@ -15,12 +15,13 @@ use sluice_server::peers::operator::{
     ClusterStatus, MemberStatus, OperatorRequest, OperatorResponse,
 };
 use sluice_server::peers::operator_client::OperatorClient;
+use sluice_server::tls_mismatch::TlsMismatch;
 
 use super::arguments::{parse_node, parse_peer_address};
 use super::bootstrap::JoinArgs;
 use super::command_output::FieldValue::{self, Flag, Missing, Named, Number, Text, Time};
 use super::command_output::{CommandOutput, OutputFields};
-use super::credentials::CredentialArgs;
+use super::credentials::{CredentialArgs, tls_mismatch, token_refused};
 use super::exit::Exit;
 use super::printer::{self, CommandError};
 use super::shell_command::ShellCommand;
@@ -254,7 +255,7 @@ impl ClusterArgs {
         let mut follower_status: Option<ClusterStatus> = None;
         let mut last_error = String::new();
         let mut last_refusal = None;
-        let mut next = 0;
+        let (mut next, mut mismatches) = (0, 0);
         while let Some(address) = addresses.get(next).cloned() {
             next += 1;
             match self.operator.send_request(
@@ -278,8 +279,14 @@ impl ClusterArgs {
                 Ok(answer) => {
                     last_error = format!("{address} sent an unexpected answer: {answer:?}");
                 }
-                Err(error) => last_error = format!("{address}: {error}"),
+                Err(error) => {
+                    mismatches += usize::from(TlsMismatch::is_cause_of(&error));
+                    last_error = format!("{address}: {error}");
+                }
             }
+        }
+        if mismatches == addresses.len() {
+            return Err(tls_mismatch(last_error));
         }
         follower_status.ok_or_else(|| last_refusal.unwrap_or_else(|| unavailable(&last_error)))
     }
@@ -303,6 +310,12 @@ pub(super) fn check_response(
     answer: io::Result<OperatorResponse>,
 ) -> Result<OperatorResponse, CommandError> {
     match answer {
+        Ok(OperatorResponse::Refused { code, message, .. }) if code == "unauthenticated" => {
+            Err(token_refused(message))
+        }
+        Ok(OperatorResponse::Refused { code, message, .. }) if code == "forbidden" => {
+            Err(CommandError::new(Exit::Usage, "forbidden", message).field("retryable", false))
+        }
         Ok(OperatorResponse::Refused { code, message, retryable }) => {
             let exit = if retryable { Exit::Unavailable } else { Exit::Refused };
             Err(CommandError::new(exit, "refused", message)
@@ -310,6 +323,7 @@ pub(super) fn check_response(
                 .field("retryable", retryable))
         }
         Ok(answer) => Ok(answer),
+        Err(error) if TlsMismatch::is_cause_of(&error) => Err(tls_mismatch(error)),
         Err(error) => Err(unavailable(&error.to_string())),
     }
 }

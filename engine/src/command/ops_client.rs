@@ -9,9 +9,10 @@ use std::time::Duration;
 use serde_json::Value as Json;
 use sluice_client::ClientTls;
 use sluice_server::http_client::{OpsBody, OpsCredentials};
+use sluice_server::tls_mismatch::TlsMismatch;
 
 use super::arguments::OpsAddress;
-use super::credentials::CredentialArgs;
+use super::credentials::{CredentialArgs, tls_mismatch, token_refused};
 use super::exit::Exit;
 use super::printer::CommandError;
 
@@ -87,6 +88,9 @@ impl<'a> OpsClient<'a> {
             io::ErrorKind::InvalidInput => {
                 CommandError::new(Exit::Usage, "usage", error.to_string())
             }
+            _ if TlsMismatch::is_cause_of(&error) => {
+                tls_mismatch(format!("{}: {error}", self.address))
+            }
             _ => self.unavailable(error),
         })?;
         if status == HTTP_OK {
@@ -108,17 +112,15 @@ fn response_error(address: &str, status: u16, body: &Json) -> CommandError {
         (Some("not_retained"), _) => (Exit::Refused, "not_retained"),
         (Some("too_many_changes"), _) => (Exit::Refused, "too_many_changes"),
         (Some("damaged"), _) => (Exit::Refused, "damaged"),
-        (Some("unauthenticated"), _) => (Exit::Usage, "token_refused"),
+        (Some("unauthenticated"), _) => {
+            return token_refused(format!("{address}: {why}")).field("status", status);
+        }
         (Some("forbidden"), _) => (Exit::Usage, "forbidden"),
         (Some("foreign_site"), _) => (Exit::Usage, "foreign_site"),
         (_, HTTP_UNAVAILABLE) => (Exit::Unavailable, "busy"),
         _ => (Exit::Unavailable, "unavailable"),
     };
-    let mut error =
-        CommandError::new(exit, code, format!("{address}: {why}")).field("status", status);
-    if error.is("token_refused") {
-        error = error.with_advice("The command reads its token from --token-file or SLUICE_TOKEN");
-    }
+    let error = CommandError::new(exit, code, format!("{address}: {why}")).field("status", status);
     let numbers = ["current_sequence", "lowest_available"]
         .into_iter()
         .filter_map(|name| Some((name, body[name].as_u64()?)));

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde_json::{Value as Json, json};
-use sluice_client::Client;
+use sluice_client::{Client, ConsumeError};
 use sluice_postgres::orders::OrdersTable;
 use sluice_postgres::{PostgresSink, PostgresSinkError, PostgresTarget, SinkCounts, SinkNotice};
 
@@ -159,6 +159,7 @@ impl From<PostgresSinkError> for CommandError {
         let (exit, code) = match &error {
             PostgresSinkError::InvalidSetting { .. } => (Exit::Usage, "usage"),
             PostgresSinkError::Tls(_) => (Exit::Usage, "database_tls"),
+            PostgresSinkError::Consume(ConsumeError::Call(error)) => return error.clone().into(),
             PostgresSinkError::Consume(_) => (Exit::Unavailable, "unavailable"),
             PostgresSinkError::EventsNotStored { .. } => (Exit::Usage, "unstored"),
             PostgresSinkError::GroupInUse { .. } => (Exit::Usage, "group_in_use"),

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use sluice_server::peers::operator::{
     ClusterStatus, MemberStatus, OperatorRequest, OperatorResponse,
 };
+use sluice_server::tls_mismatch::TlsMismatch;
 
 use super::exit::Exit;
 use super::node::{ClusterArgs, RETRY_INTERVAL, check_response, unexpected_answer};
@@ -128,7 +129,8 @@ impl ClusterArgs {
             if let Ok(OperatorResponse::MembershipChanged { index }) = answer {
                 return Ok(index);
             }
-            let is_final = matches!(answer, Ok(OperatorResponse::Refused { retryable: false, .. }));
+            let is_final = matches!(answer, Ok(OperatorResponse::Refused { retryable: false, .. }))
+                || answer.as_ref().is_err_and(TlsMismatch::is_cause_of);
             let cluster = self.fetch_status(deadline.ends_at).ok();
             let status = cluster
                 .as_ref()

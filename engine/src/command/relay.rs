@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum, ValueHint};
 use serde_json::{Value as Json, json};
-use sluice_client::Client;
+use sluice_client::{Client, ConsumeError};
 use sluice_relay::nats::{
     NatsDestination, NatsTarget, NatsTargetError, STREAM_DEFAULT, SUBJECT_PREFIX_DEFAULT,
     SettingError,
@@ -212,7 +212,9 @@ impl From<SettingError> for CommandError {
 impl From<RelayError> for CommandError {
     fn from(error: RelayError) -> Self {
         match error {
-            RelayError::Call(error) => error.into(),
+            RelayError::Call(error) | RelayError::Consume(ConsumeError::Call(error)) => {
+                error.into()
+            }
             RelayError::Destination(DestinationError::Permanent(error)) => {
                 Self::new(Exit::Usage, "destination", error.to_string())
             }

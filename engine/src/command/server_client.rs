@@ -9,7 +9,7 @@ use clap::Args;
 use sluice_client::{Client, Error, ReservationId};
 
 use super::command_output::CommandOutput;
-use super::credentials::CredentialArgs;
+use super::credentials::{CredentialArgs, tls_mismatch, token_refused};
 use super::exit::Exit;
 use super::printer::{self, CommandError};
 use super::shell_command::ShellCommand;
@@ -136,14 +136,8 @@ impl From<Error> for CommandError {
             Error::Url(_) | Error::InvalidSetting { .. } => (Exit::Usage, "usage"),
             Error::Certificates { .. } => (Exit::Usage, "certificates"),
             Error::Forbidden { .. } => (Exit::Usage, "forbidden"),
-            Error::TokenRefused { .. } => {
-                let message = format!("{error}. Pass the token with --token-file or SLUICE_TOKEN");
-                return Self::new(Exit::Usage, "token_refused", message).field("retryable", false);
-            }
-            Error::Tls { .. } => {
-                let message = format!("{error}. --trust names the certificate authorities for TLS");
-                return Self::new(Exit::Usage, "tls", message).field("retryable", false);
-            }
+            Error::TokenRefused { .. } => return token_refused(error),
+            Error::Tls { .. } => return tls_mismatch(error),
             Error::TooOld { remembers_from_ms, .. }
             | Error::MaybeForgotten { remembers_from_ms, .. } => {
                 let code = if matches!(error, Error::TooOld { .. }) {

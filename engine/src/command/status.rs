@@ -37,7 +37,7 @@ const EXIT_CODES: &str = "\
 Exit codes:
    0  all is well: the node serves clients, or follows the node that does
    1  the node does its work, but something needs your attention
-   2  the command line is wrong, or the node has rejected the token
+   2  the command line, the token or the settings for TLS are wrong
    3  the node cannot serve clients, or does not answer";
 
 /// Show whether all is well, and the main figures of the sale.

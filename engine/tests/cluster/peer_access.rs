@@ -15,7 +15,7 @@ use sluice_server::peers::operator_client::OperatorClient;
 use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster};
 use sluice_testkit::server_process::free_address;
 
-use crate::harness::command::{CommandResult, run_sluice};
+use crate::harness::command::{CommandResult, run_sluice, run_sluice_text};
 use crate::harness::{ClusterHarness, TIMEOUT, run, seed};
 
 fn text(path: &Path) -> &str {
@@ -24,13 +24,18 @@ fn text(path: &Path) -> &str {
 
 /// Runs `sluice join` for a new node with the data directory `name`.
 fn join(harness: &ClusterHarness, name: &str, flags: &[&str]) -> CommandResult {
+    join_with(run_sluice, harness, name, flags)
+}
+
+/// Same as [`join`], with another function that runs the command.
+fn join_with<T>(run: fn(&[&str]) -> T, harness: &ClusterHarness, name: &str, flags: &[&str]) -> T {
     let (data, cluster) =
         (harness.dir.path().join(name), harness.cluster.peer_addresses().join(","));
     let listen = free_address().unwrap().to_string();
     let mut args = vec!["join", "--deadline", "30s", "--cluster", &cluster];
     args.extend(["--data", text(&data), "--peer-listen", &listen]);
     args.extend(harness.launch.flags.iter().map(String::as_str).chain(flags.iter().copied()));
-    run_sluice(&args)
+    run(&args)
 }
 
 /// Checks that the cluster refuses the token, and that the node does not get the secret.
@@ -125,8 +130,8 @@ fn operators_need_a_role_and_their_changes_are_logged() {
         fs::write(&empty, "").unwrap();
         fs::write(&wrong, "sluice_wrong").unwrap();
         for (command, token_file, reason) in [
-            (&["list"][..], &empty, "unauthenticated"),
-            (&["list"], &wrong, "unauthenticated"),
+            (&["list"][..], &empty, "token_refused"),
+            (&["list"], &wrong, "token_refused"),
             (&["list"], &buy, "forbidden"),
             (&["invite"], &observe, "forbidden"),
             (&["remove", "3"], &observe, "forbidden"),
@@ -134,15 +139,22 @@ fn operators_need_a_role_and_their_changes_are_logged() {
             (&["replace", "3", "--by", "2"], &observe, "forbidden"),
         ] {
             let result = node_command(command, token_file);
-            assert_eq!(result.code_and_outcome(), (1, "refused"), "{command:?}: {result:?}");
-            assert_eq!(result.json["reason"], reason, "{command:?}: {result:?}");
+            assert_eq!(result.code_and_outcome(), (2, reason), "{command:?}: {result:?}");
+            assert!(
+                reason == "forbidden" || result.message().contains("--token-file"),
+                "{result:?}"
+            );
         }
         assert_eq!(node_command(&["list"], &observe).code_and_outcome(), (0, "cluster"));
-        let without_tls = run_sluice(&["node", "list", "--cluster", &cluster]);
-        assert!(without_tls.message().contains("needs --trust"), "{without_tls:?}");
+        for command in [&["list"][..], &["invite"], &["promote", "3"], &["transfer", "3"]] {
+            let result = run_sluice(&[&["node"], command, &["--cluster", &cluster]].concat());
+            assert_eq!(result.code_and_outcome(), (2, "tls"), "{command:?}: {result:?}");
+            assert!(result.message().contains("needs --trust"), "{result:?}");
+        }
         let invited = node_command(&["invite", "--valid", "10m"], &operate);
         let token = invited.json["token"].as_str().unwrap();
-        assert_eq!(join(&harness, "n4", &["--join-token", token]).json["node"], 4);
+        let (code, joined) = join_with(run_sluice_text, &harness, "n4", &["--join-token", token]);
+        assert!(code == 0 && joined.contains("--token-file"), "{joined}");
         assert_eq!(node_command(&["remove", "4"], &operate).code_and_outcome(), (0, "removed"));
         let logs = all_logs(&harness);
         for change in ["Invite { valid_ms: 600000 }", "Remove { node: 4 }"] {

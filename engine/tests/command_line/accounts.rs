@@ -137,3 +137,12 @@ fn the_text_output_fits_the_terminal_and_has_the_token() {
         "account  roles  groups  valid tokens\nshop     buy    –                  2\n"
     );
 }
+
+#[test]
+fn only_add_creates_the_directory() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = &directory.path().join("etc/sluice/accounts.toml");
+    assert_eq!(account(file, "rotate shop").code_and_outcome(), (2, "accounts_file"));
+    assert!(!directory.path().join("etc").exists());
+    assert!(is_valid(file, &new_token(file, "add shop --role buy")));
+}

@@ -1,14 +1,21 @@
-//! A node with the files of `sluice account` and `sluice certificates`, as its ops port shows it.
+//! A node with the files of `sluice account` and `sluice certificates`, and the errors that
+//! its clients get.
 
 use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
-use sluice_testkit::until;
+use serde_json::{Value, json};
+use sluice_testkit::server_process::free_address;
+use sluice_testkit::{NatsServer, PostgresServer, until};
 
 use crate::accounts::{account, new_token};
 use crate::command::{CommandResult, run_sluice, run_sluice_text};
-use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
+use crate::command_process::CommandProcess;
+use crate::process::{FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server};
 use crate::run;
 
 /// Certificates, and an accounts file with the account `monitor`.
@@ -41,6 +48,15 @@ impl SecurityFiles {
     fn serve(&self) -> ServingProcess {
         let data = self.directory.path().join("data");
         ServingProcess::wait_until_ready(spawn_server(&data, &self.flags(FREE_PORTS)))
+    }
+
+    /// Starts a node with a peer port. It has only these flags.
+    fn init_and_serve(&self, flags: &[&str]) -> ServingProcess {
+        let data = self.directory.path().join("data");
+        let (code, text) =
+            run_sluice_text(&[&["init", "--data", data.to_str().unwrap()], flags].concat());
+        assert_eq!(code, 0, "{text}");
+        ServingProcess::wait_until_ready(spawn_server(&data, flags))
     }
 
     /// Runs a command with this token. The command trusts the certificate of the node.
@@ -78,7 +94,7 @@ fn status_says_which_credential_is_missing() {
         (files.run_as("", &status), 2, "token_refused", "--token-file or SLUICE_TOKEN"),
         (files.run_as("a\nb", &status), 2, "usage", "a line break"),
         (files.run_as(&shop, &status), 2, "forbidden", "shop needs the role observe"),
-        (run_sluice(&status), 3, "unavailable", "add --trust"),
+        (run_sluice(&status), 2, "tls", "add --trust"),
     ];
     for (result, code, error, advice) in rows {
         assert_eq!(result.code_and_outcome(), (code, error), "{result:?}");
@@ -163,4 +179,154 @@ fn certificates_prints_the_flags_and_never_replaces_a_file() {
     let (code, text) = run_sluice_text(&command);
     assert!(code == 0 && text.contains("--tls-ca") && text.contains("--trust"), "{text}");
     assert_eq!(run_sluice(&command).code_and_outcome(), (1, "exists"));
+}
+
+#[test]
+fn certificates_prints_each_host_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().to_str().unwrap();
+    let created = run_sluice(&["certificates", path, "--host", "127.0.0.1,db1,db1"]);
+    assert_eq!(created.json["hosts"], json!(["localhost", "127.0.0.1", "::1", "db1"]));
+}
+
+#[test]
+fn status_warns_until_a_broken_file_is_valid_again() {
+    let files = SecurityFiles::create();
+    let mut server = files.serve();
+    let status = || files.run_as(&files.token, &["status", "--ops", &server.ops]);
+    let accounts = fs::read(&files.accounts).unwrap();
+    fs::write(&files.accounts, "[monitor").unwrap();
+    run(until("the warning", async || {
+        let result = status();
+        result.code == 1 && result.json["problems"].to_string().contains("sluice check-config")
+    }));
+    fs::write(&files.accounts, accounts).unwrap();
+    run(until("the end of the warning", async || status().code == 0));
+    let log = kill_and_read_stderr(&mut server.child);
+    assert!(log.contains("the accounts file is valid again"), "{log}");
+}
+
+#[test]
+fn a_certificate_for_other_hosts_fails_check_config_but_the_node_only_warns() {
+    let files = SecurityFiles::create();
+    let check = |flags: &[&str]| run_sluice(&files.flags(&[&["check-config"], flags].concat()));
+    assert_eq!(check(&["--listen", "10.0.0.1:7400"]).code, 0, "a single node is not checked");
+    assert_eq!(check(&["--peer-listen", "[::1]:7401", "--advertise", "db1.example:1"]).code, 0);
+    let wrong = check(&["--peer-listen", "10.0.0.1:7401", "--advertise", "db2.example:1"]);
+    assert_eq!(wrong.code, 2);
+    for (index, host) in ["10.0.0.1", "db2.example"].into_iter().enumerate() {
+        let error = &wrong.json["errors"][index];
+        assert!(error["key"] == "tls.certificate" && error.to_string().contains(host), "{wrong:?}");
+    }
+    let flags = files.flags(&[FREE_PORTS, &["--peer-listen", "127.0.0.2:0"]].concat());
+    let mut server = files.init_and_serve(&flags);
+    // The new certificate has another authority than the one in `tls.ca`.
+    let other = SecurityFiles::create();
+    for name in ["tls/node.pem", "tls/node.key"] {
+        fs::copy(other.directory.path().join(name), files.directory.path().join(name)).unwrap();
+    }
+    let status = || other.run_as(&files.token, &["status", "--ops", &server.ops]);
+    run(until("the new certificate", async || status().code == 0));
+    let log = kill_and_read_stderr(&mut server.child);
+    assert!(log.contains("no authority in tls.ca has signed it"), "{log}");
+    assert!(log.contains("does not name the advertised host 127.0.0.2"), "{log}");
+}
+
+#[test]
+fn a_node_without_accounts_and_tls_explains_a_token_and_trust() {
+    let (files, peer) = (SecurityFiles::create(), free_address().unwrap().to_string());
+    let flags = [FREE_PORTS, &["--peer-listen", &peer]].concat();
+    let server = files.init_and_serve(&flags);
+    for command in [&["status", "--ops", &server.ops][..], &["node", "invite", "--cluster", &peer]]
+    {
+        let result = files.run_as("", command);
+        assert_eq!(result.code_and_outcome(), (2, "tls"), "{command:?}: {result:?}");
+        assert!(result.message().contains("neither --trust"), "{result:?}");
+    }
+    let token = files.directory.path().join("token");
+    fs::write(&token, "foo").unwrap();
+    let (code, error) =
+        server.run_command(&format!("product show 42 --token-file {}", token.display()));
+    let message = error["message"].as_str().unwrap();
+    assert!(code == 2 && message.contains("connect without one"), "{error}");
+    assert!(message.contains("reads its token from") && !message.contains("Pass the"), "{error}");
+}
+
+/// Sends bytes without TLS, and returns all that the port answers.
+fn exchange(address: &str, request: &str) -> String {
+    let (mut stream, mut reply) = (TcpStream::connect(address).unwrap(), String::new());
+    stream.set_read_timeout(Some(Duration::from_secs(120))).unwrap();
+    stream.write_all(request.as_bytes()).unwrap();
+    stream.read_to_string(&mut reply).unwrap();
+    reply
+}
+
+#[test]
+fn the_redis_port_and_the_http_port_say_that_they_require_tls() {
+    let (files, http) = (SecurityFiles::create(), free_address().unwrap().to_string());
+    let flags = files.flags(&[FREE_PORTS, &["--http-listen", &http]].concat());
+    let data = files.directory.path().join("data");
+    let server = ServingProcess::wait_until_ready(spawn_server(&data, &flags));
+    let reply = exchange(server.redis.strip_prefix("rediss://").unwrap(), "*1\r\n$4\r\nPING\r\n");
+    assert!(reply.starts_with("-ERR this port requires TLS") && reply.ends_with("\r\n"), "{reply}");
+    let reply = exchange(&http, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    assert!(reply.starts_with("HTTP/1.1 400 ") && reply.contains("requires TLS"), "{reply}");
+}
+
+#[test]
+fn the_redis_port_treats_an_empty_name_as_default() {
+    let files = SecurityFiles::create();
+    let flags = [FREE_PORTS, &["--accounts", files.accounts.to_str().unwrap()]].concat();
+    let data = files.directory.path().join("data");
+    let server = ServingProcess::wait_until_ready(spawn_server(&data, &flags));
+    let log_in = |token: &str| {
+        let auth = format!("*3\r\n$4\r\nAUTH\r\n$0\r\n\r\n${}\r\n{token}\r\n", token.len());
+        exchange(server.redis.strip_prefix("redis://").unwrap(), &(auth + "*1\r\n$4\r\nQUIT\r\n"))
+    };
+    assert_eq!(log_in(&files.token), "+OK\r\n+OK\r\n");
+    assert!(log_in("wrong").starts_with("-WRONGPASS"));
+}
+
+/// Runs a command until it has printed `started`, revokes its token, and checks how it ends.
+fn check_exit_after_revocation(command: &[&str], started: &str) {
+    let files = SecurityFiles::create();
+    let admin = new_token(&files.accounts, "add admin --role operate");
+    let [token, log] = ["reader.token", "log"].map(|name| files.directory.path().join(name));
+    fs::write(&token, new_token(&files.accounts, "add reader --role consume --group *")).unwrap();
+    let server = files.serve();
+    let put = ["product", "put", "42", "--stock", "1", "--server", &server.url];
+    assert_eq!(files.run_as(&admin, &put).code, 0);
+    let flags = ["--server", &server.url, "--trust", &files.ca, "--json", "--token-file"];
+    let process =
+        CommandProcess::start(&[command, &flags, &[token.to_str().unwrap()]].concat(), &log);
+    run(until("the start", async || process.log_output().contains(started)));
+    assert_eq!(account(&files.accounts, "remove reader").code, 0);
+    let error = || {
+        let output = process.log_output();
+        let mut objects =
+            output.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        objects.find(|object| object["exit"].is_number())
+    };
+    run(until("the end of the command", async || error().is_some()));
+    let error = error().unwrap();
+    assert!(error["exit"] == 2 && error["error"] == "token_refused", "{error}");
+}
+
+#[test]
+fn tail_exits_with_2_when_its_token_is_revoked() {
+    check_exit_after_revocation(&["tail", "--from", "beginning"], "sequence");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+fn the_sink_exits_with_2_when_its_token_is_revoked() {
+    let postgres = PostgresServer::start();
+    check_exit_after_revocation(&["postgres-sink", "--postgres", &postgres.url()], "connected");
+}
+
+#[test]
+#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+fn the_relay_exits_with_2_when_its_token_is_revoked() {
+    let nats = NatsServer::start();
+    check_exit_after_revocation(&["relay", "--nats", &nats.url()], "started");
 }

@@ -33,7 +33,7 @@ impl AccessFixture {
         let access = Access::load(AccessSettings {
             accounts: Some(accounts.clone()),
             tls: Some(certificates.node_files()),
-            host_names: Vec::new(),
+            ..AccessSettings::default()
         });
         Self { access: Arc::new(access.unwrap()), accounts, token, certificates, directory }
     }

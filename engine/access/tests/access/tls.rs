@@ -5,6 +5,8 @@ use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
 
+use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
 use rustls::{ClientConnection, Connection, ServerConfig, ServerConnection};
 use sluice_access::test_certificates::TestCertificates;
 use sluice_access::tls::{NodeTls, TlsFiles};
@@ -103,5 +105,36 @@ fn an_error_names_the_file_and_never_quotes_it() {
     for (files, path, expected) in rows {
         let error = NodeTls::load(&files).unwrap_err();
         assert!(error.path == *path && error.why.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_node_finds_the_problems_of_its_own_certificate() {
+    let (files, _directory) = create(&[]);
+    let (ca_key, key) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
+    let mut ca = CertificateParams::default();
+    ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let ca_text = ca.self_signed(&ca_key).unwrap().pem();
+    let issuer = Issuer::new(ca, ca_key);
+    fs::write(&files.key, key.serialize_pem()).unwrap();
+    let problems = |usages: &[_], last_year, host: &str| {
+        let mut node = CertificateParams::new(["db1".to_owned()]).unwrap();
+        (node.extended_key_usages, node.not_after) =
+            (usages.to_vec(), date_time_ymd(last_year, 1, 1));
+        fs::write(&files.certificate, node.signed_by(&key, &issuer).unwrap().pem()).unwrap();
+        NodeTls::load(&files.node_files()).unwrap().check_own_certificate(&[host.to_owned()])
+    };
+    let both = [ServerAuth, ClientAuth];
+    let foreign = problems(&both, 4000, "db1");
+    fs::write(&files.ca, ca_text).unwrap();
+    assert_eq!(problems(&both, 4000, "db1"), [""; 0]);
+    for (problems, expected) in [
+        (foreign, "no authority in tls.ca"),
+        (problems(&both, 2001, "db1"), "has expired"),
+        (problems(&[ServerAuth], 4000, "db1"), "usage clientAuth"),
+        (problems(&[ClientAuth], 4000, "db1"), "usage serverAuth"),
+        (problems(&both, 4000, "db2"), "host db2"),
+    ] {
+        assert!(problems.len() == 1 && problems[0].contains(expected), "{problems:?}");
     }
 }

@@ -39,6 +39,10 @@ use crate::context::AdapterContext;
 pub(crate) const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\n\
     connection: close\r\nretry-after: 1\r\ncontent-length: 0\r\n\r\n";
 
+/// The response to a connection without TLS, if the port uses TLS. It ends with the connection.
+pub(crate) const TLS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\
+    content-type: text/plain\r\n\r\nthis port requires TLS: connect with https://\n";
+
 /// Serves one connection until it ends.
 pub(crate) async fn serve(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,

@@ -91,8 +91,9 @@ impl<'a> RedisClientState<'a> {
 
     /// Logs in, or writes an error. After an error, the connection keeps its previous account.
     fn log_in(&mut self, name: &[u8], token: &[u8], out: &mut RespEncoder) -> bool {
-        let has_name =
-            |login: &Login| name == DEFAULT_NAME || name == login.account().name.as_bytes();
+        // Some clients send an empty name for a URL such as `rediss://:TOKEN@host`.
+        let is_default = name.is_empty() || name == DEFAULT_NAME;
+        let has_name = |login: &Login| is_default || name == login.account().name.as_bytes();
         match self.accounts.log_in(token) {
             Ok(login) if has_name(&login) => {
                 self.login = Ok(login);

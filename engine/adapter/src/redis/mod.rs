@@ -22,3 +22,7 @@ pub(crate) use self::connection::serve;
 
 /// The reply to a connection beyond the maximum. Clients recognise the words of Redis.
 pub(crate) const TOO_MANY_CONNECTIONS: &[u8] = b"-ERR max number of clients reached\r\n";
+
+/// The reply to a connection without TLS, if the port uses TLS.
+pub(crate) const TLS_REQUIRED: &[u8] =
+    b"-ERR this port requires TLS: connect with rediss://, or with redis-cli --tls\r\n";

@@ -1,9 +1,10 @@
-//! Tests a peer that sends messages that no replica sends. Any process that reaches the peer port
-//! can claim to be a member. So these tests try each field of each message. A replica must reject a
-//! bad field. No message may cause a panic, or leave a disk that cannot be read again.
+//! Tests a peer that sends messages that no replica sends. A peer has proved the cluster secret,
+//! but it may have a bug, or an attacker may control it. So these tests try each field of each
+//! message. A replica must reject a bad field. No message may cause a panic, or leave a disk that
+//! cannot be read again.
 //!
 //! Deliberately not here: false messages that a correct replica could also have sent. A node cannot
-//! detect them, because peers are not authenticated.
+//! detect them, because Raft trusts each authenticated member.
 
 mod arbitrary;
 

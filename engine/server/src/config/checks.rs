@@ -6,7 +6,7 @@
 use std::net::SocketAddr;
 
 use sluice_access::accounts_file::AccountsFile;
-use sluice_access::tls::NodeTls;
+use sluice_access::tls::{NodeTls, TlsFiles};
 
 use super::error::{ConfigError, SettingProblem};
 use super::value::{AdapterAddress, FromValue, SettingValue};
@@ -36,20 +36,25 @@ pub(super) fn check_files(resolved: &ResolvedConfig) -> Vec<ConfigError> {
     let files = resolved.config().access_settings();
     let accounts = files.accounts.and_then(|path| AccountsFile::read(&path).err());
     let accounts = accounts.map(|error| ("access.accounts", error.why));
-    let tls = files.tls.and_then(|files| {
-        let error = NodeTls::load(&files).err()?;
-        let key = match &error.path {
-            path if *path == files.certificate => "tls.certificate",
-            path if *path == files.key => "tls.key",
-            _ => "tls.ca",
-        };
-        Some((key, error.why))
-    });
+    let tls = files.tls.iter().flat_map(|tls| check_tls_files(tls, &files.advertised_hosts));
     let error = |(key, why)| {
         let setting = resolved.find(key).expect("every declared setting has a value");
         setting_error(setting, SettingProblem::FileUnusable { why })
     };
     accounts.into_iter().chain(tls).map(error).collect()
+}
+
+/// Returns the key of the setting and the reason for each error.
+fn check_tls_files(files: &TlsFiles, advertised_hosts: &[String]) -> Vec<(&'static str, String)> {
+    match NodeTls::load(files) {
+        Ok(tls) => {
+            let problems = tls.check_own_certificate(advertised_hosts);
+            problems.into_iter().map(|why| ("tls.certificate", why)).collect()
+        }
+        Err(error) if error.path == files.certificate => vec![("tls.certificate", error.why)],
+        Err(error) if error.path == files.key => vec![("tls.key", error.why)],
+        Err(error) => vec![("tls.ca", error.why)],
+    }
 }
 
 /// Rejects each port beyond loopback unless the node has accounts and TLS. The operator can waive

@@ -24,6 +24,8 @@ mod settings;
 mod source;
 mod value;
 
+use std::net::SocketAddr;
+
 use sluice_access::AccessSettings;
 use sluice_access::tls::TlsFiles;
 use sluice_core::ledger::settings::LedgerSettings;
@@ -58,7 +60,19 @@ impl Config {
             accounts: self.access.accounts.clone(),
             tls: certificate.zip(key).map(|(certificate, key)| TlsFiles { certificate, key, ca }),
             host_names: self.access.host_names.iter().cloned().chain(advertised).collect(),
+            advertised_hosts: self.advertised_hosts(),
         }
+    }
+
+    /// The hosts under which other nodes reach the peer port and the client port of this node.
+    fn advertised_hosts(&self) -> Vec<String> {
+        let Some(peer_listen) = self.peers.listen else { return Vec::new() };
+        let host =
+            |advertise: &str, listen: SocketAddr| match address::split_host_and_port(advertise) {
+                Some((host, _)) => host.trim_matches(['[', ']']).to_owned(),
+                None => listen.ip().to_string(),
+            };
+        vec![host(&self.peers.advertise, peer_listen), host(&self.node.advertise, self.node.listen)]
     }
 }
 
@@ -121,7 +135,8 @@ impl ResolvedConfig {
         Config::build(self)
     }
 
-    /// Reads the files for accounts and TLS, as a node does when it starts.
+    /// Reads the files for accounts and TLS, as a node does when it starts. If the node has a peer
+    /// port, also checks that other nodes would accept its certificate.
     ///
     /// # Errors
     /// [`ConfigErrors`] names the settings whose files cannot be used.

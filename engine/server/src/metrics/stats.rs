@@ -71,6 +71,9 @@ pub struct NodeStats {
     pub term: u64,
     /// The node id of the leader. 0 = unknown.
     pub leader: u64,
+    /// The number of errors in the files for accounts and TLS, at the last reload.
+    #[serde(default)]
+    pub reload_errors: u64,
 }
 
 /// Replication between the nodes.
@@ -348,6 +351,7 @@ fn node(metrics: &Metrics, health: &NodeHealth) -> NodeStats {
         role: metrics.role.get().text(),
         term: metrics.term.get(),
         leader: metrics.leader.get(),
+        reload_errors: metrics.reload_errors.get(),
     }
 }
 

@@ -23,6 +23,7 @@ use crate::peers::join_token::JoinToken;
 use crate::peers::operator::{JoinResponse, OperatorResponse};
 use crate::peers::operator_client::{repeat_until_leader_answers, send_join_request};
 use crate::peers::{ClusterSecret, node_tls_config};
+use crate::tls_mismatch::TlsMismatch;
 
 /// The id of the first node of a new cluster.
 const FIRST_NODE_ID: NodeId = NodeId(1);
@@ -195,6 +196,9 @@ fn check_join_answer(
             last_error: message,
         }),
         Ok(_) => Err(BootstrapError::Refused("a node sent an unexpected answer".to_owned())),
+        Err(error) if TlsMismatch::is_cause_of(&error) => {
+            Err(BootstrapError::Tls(error.to_string()))
+        }
         Err(error) => Err(BootstrapError::Unreachable {
             addresses: addresses.join(", "),
             last_error: error.to_string(),

@@ -26,7 +26,7 @@ use super::connection::{ConnectionOpener, read_frame, run_connection, set_socket
 use super::frame::{self, PeerFrame, PeerFrameError, PeerFrameKind};
 use super::handshake::{
     ConnectionPurpose, HANDSHAKE_TIMEOUT, HandshakeNonce, PeerHandshake, PeerHandshakeRejection,
-    PeerHandshakeReply, ProcessIdentity, check_cluster, check_nodes,
+    PeerHandshakeReply, ProcessIdentity, TLS_REQUIRED, check_cluster, check_nodes,
 };
 use super::handshake_limits::{HandshakeSlots, TlsHandshakeQueue};
 use super::join_token::JoinTokenError;
@@ -185,22 +185,23 @@ impl PeerPort {
         if stream.peek(&mut first_byte).await? == 0 {
             return Ok(None);
         }
+        let is_tls = first_byte == [TLS_FIRST_BYTE];
         let mut transport = match self.inbox.access.tls() {
-            None => PeerTransport::plaintext(stream),
-            Some(tls) if first_byte == [TLS_FIRST_BYTE] => {
+            Some(tls) if is_tls => {
                 self.tls_queue.wait_for_turn().await;
                 PeerTransport::accept_tls(stream, &tls).await.inspect_err(|error| {
                     self.inbox.metrics.handshakes_failed.inc();
                     self.log_rejection(source, &format!("the TLS handshake failed: {error}"));
                 })?
             }
-            Some(_) => {
+            None if !is_tls => PeerTransport::plaintext(stream),
+            tls => {
                 self.inbox.metrics.handshakes_failed.inc();
                 let mut transport = PeerTransport::plaintext(stream);
                 // If a socket is closed with unread data, the other side may lose the rejection.
                 let _ = read_frame(&mut transport.stream, buffer).await;
-                let reason = "this port requires TLS: a command needs --trust, and a node needs \
-                    the settings of the section [tls]";
+                let reason =
+                    if tls.is_some() { TLS_REQUIRED } else { "this port does not use TLS" };
                 return self.reject(&mut transport, source, reason.to_owned()).await.map(|()| None);
             }
         };

@@ -27,6 +27,11 @@ use super::addresses::PeerAddresses;
 use super::frame::{PeerFrame, PeerFrameKind};
 use super::join_token::Invitation;
 use super::secret::random_bytes;
+use crate::tls_mismatch::TlsMismatch;
+
+/// The reason with which a port with TLS rejects a connection without TLS.
+pub(super) const TLS_REQUIRED: &str = "this port requires TLS: a command needs --trust, and a node \
+    needs the settings of the section [tls]";
 
 /// Maximum time for the handshake, including that of TLS. A working node needs far less time.
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -121,7 +126,12 @@ pub(super) fn expect_frame(frame: PeerFrame, kind: PeerFrameKind) -> io::Result<
         received if received == kind => Ok(frame),
         PeerFrameKind::HandshakeRejection => {
             let PeerHandshakeRejection { reason } = frame.parse_json()?;
-            Err(io::Error::other(format!("the node rejected the connection: {reason}")))
+            let why = format!("the node rejected the connection: {reason}");
+            Err(if reason == TLS_REQUIRED {
+                TlsMismatch::io_error(why)
+            } else {
+                io::Error::other(why)
+            })
         }
         _ => Err(io::Error::other("the response does not follow the peer protocol")),
     }

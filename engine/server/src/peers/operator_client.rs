@@ -17,8 +17,9 @@ use super::handshake::{ConnectionPurpose, HANDSHAKE_TIMEOUT, PeerHandshake, expe
 use super::join_token::JoinToken;
 use super::operator::{OperatorRequest, OperatorResponse};
 use super::proof::HandshakeTranscript;
-use super::transport::{explain_tls_error, server_name, tls_binding};
+use super::transport::{server_name, tls_binding};
 use crate::http_client::connect;
+use crate::tls_mismatch::{TlsMismatch, explain_tls_error};
 
 /// The credentials of an operator. Each request opens its own connection. The default is for a
 /// cluster without accounts and without TLS.
@@ -62,7 +63,8 @@ impl OperatorClient {
     /// deadline, the last refusal is returned, even if it is retryable.
     ///
     /// # Errors
-    /// The last error, if no leader answered in time.
+    /// The last error, if no leader answered in time. A [`TlsMismatch`] at once, if the first
+    /// attempt at each address has this error.
     pub fn send_to_leader(
         &self,
         addresses: &[String],
@@ -125,8 +127,13 @@ pub(crate) fn repeat_until_leader_answers(
     let mut result = Err(io::Error::new(io::ErrorKind::InvalidInput, "no address was given"));
     // Whether the leader may have executed an earlier attempt whose response was lost.
     let mut may_be_done = false;
-    for address in addresses.iter().cycle() {
+    let mut has_only_mismatches = true;
+    for (attempt, address) in (1..).zip(addresses.iter().cycle()) {
         result = send(address);
+        has_only_mismatches &= result.as_ref().is_err_and(TlsMismatch::is_cause_of);
+        if has_only_mismatches && attempt == addresses.len() {
+            return result;
+        }
         if let Ok(OperatorResponse::NotLeader { address: Some(leader), .. }) = &result
             && leader != address
         {
@@ -138,8 +145,9 @@ pub(crate) fn repeat_until_leader_answers(
                 | OperatorResponse::Refused { retryable: true, .. },
             ) => thread::sleep(retry_delay),
             Err(error) => {
-                // If the connection was refused, the node has not received the request.
-                may_be_done |= error.kind() != io::ErrorKind::ConnectionRefused;
+                // After these two errors, the node has not received the request.
+                may_be_done |= error.kind() != io::ErrorKind::ConnectionRefused
+                    && !TlsMismatch::is_cause_of(error);
                 thread::sleep(retry_delay);
             }
             Ok(OperatorResponse::Refused { message, .. }) if may_be_done => {
@@ -159,6 +167,8 @@ pub(crate) fn repeat_until_leader_answers(
         Ok(OperatorResponse::NotLeader { .. }) => {
             Err(io::Error::other("none of the nodes that answered is the leader"))
         }
+        // Another node may work later, so the caller must not treat this error as final.
+        Err(error) if TlsMismatch::is_cause_of(&error) => Err(io::Error::other(error.to_string())),
         result => result,
     }
 }

@@ -14,6 +14,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::config::address::split_host_and_port;
+use crate::tls_mismatch::explain_tls_error;
 
 /// The label with which both sides derive the value that identifies their TLS session (RFC 5705).
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-sluice-peer-port";
@@ -90,16 +91,4 @@ pub(super) fn server_name(address: &str) -> io::Result<ServerName<'static>> {
 /// The value that identifies a TLS session. Only its two sides can compute it.
 pub(super) fn tls_binding<Side>(session: &ConnectionCommon<Side>) -> io::Result<Vec<u8>> {
     session.export_keying_material(vec![0; 32], EXPORTER_LABEL, None).map_err(io::Error::other)
-}
-
-/// Adds advice to the error of a TLS handshake on the connecting side.
-pub(super) fn explain_tls_error(error: io::Error) -> io::Error {
-    let advice = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-        Some(rustls::Error::InvalidMessage(_)) => "check that the node uses TLS",
-        Some(rustls::Error::InvalidCertificate(_)) => {
-            "check that a trusted authority has signed it, and that it names this host"
-        }
-        _ => return error,
-    };
-    io::Error::new(error.kind(), format!("the TLS handshake failed: {error}: {advice}"))
 }

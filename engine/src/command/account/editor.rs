@@ -59,6 +59,14 @@ impl AccountsEditor {
         }
     }
 
+    /// Same as [`Self::lock`], but first creates the directory of the file if necessary.
+    pub(super) fn create_directory_and_lock(path: &Path) -> Result<Self, CommandError> {
+        path::absolute(path)
+            .and_then(|path| fs::create_dir_all(directory_of(&path)))
+            .map_err(|error| write_error(path, &error))?;
+        Self::lock(path)
+    }
+
     /// Reads the accounts. There are none if the file does not exist or has no bytes.
     pub(super) fn read_or_empty(&self) -> Result<AccountsFile, CommandError> {
         match fs::metadata(&self.path) {

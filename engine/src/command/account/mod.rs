@@ -97,7 +97,7 @@ impl AddAccountArgs {
         if self.role.contains(&Role::Consume) == self.group.is_empty() {
             return Err(usage_error("--role consume needs --group, and other roles have no group"));
         }
-        let editor = AccountsEditor::lock(&self.account.accounts.file)?;
+        let editor = AccountsEditor::create_directory_and_lock(&self.account.accounts.file)?;
         let mut accounts = editor.read_or_empty()?;
         if accounts.0.contains_key(name) {
             let message = format!(
