@@ -48,6 +48,7 @@ pub struct Builder {
     deadline: Duration,
     resolve_budget: Duration,
     reply_grace: Duration,
+    sends_at_once: bool,
     connect_deadline: Duration,
 }
 
@@ -81,6 +82,7 @@ impl Builder {
             deadline: DEADLINE_DEFAULT,
             resolve_budget: RESOLVE_BUDGET_DEFAULT,
             reply_grace: REPLY_GRACE_DEFAULT,
+            sends_at_once: false,
             connect_deadline: CONNECT_DEADLINE_DEFAULT,
         }
     }
@@ -186,6 +188,14 @@ impl Builder {
         Ok(client)
     }
 
+    /// Sends the waiting calls without letting the runtime poll for more work first. Nodes use it,
+    /// because their runtimes already limit the work between two frames.
+    #[doc(hidden)]
+    pub fn send_at_once(mut self) -> Self {
+        self.sends_at_once = true;
+        self
+    }
+
     /// Creates a client that connects with `connector`, and does not wait for a leader. Nodes use
     /// it for their Redis port and their HTTP port. It is not for applications.
     #[doc(hidden)]
@@ -196,6 +206,7 @@ impl Builder {
             client_name: self.name,
             token: self.token,
             reply_grace: self.reply_grace,
+            sends_at_once: self.sends_at_once,
             connector,
             router: Router::new(addresses.clone()),
             cluster: PinnedCluster::default(),

@@ -280,7 +280,7 @@ impl ConnectionTask {
                 context.router.reset_useless_connections();
             }
         };
-        ConnectionLoop::new(session, inbound, watchdog, needs_leader)
+        ConnectionLoop::new(session, inbound, watchdog, needs_leader, context.sends_at_once)
             .run(transport, &mut self.call_queue, on_first_answer)
             .await
     }

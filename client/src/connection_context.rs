@@ -19,6 +19,7 @@ pub(crate) struct ConnectionContext {
     pub(crate) client_name: String,
     pub(crate) token: SecretText,
     pub(crate) reply_grace: Duration,
+    pub(crate) sends_at_once: bool,
     pub(crate) connector: Arc<dyn Connector>,
     pub(crate) router: Router,
     pub(crate) cluster: PinnedCluster,

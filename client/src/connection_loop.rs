@@ -48,6 +48,8 @@ pub(crate) struct ConnectionLoop {
     watchdog: LeaderWatchdog,
     /// Whether to close the connection when the server stops being the leader.
     needs_leader: bool,
+    /// Whether to send calls without letting other tasks add theirs first.
+    sends_at_once: bool,
     /// Set when the server has stopped being the leader. Then no calls are sent any longer, and the
     /// loop waits until this time for the outstanding replies.
     drain_until: Option<Instant>,
@@ -61,6 +63,7 @@ impl ConnectionLoop {
         inbound: BytesMut,
         watchdog: LeaderWatchdog,
         needs_leader: bool,
+        sends_at_once: bool,
     ) -> Self {
         Self {
             session,
@@ -69,6 +72,7 @@ impl ConnectionLoop {
             written: 0,
             watchdog,
             needs_leader,
+            sends_at_once,
             drain_until: None,
             has_useful_answer: false,
         }
@@ -134,7 +138,9 @@ impl ConnectionLoop {
                     // Other tasks may be ready to send calls too. They run now, so that their calls
                     // share the frame. If there are none, this costs one pass through the
                     // scheduler.
-                    tokio::task::yield_now().await;
+                    if !self.sends_at_once {
+                        tokio::task::yield_now().await;
+                    }
                     call_queue.sort_received();
                 }
                 connection = self.watchdog.new_leader() => {

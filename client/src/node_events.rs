@@ -65,6 +65,7 @@ impl NodeEventReader {
             client_name: name.to_owned(),
             token: SecretText(token.to_owned()),
             reply_grace: RESPONSE_TIMEOUT,
+            sends_at_once: false,
             connector: Arc::new(TcpConnector { tls }),
             router: Router::new(vec![address.clone()]),
             cluster: PinnedCluster::new(cluster),

@@ -183,8 +183,8 @@ fn parse_hexadecimal(text: &str) -> Result<u128, IdError> {
         return Err(IdError::Digits { got: digits });
     }
     let hyphens = text.len() - digits;
-    let is_uuid = hyphens == UUID_HYPHENS.len()
-        && UUID_HYPHENS.iter().all(|at| text.as_bytes()[*at] == b'-');
+    let is_uuid =
+        hyphens == UUID_HYPHENS.len() && UUID_HYPHENS.iter().all(|at| text.as_bytes()[*at] == b'-');
     if hyphens > 0 && !is_uuid {
         return Err(IdError::Character { found: '-' });
     }

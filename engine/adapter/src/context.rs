@@ -111,6 +111,7 @@ impl AdapterContext {
             let builder = Client::builder()
                 .name("sluice-adapter")
                 .token(access.accounts.node_token().reveal())
+                .send_at_once()
                 .deadline(limits.deadline);
             let client = builder.start_over(Arc::new(NodeConnector { local, access }), THIS_NODE);
             client.expect("the configuration limits the deadline, and the other settings are fixed")

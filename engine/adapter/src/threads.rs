@@ -34,6 +34,10 @@ const TLS_FIRST_BYTE: u8 = 0x16;
 /// How many bytes a port with TLS reads and discards from a client without TLS.
 const DISCARDED_BYTES_MAX: u64 = 32 * 1024;
 
+/// A thread reads from at most this many sockets before its client sends their commands. So the
+/// engine can work on the first commands while the thread reads the next ones (decision 040).
+const SOCKETS_PER_FRAME: usize = 16;
+
 /// The listening sockets. They must be non-blocking. `None` if the port is off.
 #[derive(Debug, Default)]
 pub struct AdapterListeners {
@@ -75,7 +79,10 @@ impl AdapterThreads {
             ports.iter().filter_map(|(port, socket)| Some((*port, socket.as_ref()?))).collect();
         let mut running = Self { stop: watch::Sender::new(()), threads: Vec::new() };
         for index in 0..if ports.is_empty() { 0 } else { count } {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .max_io_events_per_tick(SOCKETS_PER_FRAME)
+                .enable_all()
+                .build()?;
             let context = Arc::new(AdapterContext::new(node.clone()));
             for (port, listener) in &ports {
                 let _runtime = runtime.enter();

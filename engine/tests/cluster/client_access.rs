@@ -148,7 +148,7 @@ async fn connect_crowd(tls: ClientTls, address: ServerAddress, token: String) {
 }
 
 #[test]
-#[ignore = "opens 10,000 connections; .ci/run runs it"]
+#[ignore = "opens 10,000 connections; .ci/run thorough runs it"]
 fn the_leader_keeps_its_leadership_while_ten_thousand_clients_connect_with_tls() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     let needed = CROWD + 1_000;
