@@ -48,7 +48,7 @@ const SHARD_REFUSALS_MIN: usize = 4096;
 /// The bits of a table entry that contain the status. The other bits are those of the hash.
 const STATUS_MASK: u64 = 0xFF;
 
-/// The limits of a [`RefusalMemory`].
+/// The limits of the memory of refusals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RefusalLimits {
     /// About how many of the latest refusals are always remembered. The memory holds up to twice

@@ -1,6 +1,6 @@
 //! Join tokens. A token allows one new node to join the cluster.
 //!
-//! A token consists of an [`Invitation`] and a key. The key is derived from the invitation and the
+//! A token consists of an invitation and a key. The key is derived from the invitation and the
 //! cluster secret. So each node can check a token, and no node stores it.
 //!
 //! The membership shows whether a token was used, because the incarnation of the new node starts
