@@ -15,6 +15,9 @@ use sluice_protocol::consumer_response::{
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
 use sluice_protocol::limits_request::RaiseLimitsItem;
+use sluice_protocol::line::{
+    BeaconValueItem, ClaimItem, JoinLineItem, LineReply, PutLineItem, SignedReply,
+};
 use sluice_protocol::request::{
     ListProductsItem, ProductIdItem, PutProductItem, RequestItem, ReservationIdItem, ReserveItem,
     StockChangeItem,
@@ -62,6 +65,10 @@ pub(crate) enum RequestBody {
     BanBatch(Vec<AddBanItem>),
     UserBatch(Vec<UserIdItem>),
     ListBans(ListBansItem),
+    PutLine(Box<PutLineItem>),
+    BeaconValue(Box<BeaconValueItem>),
+    JoinLine(JoinLineItem),
+    Claim(Box<ClaimItem>),
 }
 
 impl RequestBody {
@@ -98,6 +105,10 @@ impl RequestBody {
             | Self::SaleKey(_)
             | Self::PutTier(_)
             | Self::ListBans(_)
+            | Self::PutLine(_)
+            | Self::BeaconValue(_)
+            | Self::JoinLine(_)
+            | Self::Claim(_)
             | Self::Stream(_) => 1,
         }
     }
@@ -161,6 +172,10 @@ impl RequestBody {
             Self::BanBatch(items) => items.iter().for_each(|item| write(out, item)),
             Self::UserBatch(items) => items.iter().for_each(|item| write(out, item)),
             Self::ListBans(item) => write(out, item),
+            Self::PutLine(item) => write(out, &**item),
+            Self::BeaconValue(item) => write(out, &**item),
+            Self::JoinLine(item) => write(out, item),
+            Self::Claim(item) => write(out, &**item),
         }
     }
 }
@@ -197,6 +212,10 @@ pub(crate) enum CallReply {
     Tiers(Vec<TierReply>),
     /// A page of bans.
     Bans(Vec<BanReply>),
+    /// The reply to a query for a line.
+    Line(Box<LineReply>),
+    /// The reply to a join or a claim.
+    Signed(Box<SignedReply>),
     /// The reply to a fetch.
     Delivery(Box<DeliveryHeader>, Vec<EventRecord>),
 }
@@ -216,6 +235,8 @@ impl CallReply {
             Self::Sales(page) => page.first().map(|reply| reply.answer),
             Self::Tiers(rows) => rows.first().map(|reply| reply.answer),
             Self::Bans(page) => page.first().map(|reply| reply.answer),
+            Self::Line(reply) => Some(reply.answer),
+            Self::Signed(reply) => Some(reply.answer),
             Self::Delivery(header, _) => Some(header.answer),
             Self::Pong(_) | Self::Answers(_) => None,
         }

@@ -257,6 +257,8 @@ fn needed_role(request: FrameKind) -> &'static str {
         K::Reserve | K::ReserveWithTicket | K::Confirm | K::Cancel | K::Resolve => "the role buy",
         K::QueryReservation | K::QueryProduct | K::ListProducts => "the role buy",
         K::ListSales | K::ListSaleProducts | K::ListTiers => "the role buy",
+        K::QueryLine | K::ClaimTicket => "the role buy",
+        K::JoinLine => "the role issue",
         K::Join | K::Leave | K::Ack | K::Nak | K::SeekGroup | K::ListDeadLetters => {
             "the role consume with this group"
         }

@@ -48,6 +48,8 @@
 //! - [`Reserve`], [`StockChange`]: requests with an id
 //! - [`Client::put_sale`], [`Client::put_tier`], [`Client::add_bans`], [`TicketIssuer`]: who may
 //!   buy. `examples/tickets.rs` prepares a sale, and sells with tickets
+//! - [`Client::put_line`], [`Client::join_line`], [`Client::claim_ticket`], [`LineCache`]: the
+//!   waiting room of a sale
 //! - [`consume`]: the event stream; [`ReservationWatch`]: the changes of one reservation
 //! - [`statement`]: the stock of a server at one sequence, for auditors
 //! - [`outcome`]: final answers; [`view`]: results of queries
@@ -80,6 +82,7 @@
 //! 4. The rest of the public client
 //!    - `batch`, `products`, `tail`, `watch`: calls that consist of several requests
 //!    - `sales`, `bans`, `ticket_issuer`: the rules on who may buy
+//!    - `lines`, `line_cache`: the waiting room
 //!    - [`consume`]: consumers. Each has its own task and its own connection
 //!    - `member_requests`: single requests of a group's member, for the HTTP port
 //!    - `node_events`: the events of one particular node, for the other nodes of its cluster
@@ -104,6 +107,8 @@ mod handshake;
 mod ids;
 mod leader_search;
 mod leader_watchdog;
+mod line_cache;
+mod lines;
 #[doc(hidden)]
 pub mod member_requests;
 #[doc(hidden)]
@@ -141,10 +146,12 @@ pub use consume::{
 };
 pub use error::Error;
 pub use ids::{IdGenerator, new_reservation_id};
+pub use line_cache::LineCache;
 pub use outcome::{
-    BanOutcome, CancelOutcome, ConfirmOutcome, DeadLetterOutcome, GroupOutcome, HoldOutcome,
-    InvalidField, LedgerPosition, LimitsOutcome, PutProductOutcome, ReserveOutcome, Resolution,
-    RetireOutcome, SaleOutcome, SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
+    BanOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, DeadLetterOutcome, GroupOutcome,
+    HoldOutcome, InvalidField, JoinLineOutcome, LedgerPosition, LimitsOutcome, LineOutcome,
+    PutProductOutcome, ReserveOutcome, Resolution, RetireOutcome, SaleOutcome, SaleProductOutcome,
+    SealOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use products::Products;
 pub use read_router::ReadFrom;
@@ -153,6 +160,11 @@ pub use server_failure::{ServerAttempt, ServerFailure};
 pub use sluice_protocol::ban::BanTerms;
 pub use sluice_protocol::event::{EventKind, EventView};
 pub use sluice_protocol::group::{GroupName, GroupSettings, GroupSettingsChange};
+pub use sluice_protocol::line::order::{Bytes32, Draw};
+pub use sluice_protocol::line::{
+    Beacon, BeaconSource, LineAnnouncement, LineChange, LinePhase, LineSettings, LineView, Place,
+    PlaceClaims, TierProgress, WaitEstimate, WaitStage,
+};
 pub use sluice_protocol::request::{ProductTerms, TermsChange};
 pub use sluice_protocol::sale::{
     KeyView, NOT_SCHEDULED, RateLimit, RateScope, SaleChange, SaleName, SaleSettings,
@@ -169,6 +181,7 @@ pub use tls::ClientTls;
 pub use url::{ADDRESSES_MAX, ServerAddress, UrlError};
 pub use utc::Utc;
 pub use view::{
-    Ban, DeadLetter, Group, Member, Product, QueuePosition, Reservation, Sale, StreamBounds, Tier,
+    Ban, DeadLetter, Group, Line, Member, Product, QueuePosition, Reservation, Sale, StreamBounds,
+    Tier,
 };
 pub use watch::ReservationWatch;

@@ -20,12 +20,14 @@ mod access;
 mod admin;
 mod groups;
 mod invalid_field;
+mod line;
 mod reserve;
 
 pub use access::{BanOutcome, SaleOutcome, SaleProductOutcome, TierOutcome};
 pub use admin::{LimitsOutcome, PutProductOutcome, RetireOutcome, SealOutcome, StockChangeOutcome};
 pub use groups::{DeadLetterOutcome, GroupOutcome};
 pub use invalid_field::InvalidField;
+pub use line::{ClaimOutcome, JoinLineOutcome, LineOutcome};
 pub use reserve::ReserveOutcome;
 
 /// How a hold ended.

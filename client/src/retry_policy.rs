@@ -163,7 +163,10 @@ impl Attempts {
                     }
                 }
             }
-            Some(Status::Queueing) if self.in_doubt => RetryDecision::InDoubt,
+            // The answer to a claim describes the user's state, whatever earlier attempts have done.
+            Some(Status::Queueing) if self.in_doubt && answer.wait_stage().is_none() => {
+                RetryDecision::InDoubt
+            }
             Some(Status::Limited) if self.in_doubt => {
                 // The reason `NotSent` is never reported here, because `in_doubt` is set.
                 self.pause_for_server(NotDoneReason::NotSent, retry_after_ms, time_left, jitter)

@@ -11,9 +11,11 @@ use sluice_protocol::{ProductId, ReservationId, ReservationState, Status, UserId
 
 mod access;
 mod groups;
+mod line;
 
 pub use access::{Ban, Sale, Tier};
 pub use groups::{DeadLetter, Group, Member, QueuePosition, StreamBounds};
+pub use line::Line;
 
 /// A product as of `at`. For a limited product `stock = free + held + sold`. For an unlimited
 /// product, `stock` and `free` are 0, and only `held` and `sold` contain units.

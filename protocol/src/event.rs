@@ -42,6 +42,9 @@ byte_enum! {
         Sealed = 8,
         /// The product was retired. This is its last event.
         Retired = 9,
+        /// A user has joined the early list of a line. The event names the first product of the
+        /// sale that is not retired, and changes no units.
+        Joined = 10,
     }
 }
 
@@ -51,8 +54,13 @@ impl EventKind {
         1 << self as u8
     }
 
-    /// Returns whether events of this kind belong to a reservation, and therefore to a user.
+    /// Returns whether events of this kind name a user.
     pub fn has_user(self) -> bool {
+        self.has_reservation() || self == Self::Joined
+    }
+
+    /// Returns whether events of this kind belong to a reservation.
+    pub fn has_reservation(self) -> bool {
         matches!(self, Self::Reserved | Self::Confirmed | Self::Cancelled | Self::Expired)
     }
 
@@ -108,15 +116,15 @@ pub struct EventView {
     pub kind: EventKind,
     /// The product that changed.
     pub product: ProductId,
-    /// The user of the reservation. 0 if the event concerns no user.
+    /// The user of the reservation or of the join. 0 if the event concerns no user.
     pub user: UserId,
-    /// The number of units. 0 for `TermsChanged`, `Sealed` and `Retired`.
+    /// The number of units. 0 for `TermsChanged`, `Sealed`, `Retired` and `Joined`.
     pub quantity: u64,
     /// The id of the reservation, restock or write-off. 0 for other events, including the
     /// `Restocked` event with the first stock of a product.
     pub id: ReservationId,
     /// For `Reserved`, the deadline of the hold in ledger time, in milliseconds since 1970. For
-    /// `Cancelled`, the reason. Otherwise 0.
+    /// `Cancelled`, the reason. For `Joined`, the id of the line. Otherwise 0.
     pub detail: u64,
 }
 
@@ -130,7 +138,7 @@ pub struct EventView {
 /// 40  8 product
 /// 48  8 user
 /// 56  8 quantity
-/// 64  8 detail      Reserved: deadline_ms; Cancelled: reason; otherwise zero
+/// 64  8 detail      Reserved: deadline_ms; Cancelled: reason; Joined: line id; otherwise zero
 /// 72  1 kind
 /// 73  1 attempts    failed deliveries to the group that receives the event; 255 = 255 or more;
 ///                   0 on disk

@@ -12,10 +12,12 @@ use crate::error::DecodeError;
 use crate::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
 use crate::handshake::{FAULT_BODY_MAX, HELLO_BODY_MAX, WELCOME_BODY_MAX};
 use crate::limits::{
-    DEAD_LETTERS_PAGE_MAX, GROUP_MEMBERS_MAX, GROUPS_MAX, ITEMS_MAX, PRODUCT_TIERS_MAX,
-    REPLY_BODY_MAX, REQUEST_BODY_MAX, SALE_PRODUCTS_PER_FRAME_MAX, SALES_PAGE_MAX,
+    DEAD_LETTERS_PAGE_MAX, GROUP_MEMBERS_MAX, GROUPS_MAX, ITEMS_MAX, LINE_ITEMS_MAX,
+    PRODUCT_TIERS_MAX, REPLY_BODY_MAX, REQUEST_BODY_MAX, SALE_PRODUCTS_PER_FRAME_MAX,
+    SALES_PAGE_MAX,
 };
 use crate::limits_request::RaiseLimitsItem;
+use crate::line::{BeaconValueItem, ClaimItem, JoinLineItem, LineReply, PutLineItem, SignedReply};
 use crate::request::{
     ListProductsItem, ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem,
     StockChangeItem,
@@ -150,6 +152,18 @@ frame_kinds! {
     RemoveBan = 0x4D,
     /// Reads a page of bans, sorted by user.
     ListBans = 0x4E,
+    /// Gives a sale a line, or changes the settings of its line.
+    PutLine = 0x50,
+    /// Removes the line of a sale.
+    RemoveLine = 0x51,
+    /// Passes the value of the announced beacon to a line.
+    PutBeaconValue = 0x52,
+    /// Reads the public state of a line.
+    QueryLine = 0x53,
+    /// Adds a user to a line, and returns a place.
+    JoinLine = 0x54,
+    /// Presents a place, and returns a ticket if it is the user's turn.
+    ClaimTicket = 0x55,
     /// The server's first frame on a connection.
     Welcome = 0x81,
     /// The reply to a ping.
@@ -242,16 +256,28 @@ frame_kinds! {
     RemoveBanReply = 0xCD,
     /// The reply to [`FrameKind::ListBans`].
     ListBansReply = 0xCE,
+    /// The reply to [`FrameKind::PutLine`].
+    PutLineReply = 0xD0,
+    /// The reply to [`FrameKind::RemoveLine`].
+    RemoveLineReply = 0xD1,
+    /// The reply to [`FrameKind::PutBeaconValue`].
+    PutBeaconValueReply = 0xD2,
+    /// The reply to [`FrameKind::QueryLine`].
+    QueryLineReply = 0xD3,
+    /// The reply to [`FrameKind::JoinLine`].
+    JoinLineReply = 0xD4,
+    /// The reply to [`FrameKind::ClaimTicket`].
+    ClaimTicketReply = 0xD5,
     /// The reason why the server closes the connection. It is the server's last frame.
     Fault = 0xFF,
 }
 
 impl FrameKind {
     /// The kinds of requests that clients send after the hello, in ascending order.
-    pub const REQUESTS_AFTER_HELLO: [Self; 45] = Self::kinds_from(Self::Ping);
+    pub const REQUESTS_AFTER_HELLO: [Self; 51] = Self::kinds_from(Self::Ping);
 
     /// The kinds of requests whose body consists of items, in ascending order.
-    pub const ITEM_REQUESTS: [Self; 44] = Self::kinds_from(Self::Reserve);
+    pub const ITEM_REQUESTS: [Self; 50] = Self::kinds_from(Self::Reserve);
 
     /// Returns `LEN` kinds, starting with `first`, in ascending order.
     const fn kinds_from<const LEN: usize>(first: Self) -> [Self; LEN] {
@@ -296,6 +322,7 @@ impl FrameKind {
                 | Self::ListSaleProducts
                 | Self::ListTiers
                 | Self::ListBans
+                | Self::QueryLine
         )
     }
 
@@ -338,6 +365,13 @@ impl FrameKind {
             Self::AddBan => Some(size_of::<AddBanItem>()),
             Self::RemoveBan => Some(size_of::<UserIdItem>()),
             Self::ListBans => Some(size_of::<ListBansItem>()),
+            Self::PutLine => Some(size_of::<PutLineItem>()),
+            Self::RemoveLine | Self::QueryLine => Some(size_of::<SaleName>()),
+            Self::PutBeaconValue => Some(size_of::<BeaconValueItem>()),
+            Self::JoinLine => Some(size_of::<JoinLineItem>()),
+            Self::ClaimTicket => Some(size_of::<ClaimItem>()),
+            Self::QueryLineReply => Some(size_of::<LineReply>()),
+            Self::JoinLineReply | Self::ClaimTicketReply => Some(size_of::<SignedReply>()),
             Self::ListSalesReply => Some(size_of::<SaleReply>()),
             Self::ListTiersReply => Some(size_of::<TierReply>()),
             Self::ListBansReply => Some(size_of::<BanReply>()),
@@ -409,6 +443,11 @@ impl FrameKind {
             | Self::ListSaleProducts
             | Self::ListTiers
             | Self::ListBans => (1, 1),
+            Self::PutLine | Self::RemoveLine | Self::PutBeaconValue | Self::QueryLine => (1, 1),
+            Self::PutLineReply | Self::RemoveLineReply => (1, 1),
+            Self::PutBeaconValueReply | Self::QueryLineReply => (1, 1),
+            Self::JoinLine | Self::JoinLineReply => (1, LINE_ITEMS_MAX),
+            Self::ClaimTicket | Self::ClaimTicketReply => (1, LINE_ITEMS_MAX),
             Self::ReserveWithTicket => (1, REQUEST_BODY_MAX / size_of::<TicketReserveItem>()),
             Self::AddSaleProduct | Self::RemoveSaleProduct => (1, SALE_PRODUCTS_PER_FRAME_MAX),
             Self::ListSalesReply => (0, SALES_PAGE_MAX),
@@ -435,3 +474,5 @@ const _: () = assert!(ITEMS_MAX * size_of::<ReserveItem>() <= REQUEST_BODY_MAX);
 const _: () = assert!(ITEMS_MAX * size_of::<PutProductItem>() <= REQUEST_BODY_MAX);
 const _: () = assert!(SALES_PAGE_MAX * size_of::<SaleReply>() <= REPLY_BODY_MAX);
 const _: () = assert!(ITEMS_MAX * size_of::<BanReply>() <= REPLY_BODY_MAX);
+const _: () = assert!(LINE_ITEMS_MAX * size_of::<ClaimItem>() <= REQUEST_BODY_MAX);
+const _: () = assert!(LINE_ITEMS_MAX * size_of::<SignedReply>() <= REPLY_BODY_MAX);

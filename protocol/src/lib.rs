@@ -16,6 +16,7 @@
 //! - [`request`]: the items that clients send
 //! - [`response`]: the answers, with their statuses and records
 //! - [`sale`], [`ticket`], [`tier`], [`ban`]: the rules on who may buy
+//! - [`line`](mod@line): the waiting room of a sale
 //! - [`event`]: committed changes, as consumers receive them
 //! - [`group`], [`consumer_request`]: the requests for consumer groups
 //! - [`consumer_response`]: the replies to these requests
@@ -40,6 +41,7 @@ pub mod header;
 pub mod ids;
 pub mod limits;
 pub mod limits_request;
+pub mod line;
 pub mod request;
 pub mod response;
 pub mod sale;

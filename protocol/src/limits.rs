@@ -100,6 +100,25 @@ pub const SALE_KEYS_MAX: usize = 8;
 /// The largest number of tiers of a product.
 pub const PRODUCT_TIERS_MAX: usize = 16;
 
+/// The largest number of different tiers in a line, including the users without a tier.
+pub const LINE_TIERS_MAX: usize = PRODUCT_TIERS_MAX + 1;
+
+/// The largest number of joins or claims in one frame.
+pub const LINE_ITEMS_MAX: usize = 256;
+
+/// The largest number of tickets and applicants that a line has at the same time.
+pub const LINE_TICKETS_MAX: usize = 1 << 20;
+
+/// The shortest wave and the shortest life of a ticket in a line, in milliseconds.
+pub const LINE_PERIOD_MS_MIN: u32 = 500;
+
+/// The longest wave and the longest life of a ticket in a line, in milliseconds: one day.
+pub const LINE_PERIOD_MS_MAX: u32 = 24 * 3600 * 1000;
+
+/// The shortest time from the end of the early list to the value of a beacon, in milliseconds.
+/// Observers need this time to save the root of the list.
+pub const BEACON_GAP_MS_MIN: u64 = 1000;
+
 /// The longest period of a rate limit, and the longest time in which its empty bucket fills, in
 /// milliseconds: one day.
 pub const RATE_PERIOD_MS_MAX: u32 = 24 * 3600 * 1000;

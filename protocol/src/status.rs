@@ -122,6 +122,14 @@ byte_enum! {
         SaleInUse = 40,
         /// The roles of the connection's account do not allow the request. It was not executed.
         Forbidden = 41,
+        /// The sale does not exist, or has no line.
+        UnknownLine = 42,
+        /// The line has passed this place, and its user has no valid ticket. The user did not come
+        /// when called, or the ticket was used or has expired. The user can join again.
+        PlacePassed = 43,
+        /// The line no longer allows this change, or does not allow it yet. aux = its phase
+        /// ([`LinePhase`](crate::line::LinePhase)).
+        WrongPhase = 44,
 
         /// The request was not executed, and the answer says nothing about the stock. Try again.
         /// aux = retry after (ms).
@@ -132,8 +140,10 @@ byte_enum! {
         /// The request may have been executed, or may still be. Resolve the id, or send the request
         /// again with a higher attempt.
         OutcomeUnknown = 50,
-        /// A consumer group lags too much, so no new reservations are accepted. The request was not
-        /// executed. Try again.
+        /// Wait, and try again. For a reserve request: a consumer group lags too much, and the
+        /// request was not executed. This answer has no numbers. For a claim: the user has a place
+        /// and no ticket yet. aux = retry after (ms), a = the stage
+        /// ([`WaitStage`](crate::line::WaitStage)), b = estimated number of places ahead.
         Queueing = 51,
         /// A rate limit of the sale is reached, and the request was not executed. aux = time after
         /// which a retry can succeed (ms), a = the limit ([`RateScope`](crate::sale::RateScope)).
@@ -235,7 +245,7 @@ byte_enum! {
         RatePeriodMs = 24,
         /// The burst of a rate limit. An empty bucket must fill within one day.
         RateBurst = 25,
-        /// The secret of a key. It must not be all zero.
+        /// The secret of a key. It must not be all zero. The two keys of a line must differ.
         KeySecret = 26,
         /// The number of keys that the sale would have.
         SaleKeys = 27,
@@ -251,5 +261,22 @@ byte_enum! {
         SetAsideUntilMs = 32,
         /// The end of a ban. It must be 0, or after ledger time.
         BanUntilMs = 33,
+        /// The number of users that a line admits in a minute. It must not be 0.
+        LineRate = 34,
+        /// The duration of a wave.
+        WaveMs = 35,
+        /// The time in which a user must use the ticket of a line.
+        TicketMs = 36,
+        /// The end of the early list. It must be in the future. With a beacon, it must not be 0.
+        EarlyUntilMs = 37,
+        /// The name of the beacon's source. It has the same form as the name of a sale. A line
+        /// accepts a value only if it has announced a source.
+        BeaconSource = 38,
+        /// The time of the beacon's value. It must be after the end of the early list.
+        BeaconMs = 39,
+        /// The number of different tiers that the line would have.
+        LineTiers = 40,
+        /// Whether the sale requires tickets. A sale with a line always does.
+        RequiresTicket = 41,
     }
 }

@@ -31,7 +31,7 @@ pub const SECRET_LEN: usize = 32;
 const VERSION: u8 = 1;
 
 /// The number of bytes that the signature covers.
-const SIGNED_LEN: usize = 80;
+pub(crate) const SIGNED_LEN: usize = 80;
 
 /// A key signs this message to compute its fingerprint. The signed part of a ticket has another
 /// length. So a fingerprint does not help an attacker to forge a ticket.
@@ -59,6 +59,11 @@ byte_enum! {
         UnknownKey = 8,
         /// The signature does not match the ticket.
         BadSignature = 9,
+        /// The sale has a line, and the line has no valid ticket for the user. The ticket was used,
+        /// or the line has withdrawn it.
+        NotAdmitted = 10,
+        /// The request asks for more units than the line has promised to the ticket.
+        TooManyUnits = 11,
     }
 }
 
@@ -250,7 +255,7 @@ impl TicketKey {
     /// Whether this key has signed the ticket. The time of the comparison does not depend on the
     /// signature, so an attacker cannot guess it byte by byte.
     pub fn has_signed(&self, ticket: &Ticket) -> bool {
-        hmac::verify(&self.hmac, &ticket.as_bytes()[..SIGNED_LEN], &ticket.signature).is_ok()
+        self.verifies(&ticket.as_bytes()[..SIGNED_LEN], &ticket.signature)
     }
 
     /// A number that identifies the secret and does not reveal it: the first eight bytes of the
@@ -260,7 +265,11 @@ impl TicketKey {
         u64::from_be_bytes(*signature.first_chunk().expect("a signature has 32 bytes"))
     }
 
-    fn signature_of(&self, message: &[u8]) -> [u8; 32] {
+    pub(crate) fn verifies(&self, message: &[u8], signature: &[u8; 32]) -> bool {
+        hmac::verify(&self.hmac, message, signature).is_ok()
+    }
+
+    pub(crate) fn signature_of(&self, message: &[u8]) -> [u8; 32] {
         hmac::sign(&self.hmac, message).as_ref().try_into().expect("a signature has 32 bytes")
     }
 }

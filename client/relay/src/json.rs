@@ -30,6 +30,7 @@ pub fn kind_name(kind: EventKind) -> &'static str {
         EventKind::TermsChanged => "terms_changed",
         EventKind::Sealed => "sealed",
         EventKind::Retired => "retired",
+        EventKind::Joined => "joined",
     }
 }
 
@@ -56,6 +57,7 @@ pub fn event_json(event: &EventView) -> Json {
     match event.kind {
         EventKind::Reserved => object["deadline_ms"] = json!(event.detail),
         EventKind::Cancelled => object["reason"] = json!(event.detail),
+        EventKind::Joined => object["line_id"] = json!(event.detail),
         _ => {}
     }
     object

@@ -7,11 +7,12 @@ use sluice_protocol::consumer_response::{
     DELIVERY_ROW_LEN, DeadLetterReply, DeliveryHeader, GroupReply, MemberReply,
 };
 use sluice_protocol::event::EventRecord;
-use sluice_protocol::response::{self, ProductReply, ReservationReply};
+use sluice_protocol::response::{self, ProductReply};
 use sluice_protocol::{Answer, FrameKind, Status};
 use tokio::time::Instant;
+use zerocopy::{FromBytes, Immutable, KnownLayout, Unaligned};
 
-use super::sent_frame::SentFrame;
+use super::sent_frame::{FrameWaiter, SentFrame};
 use crate::call::CallReply;
 use crate::server_failure::ServerFailure;
 
@@ -32,18 +33,18 @@ pub(super) fn deliver_reply(
             Ok(None)
         }
         FrameKind::QueryReservationReply => {
-            let replies = response::parse_items::<ReservationReply>(body).ok_or_else(malformed)?;
-            waiters.zip(replies).for_each(|(waiter, reply)| {
-                waiter.reply_sender.send(Ok(CallReply::Reservation(*reply)));
-            });
-            Ok(replies.iter().map(|reply| reply.answer).find(is_not_leader))
+            deliver_each(waiters, body, CallReply::Reservation).ok_or_else(malformed)
         }
         FrameKind::QueryProductReply => {
-            let replies = response::parse_items::<ProductReply>(body).ok_or_else(malformed)?;
-            waiters.zip(replies).for_each(|(waiter, reply)| {
-                waiter.reply_sender.send(Ok(CallReply::Product(*reply)));
-            });
-            Ok(replies.iter().map(|reply| reply.answer).find(is_not_leader))
+            deliver_each(waiters, body, CallReply::Product).ok_or_else(malformed)
+        }
+        FrameKind::QueryLineReply => {
+            deliver_each(waiters, body, |reply| CallReply::Line(Box::new(reply)))
+                .ok_or_else(malformed)
+        }
+        FrameKind::JoinLineReply | FrameKind::ClaimTicketReply => {
+            deliver_each(waiters, body, |reply| CallReply::Signed(Box::new(reply)))
+                .ok_or_else(malformed)
         }
         kind if has_variable_rows(kind) => {
             let reply = decode_rows(kind, body).ok_or_else(malformed)?;
@@ -70,6 +71,22 @@ pub(super) fn deliver_reply(
             Ok(answers.iter().copied().find(is_not_leader))
         }
     }
+}
+
+/// Passes one item to each caller. Returns the first answer with the status `NotLeader`, if there
+/// is one. The outer `None` means that the body is malformed.
+fn deliver_each<T: FromBytes + KnownLayout + Immutable + Unaligned + Copy>(
+    waiters: impl Iterator<Item = FrameWaiter>,
+    body: &[u8],
+    to_reply: impl Fn(T) -> CallReply,
+) -> Option<Option<Answer>> {
+    let mut not_leader = None;
+    for (waiter, item) in waiters.zip(response::parse_items::<T>(body)?) {
+        let reply = to_reply(*item);
+        not_leader = not_leader.or(reply.answer().filter(is_not_leader));
+        waiter.reply_sender.send(Ok(reply));
+    }
+    Some(not_leader)
 }
 
 /// Returns whether the number of items in the reply can differ from that in the request.

@@ -106,6 +106,7 @@ impl StatementDelta {
             EventKind::TermsChanged | EventKind::Sealed | EventKind::Retired => {
                 self.record_stock_change(event.product, 0)
             }
+            EventKind::Joined => Ok(()),
         }
     }
 

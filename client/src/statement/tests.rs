@@ -104,7 +104,10 @@ impl StockModel {
         let state = match event.kind {
             EventKind::Restocked => return *stock += event.quantity,
             EventKind::WrittenOff => return *stock -= event.quantity,
-            EventKind::TermsChanged | EventKind::Sealed | EventKind::Retired => return,
+            EventKind::TermsChanged
+            | EventKind::Sealed
+            | EventKind::Retired
+            | EventKind::Joined => return,
             EventKind::Reserved => ReservationState::Held,
             EventKind::Confirmed => ReservationState::Confirmed,
             EventKind::Cancelled => ReservationState::Cancelled,

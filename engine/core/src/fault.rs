@@ -245,6 +245,28 @@ mutants! {
     SaleRateIgnored = "sale_rate_ignored";
     /// The ledger ignores the earlier opening of a tier.
     TierOpensLate = "tier_opens_late";
+    /// A line issues tickets without regard to the stock.
+    LineAdmitsTooMany = "line_admits_too_many";
+    /// A line passes an applicant for whom it had no ticket.
+    LineSkipsApplicant = "line_skips_applicant";
+    /// The ticket of a line stays valid after a reservation.
+    LineTicketReused = "line_ticket_reused";
+    /// A line issues tickets while a consumer group lags too much.
+    LineIgnoresLag = "line_ignores_lag";
+    /// Waves and tickets run out during an outage, and while a consumer group lags.
+    LineTimeNeverPauses = "line_time_never_pauses";
+    /// A place that the line has passed can apply again.
+    PassedPlaceAdmitted = "passed_place_admitted";
+    /// A join enters the early list after its root was published.
+    EarlyListNeverCloses = "early_list_never_closes";
+    /// The value of the beacon can change after the draw, which changes all positions.
+    BeaconValueAfterDraw = "beacon_value_after_draw";
+    /// A line publishes its ordering key before the start.
+    OrderingKeyPublishedEarly = "ordering_key_published_early";
+    /// A user can present the place of another user.
+    PlaceUserUnchecked = "place_user_unchecked";
+    /// The signature of a place is not checked.
+    PlaceSignatureUnchecked = "place_signature_unchecked";
     /// The ledger applies the product's per-user limit instead of the tier's.
     TierLimitIgnored = "tier_limit_ignored";
     /// A reservation does not take its tier's own units first.

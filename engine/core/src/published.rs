@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use sluice_protocol::line::LineView;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
 use sluice_protocol::ticket::TicketKey;
@@ -25,8 +26,8 @@ use sluice_protocol::{Answer, NodeId, ProductId, ReservationId, UserId};
 
 use crate::fault::{self, Mutant};
 use crate::gate::{
-    AppliedCell, AppliedPosition, BannedUsers, Gate, GrowingFilter, PublishedSale, UserBucket,
-    UserBuckets,
+    AppliedCell, AppliedPosition, BannedUsers, Gate, GrowingFilter, PublishedLines, PublishedSale,
+    UserBucket, UserBuckets,
 };
 use crate::hash_key::HashKey;
 use crate::join::{Join, in_sequence};
@@ -79,6 +80,8 @@ pub struct PublishedState {
     pub(crate) refusals: RefusalMemory,
     /// All sales. The HTTP port signs tickets with their keys.
     sales: ArcSwap<Vec<Arc<LedgerSale>>>,
+    /// The lines of these sales.
+    pub(crate) lines: ArcSwap<PublishedLines>,
     user_buckets: UserBuckets,
     buyer_filter: GrowingFilter,
     id_filter: GrowingFilter,
@@ -117,6 +120,7 @@ impl PublishedState {
             bans: BannedUsers::new(hash_key),
             refusals: RefusalMemory::new(RefusalLimits::default(), hash_key),
             sales: ArcSwap::default(),
+            lines: ArcSwap::default(),
             user_buckets: UserBuckets::with_capacity(capacity),
             buyer_filter: GrowingFilter::with_capacity(capacity),
             id_filter: GrowingFilter::with_capacity(capacity),
@@ -214,7 +218,12 @@ impl PublishedState {
 
     /// A key of a sale, as of the applied index of this node.
     pub fn ticket_key(&self, sale: SaleName, key_id: u32) -> Option<TicketKey> {
-        self.sales.load().iter().find_map(|entry| entry.ticket_key(sale, key_id))
+        self.sales.load().iter().find_map(|entry| entry.issuing_key(sale, key_id))
+    }
+
+    /// The public state of all lines, as of the applied index of this node.
+    pub fn line_views(&self) -> Vec<LineView> {
+        self.lines.load().values().map(|line| line.view.clone()).collect()
     }
 
     /// Publishes all sales. Only the replica thread calls it.

@@ -13,8 +13,9 @@ use sluice_protocol::consumer_response::{
 };
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::GroupName;
+use sluice_protocol::line::{LineReply, SignedReply};
 use sluice_protocol::response::{ProductReply, ReservationReply};
-use sluice_protocol::sale::{SalePageItem, SaleReply};
+use sluice_protocol::sale::{SaleName, SalePageItem, SaleReply};
 use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, FrameKind, ProductId, ReservationId};
 use zerocopy::{FromZeros, IntoBytes};
@@ -76,6 +77,8 @@ pub enum ReplicaOperation {
     ListTiers(ProductId),
     /// Reads a page of bans.
     ListBans(ListBansItem),
+    /// Reads the line of a sale.
+    ReadLine(SaleName),
 }
 
 /// The results of a request: one for each item, or as many as a page contains.
@@ -99,6 +102,10 @@ pub enum ReplyItems {
     Tiers(Vec<TierReply>),
     /// One entry per ban.
     Bans(Vec<BanReply>),
+    /// One line.
+    Lines(Vec<LineReply>),
+    /// One entry per join or claim.
+    Signed(Vec<SignedReply>),
     /// The header of a fetch reply, and the events that follow it.
     Delivery(DeliveryHeader, Vec<EventRecord>),
 }
@@ -136,6 +143,12 @@ impl ReplyItems {
             FrameKind::ListBans => {
                 Self::Bans(answers.map(|answer| BanReply::new(answer, None)).collect())
             }
+            FrameKind::QueryLine => {
+                Self::Lines(answers.map(|answer| LineReply::new(answer, None)).collect())
+            }
+            FrameKind::JoinLine | FrameKind::ClaimTicket => {
+                Self::Signed(answers.map(SignedReply::from).collect())
+            }
             FrameKind::Fetch => {
                 let answer = answers.next().expect("a fetch has one answer");
                 Self::Delivery(DeliveryHeader::new(answer, 0, 0, 0), Vec::new())
@@ -155,6 +168,8 @@ impl ReplyItems {
             Self::Sales(items) => items.len(),
             Self::Tiers(items) => items.len(),
             Self::Bans(items) => items.len(),
+            Self::Lines(items) => items.len(),
+            Self::Signed(items) => items.len(),
             Self::DeadLetters(items) => items.len(),
             Self::Delivery(_, events) => 1 + events.len(),
         }
@@ -176,6 +191,8 @@ impl ReplyItems {
             Self::Sales(items) => out.extend_from_slice(items.as_bytes()),
             Self::Tiers(items) => out.extend_from_slice(items.as_bytes()),
             Self::Bans(items) => out.extend_from_slice(items.as_bytes()),
+            Self::Lines(items) => out.extend_from_slice(items.as_bytes()),
+            Self::Signed(items) => out.extend_from_slice(items.as_bytes()),
             Self::DeadLetters(items) => out.extend_from_slice(items.as_bytes()),
             Self::Delivery(header, events) => {
                 out.extend_from_slice(header.as_bytes());
@@ -195,6 +212,8 @@ impl ReplyItems {
             Self::Sales(items) => items.iter().for_each(|item| visit(&[item.answer])),
             Self::Tiers(items) => items.iter().for_each(|item| visit(&[item.answer])),
             Self::Bans(items) => items.iter().for_each(|item| visit(&[item.answer])),
+            Self::Lines(items) => items.iter().for_each(|item| visit(&[item.answer])),
+            Self::Signed(items) => items.iter().for_each(|item| visit(&[item.answer])),
             Self::DeadLetters(items) => items.iter().for_each(|item| visit(&[item.answer])),
             Self::Delivery(header, _) => visit(&[header.answer]),
         }
@@ -253,7 +272,8 @@ impl ReplicaRequest {
             | ReplicaOperation::ListSales(_)
             | ReplicaOperation::ListSaleProducts(_)
             | ReplicaOperation::ListTiers(_)
-            | ReplicaOperation::ListBans(_) => 1,
+            | ReplicaOperation::ListBans(_)
+            | ReplicaOperation::ReadLine(_) => 1,
         }
     }
 

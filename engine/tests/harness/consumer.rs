@@ -215,7 +215,10 @@ pub fn assert_events_match_stock(events: &EventsBySequence, last: u64, stock: &[
             }
             EventKind::Restocked => *free += units,
             EventKind::WrittenOff => *free -= units,
-            EventKind::TermsChanged | EventKind::Sealed | EventKind::Retired => {}
+            EventKind::TermsChanged
+            | EventKind::Sealed
+            | EventKind::Retired
+            | EventKind::Joined => {}
         }
         assert!(*free >= 0 && *holds >= 0, "after {event:?} the number of units is negative");
     }

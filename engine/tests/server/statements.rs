@@ -197,7 +197,10 @@ impl ComputedStatement {
                 product.free -= units;
                 return;
             }
-            EventKind::TermsChanged | EventKind::Sealed | EventKind::Retired => return,
+            EventKind::TermsChanged
+            | EventKind::Sealed
+            | EventKind::Retired
+            | EventKind::Joined => return,
             EventKind::Reserved => ReservationState::Held,
             EventKind::Confirmed => ReservationState::Confirmed,
             EventKind::Cancelled => ReservationState::Cancelled,

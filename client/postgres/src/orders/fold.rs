@@ -26,7 +26,8 @@ fn order_from_event(event: &EventView) -> Option<Order> {
         | EventKind::WrittenOff
         | EventKind::TermsChanged
         | EventKind::Sealed
-        | EventKind::Retired => {
+        | EventKind::Retired
+        | EventKind::Joined => {
             return None;
         }
     };
@@ -115,6 +116,7 @@ mod tests {
             (EventKind::TermsChanged, None),
             (EventKind::Sealed, None),
             (EventKind::Retired, None),
+            (EventKind::Joined, None),
         ];
         assert_eq!(rows.len(), EventKind::ALL.len());
         for (kind, expected) in rows {

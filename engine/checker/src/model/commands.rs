@@ -102,6 +102,9 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
         ArchivedCommandBatch::RemoveBan(users) => each(users, |user| {
             Access(AccessOperation::RemoveBan(UserIdItem::new(UserId(user.to_native()))))
         }),
+        ArchivedCommandBatch::Lines(_)
+        | ArchivedCommandBatch::JoinLine(_)
+        | ArchivedCommandBatch::Claim(_) => unreachable!("the model has no lines"),
         ArchivedCommandBatch::ConsumerGroups(items) => {
             each(items, |item| Group(GroupOperation::from(item)))
         }

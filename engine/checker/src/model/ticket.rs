@@ -30,7 +30,7 @@ pub(super) fn is_verdict_true(
         (number(48, 56) as u64, number(56, 64) as u64, number(64, 80));
     let secret = sale.and_then(|sale| sale.keys.get(&(number(4, 8) as u32)));
     let has_fault = |fault: TicketFault| match fault {
-        TicketFault::Missing => false,
+        TicketFault::Missing | TicketFault::NotAdmitted | TicketFault::TooManyUnits => false,
         TicketFault::Malformed => {
             (bytes[0], number(2, 4)) != (1, 0)
                 || id != 0 && ReservationId(id).created_ms() != Some(earliest_ms)

@@ -5,6 +5,7 @@
 //! - `reserve_requests`: takes reserve requests, and defers those that cannot be decided yet
 //! - `reserve_decision`: decides one reserve request
 //! - `access`: checks its ticket, the ban of its user, and the rate limits
+//! - `line_requests`: joins of lines, and claims of tickets
 //! - `event_fetches`: fetches that wait for events
 //! - `pending_frames`: frames that wait for answers
 //! - `operations`: translates a frame into an operation for the replica
@@ -33,6 +34,7 @@ mod access;
 pub mod buffer_budget;
 mod event_fetches;
 pub mod fair_queue;
+mod line_requests;
 mod operations;
 mod pending_frames;
 mod reserve_decision;
@@ -44,7 +46,7 @@ use std::sync::Arc;
 
 use slab::Slab;
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::{Answer, ProductId, Status};
+use sluice_protocol::{Answer, FrameKind, ProductId, Status};
 
 use self::event_fetches::EventFetches;
 pub use self::event_fetches::{
@@ -192,6 +194,8 @@ impl Frontend {
             RequestItems::ReserveWithTicket(items) => {
                 self.submit_reserves(target, items, deadline_ms, now);
             }
+            RequestItems::JoinLine(items) => self.submit_joins(target, items, deadline_ms, now),
+            RequestItems::ClaimTicket(items) => self.submit_claims(target, items, deadline_ms, now),
             RequestItems::Fetch(item) => self.submit_fetch(target, item, now),
             RequestItems::QueryStream(item) => self.answer_stream_query(target, item, deadline_ms),
             RequestItems::QueryQueuePositions(items) => self.answer_queue_positions(target, items),
@@ -255,6 +259,9 @@ impl Frontend {
         if self.pending_frames.get(key).is_none_or(|frame| frame.serial != request.origin.serial) {
             // The frame has expired, and its client has already got an answer.
             return;
+        }
+        if let FrameKind::JoinLine | FrameKind::ClaimTicket = self.pending_frames[key].target.kind {
+            return self.complete_line_frame(key, &request);
         }
         match std::mem::take(&mut request.reply_items) {
             ReplyItems::Answers(answers)
@@ -374,27 +381,40 @@ impl Frontend {
         deadline_ms: u64,
         operation: ReplicaOperation,
     ) {
+        let item_indexes = match &operation {
+            ReplicaOperation::Commands(batch) => (0..batch.len() as u16).collect(),
+            _ => Vec::new(),
+        };
+        self.send_items_to_replica(target, deadline_ms, operation, item_indexes, Vec::new());
+    }
+
+    /// Sends the items of a frame to the replica, except those that are `answered_early`.
+    fn send_items_to_replica(
+        &mut self,
+        target: ReplyTarget,
+        deadline_ms: u64,
+        operation: ReplicaOperation,
+        item_indexes: Vec<u16>,
+        answered_early: Vec<(u16, Answer)>,
+    ) {
         let mut request = Box::new(ReplicaRequest {
             origin: RequestOrigin::default(),
             operation,
-            item_indexes: Vec::new(),
+            item_indexes,
             has_tokens: Vec::new(),
             gate: None,
             fallback_answers: Vec::new(),
             copy_keys: Vec::new(),
-            answered_early: Vec::new(),
+            answered_early,
             reply_items: ReplyItems::default(),
         });
-        let item_count = request.len();
-        if matches!(request.operation, ReplicaOperation::Commands(_)) {
-            request.item_indexes = (0..item_count as u16).collect();
-        }
+        let item_count = request.initial_len();
         let serial = self.next_serial();
         let key =
             self.pending_frames.insert(PendingFrame::new(target, serial, deadline_ms, item_count));
         request.origin = RequestOrigin { thread: self.thread, frame: key as u32, serial };
         self.in_flight += 1;
-        self.items_in_flight += request.len();
+        self.items_in_flight += item_count;
         self.outgoing.push(request);
     }
 

@@ -1,10 +1,10 @@
 //! Converts request frames to operations of the replica. The net thread decides nothing about the
-//! items of these frames. Deliberately not here: reserves.
+//! items of these frames. Deliberately not here: reserves, joins and claims.
 
 use sluice_protocol::request::{ReservationIdItem, StockChangeItem};
 
 use crate::ledger::command::{
-    CancelCommand, CommandBatch, ConsumerGroupCommand, PutProductCommand, SaleCommand,
+    CancelCommand, CommandBatch, ConsumerGroupCommand, LineCommand, PutProductCommand, SaleCommand,
     StockChangeCommand,
 };
 use crate::request::ReplicaOperation;
@@ -78,7 +78,7 @@ pub(super) fn to_operation(request: RequestItems<'_>) -> ReplicaOperation {
     }
 }
 
-/// Converts a frame about sales, tiers or bans.
+/// Converts a frame about sales, tiers, bans or lines.
 fn access_operation(request: RequestItems<'_>) -> ReplicaOperation {
     match request {
         RequestItems::PutSale(item) => sale_operation([SaleCommand::Put(*item)]),
@@ -106,12 +106,20 @@ fn access_operation(request: RequestItems<'_>) -> ReplicaOperation {
         RequestItems::ListSaleProducts(item) => ReplicaOperation::ListSaleProducts(*item),
         RequestItems::ListTiers(item) => ReplicaOperation::ListTiers(item.product()),
         RequestItems::ListBans(item) => ReplicaOperation::ListBans(*item),
+        RequestItems::PutLine(item) => line_operation(LineCommand::Put(*item)),
+        RequestItems::RemoveLine(name) => line_operation(LineCommand::Remove(*name)),
+        RequestItems::PutBeaconValue(item) => line_operation(LineCommand::BeaconValue(*item)),
+        RequestItems::QueryLine(name) => ReplicaOperation::ReadLine(*name),
         other => unreachable!("net threads answer {other:?}"),
     }
 }
 
 fn sale_operation(commands: impl IntoIterator<Item = SaleCommand>) -> ReplicaOperation {
     ReplicaOperation::Commands(CommandBatch::Sales(commands.into_iter().collect()))
+}
+
+fn line_operation(command: LineCommand) -> ReplicaOperation {
+    ReplicaOperation::Commands(CommandBatch::Lines(vec![command]))
 }
 
 fn group_operation(commands: impl IntoIterator<Item = ConsumerGroupCommand>) -> ReplicaOperation {

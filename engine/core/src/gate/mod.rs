@@ -23,6 +23,7 @@ pub mod cuckoo_filter;
 pub mod growing_filter;
 mod product_rules;
 pub mod product_state;
+mod published_line;
 mod rate_buckets;
 pub mod seqlock;
 mod sync;
@@ -39,6 +40,7 @@ pub use cuckoo_filter::CuckooFilter;
 pub use growing_filter::GrowingFilter;
 pub(crate) use product_rules::{ProductRules, PublishedSale};
 pub use product_state::{AppliedCell, AppliedPosition, ProductStateCell, PublishedProductState};
+pub(crate) use published_line::{PublishedLine, PublishedLines};
 pub use rate_buckets::{BucketEmpty, SaleBucket, UserBucket, UserBuckets};
 pub use tokens::Tokens;
 

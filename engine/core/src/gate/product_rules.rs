@@ -46,7 +46,11 @@ impl PublishedSale {
             _ if settings.sale_rate == RateLimit::NONE => None,
             _ => Some(Arc::new(SaleBucket::new(settings.sale_rate))),
         };
-        let keys = source.ticket_keys().map(|key| (key.clone(), key.fingerprint())).collect();
+        let keys = source
+            .accepted_keys()
+            .into_iter()
+            .map(|key| (key.clone(), key.fingerprint()))
+            .collect();
         Self { source, settings, keys, user_limit_id, bucket }
     }
 

@@ -27,7 +27,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let Some(product_slot) = self.ledger.products.find(payload.product) else {
             return Err(Answer::status_only(self.at, Status::UnknownProduct));
         };
-        self.check_access(product_slot, payload.user, ticket)?;
+        self.check_access(product_slot, payload, ticket)?;
         let must_wait = |applier: &Self| {
             let Self { ledger, .. } = applier;
             ledger.groups.any_exceeds_lag_limit(ProductId(payload.product), ledger.sequence)
@@ -42,15 +42,16 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     /// Checks the ban, the ticket and the opening times. The net thread has checked them too, but a
-    /// command that is earlier in the log may have changed them.
+    /// command that is earlier in the log may have changed them. Only the ledger knows whether the
+    /// ticket of a line is still unused.
     #[inline]
     fn check_access(
         &self,
         product_slot: u32,
-        user: u64,
+        payload: &IdPayload,
         ticket: TicketVerdict,
     ) -> Result<(), Answer> {
-        let now_ms = self.at.time_ms;
+        let (user, now_ms) = (payload.user, self.at.time_ms);
         if let Some(ban) = self.ledger.bans.in_force(user, now_ms)
             && !fault::is_on(Mutant::LedgerIgnoresBans)
         {
@@ -69,7 +70,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         let tier = if fault::is_on(Mutant::TierOpensLate) { 0 } else { ticket.tier() };
         let opens_ms = product.tiers.opens_ms(tier, opens_ms);
-        if now_ms < opens_ms { Err(Answer::not_open(self.at, opens_ms)) } else { Ok(()) }
+        if now_ms < opens_ms {
+            return Err(Answer::not_open(self.at, opens_ms));
+        }
+        let fault =
+            self.ledger.lines.ticket_fault(product.sale, user, ticket.tier(), payload.quantity);
+        fault.map_or(Ok(()), |fault| Err(Answer::bad_ticket(self.at, fault)))
     }
 
     /// Checks that the user may have the units, and that they are free. While a check fails, this

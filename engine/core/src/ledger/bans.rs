@@ -239,6 +239,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         bans.remove(user.0);
         let item = AddBanItem::new(user, terms);
         bans.insert(BanRow { item, since_index: self.at.index, since_ms: now_ms });
+        self.ledger.lines.withdraw_user(user.0);
         self.effects.on_ban_change(user);
         self.request_sweep(user, terms);
         Answer::done_without_event(self.at, true)

@@ -12,16 +12,18 @@
 //! ```
 //!
 //! Deliberately not here: the effects of the commands, and the commands for consumer groups
-//! (`group_command`) and for sales (`access_command`).
+//! (`group_command`), for sales (`access_command`) and for lines (`line_command`).
 
 mod access_command;
 mod group_command;
+mod line_command;
 
 use rkyv::rancor;
 use rkyv::with::Map;
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ban::AddBanItem;
 use sluice_protocol::limits_request::RaiseLimitsItem;
+use sluice_protocol::line::JoinLineItem;
 use sluice_protocol::request::{PUT_UNLIMITED, PutProductItem};
 use sluice_protocol::tier::PutTierItem;
 use thiserror::Error;
@@ -29,6 +31,7 @@ use thiserror::Error;
 use super::wire_bytes::WireBytes;
 use crate::formats::Formats;
 pub use access_command::{ArchivedSaleCommand, SaleCommand, TicketVerdict};
+pub use line_command::{ArchivedClaimCommand, ArchivedLineCommand, ClaimCommand, LineCommand};
 
 pub use group_command::{
     AckCommand, ConsumerGroupCommand, GroupById, GroupByName, NakCommand, PutGroupCommand,
@@ -95,6 +98,12 @@ pub enum CommandBatch {
     AddBan(#[rkyv(with = Map<WireBytes<24>>)] Vec<AddBanItem>),
     /// Remove bans. Each item is a user id.
     RemoveBan(Vec<u64>),
+    /// Commands of operators for lines.
+    Lines(Vec<LineCommand>),
+    /// Add users to lines.
+    JoinLine(#[rkyv(with = Map<WireBytes<48>>)] Vec<JoinLineItem>),
+    /// Present places.
+    Claim(Vec<ClaimCommand>),
 }
 
 /// Raises the limits of the ledger. A value of 0 keeps the current limit.
@@ -269,6 +278,9 @@ impl CommandBatch {
             Self::Sales(items) => items.len(),
             Self::PutTier(items) => items.len(),
             Self::AddBan(items) => items.len(),
+            Self::Lines(items) => items.len(),
+            Self::JoinLine(items) => items.len(),
+            Self::Claim(items) => items.len(),
             Self::ConsumerGroups(items) => items.len(),
         }
     }
@@ -291,6 +303,9 @@ impl CommandBatch {
             Self::Sales(_) => size_of::<ArchivedSaleCommand>(),
             Self::PutTier(_) => size_of::<PutTierItem>(),
             Self::AddBan(_) => size_of::<AddBanItem>(),
+            Self::Lines(_) => size_of::<ArchivedLineCommand>(),
+            Self::JoinLine(_) => size_of::<JoinLineItem>(),
+            Self::Claim(_) => size_of::<ArchivedClaimCommand>(),
             Self::ConsumerGroups(items) => {
                 let lengths = items.iter().map(ConsumerGroupCommand::encoded_len);
                 return size_of::<ArchivedCommandBatch>() + lengths.sum::<usize>();
@@ -326,6 +341,9 @@ impl CommandBatch {
             (Self::Sales(mine), Self::Sales(theirs)) => mine.extend_from_slice(theirs),
             (Self::PutTier(mine), Self::PutTier(theirs)) => mine.extend_from_slice(theirs),
             (Self::AddBan(mine), Self::AddBan(theirs)) => mine.extend_from_slice(theirs),
+            (Self::Lines(mine), Self::Lines(theirs)) => mine.extend_from_slice(theirs),
+            (Self::JoinLine(mine), Self::JoinLine(theirs)) => mine.extend_from_slice(theirs),
+            (Self::Claim(mine), Self::Claim(theirs)) => mine.extend_from_slice(theirs),
             _ => return false,
         }
         true

@@ -108,6 +108,11 @@ pub enum LedgerChange {
     Sealed,
     /// The product was retired.
     Retired,
+    /// A user has joined the early list of a line.
+    Joined {
+        /// The id of the line.
+        line_id: u64,
+    },
 }
 
 impl From<LedgerEvent> for EventRecord {
@@ -122,6 +127,7 @@ impl From<LedgerEvent> for EventRecord {
             LedgerChange::TermsChanged => (EventKind::TermsChanged, 0),
             LedgerChange::Sealed => (EventKind::Sealed, 0),
             LedgerChange::Retired => (EventKind::Retired, 0),
+            LedgerChange::Joined { line_id } => (EventKind::Joined, line_id),
         };
         Self::from(EventView {
             sequence: event.sequence,

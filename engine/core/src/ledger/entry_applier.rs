@@ -2,7 +2,7 @@
 //! expires due holds, which are holds whose deadline has passed, and forgets old outcomes.
 //!
 //! Deliberately not here: how each command is executed (`reservation`, `product_commands`,
-//! `sale_commands`, `tiers`, `bans` and `groups`).
+//! `sale_commands`, `tiers`, `bans`, `lines` and `groups`).
 
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Status, UserId};
@@ -10,6 +10,7 @@ use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Status, Us
 use super::Ledger;
 use super::command::{ArchivedCommandBatch, ArchivedEntryPayload};
 use super::effect::{EffectSink, LedgerChange, LedgerEvent};
+use super::lines::SupplyMemo;
 use super::prefetch_batch::PREFETCH_BATCH;
 use super::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, FULL_RETRY_MS};
 use super::wire_bytes::read_item;
@@ -31,9 +32,10 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         Self { ledger, effects, at, sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX }
     }
 
-    /// Executes the commands, expires due holds, cancels revoked holds, and forgets old outcomes.
-    /// Returns the number of commands.
+    /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, and
+    /// forgets old outcomes. Returns the number of commands.
     pub(super) fn apply(mut self, payload: &ArchivedEntryPayload) -> u32 {
+        self.ledger.step_lines();
         let commands = payload.batches.iter().map(|batch| self.apply_batch(batch)).sum();
         self.expire_due();
         self.sweep_bans();
@@ -81,6 +83,16 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             ArchivedCommandBatch::RaiseLimits(items) => {
                 self.apply_each(items, |_, _| (), Self::raise_limits)
             }
+            ArchivedCommandBatch::ConsumerGroups(items) => {
+                self.apply_each(items, |_, _| (), Self::apply_group_command)
+            }
+            batch => self.apply_access_batch(batch),
+        }
+    }
+
+    /// Executes a batch of commands about sales, tiers, bans or lines.
+    fn apply_access_batch(&mut self, batch: &ArchivedCommandBatch) -> u32 {
+        match batch {
             ArchivedCommandBatch::Sales(items) => self.apply_each(
                 items,
                 |_, _| (),
@@ -99,9 +111,25 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 |_, _| (),
                 |applier, id| applier.remove_ban(UserId(id.into())),
             ),
-            ArchivedCommandBatch::ConsumerGroups(items) => {
-                self.apply_each(items, |_, _| (), Self::apply_group_command)
+            ArchivedCommandBatch::Lines(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, item| applier.apply_line_command(&item.into()),
+            ),
+            ArchivedCommandBatch::JoinLine(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, item| applier.join_line(&read_item(item)),
+            ),
+            ArchivedCommandBatch::Claim(items) => {
+                let mut memo = SupplyMemo::default();
+                self.apply_each(
+                    items,
+                    |_, _| (),
+                    |applier, item| applier.claim(&item.into(), &mut memo),
+                )
             }
+            _ => unreachable!("`apply_batch` executes the other commands"),
         }
     }
 

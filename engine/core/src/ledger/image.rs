@@ -3,14 +3,14 @@
 //! ```text
 //! 0 1 version    IMAGE_FORMAT
 //! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups,
-//!                5 sales, 6 bans
+//!                5 sales, 6 bans, 7 lines
 //! 2 2 reserved   zero
 //! 4 4 length     bytes of the archive
 //! 8 4 checksum   CRC-32 (IEEE) of the eight bytes before and of the archive
 //! 12 … rkyv archive (little-endian, 32-bit offsets, unaligned)
 //! ```
 //!
-//! The order of the sections is: header, sales, products, records, bans, consumer groups.
+//! The order of the sections is: header, sales, lines, products, records, bans, consumer groups.
 //!
 //! Each section after the header contains the log index of the image, and the number of the
 //! section's first row. So the loader detects sections of another image or in the wrong order. If
@@ -38,6 +38,7 @@ use super::chunked_table::FrozenChunk;
 use super::grace::GracePeriod;
 use super::groups::ConsumerGroups;
 use super::id_horizon::IdHorizon;
+use super::lines::LineRow;
 use super::outcome_records::ListHeads;
 use super::product::LedgerProduct;
 use super::record_row::OutcomeRecord;
@@ -67,6 +68,7 @@ pub(super) enum SectionKind {
     Groups = 4,
     Sales = 5,
     Bans = 6,
+    Lines = 7,
 }
 
 /// The whole state except rows and groups.
@@ -85,6 +87,7 @@ pub(super) struct ImageHeader {
     pub(super) last_sale_id: u64,
     pub(super) bans_len: u32,
     pub(super) ban_sweep: BanSweep,
+    pub(super) lines_len: u32,
 }
 
 /// Consecutive rows of one table.
@@ -120,6 +123,7 @@ pub struct Image {
     groups: ConsumerGroups,
     sales: Vec<Arc<LedgerSale>>,
     bans: Vec<FrozenChunk<BanRow>>,
+    lines: Vec<LineRow>,
 }
 
 impl fmt::Debug for Image {
@@ -151,6 +155,7 @@ impl Image {
         let sales: Vec<LedgerSale> = self.sales.into_iter().map(Arc::unwrap_or_clone).collect();
         std::iter::once(encode_section(SectionKind::Header, format, &self.header))
             .chain(sale_section(format, index, &sales))
+            .chain(line_sections(format, index, self.lines))
             .chain(chunk_sections(SectionKind::Products, format, index, self.products))
             .chain(chunk_sections(SectionKind::Records, format, index, self.records))
             .chain(chunk_sections(SectionKind::Bans, format, index, self.bans))
@@ -161,6 +166,7 @@ impl Image {
     /// of rows after it is encoded.
     pub fn digest(mut self) -> u64 {
         self.sales.iter_mut().for_each(|sale| Arc::make_mut(sale).hide_secrets());
+        self.lines.iter_mut().for_each(LineRow::hide_secrets);
         self.sections().fold(0, |digest, section| fold_digest(digest, &section))
     }
 }
@@ -177,6 +183,7 @@ impl Ledger {
             groups: self.groups.clone(),
             sales: self.sales.freeze(),
             bans: self.bans.rows.freeze(),
+            lines: self.lines.freeze(),
         }
     }
 
@@ -185,8 +192,11 @@ impl Ledger {
     pub fn digest(&self) -> u64 {
         let mut sales: Vec<_> = self.sales.freeze().into_iter().map(Arc::unwrap_or_clone).collect();
         sales.iter_mut().for_each(LedgerSale::hide_secrets);
+        let mut lines = self.lines.freeze();
+        lines.iter_mut().for_each(LineRow::hide_secrets);
         std::iter::once(encode_section(SectionKind::Header, IMAGE_FORMAT, &self.header()))
             .chain(sale_section(IMAGE_FORMAT, self.index, &sales))
+            .chain(line_sections(IMAGE_FORMAT, self.index, lines))
             .chain(table_sections(SectionKind::Products, self.index, self.products.rows.slices()))
             .chain(table_sections(SectionKind::Records, self.index, self.records.rows.slices()))
             .chain(table_sections(SectionKind::Bans, self.index, self.bans.rows.slices()))
@@ -209,6 +219,7 @@ impl Ledger {
             last_sale_id: self.sales.last_id,
             bans_len: self.bans.rows.len(),
             ban_sweep: self.bans.sweep,
+            lines_len: self.lines.len(),
         }
     }
 }
@@ -232,6 +243,13 @@ fn fold_digest(digest: u64, bytes: &[u8]) -> u64 {
 fn sale_section(format: u8, index: u64, rows: &[LedgerSale]) -> Option<Vec<u8>> {
     let section = RowSection { index, first: 0, rows };
     (!rows.is_empty()).then(|| encode_section(SectionKind::Sales, format, &section))
+}
+
+/// One section for each line.
+fn line_sections(format: u8, index: u64, lines: Vec<LineRow>) -> impl Iterator<Item = Vec<u8>> {
+    lines.into_iter().zip(0..).map(move |(line, first)| {
+        encode_section(SectionKind::Lines, format, &RowSection { index, first, rows: &[line] })
+    })
 }
 
 /// One section for each frozen chunk. A chunk is released after it is encoded.

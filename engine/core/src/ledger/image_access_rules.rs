@@ -68,6 +68,9 @@ impl Ledger {
         if (self.sales.len() as u32, self.bans.rows.len()) != (header.sales_len, header.bans_len) {
             return Err(Damaged("sales or bans are missing"));
         }
+        if [self.lines.len(), self.sales.lines_len()] != [header.lines_len; 2] {
+            return Err(Damaged("lines are missing"));
+        }
         if header.bans_len > self.settings.records_max
             || !header.ban_sweep.is_valid(header.records_len)
         {

@@ -87,6 +87,7 @@ impl Ledger {
                     return Err(Damaged("another section follows the consumer groups"));
                 }
                 SectionKind::Sales => ledger.load_sales(access_archive(archive)?)?,
+                SectionKind::Lines => ledger.load_lines(access_archive(archive)?)?,
                 SectionKind::Bans => ledger.load_bans(access_archive(archive)?)?,
                 SectionKind::Products => ledger.load_products(access_archive(archive)?)?,
                 SectionKind::Records => ledger.load_records(access_archive(archive)?)?,

@@ -19,6 +19,7 @@ use super::bans::BanRow;
 use super::groups::ArchivedGroupSection;
 use super::image::{ArchivedRowSection, ImageError, ImageHeader, SectionKind};
 use super::image_section::{access_archive, check_section_position, open_section, read_header};
+use super::lines::LineRow;
 use super::product::LedgerProduct;
 use super::record_row::{IdUse, OutcomeRecord};
 
@@ -44,9 +45,10 @@ pub struct LedgerImageReader {
     products: Vec<ProductId>,
     /// The number of records that were read.
     records_len: u32,
-    /// The numbers of sales and of bans that were skipped.
+    /// The numbers of sales, bans and lines that were skipped.
     sales_len: u32,
     bans_len: u32,
+    lines_len: u32,
     /// How many consumer groups were read, and how many the image contains. `None` before the first
     /// of their sections. An image without groups also has one such section.
     groups: Option<(u32, u32)>,
@@ -65,6 +67,7 @@ impl LedgerImageReader {
             records_len: 0,
             sales_len: 0,
             bans_len: 0,
+            lines_len: 0,
             groups: None,
         })
     }
@@ -90,6 +93,9 @@ impl LedgerImageReader {
             SectionKind::Groups => self.skip_group(access_archive(archive)?),
             SectionKind::Sales => {
                 skip_rows::<LedgerSale>(index, &mut self.sales_len, access_archive(archive)?)
+            }
+            SectionKind::Lines => {
+                skip_rows::<LineRow>(index, &mut self.lines_len, access_archive(archive)?)
             }
             SectionKind::Bans => {
                 skip_rows::<BanRow>(index, &mut self.bans_len, access_archive(archive)?)
@@ -137,7 +143,8 @@ impl LedgerImageReader {
     pub fn finish(self) -> Result<(), ImageError> {
         let ImageHeader { products_len, records_len, sales_len, bans_len, .. } = self.header;
         let rows = (self.products.len() as u32, self.records_len, self.sales_len, self.bans_len);
-        let has_all_rows = rows == (products_len, records_len, sales_len, bans_len);
+        let has_all_rows = rows == (products_len, records_len, sales_len, bans_len)
+            && self.lines_len == self.header.lines_len;
         match has_all_rows && self.groups.is_some_and(|(read, len)| read == len) {
             true => Ok(()),
             false => Err(Damaged("rows are missing")),

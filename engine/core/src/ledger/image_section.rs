@@ -60,6 +60,7 @@ pub(super) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8]), Image
         4 => SectionKind::Groups,
         5 => SectionKind::Sales,
         6 => SectionKind::Bans,
+        7 => SectionKind::Lines,
         _ => return Err(Damaged("the kind of a section is unknown")),
     };
     Ok((kind, archive))

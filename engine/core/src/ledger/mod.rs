@@ -19,6 +19,7 @@
 //! - `sales`, `sale_commands`: sets of products with a schedule, ticket keys and rate limits
 //! - `tiers`: early opening, own limits and set-aside units
 //! - `bans`: banned users, and the cancellation of their holds
+//! - `lines`: the waiting rooms of sales
 //! - [`groups`]: consumer groups and their cursors
 //! - `product`: terms and counters
 //! - `quota`: units of each user
@@ -50,6 +51,7 @@ mod image_access_rules;
 mod image_loader;
 pub mod image_reader;
 mod image_section;
+mod lines;
 mod outcome_records;
 mod prefetch;
 pub(crate) mod prefetch_batch;
@@ -84,6 +86,7 @@ use expiry::DeadlineIndex;
 use grace::GracePeriod;
 use groups::ConsumerGroups;
 use id_horizon::IdHorizon;
+use lines::LineTable;
 use outcome_records::OutcomeRecords;
 use product::ProductTable;
 use quota::Quotas;
@@ -119,6 +122,7 @@ pub struct Ledger {
     groups: ConsumerGroups,
     sales: SaleTable,
     bans: BanTable,
+    lines: LineTable,
 }
 
 /// The result of applying one entry.
@@ -163,6 +167,7 @@ impl Ledger {
             groups: ConsumerGroups::default(),
             sales: SaleTable::default(),
             bans: BanTable::new(hash_key),
+            lines: LineTable::default(),
         }
     }
 
@@ -170,8 +175,9 @@ impl Ledger {
     /// entry of a new leader and for a change of the membership. Such an entry only changes the
     /// index.
     ///
-    /// First, ledger time moves forward. Then the commands are executed in order. At the end, a
-    /// limited number of holds expire and a limited number of old outcomes are forgotten.
+    /// First, ledger time moves forward, and the lines advance. Then the commands are executed in
+    /// order. At the end, a limited number of holds expire and a limited number of old outcomes are
+    /// forgotten.
     ///
     /// # Errors
     ///

@@ -146,6 +146,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
         let product = self.ledger.products.get_mut(product_slot);
         product.hold(payload.quantity);
+        self.ledger.lines.use_ticket(product.sale, payload.user);
         let set_aside_units = product.tiers.take(tier, self.at.time_ms, payload.quantity);
         let record = OutcomeRecord::new(
             payload,

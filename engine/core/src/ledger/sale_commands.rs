@@ -51,12 +51,21 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         self.ledger.sales.last_id += 1;
         let id = self.ledger.sales.last_id;
-        self.store_sale(LedgerSale { id, name: item.name, settings: settings.into(), keys: vec![] })
+        self.store_sale(LedgerSale {
+            id,
+            name: item.name,
+            settings: settings.into(),
+            keys: vec![],
+            line_key: None,
+        })
     }
 
     fn set_settings(&mut self, sale: LedgerSale, settings: SaleSettings) -> Answer {
         if let Some((field, value, low, high)) = first_out_of_range(&settings) {
             return Answer::invalid(self.at, field, value, low, high);
+        }
+        if sale.line_key.is_some() && !settings.requires_ticket {
+            return Answer::invalid(self.at, RefusedField::RequiresTicket, 0, 1, 1);
         }
         self.store_sale(LedgerSale { settings: settings.into(), ..sale })
     }
@@ -85,7 +94,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     /// Stores a new or changed sale. The published state of a product contains its sale, so all
     /// products of the sale must be published again.
-    fn store_sale(&mut self, sale: LedgerSale) -> Answer {
+    pub(super) fn store_sale(&mut self, sale: LedgerSale) -> Answer {
         let id = sale.id;
         if self.ledger.sales.get(id).is_some_and(|stored| **stored == sale) {
             return Answer::done_without_event(self.at, false);
@@ -107,6 +116,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if in_use > 0 {
             return Answer::sale_in_use(self.at, in_use as u64);
         }
+        self.ledger.lines.remove(id);
         for slot in self.ledger.sales.remove(id).into_values() {
             self.ledger.products.get_mut(slot).sale = NO_SALE;
         }

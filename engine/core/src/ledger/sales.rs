@@ -12,6 +12,7 @@ use std::sync::Arc;
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::RefusedField;
 use sluice_protocol::limits::{RATE_PERIOD_MS_MAX, SALE_KEYS_MAX, SALES_MAX};
+use sluice_protocol::line::LINE_KEY_ID;
 use sluice_protocol::sale::{
     KeyView, NOT_SCHEDULED, RateLimit, SaleName, SaleSettings, SaleSettingsRecord, SaleView,
 };
@@ -30,10 +31,18 @@ pub(crate) struct SaleKey {
     pub(super) secret: KeySecret,
 }
 
+/// The key with which the line of a sale signs places and tickets.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LineKey {
+    pub(super) line_id: u64,
+    #[rkyv(with = WireBytes<32>)]
+    pub(super) secret: KeySecret,
+}
+
 /// One sale, as the ledger stores it.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LedgerSale {
-    /// The ledger assigns the ids 1, 2, 3, … and never uses one again.
+    /// The ledger assigns the ids 1, 2, 3, … to sales and lines, and never uses one again.
     pub(crate) id: u64,
     #[rkyv(with = WireBytes<32>)]
     pub(crate) name: SaleName,
@@ -41,6 +50,8 @@ pub(crate) struct LedgerSale {
     pub(super) settings: SaleSettingsRecord,
     /// The keys, sorted by id.
     pub(super) keys: Vec<SaleKey>,
+    /// Present if the sale has a line.
+    pub(super) line_key: Option<LineKey>,
 }
 
 impl LedgerSale {
@@ -49,22 +60,32 @@ impl LedgerSale {
         self.settings.into()
     }
 
-    /// The key with this id, if this is the sale with this name.
-    pub(crate) fn ticket_key(&self, name: SaleName, id: u32) -> Option<TicketKey> {
-        (self.name == name).then(|| self.ticket_keys().find(|key| key.id() == id))?
+    /// The key with this id, if this is the sale with this name. A sale with a line has none,
+    /// because only the line issues its tickets.
+    pub(crate) fn issuing_key(&self, name: SaleName, id: u32) -> Option<TicketKey> {
+        let may_issue = self.name == name && self.line_key.is_none();
+        may_issue.then(|| self.own_keys().find(|key| key.id() == id))?
     }
 
-    /// The keys, prepared to verify tickets.
-    pub(crate) fn ticket_keys(&self) -> impl Iterator<Item = TicketKey> {
+    /// The keys whose tickets the sale accepts: that of its line, or else its own.
+    pub(crate) fn accepted_keys(&self) -> Vec<TicketKey> {
+        match self.line_key {
+            Some(key) => vec![TicketKey::new(LINE_KEY_ID, &key.secret)],
+            None => self.own_keys().collect(),
+        }
+    }
+
+    fn own_keys(&self) -> impl Iterator<Item = TicketKey> {
         self.keys.iter().map(|key| TicketKey::new(key.id, &key.secret))
     }
 
     /// Replaces each secret with its fingerprint. Call it before computing a digest. Operators can
     /// read digests, and the hash function of a digest is not cryptographic.
     pub(super) fn hide_secrets(&mut self) {
-        for key in &mut self.keys {
-            let fingerprint = TicketKey::new(key.id, &key.secret).fingerprint().to_le_bytes();
-            key.secret = KeySecret(std::array::from_fn(|at| fingerprint[at % fingerprint.len()]));
+        let own = self.keys.iter_mut().map(|key| &mut key.secret);
+        for secret in own.chain(self.line_key.as_mut().map(|key| &mut key.secret)) {
+            let fingerprint = TicketKey::new(0, secret).fingerprint().to_le_bytes();
+            *secret = KeySecret(std::array::from_fn(|at| fingerprint[at % fingerprint.len()]));
         }
     }
 
@@ -72,6 +93,7 @@ impl LedgerSale {
         self.name.is_valid()
             && self.settings == self.settings().into()
             && first_out_of_range(&self.settings()).is_none()
+            && (self.line_key.is_none() || self.settings().requires_ticket)
             && self.keys.len() <= SALE_KEYS_MAX
             && self.keys.is_sorted_by(|key, next| key.id < next.id)
             && self.keys.iter().all(|key| key.secret.0 != [0; SECRET_LEN])
@@ -169,6 +191,11 @@ impl SaleTable {
         self.windows.range((now_ms.checked_add(1)?, 0)..).next().map(|(time_ms, _)| *time_ms)
     }
 
+    /// The number of sales that have a line.
+    pub(super) fn lines_len(&self) -> u32 {
+        self.entries.values().filter(|entry| entry.sale.line_key.is_some()).count() as u32
+    }
+
     /// All sales, sorted by id.
     pub(super) fn freeze(&self) -> Vec<Arc<LedgerSale>> {
         self.entries.values().map(|entry| Arc::clone(&entry.sale)).collect()
@@ -178,7 +205,7 @@ impl SaleTable {
     pub(super) fn views_from(&self, from: SaleName) -> impl Iterator<Item = SaleView> {
         self.ids.range(from..).map(|(_, id)| {
             let SaleEntry { sale, products } = &self.entries[id];
-            let keys = sale.ticket_keys();
+            let keys = sale.own_keys();
             let keys = keys.map(|key| KeyView { id: key.id(), fingerprint: key.fingerprint() });
             SaleView {
                 name: sale.name,

@@ -23,6 +23,9 @@ pub const SWEEPS_PER_COMMAND_MIN: usize = 4;
 /// milliseconds. Sweeping 100,000 holds takes tens of entries.
 pub const SWEEP_RETRY_MS: u32 = 20;
 
+/// How long a user who waits in a line should wait before the next claim, in milliseconds.
+pub(crate) const LINE_POLL_MS: u32 = 1000;
+
 /// The largest number of outcomes that one entry forgets. An entry creates fewer records than this,
 /// so forgetting keeps up.
 pub const FORGOTTEN_PER_ENTRY_MAX: usize = 4096;

@@ -267,6 +267,11 @@ impl Ledger {
         self.sales.version
     }
 
+    /// The sale with this id.
+    pub(crate) fn sale(&self, id: u64) -> Option<&Arc<LedgerSale>> {
+        self.sales.get(id)
+    }
+
     /// All sales, with their secrets.
     pub(crate) fn shared_sales(&self) -> Vec<Arc<LedgerSale>> {
         self.sales.freeze()
@@ -297,12 +302,14 @@ impl Ledger {
     }
 
     /// The ledger time of the next change that only depends on time: a hold expires, a product or a
-    /// sale opens or closes, or set-aside units are released. `None` if there is none. The time may
-    /// already have passed (see [`Ledger::has_due_holds`]).
+    /// sale opens or closes, set-aside units are released, or a line advances. `None` if there is
+    /// none. The time may already have passed (see [`Ledger::has_due_holds`]).
     pub fn next_time_entry_ms(&self) -> Option<u64> {
         let hold = self.deadlines.first_deadline().map(|(due_ms, _)| self.grace.expiry_ms(due_ms));
         let window = self.deadlines.next_window_ms(self.now_ms);
-        hold.into_iter().chain(window).chain(self.sales.next_window_ms(self.now_ms)).min()
+        let others =
+            [window, self.sales.next_window_ms(self.now_ms), self.lines.next_deadline_ms()];
+        hold.into_iter().chain(others.into_iter().flatten()).min()
     }
 
     /// Whether due holds remain that were not swept yet. Then another time entry should follow at

@@ -6,6 +6,7 @@
 use sluice_protocol::ban::{BanReply, ListBansItem};
 use sluice_protocol::consumer_response::{DeadLetterReply, GroupReply, MemberReply};
 use sluice_protocol::group::GroupName;
+use sluice_protocol::line::LineReply;
 use sluice_protocol::response::{ProductReply, ProductView, RefusedField};
 use sluice_protocol::sale::{SalePageItem, SaleReply};
 use sluice_protocol::ticket::TicketFault;
@@ -44,6 +45,10 @@ pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
         }
         ReplicaOperation::ListTiers(product) => tiers(ledger, *product),
         ReplicaOperation::ListBans(item) => bans(ledger, item),
+        ReplicaOperation::ReadLine(name) => match ledger.line(*name) {
+            Some(view) => ReplyItems::Lines(vec![LineReply::new(Answer::done(at, 0), Some(&view))]),
+            None => ReplyItems::Answers(vec![Answer::status_only(at, Status::UnknownLine)]),
+        },
         ReplicaOperation::ListGroups(name) => groups(ledger, *name),
         ReplicaOperation::ListMembers(name) => members(ledger, *name),
         ReplicaOperation::ListDeadLetters { group_id, from, limit } => {
@@ -235,6 +240,9 @@ fn refusal(ledger: &Ledger, command: &ReserveCommand, clock_ms: u64) -> Option<A
     }
     if at.time_ms < state.opens_ms || !state.has_no_due_holds(at.time_ms) {
         return None;
+    }
+    if let Some(fault) = ledger.line_ticket_fault(command) {
+        return Some(Answer::bad_ticket(at, fault));
     }
     let (units, limit) = (u64::from(command.quantity), state.per_user_limit);
     let current = ledger.user_units(product, command.user.into());

@@ -11,7 +11,10 @@ use sluice_protocol::event::EventRecord;
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
 use crate::fault::{self, Mutant};
-use crate::gate::{Gate, ProductRules, ProductStateCell, PublishedProductState, PublishedSale};
+use crate::gate::{
+    Gate, ProductRules, ProductStateCell, PublishedLine, PublishedLines, PublishedProductState,
+    PublishedSale,
+};
 use crate::hash_key::HashKey;
 use crate::ledger::command::CommandBatch;
 use crate::ledger::effect::{EffectSink, LedgerEvent};
@@ -191,7 +194,7 @@ impl Publisher {
         }
     }
 
-    /// Publishes the changed product states and groups, then the applied index.
+    /// Publishes the changed product states, lines and groups, then the applied index.
     pub(super) fn publish_changes(&mut self, ledger: &mut Ledger, gate: Option<&Arc<Gate>>) {
         let at = ledger.position();
         if fault::is_on(Mutant::IndexBeforeProductStates) {
@@ -202,8 +205,14 @@ impl Publisher {
         changed.drain(..).for_each(|state| self.publish_product(state, ledger, gate));
         changed.shrink_to(CHANGED_CAPACITY_MAX);
         self.changed = changed;
+        let changed_lines = ledger.take_changed_lines();
         if self.sales_version.replace(ledger.sales_version()) != self.sales_version {
-            self.published.set_sales(ledger.shared_sales());
+            let sales = ledger.shared_sales();
+            self.publish_lines(PublishedLines::new(), sales.iter().map(|sale| sale.id), ledger);
+            self.published.set_sales(sales);
+        } else if !changed_lines.is_empty() {
+            let lines = PublishedLines::clone(&self.published.lines.load());
+            self.publish_lines(lines, changed_lines.into_iter(), ledger);
         }
         self.published.stream.set_groups(ledger.groups());
         self.published.set_applied(at);
@@ -246,6 +255,19 @@ impl Publisher {
         if let Some(gate) = gate.filter(|_| is_new) {
             gate.add(state.product, Arc::clone(cell), initial_tokens(&state));
         }
+    }
+
+    /// Publishes `lines` together with the current lines of these sales.
+    fn publish_lines(
+        &mut self,
+        mut lines: PublishedLines,
+        sales: impl Iterator<Item = u64>,
+        ledger: &Ledger,
+    ) {
+        for (sale, view) in sales.filter_map(|id| ledger.sale(id).zip(ledger.line_of(id))) {
+            lines.insert(view.name, Arc::new(PublishedLine::new(self.published_sale(sale), view)));
+        }
+        self.published.lines.store(Arc::new(lines));
     }
 
     /// Returns this version of a sale, prepared for the net threads.

@@ -10,6 +10,7 @@ use sluice_protocol::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
 use sluice_protocol::handshake::Hello;
 use sluice_protocol::header::{FrameHeader, HEADER_LEN};
 use sluice_protocol::limits_request::RaiseLimitsItem;
+use sluice_protocol::line::{BeaconValueItem, ClaimItem, JoinLineItem, PutLineItem};
 use sluice_protocol::request::{
     self, ListProductsItem, ProductIdItem, PutProductItem, RequestItem, ReservationIdItem,
     ReserveItem, StockChangeItem,
@@ -114,6 +115,18 @@ pub enum RequestItems<'a> {
     RemoveBan(&'a [UserIdItem]),
     /// List bans.
     ListBans(&'a ListBansItem),
+    /// Create the line of a sale, or change its settings.
+    PutLine(&'a PutLineItem),
+    /// Remove the line of a sale.
+    RemoveLine(&'a SaleName),
+    /// Pass in the value of a beacon.
+    PutBeaconValue(&'a BeaconValueItem),
+    /// Read the line of a sale.
+    QueryLine(&'a SaleName),
+    /// Add users to lines.
+    JoinLine(&'a [JoinLineItem]),
+    /// Present places, to get tickets.
+    ClaimTicket(&'a [ClaimItem]),
 }
 
 impl RequestItems<'_> {
@@ -138,6 +151,8 @@ impl RequestItems<'_> {
             Self::PutTier(items) => items.len(),
             Self::AddBan(items) => items.len(),
             Self::RemoveBan(items) => items.len(),
+            Self::JoinLine(items) => items.len(),
+            Self::ClaimTicket(items) => items.len(),
             _ => 1,
         }
     }
@@ -156,6 +171,7 @@ impl RequestItems<'_> {
                 | Self::ListSaleProducts(_)
                 | Self::ListTiers(_)
                 | Self::ListBans(_)
+                | Self::QueryLine(_)
         )
     }
 
@@ -182,7 +198,11 @@ impl RequestItems<'_> {
             | Self::PutTier(_)
             | Self::AddBan(_)
             | Self::RemoveBan(_) => WriteLevel::AllRequests,
-            Self::CloseSale(_) => WriteLevel::ExistingReservations,
+            Self::PutLine(_) | Self::RemoveLine(_) | Self::JoinLine(_) | Self::ClaimTicket(_) => {
+                WriteLevel::AllRequests
+            }
+            Self::QueryLine(_) => WriteLevel::ReadOnly,
+            Self::CloseSale(_) | Self::PutBeaconValue(_) => WriteLevel::ExistingReservations,
             Self::ListSales(_)
             | Self::ListSaleProducts(_)
             | Self::ListTiers(_)
@@ -316,6 +336,12 @@ fn parse_request(kind: FrameKind, body: &[u8]) -> Result<RequestItems<'_>, Decod
         FrameKind::AddBan => RequestItems::AddBan(request::parse_items(body)?),
         FrameKind::RemoveBan => RequestItems::RemoveBan(request::parse_items(body)?),
         FrameKind::ListBans => RequestItems::ListBans(parse_single_item(body)?),
+        FrameKind::PutLine => RequestItems::PutLine(parse_single_item(body)?),
+        FrameKind::RemoveLine => RequestItems::RemoveLine(parse_single_item(body)?),
+        FrameKind::PutBeaconValue => RequestItems::PutBeaconValue(parse_single_item(body)?),
+        FrameKind::QueryLine => RequestItems::QueryLine(parse_single_item(body)?),
+        FrameKind::JoinLine => RequestItems::JoinLine(request::parse_items(body)?),
+        FrameKind::ClaimTicket => RequestItems::ClaimTicket(request::parse_items(body)?),
         other => return Err(DecodeError::BadKind { got: other as u8 }),
     })
 }

@@ -81,6 +81,10 @@ label! {
         TicketUnknownKey,
         /// The signature did not match the ticket.
         TicketBadSignature,
+        /// The line of the sale had no valid, unused ticket for the user.
+        TicketNotAdmitted,
+        /// The request asked for more units than the line had promised.
+        TicketTooManyUnits,
         /// The user was banned.
         Banned,
         /// The rate limit for each user was reached.
@@ -104,6 +108,8 @@ impl RejectionReason {
                 TicketFault::Expired => Self::TicketExpired,
                 TicketFault::UnknownKey => Self::TicketUnknownKey,
                 TicketFault::BadSignature => Self::TicketBadSignature,
+                TicketFault::NotAdmitted => Self::TicketNotAdmitted,
+                TicketFault::TooManyUnits => Self::TicketTooManyUnits,
             },
             Status::Banned => Self::Banned,
             Status::Limited => match answer.rate_scope()? {

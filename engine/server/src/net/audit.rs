@@ -68,6 +68,7 @@ fn describe_change(items: RequestItems<'_>) -> Option<String> {
         R::ListProducts(_) | R::ListGroups(_) | R::ListMembers(_) => return None,
         R::ListDeadLetters(_) | R::QueryQueuePositions(_) | R::QueryStream(_) => return None,
         R::ListSales(_) | R::ListSaleProducts(_) | R::ListTiers(_) | R::ListBans(_) => return None,
+        R::QueryLine(_) | R::JoinLine(_) | R::ClaimTicket(_) => return None,
         // With these values, the request only reads the limits.
         R::RaiseLimits([item]) if item.records_max() == 0 && item.retention_ms() == 0 => {
             return None;
@@ -99,7 +100,7 @@ fn describe_change(items: RequestItems<'_>) -> Option<String> {
             join(items, |item| format!("group id {} sequence {}", item.group_id(), item.sequence()))
         }
         R::PutSale(item) => format!("sale {:?} {:?}", item.name.as_str(), item.change()),
-        R::OpenSale(name) | R::CloseSale(name) | R::RemoveSale(name) => {
+        R::OpenSale(name) | R::CloseSale(name) | R::RemoveSale(name) | R::RemoveLine(name) => {
             format!("sale {:?}", name.as_str())
         }
         R::AddSaleProduct(items) | R::RemoveSaleProduct(items) => {
@@ -108,6 +109,8 @@ fn describe_change(items: RequestItems<'_>) -> Option<String> {
         R::AddSaleKey(item) | R::RemoveSaleKey(item) => {
             format!("sale {:?} key id {}", item.name.as_str(), item.key_id())
         }
+        R::PutLine(item) => format!("sale {:?} {:?}", item.name.as_str(), item.change()),
+        R::PutBeaconValue(item) => format!("sale {:?} value {}", item.name.as_str(), item.value),
         R::PutTier(items) => join(items, |item| {
             format!("product {} tier {} {:?}", item.product(), item.tier, item.terms())
         }),

@@ -29,7 +29,7 @@ pub(super) fn check_frame(
     items: RequestItems<'_>,
     published: &PublishedState,
 ) -> FrameVerdict {
-    use Permission::{Buy, Observe, Operate, Read};
+    use Permission::{Buy, Issue, Observe, Operate, Read};
     use RequestItems as R;
     let may = |permission| account.check(permission).is_ok();
     let consumes = |name: GroupName| may_consume(account, name);
@@ -68,6 +68,11 @@ pub(super) fn check_frame(
         R::PutSale(_) | R::OpenSale(_) | R::CloseSale(_) | R::RemoveSale(_) => may(Operate),
         R::AddSaleProduct(_) | R::RemoveSaleProduct(_) => may(Operate),
         R::AddSaleKey(_) | R::RemoveSaleKey(_) => may(Operate),
+        R::PutLine(_) | R::RemoveLine(_) | R::PutBeaconValue(_) => may(Operate),
+        // A join decides who may buy, and in which tier, as the issuer of a ticket does.
+        R::JoinLine(_) => may(Issue),
+        R::ClaimTicket(_) => may(Buy),
+        R::QueryLine(_) => may(Read),
         R::AddBan(_) | R::RemoveBan(_) | R::ListBans(_) => may(Operate),
     };
     if is_allowed { FrameVerdict::Allowed } else { FrameVerdict::Forbidden }

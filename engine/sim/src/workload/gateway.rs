@@ -64,7 +64,7 @@ pub(super) fn spoil(ticket: Ticket, fault: TicketFault, random: &mut SimRng) -> 
     let (mut claims, mut key_id) = (ticket.claims(), ticket.key_id());
     let mut bytes = ticket.to_bytes();
     match fault {
-        TicketFault::Missing => return None,
+        TicketFault::Missing | TicketFault::NotAdmitted | TicketFault::TooManyUnits => return None,
         TicketFault::Malformed if random.chance(1, 2) => {
             claims.reservation = Some(ReservationId::with_time(claims.earliest_ms + 1, 1));
         }

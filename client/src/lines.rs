@@ -1,0 +1,128 @@
+//! The requests of a [`Client`] about lines. A line is the waiting room of a sale.
+//!
+//! `docs/WAITING-ROOM.md` describes how a shop uses them. Deliberately not here: the cache for the
+//! state of a line ([`crate::line_cache`]).
+
+use sluice_protocol::line::order::Bytes32;
+use sluice_protocol::line::{
+    BeaconValueItem, ClaimItem, JoinLineItem, LineChange, Place, PutLineItem,
+};
+use sluice_protocol::{FrameKind, Status, UserId};
+
+use crate::call::{CallReply, RequestBody};
+use crate::client::Client;
+use crate::error::Error;
+use crate::outcome::{ClaimOutcome, JoinLineOutcome, LineOutcome};
+use crate::sales::parse_sale_name;
+use crate::ticket_issuer::new_key_secret;
+use crate::view::Line;
+
+impl Client {
+    /// Gives a sale a line, or changes a part of the settings of its line. From then on, the sale
+    /// accepts only the tickets of the line. The client generates the keys of a new line, and does
+    /// not keep them.
+    ///
+    /// # Errors
+    /// As [`Client::put_sale`].
+    pub async fn put_line(&self, sale: &str, change: LineChange) -> Result<LineOutcome, Error> {
+        let item =
+            PutLineItem::new(parse_sale_name(sale)?, change, new_key_secret(), new_key_secret());
+        self.send_line_command(FrameKind::PutLine, RequestBody::PutLine(Box::new(item))).await
+    }
+
+    /// Removes the line of a sale. All its places and tickets become invalid. The sale still
+    /// requires tickets, and accepts those of its own keys again.
+    ///
+    /// # Errors
+    /// As [`Client::put_sale`].
+    pub async fn remove_line(&self, sale: &str) -> Result<LineOutcome, Error> {
+        let request = RequestBody::Sale(parse_sale_name(sale)?);
+        self.send_line_command(FrameKind::RemoveLine, request).await
+    }
+
+    /// Passes the value of the announced beacon to a line. Call it after the early list has closed,
+    /// and before the start. Until the start, a second call replaces the value.
+    ///
+    /// # Errors
+    /// As [`Client::put_sale`].
+    pub async fn put_beacon_value(&self, sale: &str, value: Bytes32) -> Result<LineOutcome, Error> {
+        let item = Box::new(BeaconValueItem { name: parse_sale_name(sale)?, value });
+        self.send_line_command(FrameKind::PutBeaconValue, RequestBody::BeaconValue(item)).await
+    }
+
+    /// Returns the public state of a line, or `None` if the sale has none. Do not call it for each
+    /// waiting user: share a [`LineCache`](crate::LineCache).
+    ///
+    /// # Errors
+    /// As [`Client::sale`].
+    pub async fn line(&self, sale: &str) -> Result<Option<Line>, Error> {
+        let request = RequestBody::Sale(parse_sale_name(sale)?);
+        let CallReply::Line(reply) = self.send_read(FrameKind::QueryLine, &request).await? else {
+            return Err(Error::Unanswered);
+        };
+        if reply.answer.status() == Some(Status::UnknownLine) {
+            return Ok(None);
+        }
+        let state = reply.view().ok_or(Error::Unanswered)?;
+        Ok(Some(Line { state, at: reply.answer.as_of() }))
+    }
+
+    /// Adds a user to the line of a sale. `tier` is 0 for a user without a tier. Give the place to
+    /// the user, because no server can find it again.
+    ///
+    /// Before the early list closes, a second join changes nothing for the user. After that, it
+    /// gives a second, later place.
+    ///
+    /// # Errors
+    /// After [`Error::Unanswered`] the reply was lost: repeat the call. After any other error
+    /// nothing was done.
+    pub async fn join_line(
+        &self,
+        sale: &str,
+        user: impl Into<UserId>,
+        tier: u8,
+    ) -> Result<JoinLineOutcome, Error> {
+        let request =
+            RequestBody::JoinLine(JoinLineItem::new(parse_sale_name(sale)?, user.into(), tier));
+        match self.send_repeatable(FrameKind::JoinLine, &request).await? {
+            CallReply::Signed(reply) => {
+                JoinLineOutcome::from_reply(&reply).ok_or(Error::Unanswered)
+            }
+            _ => Err(Error::Unanswered),
+        }
+    }
+
+    /// Presents the place of a user who wants `quantity` units. Call it when
+    /// [`WaitEstimate::should_claim`](crate::WaitEstimate::should_claim) is true, and again after
+    /// the time in [`ClaimOutcome::Queueing`]. While the ticket is valid and unused, each call
+    /// returns it.
+    ///
+    /// Take `user` from the session of your shop, and never from the place. Then a copied place is
+    /// useless.
+    ///
+    /// # Errors
+    /// As [`Client::join_line`].
+    pub async fn claim_ticket(
+        &self,
+        sale: &str,
+        user: impl Into<UserId>,
+        place: &Place,
+        quantity: u32,
+    ) -> Result<ClaimOutcome, Error> {
+        let item = ClaimItem::new(parse_sale_name(sale)?, user.into(), quantity, *place);
+        let request = RequestBody::Claim(Box::new(item));
+        match self.send_repeatable(FrameKind::ClaimTicket, &request).await? {
+            CallReply::Signed(reply) => ClaimOutcome::from_reply(&reply).ok_or(Error::Unanswered),
+            _ => Err(Error::Unanswered),
+        }
+    }
+
+    async fn send_line_command(
+        &self,
+        kind: FrameKind,
+        request: RequestBody,
+    ) -> Result<LineOutcome, Error> {
+        let answer = self.send_repeatable(kind, &request).await?.answer();
+        answer.as_ref().and_then(LineOutcome::from_answer).ok_or(Error::Unanswered)
+    }
+}

@@ -1,0 +1,202 @@
+//! Joins and claims: checks places, and signs places and tickets.
+//!
+//! A claim reaches the log only if its place is genuine, and the line has called or passed it. The
+//! other claims are answered here. They need no ReadIndex: `Queueing` and `Limited` are not final,
+//! and a wrong signature stays wrong.
+//!
+//! Deliberately not here: the decision which users get tickets, which the ledger makes.
+
+use sluice_protocol::line::order::places_between;
+use sluice_protocol::line::{ClaimItem, JoinLineItem, Place, PlaceClaims, SignedReply, WaitStage};
+use sluice_protocol::sale::{RateScope, SaleName};
+use sluice_protocol::ticket::{TicketClaims, TicketFault};
+use sluice_protocol::{Answer, Status, UserId};
+
+use super::{BUSY_RETRY_MS, FrameReply, Frontend, ReplyTarget};
+use crate::fault::{self, Mutant};
+use crate::gate::{PublishedLine, PublishedLines};
+use crate::ledger::command::{ClaimCommand, CommandBatch};
+use crate::ledger::settings::LINE_POLL_MS;
+use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
+use crate::time::Moment;
+
+impl Frontend {
+    pub(super) fn submit_joins(
+        &mut self,
+        target: ReplyTarget,
+        items: &[JoinLineItem],
+        deadline_ms: u64,
+        now: Moment,
+    ) {
+        let lines = self.published.lines.load_full();
+        let decide = |item: &JoinLineItem| match lines.get(&item.name) {
+            Some(line) => self.take_user_token(line, item.user(), now).map(|()| *item),
+            None => Ok(*item),
+        };
+        let decisions = items.iter().map(decide).collect();
+        self.send_line_commands(target, deadline_ms, decisions, CommandBatch::JoinLine);
+    }
+
+    pub(super) fn submit_claims(
+        &mut self,
+        target: ReplyTarget,
+        items: &[ClaimItem],
+        deadline_ms: u64,
+        now: Moment,
+    ) {
+        let lines = self.published.lines.load_full();
+        let decide = |item: &ClaimItem| {
+            let (name, user, quantity) = (item.name, item.user().0, item.quantity());
+            // Only the log may say that a sale has no line.
+            let unchecked = ClaimCommand { name, line_id: 0, user, position: 0, quantity, tier: 0 };
+            let Some(line) = lines.get(&name) else { return Ok(unchecked) };
+            let claims = self.check_place(line, item)?;
+            let position = called_position(line, &claims)?;
+            self.take_user_token(line, item.user(), now)?;
+            Ok(ClaimCommand { line_id: line.view.id, position, tier: claims.tier, ..unchecked })
+        };
+        let decisions = items.iter().map(decide).collect();
+        self.send_line_commands(target, deadline_ms, decisions, CommandBatch::Claim);
+    }
+
+    /// Sends the reply to the frame with this key. It adds a place or a ticket to each success.
+    pub(super) fn complete_line_frame(&mut self, key: usize, request: &ReplicaRequest) {
+        let (ReplicaOperation::Commands(batch), ReplyItems::Answers(answers)) =
+            (&request.operation, &request.reply_items)
+        else {
+            unreachable!("joins and claims are commands");
+        };
+        let lines = self.published.lines.load();
+        let (target, unknown) = self.pending_frames.remove(key).into_parts();
+        let mut replies: Vec<_> = unknown.into_iter().map(SignedReply::from).collect();
+        for (item_index, answer) in &request.answered_early {
+            replies[usize::from(*item_index)] = (*answer).into();
+        }
+        for (at, (item_index, answer)) in request.item_indexes.iter().zip(answers).enumerate() {
+            let reply = match batch {
+                _ if answer.status() != Some(Status::Done) => Some((*answer).into()),
+                CommandBatch::JoinLine(items) => sign_place(&lines, &items[at], answer),
+                CommandBatch::Claim(items) => sign_ticket(&lines, &items[at], answer),
+                _ => unreachable!("the frame contains joins or claims"),
+            };
+            // If an operator has just removed the line, the outcome stays unknown.
+            if let Some(reply) = reply {
+                replies[usize::from(*item_index)] = reply;
+            }
+        }
+        self.replies.push(FrameReply { target, items: ReplyItems::Signed(replies) });
+    }
+
+    /// Sends the commands of a frame to the replica. An error is the answer to its item.
+    fn send_line_commands<T>(
+        &mut self,
+        target: ReplyTarget,
+        deadline_ms: u64,
+        decisions: Vec<Result<T, Answer>>,
+        to_batch: fn(Vec<T>) -> CommandBatch,
+    ) {
+        let (mut commands, mut item_indexes, mut answered) = (Vec::new(), Vec::new(), Vec::new());
+        for (decision, item_index) in decisions.into_iter().zip(0..) {
+            match decision {
+                Ok(command) => {
+                    commands.push(command);
+                    item_indexes.push(item_index);
+                }
+                Err(answer) => answered.push((item_index, answer)),
+            }
+        }
+        if commands.is_empty() {
+            return self
+                .reply_answers(target, answered.into_iter().map(|(_, answer)| answer).collect());
+        }
+        let operation = ReplicaOperation::Commands(to_batch(commands));
+        self.send_items_to_replica(target, deadline_ms, operation, item_indexes, answered);
+    }
+
+    fn check_place(&self, line: &PublishedLine, item: &ClaimItem) -> Result<PlaceClaims, Answer> {
+        let claims = item.place.claims();
+        let fault = if !item.place.is_well_formed() {
+            TicketFault::Malformed
+        } else if claims.sale != item.name {
+            TicketFault::WrongSale
+        } else if claims.user != item.user() && !fault::is_on(Mutant::PlaceUserUnchecked) {
+            TicketFault::WrongUser
+        } else if claims.line_id > line.view.id {
+            // Another leader may have replaced the line.
+            return Err(Answer::busy(BUSY_RETRY_MS));
+        } else if claims.line_id < line.view.id {
+            TicketFault::UnknownKey
+        } else if !item.place.is_signed_by(line.key())
+            && !fault::is_on(Mutant::PlaceSignatureUnchecked)
+        {
+            TicketFault::BadSignature
+        } else {
+            return Ok(claims);
+        };
+        Err(Answer::bad_ticket(self.published.applied(), fault))
+    }
+
+    /// Takes a token of the user, if the sale has a limit for users.
+    fn take_user_token(
+        &self,
+        line: &PublishedLine,
+        user: UserId,
+        now: Moment,
+    ) -> Result<(), Answer> {
+        let bucket = self.published.user_bucket(&line.sale, user.0, now.mono_ms);
+        let taken = bucket.map_or(Ok(()), |bucket| bucket.take());
+        taken.map_err(|empty| Answer::limited(RateScope::User, empty.wait_ms))
+    }
+}
+
+/// The position of a place that the line has called or passed. Otherwise the answer to its claim.
+fn called_position(line: &PublishedLine, claims: &PlaceClaims) -> Result<u64, Answer> {
+    let Some(draw) = &line.draw else {
+        return Err(Answer::waiting_in_line(WaitStage::BeforeDraw, 0, LINE_POLL_MS));
+    };
+    let position = claims.position(draw);
+    match line.view.tier(claims.tier) {
+        Some(progress) if position >= progress.called_below => {
+            let ahead = places_between(progress.passed_below, position, line.view.crowd);
+            Err(Answer::waiting_in_line(WaitStage::NotCalled, ahead, LINE_POLL_MS))
+        }
+        _ => Ok(position),
+    }
+}
+
+fn sign_place(lines: &PublishedLines, item: &JoinLineItem, answer: &Answer) -> Option<SignedReply> {
+    let [number, is_late, line_id] = answer.numbers();
+    let claims = PlaceClaims {
+        sale: item.name,
+        line_id,
+        user: item.user(),
+        tier: item.tier,
+        is_late: is_late != 0,
+        number,
+        joined_ms: answer.as_of().time_ms,
+    };
+    let place = Place::sign(&claims, find_line(lines, item.name, line_id)?.key());
+    Some(SignedReply::with_place(*answer, place))
+}
+
+fn sign_ticket(
+    lines: &PublishedLines,
+    claim: &ClaimCommand,
+    answer: &Answer,
+) -> Option<SignedReply> {
+    let [latest_ms, _, line_id] = answer.numbers();
+    let claims = TicketClaims {
+        sale: claim.name,
+        user: UserId(claim.user),
+        tier: answer.admitted_tier(),
+        earliest_ms: 0,
+        latest_ms,
+        reservation: None,
+    };
+    let ticket = find_line(lines, claim.name, line_id)?.key().sign(&claims);
+    Some(SignedReply::with_ticket(*answer, ticket))
+}
+
+fn find_line(lines: &PublishedLines, name: SaleName, line_id: u64) -> Option<&PublishedLine> {
+    lines.get(&name).map(AsRef::as_ref).filter(|line: &&PublishedLine| line.view.id == line_id)
+}

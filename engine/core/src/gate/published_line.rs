@@ -1,0 +1,37 @@
+//! The copy of a line that net threads read.
+//!
+//! Deliberately not here: the checks that use it (`frontend`).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use sluice_protocol::line::order::Draw;
+use sluice_protocol::line::{LINE_KEY_ID, LineView};
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::ticket::TicketKey;
+
+use super::product_rules::PublishedSale;
+
+/// All lines, by the name of their sale.
+pub(crate) type PublishedLines = BTreeMap<SaleName, Arc<PublishedLine>>;
+
+/// One version of a line. Its thresholds are those of the applied index. Its counts of joins and
+/// tickets can be one step older.
+#[derive(Debug)]
+pub(crate) struct PublishedLine {
+    pub(crate) sale: Arc<PublishedSale>,
+    pub(crate) view: LineView,
+    /// `None` before the start.
+    pub(crate) draw: Option<Draw>,
+}
+
+impl PublishedLine {
+    pub(crate) fn new(sale: Arc<PublishedSale>, view: LineView) -> Self {
+        Self { sale, draw: view.draw(), view }
+    }
+
+    /// The key that signs the places and tickets of this line.
+    pub(crate) fn key(&self) -> &TicketKey {
+        &self.sale.key(LINE_KEY_ID).expect("a sale with a line has the key of the line").0
+    }
+}

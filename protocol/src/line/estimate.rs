@@ -1,0 +1,118 @@
+//! Estimates the place and the waiting time of one user from the public state of a line. It needs
+//! no request to a server.
+
+use super::FULL_TURNOUT_PPM;
+use super::order::{EARLY_END, late_position, places_between};
+use super::place::PlaceClaims;
+use super::view::{LinePhase, LineView, TierProgress};
+use crate::sale::NOT_SCHEDULED;
+
+/// The assumed time from a call until its first user comes, in milliseconds. It covers a cache and
+/// the interval at which pages poll.
+const REACTION_MS: u64 = 3000;
+
+/// Where a user stands. Durations are in milliseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WaitEstimate {
+    /// Whether a claim can succeed now: the line has called or passed the position.
+    pub should_claim: bool,
+    /// The estimated number of places before this one that the line has not passed. It includes
+    /// all tiers, and users who have left. `None` for an early user before the draw.
+    pub ahead: Option<u64>,
+    /// The lowest likely value of `ahead`.
+    pub ahead_min: u64,
+    /// The highest likely value of `ahead`.
+    pub ahead_max: u64,
+    /// The user gets no ticket earlier, unless an operator changes the sale or its line.
+    pub wait_ms_min: u64,
+    /// The wait if as many called users come as recently. `None` if the units do not last then, or
+    /// the line does not advance.
+    pub wait_ms_likely: Option<u64>,
+    /// The wait if all users ahead come, and each takes one unit. `None` if the units do not last
+    /// then, or the line does not advance. The user may never get a ticket in that case.
+    pub wait_ms_max: Option<u64>,
+}
+
+impl LineView {
+    /// Estimates the wait of a place of this line. `now_ms` is the ledger time of this view.
+    pub fn estimate(&self, place: &PlaceClaims, now_ms: u64) -> WaitEstimate {
+        match self.draw() {
+            Some(draw) => self.estimate_position(place.position(&draw), place.tier, now_ms),
+            None => self.estimate_before_draw(place, now_ms),
+        }
+    }
+
+    /// Estimates the wait of a position after the draw.
+    pub fn estimate_position(&self, position: u64, tier: u8, now_ms: u64) -> WaitEstimate {
+        // A view from a cache may be older than the first join of a tier.
+        let unknown = TierProgress { tier, passed_below: self.slowest(), ..Default::default() };
+        let progress = self.tier(tier).unwrap_or(&unknown);
+        let (ahead, ahead_min, ahead_max) = self.places_ahead(progress.passed_below, position);
+        let should_claim = position < progress.called_below;
+        let wave_ms = u64::from(self.settings.wave_ms);
+        let rest_of_wave_ms = self.wave_ends_ms.saturating_sub(now_ms);
+        let wait_ms_min = match (should_claim, self.wave_ends_ms) {
+            _ if position < progress.passed_below => 0,
+            (true, 1..) => rest_of_wave_ms,
+            _ => rest_of_wave_ms + wave_ms,
+        };
+        // The wait if this many users get their tickets first.
+        let wait_ms = |users: u64, extra_waves: u64| {
+            let per_wave = self.settings.tickets_per_wave();
+            let wave_ms = self.settings.duration_ms(per_wave).max(wave_ms) + REACTION_MS;
+            let waves = (users / per_wave).saturating_add(extra_waves);
+            let units = progress.spare_units.saturating_add(self.applicants);
+            (self.phase == LinePhase::Admitting && users < units)
+                .then(|| wait_ms_min.saturating_add(waves.saturating_mul(wave_ms)))
+        };
+        let advancing = self.tiers.iter().filter(|t| t.passed_below >= progress.passed_below);
+        let turnout: u64 = advancing.map(|progress| u64::from(progress.turnout_ppm)).sum();
+        let full = u64::from(FULL_TURNOUT_PPM);
+        let (_, _, users_max) = self.places_ahead(self.slowest(), position);
+        // If called users do not come, the line needs some waves to widen its calls.
+        let widening_waves = 2 + u64::from(users_max.checked_ilog2().unwrap_or(0)) / 3;
+        WaitEstimate {
+            should_claim,
+            ahead: Some(ahead),
+            ahead_min,
+            ahead_max,
+            wait_ms_min,
+            wait_ms_likely: wait_ms(ahead.saturating_mul(turnout.min(full)) / full, 0),
+            wait_ms_max: wait_ms(users_max, widening_waves),
+        }
+    }
+
+    fn estimate_before_draw(&self, place: &PlaceClaims, now_ms: u64) -> WaitEstimate {
+        let position = if place.is_late { late_position(place.number) } else { EARLY_END };
+        let (ahead, ahead_min, ahead_max) = self.places_ahead(0, position);
+        let until_start_ms = match self.start_ms {
+            NOT_SCHEDULED => 0,
+            start_ms => start_ms.saturating_sub(now_ms),
+        };
+        WaitEstimate {
+            ahead: place.is_late.then_some(ahead),
+            ahead_min: if place.is_late { ahead_min } else { 0 },
+            ahead_max,
+            wait_ms_min: until_start_ms.saturating_add(self.settings.wave_ms.into()),
+            ..WaitEstimate::default()
+        }
+    }
+
+    /// The lowest threshold of all tiers.
+    fn slowest(&self) -> u64 {
+        self.tiers.iter().map(|progress| progress.passed_below).min().unwrap_or(0)
+    }
+
+    /// The estimated, the lowest and the highest likely number of places between two positions.
+    /// The range is three standard errors of the size of the crowd, and four of the draw.
+    fn places_ahead(&self, from: u64, to: u64) -> (u64, u64, u64) {
+        let all = places_between(from, to, self.crowd);
+        if from >= EARLY_END.min(to) {
+            return (all, all, all);
+        }
+        let early = places_between(from, to.min(EARLY_END), self.crowd);
+        let error = early / 10 + 4 * early.isqrt() + 4;
+        let early_max = early.saturating_add(error).min(self.early_joins.max(early));
+        (all, all - error.min(early), (all - early).saturating_add(early_max))
+    }
+}

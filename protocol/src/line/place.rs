@@ -1,0 +1,294 @@
+//! Places in a line, and the items with which a user joins a line and claims a ticket.
+
+use std::fmt;
+use std::str::FromStr;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use thiserror::Error;
+use zerocopy::little_endian::{U32, U64};
+use zerocopy::{FromBytes, IntoBytes};
+
+use super::order::{Draw, late_position};
+use crate::error::DecodeError;
+use crate::ids::{SaleName, UserId};
+use crate::request::{RequestItem, check_zero};
+use crate::response::Answer;
+use crate::status::byte_enum;
+use crate::ticket::{SIGNED_LEN, TICKET_LEN, Ticket, TicketKey};
+use crate::wire_type::wire_type;
+
+/// The first byte of a place. One key signs places and tickets, and a ticket starts with another
+/// byte. So a place cannot be used as a ticket.
+const VERSION: u8 = 0x81;
+
+byte_enum! {
+    /// Why a user with a valid place has no ticket yet.
+    WaitStage {
+        /// The sale has not started, so the early crowd has no order yet.
+        BeforeDraw = 1,
+        /// The line has not called the position. Or it has called the position, but earlier users
+        /// have taken the tickets of this wave. The user keeps the place.
+        NotCalled = 2,
+        /// The user is an applicant of the current wave. The user gets a ticket at its end, unless
+        /// earlier users still come.
+        Applicant = 3,
+    }
+}
+
+/// What a place says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PlaceClaims {
+    /// The sale.
+    pub sale: SaleName,
+    /// The id of the line. If an operator removes a line and creates another, the id differs.
+    pub line_id: u64,
+    /// The user.
+    pub user: UserId,
+    /// The tier of the user. 0 = none.
+    pub tier: u8,
+    /// Whether the user has joined after the early list closed.
+    pub is_late: bool,
+    /// The number of the join in the early list, or among the late joins. Both start at 1. The
+    /// number of an early join has no effect on the order.
+    pub number: u64,
+    /// The ledger time of the join, in milliseconds since 1970.
+    pub joined_ms: u64,
+}
+
+impl PlaceClaims {
+    /// The position of this place after the draw.
+    pub fn position(&self, draw: &Draw) -> u64 {
+        if self.is_late { late_position(self.number) } else { draw.position(self.user) }
+    }
+}
+
+wire_type! {
+    /// The signed proof that a user has joined a line: 112 bytes. The server keeps no record of it
+    /// in memory, so the user must keep it. As text, it is in base64url without padding.
+    ///
+    /// ```text
+    ///  0  1 version     0x81
+    ///  1  1 tier        0 = none
+    ///  2  1 is_late     0 or 1
+    ///  3 13 reserved    zero
+    /// 16 32 sale        the name, padded with zeros
+    /// 48  8 line_id
+    /// 56  8 user
+    /// 64  8 number
+    /// 72  8 joined_ms
+    /// 80 32 signature   HMAC-SHA-256 of bytes 0 to 79
+    /// ```
+    pub struct Place {
+        version: u8,
+        tier: u8,
+        is_late: u8,
+        reserved: [u8; 13],
+        sale: SaleName,
+        line_id: U64,
+        user: U64,
+        number: U64,
+        joined_ms: U64,
+        signature: [u8; 32],
+    }
+}
+
+impl Place {
+    /// Signs a place with the key of its line.
+    pub fn sign(claims: &PlaceClaims, key: &TicketKey) -> Self {
+        let mut place = Self {
+            version: VERSION,
+            tier: claims.tier,
+            is_late: claims.is_late.into(),
+            reserved: [0; 13],
+            sale: claims.sale,
+            line_id: U64::new(claims.line_id),
+            user: U64::new(claims.user.0),
+            number: U64::new(claims.number),
+            joined_ms: U64::new(claims.joined_ms),
+            signature: [0; 32],
+        };
+        place.signature = key.signature_of(&place.as_bytes()[..SIGNED_LEN]);
+        place
+    }
+
+    /// What the place says. Only a server can check the signature.
+    pub fn claims(&self) -> PlaceClaims {
+        PlaceClaims {
+            sale: self.sale,
+            line_id: self.line_id.get(),
+            user: UserId(self.user.get()),
+            tier: self.tier,
+            is_late: self.is_late != 0,
+            number: self.number.get(),
+            joined_ms: self.joined_ms.get(),
+        }
+    }
+
+    /// Whether the bytes have the layout of a place.
+    pub fn is_well_formed(&self) -> bool {
+        (self.version, self.reserved) == (VERSION, [0; 13]) && self.is_late <= 1
+    }
+
+    /// Whether this key has signed the place. The comparison takes a constant time.
+    pub fn is_signed_by(&self, key: &TicketKey) -> bool {
+        key.verifies(&self.as_bytes()[..SIGNED_LEN], &self.signature)
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&URL_SAFE_NO_PAD.encode(self.as_bytes()))
+    }
+}
+
+/// Omits the signature, so that a log does not contain usable places.
+impl fmt::Debug for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Place").field("claims", &self.claims()).finish_non_exhaustive()
+    }
+}
+
+/// A text is not a [`Place`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("expected a place: the 150 characters of base64url that a join has returned")]
+pub struct PlaceTextError;
+
+impl FromStr for Place {
+    type Err = PlaceTextError;
+
+    fn from_str(text: &str) -> Result<Self, PlaceTextError> {
+        let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| PlaceTextError)?;
+        Self::read_from_bytes(&bytes).ok().filter(Self::is_well_formed).ok_or(PlaceTextError)
+    }
+}
+
+wire_type! {
+    /// Adds a user to a line: 48 bytes.
+    ///
+    /// ```text
+    ///  0 32 name
+    /// 32  8 user
+    /// 40  1 tier       0 = none
+    /// 41  7 reserved   zero
+    /// ```
+    #[derive(Debug)]
+    pub struct JoinLineItem {
+        /// The sale.
+        pub name: SaleName,
+        user: U64,
+        /// The tier of the user.
+        pub tier: u8,
+        reserved: [u8; 7],
+    }
+}
+
+impl JoinLineItem {
+    /// Creates the item.
+    pub fn new(name: SaleName, user: UserId, tier: u8) -> Self {
+        Self { name, user: U64::new(user.0), tier, reserved: [0; 7] }
+    }
+
+    /// The user.
+    pub fn user(&self) -> UserId {
+        UserId(self.user.get())
+    }
+}
+
+impl RequestItem for JoinLineItem {
+    fn check(&self) -> Result<(), DecodeError> {
+        check_zero(&self.reserved, 41)
+    }
+}
+
+wire_type! {
+    /// Presents a place, to get a ticket: 160 bytes.
+    ///
+    /// ```text
+    ///  0  32 name
+    /// 32   8 user
+    /// 40   4 quantity   the units that the user wants
+    /// 44   4 reserved   zero
+    /// 48 112 place
+    /// ```
+    #[derive(Debug)]
+    pub struct ClaimItem {
+        /// The sale.
+        pub name: SaleName,
+        user: U64,
+        quantity: U32,
+        reserved: [u8; 4],
+        /// The place. It may have any bytes: a bad place is refused.
+        pub place: Place,
+    }
+}
+
+impl ClaimItem {
+    /// Creates the item.
+    pub fn new(name: SaleName, user: UserId, quantity: u32, place: Place) -> Self {
+        Self { name, user: U64::new(user.0), quantity: U32::new(quantity), reserved: [0; 4], place }
+    }
+
+    /// The user who presents the place.
+    pub fn user(&self) -> UserId {
+        UserId(self.user.get())
+    }
+
+    /// The units that the user wants.
+    pub fn quantity(&self) -> u32 {
+        self.quantity.get()
+    }
+}
+
+impl RequestItem for ClaimItem {
+    fn check(&self) -> Result<(), DecodeError> {
+        check_zero(&self.reserved, 44)
+    }
+}
+
+wire_type! {
+    /// The reply to one join or claim: 160 bytes. If the answer is `Done`, a place or a ticket
+    /// follows it. Otherwise zeros follow.
+    pub struct SignedReply {
+        /// The answer.
+        pub answer: Answer,
+        signed: [u8; TICKET_LEN],
+    }
+}
+
+impl SignedReply {
+    /// A reply with a place.
+    pub fn with_place(answer: Answer, place: Place) -> Self {
+        Self { answer, signed: zerocopy::transmute!(place) }
+    }
+
+    /// A reply with a ticket.
+    pub fn with_ticket(answer: Answer, ticket: Ticket) -> Self {
+        Self { answer, signed: ticket.to_bytes() }
+    }
+
+    /// The place in the reply to a join.
+    pub fn place(&self) -> Place {
+        zerocopy::transmute!(self.signed)
+    }
+
+    /// The ticket in the reply to a claim.
+    pub fn ticket(&self) -> Ticket {
+        Ticket::from_bytes(self.signed)
+    }
+}
+
+impl From<Answer> for SignedReply {
+    fn from(answer: Answer) -> Self {
+        Self { answer, signed: [0; TICKET_LEN] }
+    }
+}
+
+/// Omits the place or the ticket.
+impl fmt::Debug for SignedReply {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SignedReply").field("answer", &self.answer).finish_non_exhaustive()
+    }
+}
+
+const _: () = assert!(size_of::<ClaimItem>() == 160 && size_of::<SignedReply>() == 160);
