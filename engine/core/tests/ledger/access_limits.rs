@@ -2,7 +2,8 @@
 
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::command::{
-    CommandBatch, EntryPayload, PutProductCommand, ReserveCommand, SaleCommand, TicketVerdict,
+    ClaimCommand, CommandBatch, EntryPayload, PutProductCommand, ReserveCommand, SaleCommand,
+    TicketVerdict,
 };
 use sluice_core::ledger::image_reader::LedgerImageReader;
 use sluice_core::ledger::settings::{BAN_SWEEP_ROWS_PER_ENTRY, LedgerSettings};
@@ -10,6 +11,7 @@ use sluice_core::ledger::{Ledger, effect::DiscardEffects};
 use sluice_core::replica::ENTRY_BYTES_MAX;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::limits::{PRODUCT_TIERS_MAX, SALE_PRODUCTS_MAX, SALES_MAX};
+use sluice_protocol::line::JoinLineItem;
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SaleName, SaleProductItem};
 use sluice_protocol::ticket::{KeySecret, TicketKey};
 use sluice_protocol::tier::{PutTierItem, TierTerms};
@@ -94,6 +96,8 @@ fn the_numbers_of_sales_products_and_tiers_are_limited() {
 fn the_largest_frames_fit_into_an_entry() {
     let most = |kind: FrameKind| kind.item_count_range().1;
     let tier = PutTierItem::new(ProductId(1), 1, TierTerms::default());
+    let claim =
+        ClaimCommand { name: name("a"), line_id: 1, user: 1, position: 1, quantity: 1, tier: 0 };
     let empty = payload(Vec::new()).encode().len();
     for batch in [
         CommandBatch::Reserve(vec![reserve(1, 1); most(FrameKind::Reserve)]),
@@ -101,6 +105,11 @@ fn the_largest_frames_fit_into_an_entry() {
         CommandBatch::PutTier(vec![tier; most(FrameKind::PutTier)]),
         CommandBatch::AddBan(vec![AddBanItem::new(UserId(1), CANCELS); most(FrameKind::AddBan)]),
         CommandBatch::RemoveBan(vec![1; most(FrameKind::RemoveBan)]),
+        CommandBatch::JoinLine(vec![
+            JoinLineItem::new(name("a"), UserId(1), 0);
+            most(FrameKind::JoinLine)
+        ]),
+        CommandBatch::Claim(vec![claim; most(FrameKind::ClaimTicket)]),
     ] {
         let predicted_len = empty + batch.encoded_len();
         assert_eq!(payload(vec![batch]).encode().len(), predicted_len);
@@ -180,7 +189,7 @@ fn the_digest_depends_on_the_fingerprint_of_a_key() {
     let key = loaded.sales_from(SaleName::NONE).next().unwrap().keys[0];
     assert_eq!(key.fingerprint, TicketKey::new(7, &SECRET).fingerprint());
     // This value pins the format of sales, tiers and bans in images.
-    assert_eq!(loaded.digest(), 0x4e4e_eb9e_f18c_e674, "the digest is now {:#x}", loaded.digest());
+    assert_eq!(loaded.digest(), 0x2872_0b24_8f05_9dd5, "the digest is now {:#x}", loaded.digest());
 }
 
 #[test]

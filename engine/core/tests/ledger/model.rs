@@ -358,10 +358,9 @@ fn the_random_entries_produce_every_status() {
         Status::UnknownDeadLetter,
         Status::Queueing,
     ];
-    let all = Status::ALL.iter().copied();
-    let all = all
-        .filter(|status| !server_statuses.contains(status) && !group_statuses.contains(status))
-        .collect();
+    let line_statuses = [Status::UnknownLine, Status::PlacePassed, Status::WrongPhase];
+    let others = [&server_statuses[..], &group_statuses, &line_statuses].concat();
+    let all = Status::ALL.iter().copied().filter(|status| !others.contains(status)).collect();
     assert_eq!(coverage.statuses, all);
     assert!(coverage.late_confirmations > 10 && coverage.forgotten > 1000);
 }

@@ -50,7 +50,8 @@ impl LedgerLine {
         let line_ms = self.state.stepped_ms - self.state.paused_ms;
         self.expire_tickets(line_ms);
         self.trim(supply);
-        let is_paused = supply.is_lagging && !fault::is_on(Mutant::LineIgnoresLag);
+        let is_paused =
+            supply.is_lagging && supply.has_stock && !fault::is_on(Mutant::LineIgnoresLag);
         if !is_paused && (1..=line_ms).contains(&self.state.wave.ends_ms) {
             self.end_wave(line_ms);
         }
