@@ -163,7 +163,7 @@ impl Attempts {
                     }
                 }
             }
-            // The answer to a claim describes the user's state, whatever earlier attempts have done.
+            // The answer to a claim is true whatever earlier attempts have done.
             Some(Status::Queueing) if self.in_doubt && answer.wait_stage().is_none() => {
                 RetryDecision::InDoubt
             }

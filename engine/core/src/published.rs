@@ -245,6 +245,17 @@ impl PublishedState {
         Some(self.user_buckets.bucket(hash, limit, mono_ms))
     }
 
+    /// The bucket of a user for one of the limits of a line.
+    pub(crate) fn line_bucket(
+        &self,
+        line_id: u64,
+        limit: RateLimit,
+        user: u64,
+        mono_ms: u64,
+    ) -> UserBucket<'_> {
+        self.user_buckets.bucket(self.hash_key.hash_one((line_id, limit, user)), limit, mono_ms)
+    }
+
     /// Takes a token of the whole sale for a request of this user, if the sale has such a limit.
     /// Returns an error with the answer `Limited` if its bucket is empty.
     #[inline]

@@ -25,7 +25,8 @@ byte_enum! {
         AwaitingDraw = 2,
         /// The line issues tickets.
         Admitting = 3,
-        /// A consumer group lags too much. No user loses a place or a ticket during the pause.
+        /// A consumer group lags too much, or the sale was postponed after its start. No user loses
+        /// a place or a ticket during the pause.
         Paused = 4,
         /// All remaining units are held, promised to tickets, or not open yet. They can return.
         AllTaken = 5,

@@ -6,19 +6,29 @@
 //!
 //! Deliberately not here: the decision which users get tickets, which the ledger makes.
 
+use sluice_protocol::limits::RATE_PERIOD_MS_MAX;
 use sluice_protocol::line::order::places_between;
-use sluice_protocol::line::{ClaimItem, JoinLineItem, Place, PlaceClaims, SignedReply, WaitStage};
-use sluice_protocol::sale::{RateScope, SaleName};
+use sluice_protocol::line::{
+    ClaimItem, JoinLineItem, LineSettings, Place, PlaceClaims, SignedReply, WaitStage,
+};
+use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
 use sluice_protocol::ticket::{TicketClaims, TicketFault};
 use sluice_protocol::{Answer, Status, UserId};
 
 use super::{BUSY_RETRY_MS, FrameReply, Frontend, ReplyTarget};
 use crate::fault::{self, Mutant};
-use crate::gate::{PublishedLine, PublishedLines};
+use crate::gate::{PublishedLine, PublishedLines, UserBucket};
 use crate::ledger::command::{ClaimCommand, CommandBatch};
-use crate::ledger::settings::LINE_POLL_MS;
+use crate::ledger::settings::line_poll_ms;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 use crate::time::Moment;
+
+/// The number of late joins that a user can make at once.
+const LATE_JOINS_BURST: u32 = 5;
+
+/// The limit for the claims of each user that reach the log. It does not follow the sale's limit,
+/// because a low limit would make a called user miss the wave.
+const CLAIM_RATE: RateLimit = RateLimit { requests: 4, period_ms: 1000, burst: 10 };
 
 impl Frontend {
     pub(super) fn submit_joins(
@@ -30,7 +40,7 @@ impl Frontend {
     ) {
         let lines = self.published.lines.load_full();
         let decide = |item: &JoinLineItem| match lines.get(&item.name) {
-            Some(line) => self.take_user_token(line, item.user(), now).map(|()| *item),
+            Some(line) => self.take_join_tokens(line, item.user(), now).map(|()| *item),
             None => Ok(*item),
         };
         let decisions = items.iter().map(decide).collect();
@@ -52,7 +62,7 @@ impl Frontend {
             let Some(line) = lines.get(&name) else { return Ok(unchecked) };
             let claims = self.check_place(line, item)?;
             let position = called_position(line, &claims)?;
-            self.take_user_token(line, item.user(), now)?;
+            self.take_claim_token(line, item.user(), now)?;
             Ok(ClaimCommand { line_id: line.view.id, position, tier: claims.tier, ..unchecked })
         };
         let decisions = items.iter().map(decide).collect();
@@ -136,29 +146,53 @@ impl Frontend {
         Err(Answer::bad_ticket(self.published.applied(), fault))
     }
 
-    /// Takes a token of the user, if the sale has a limit for users.
-    fn take_user_token(
+    /// Takes a token of the sale's limit for each user, and one of the limit for late joins.
+    fn take_join_tokens(
         &self,
         line: &PublishedLine,
         user: UserId,
         now: Moment,
     ) -> Result<(), Answer> {
-        let bucket = self.published.user_bucket(&line.sale, user.0, now.mono_ms);
-        let taken = bucket.map_or(Ok(()), |bucket| bucket.take());
-        taken.map_err(|empty| Answer::limited(RateScope::User, empty.wait_ms))
+        take_token(self.published.user_bucket(&line.sale, user.0, now.mono_ms))?;
+        if line.view.root.is_none() {
+            return Ok(());
+        }
+        // Each late place can block units for a wave and a ticket. So a user must not collect
+        // places faster than the line can pass them.
+        let LineSettings { wave_ms, ticket_ms, .. } = line.view.settings;
+        let period_ms = (wave_ms + ticket_ms).min(RATE_PERIOD_MS_MAX / LATE_JOINS_BURST);
+        let limit = RateLimit { requests: 1, period_ms, burst: LATE_JOINS_BURST };
+        take_token(Some(self.published.line_bucket(line.view.id, limit, user.0, now.mono_ms)))
     }
+
+    /// Takes a token of the limit for claims, if the sale has a limit for each user.
+    fn take_claim_token(
+        &self,
+        line: &PublishedLine,
+        user: UserId,
+        now: Moment,
+    ) -> Result<(), Answer> {
+        let bucket = || self.published.line_bucket(line.view.id, CLAIM_RATE, user.0, now.mono_ms);
+        take_token((line.sale.settings.user_rate != RateLimit::NONE).then(bucket))
+    }
+}
+
+fn take_token(bucket: Option<UserBucket<'_>>) -> Result<(), Answer> {
+    let taken = bucket.map_or(Ok(()), |bucket| bucket.take());
+    taken.map_err(|empty| Answer::limited(RateScope::User, empty.wait_ms))
 }
 
 /// The position of a place that the line has called or passed. Otherwise the answer to its claim.
 fn called_position(line: &PublishedLine, claims: &PlaceClaims) -> Result<u64, Answer> {
+    let poll_ms = line_poll_ms(&line.view.settings);
     let Some(draw) = &line.draw else {
-        return Err(Answer::waiting_in_line(WaitStage::BeforeDraw, 0, LINE_POLL_MS));
+        return Err(Answer::waiting_in_line(WaitStage::BeforeDraw, 0, poll_ms));
     };
     let position = claims.position(draw);
     match line.view.tier(claims.tier) {
         Some(progress) if position >= progress.called_below => {
             let ahead = places_between(progress.passed_below, position, line.view.crowd);
-            Err(Answer::waiting_in_line(WaitStage::NotCalled, ahead, LINE_POLL_MS))
+            Err(Answer::waiting_in_line(WaitStage::NotCalled, ahead, poll_ms))
         }
         _ => Ok(position),
     }

@@ -2,6 +2,7 @@
 //! first image, which is created once per cluster, and only log entries change them.
 
 use rkyv::{Archive, Deserialize, Serialize};
+use sluice_protocol::line::LineSettings;
 
 /// The largest number of due holds that the sweep at the end of an entry expires. A hold is *due*
 /// if its deadline has passed and no sweep has ended it yet. Holds that the commands expire do not
@@ -24,7 +25,9 @@ pub const SWEEPS_PER_COMMAND_MIN: usize = 4;
 pub const SWEEP_RETRY_MS: u32 = 20;
 
 /// How long a user who waits in a line should wait before the next claim, in milliseconds.
-pub(crate) const LINE_POLL_MS: u32 = 1000;
+pub(crate) fn line_poll_ms(settings: &LineSettings) -> u32 {
+    (settings.wave_ms / 4).min(1000)
+}
 
 /// The largest number of outcomes that one entry forgets. An entry creates fewer records than this,
 /// so forgetting keeps up.

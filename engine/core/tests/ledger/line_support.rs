@@ -133,7 +133,7 @@ impl SaleWithLine {
     pub(crate) fn run_wave(&mut self, places: &[PlaceClaims]) -> Vec<usize> {
         self.wait(250);
         places.iter().rev().for_each(|place| _ = self.claim(place, 1));
-        self.wait(WAVE_MS);
+        self.wait(self.view().wave_ends_ms.saturating_sub(self.now_ms).max(WAVE_MS));
         self.observed.reload();
         let line = self.view();
         // A claim of a place that is not passed would start the next wave.

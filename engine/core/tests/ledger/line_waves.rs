@@ -3,16 +3,19 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
-use sluice_core::ledger::command::{CommandBatch, ConsumerGroupCommand, StockChangeCommand};
+use sluice_core::ledger::command::{
+    CommandBatch, ConsumerGroupCommand, SaleCommand, StockChangeCommand,
+};
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::group::{GroupNameItem, GroupSettings, PutGroupItem};
-use sluice_protocol::line::{LineChange, LinePhase, PlaceClaims, WaitStage};
+use sluice_protocol::line::{JoinLineItem, LineChange, LinePhase, PlaceClaims, WaitStage};
+use sluice_protocol::sale::SaleChange;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::tier::TierTerms;
-use sluice_protocol::{Answer, ProductId, Status};
+use sluice_protocol::{Answer, ProductId, Status, UserId};
 
 use crate::ledger_support::group_name;
-use crate::line_support::{HOLD_MS, START_MS, SaleWithLine, TICKET_MS, WAVE_MS};
+use crate::line_support::{HOLD_MS, START_MS, SaleWithLine, TICKET_MS, WAVE_MS, sale_name};
 
 fn fault(answer: Answer) -> Option<TicketFault> {
     answer.ticket_fault().filter(|_| answer.status() == Some(Status::BadTicket))
@@ -69,9 +72,71 @@ fn absent_users_are_skipped_only_when_a_later_user_comes() {
     let places = sale.start_with_crowd(1000);
     sale.wait(10 * WAVE_MS);
     assert_eq!(sale.view().tiers[0].passed_below, 0);
-    assert_eq!(sale.run_wave(&places[900..]), [0, 1]);
+    assert_eq!(sale.claim(&places[900], 1).wait_stage(), Some(WaitStage::Applicant));
+    // The shop may have been down, so the others get more than one wave to come back.
+    sale.wait(2 * WAVE_MS);
+    assert_eq!(sale.claim(&places[500], 1).wait_stage(), Some(WaitStage::Applicant));
+    sale.wait(2 * WAVE_MS);
+    assert_eq!([500, 900].map(|at| sale.claim(&places[at], 1).status()), [Some(Status::Done); 2]);
     assert_eq!(sale.claim(&places[899], 1).status(), Some(Status::PlacePassed));
-    assert_eq!(sale.claim(&places[902], 1).wait_stage(), Some(WaitStage::NotCalled));
+    assert_eq!(sale.claim(&places[901], 1).wait_stage(), Some(WaitStage::NotCalled));
+}
+
+#[test]
+fn a_wave_without_applicants_calls_all_users_in_the_end() {
+    let mut sale = SaleWithLine::new(1, 1);
+    sale.start();
+    let absent = vec![JoinLineItem::new(sale_name(), UserId(1), 0); 50_000];
+    (0..42).for_each(|_| sale.expect_done(CommandBatch::JoinLine(absent.clone())));
+    let last = sale.join(2, 0);
+    sale.wait(9 * WAVE_MS);
+    assert_eq!(sale.claim(&last, 1).wait_stage(), Some(WaitStage::Applicant));
+}
+
+#[test]
+fn a_later_user_of_another_tier_does_not_overtake_a_dropped_applicant() {
+    let mut sale = SaleWithLine::new(1, 1);
+    sale.start();
+    let places = [(1, 0), (2, 1), (3, 0), (4, 1)].map(|(user, tier)| sale.join(user, tier));
+    sale.wait(250);
+    places[..3].iter().step_by(2).for_each(|place| _ = sale.claim(place, 1));
+    sale.expect_done(CommandBatch::Restock(vec![StockChangeCommand {
+        id: 99,
+        product: 1,
+        quantity: 1,
+    }]));
+    assert_eq!(sale.claim(&places[3], 1).wait_stage(), Some(WaitStage::NotCalled));
+}
+
+#[test]
+fn tickets_survive_while_the_sale_is_closed_or_postponed() {
+    let mut sale = SaleWithLine::new(2, 1);
+    let places = sale.start_with_crowd(5);
+    sale.run_wave(&places[..1]);
+    sale.claim(&places[2], 1);
+    sale.expect_done(CommandBatch::Sales(vec![SaleCommand::Close(sale_name())]));
+    sale.wait(2 * TICKET_MS);
+    let opens_ms = sale.now_ms + 2 * TICKET_MS;
+    sale.change_sale(SaleChange {
+        opens_ms: Some(opens_ms),
+        closes_ms: Some(0),
+        ..SaleChange::default()
+    });
+    sale.wait(TICKET_MS);
+    assert_eq!(sale.claim(&places[1], 1).wait_stage(), Some(WaitStage::NotCalled));
+    sale.wait(TICKET_MS);
+    assert_eq!(sale.run_wave(&places), [0, 1]);
+}
+
+#[test]
+fn a_shorter_wave_applies_to_the_current_one() {
+    let mut sale = SaleWithLine::new(1, 1);
+    let wave = |wave_ms| LineChange { wave_ms: Some(wave_ms), ..LineChange::default() };
+    sale.change_line(wave(86_400_000));
+    let places = sale.start_with_crowd(1);
+    sale.claim(&places[0], 1);
+    sale.change_line(wave(WAVE_MS as u32));
+    assert_eq!(sale.run_wave(&places), [0]);
 }
 
 #[test]
@@ -173,7 +238,9 @@ fn an_outage_ends_no_wave_and_no_ticket() {
     let mut sale = SaleWithLine::new(1, 1);
     let places = sale.start_with_crowd(5);
     sale.claim(&places[1], 1);
+    sale.wait(WAVE_MS - 250);
     sale.now_ms += 3_600_000;
+    sale.wait(WAVE_MS - 250);
     assert_eq!(sale.claim(&places[0], 1).wait_stage(), Some(WaitStage::Applicant));
     sale.wait(WAVE_MS);
     sale.now_ms += 3_600_000;

@@ -20,7 +20,7 @@ use crate::ledger::command::{ClaimCommand, LineCommand};
 use crate::ledger::effect::{EffectSink, LedgerChange};
 use crate::ledger::entry_applier::EntryApplier;
 use crate::ledger::sales::LineKey;
-use crate::ledger::settings::{LINE_POLL_MS, SWEEP_RETRY_MS};
+use crate::ledger::settings::{SWEEP_RETRY_MS, line_poll_ms};
 use crate::ledger::{Ledger, LedgerSale};
 
 /// The supply of the line that the last claim of a batch has named. Claims change no stock, so the
@@ -73,7 +73,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return answer;
         }
         self.ledger.change_line(sale_id, |line, ledger| {
-            line.state.settings = new.into();
+            line.set_settings(new);
             line.step(&ledger.supply_of(line), now_ms);
         });
         Answer::done_without_event(self.at, is_new || new != old)
@@ -185,7 +185,11 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             let (_, supply) = memo.0.get_or_insert_with(|| (sale, ledger.supply_of(line)));
             line.apply(applicant, supply, at.time_ms);
             let answer = ledger.answer_without_applying(line, claim);
-            answer.unwrap_or(Answer::waiting_in_line(WaitStage::NotCalled, 0, LINE_POLL_MS))
+            answer.unwrap_or(Answer::waiting_in_line(
+                WaitStage::NotCalled,
+                0,
+                line_poll_ms(&line.settings()),
+            ))
         })
     }
 
@@ -212,9 +216,10 @@ impl Ledger {
     /// has neither applied nor a ticket.
     fn answer_without_applying(&self, line: &LedgerLine, claim: &ClaimCommand) -> Option<Answer> {
         let (at, state) = (self.position(), &line.state);
+        let poll_ms = line_poll_ms(&line.settings());
         let cursor = state.tiers.iter().find(|cursor| cursor.tier == claim.tier);
         let Some(cursor) = cursor.filter(|_| state.is_drawn) else {
-            return Some(Answer::waiting_in_line(WaitStage::BeforeDraw, 0, LINE_POLL_MS));
+            return Some(Answer::waiting_in_line(WaitStage::BeforeDraw, 0, poll_ms));
         };
         let ahead = places_between(cursor.passed_below, claim.position, state.early_list.crowd());
         let is_passed =
@@ -222,7 +227,7 @@ impl Ledger {
         match line.admissions.get(claim.user) {
             Some(admission) if admission.is_applicant() => {
                 let wait_ms = line.to_ledger_ms(state.wave.ends_ms).saturating_sub(at.time_ms);
-                let wait_ms = u32::try_from(wait_ms).unwrap_or(u32::MAX).max(LINE_POLL_MS / 10);
+                let wait_ms = u32::try_from(wait_ms).unwrap_or(u32::MAX).max(poll_ms / 2);
                 Some(Answer::waiting_in_line(WaitStage::Applicant, ahead, wait_ms))
             }
             Some(ticket) => {
@@ -231,7 +236,7 @@ impl Ledger {
             }
             None if is_passed => Some(Answer::status_only(at, Status::PlacePassed)),
             None if claim.position < cursor.called_below => None,
-            None => Some(Answer::waiting_in_line(WaitStage::NotCalled, ahead, LINE_POLL_MS)),
+            None => Some(Answer::waiting_in_line(WaitStage::NotCalled, ahead, poll_ms)),
         }
     }
 }

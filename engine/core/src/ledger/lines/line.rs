@@ -1,7 +1,8 @@
 //! The state of one line, its public view, and its form in an image.
 //!
 //! Waves and tickets run on *line time*. It is ledger time without the pauses of the line. So no
-//! user loses a place or a ticket while the cluster is down, or while an order system lags.
+//! user loses a place or a ticket while the cluster is down, the sale is closed, or an order
+//! system lags.
 //!
 //! Deliberately not here: how a line advances (`waves`).
 
@@ -21,6 +22,7 @@ use sluice_protocol::ticket::KeySecret;
 use super::STEP_MS;
 use super::admissions::{LineAdmission, LineAdmissions};
 use super::early_list::EarlyList;
+use super::waves::WIDENINGS_MAX;
 use crate::fault::{self, Mutant};
 use crate::ledger::wire_bytes::WireBytes;
 
@@ -43,6 +45,8 @@ pub(in crate::ledger) struct Wave {
     pub(super) opens_ms: u64,
     /// When the wave calls more positions if it still has no applicant.
     pub(super) widens_ms: u64,
+    /// How often it has done so.
+    pub(super) widenings: u8,
     /// When it ends. 0 until its first applicant has come.
     pub(super) ends_ms: u64,
     /// An applicant from this position on may take only set-aside units. The common units belong
@@ -71,6 +75,8 @@ pub(in crate::ledger) struct LineState {
     pub(super) phase: u8,
     /// The ledger time of the last step.
     pub(super) stepped_ms: u64,
+    /// Whether line time stands still since the last step.
+    pub(super) is_paused: bool,
     /// Ledger time minus line time.
     pub(super) paused_ms: u64,
     pub(super) wave: Wave,
@@ -116,6 +122,7 @@ impl LedgerLine {
             late_joins: 0,
             phase: LinePhase::Gathering as u8,
             stepped_ms: now_ms,
+            is_paused: false,
             paused_ms: 0,
             wave: Wave::default(),
             tiers: Vec::new(),
@@ -157,7 +164,7 @@ impl LedgerLine {
         match self.state.wave.ends_ms {
             _ if self.state.listed_ms.is_none() => self.list_closes_ms(),
             _ if !self.state.is_drawn => self.state.start_ms,
-            1.. if self.phase() != LinePhase::Paused => self.to_ledger_ms(self.state.wave.ends_ms),
+            1.. if !self.state.is_paused => self.to_ledger_ms(self.state.wave.ends_ms),
             _ => u64::MAX,
         }
     }
@@ -252,6 +259,7 @@ impl LedgerLine {
             && state.early_list.is_valid()
             && (state.listed_ms.is_some() || !state.is_drawn)
             && state.late_joins.max(state.issued).max(state.used) < EARLY_END
+            && state.wave.widenings <= WIDENINGS_MAX
             && state.paused_ms <= state.stepped_ms
             && state.stepped_ms <= now_ms
             && state.tiers.len() <= LINE_TIERS_MAX

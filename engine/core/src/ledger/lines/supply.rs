@@ -30,6 +30,8 @@ pub(super) struct SaleSupply {
     /// The earliest time at which the sale opens for any tier.
     pub(super) start_ms: u64,
     pub(super) is_closed: bool,
+    /// Whether the sale is closed, or not open yet for any tier.
+    pub(super) is_shut: bool,
     /// Whether a consumer group of any product lags too much.
     pub(super) is_lagging: bool,
     /// Whether any product that has not closed has free or held units.
@@ -74,6 +76,7 @@ impl Ledger {
                 }
             }
         }
+        supply.is_shut = supply.is_closed || now_ms < supply.start_ms;
         supply
     }
 

@@ -4,26 +4,26 @@
 //! more positions than it has tickets for, and keeps the best applicants:
 //!
 //! 1. The wave calls a range of positions for each tier. While no user comes, the range grows, and
-//!    no place is skipped. So an outage of the shop costs no user a place.
-//! 2. The first applicant starts the time of the wave.
+//!    no place is skipped, because the shop may be down.
+//! 2. The first applicant starts the time of the wave. A range that has grown gets more time.
 //! 3. If there are too many applicants, the last one is removed, and the range then ends before
 //!    this applicant. So the order decides, and not the speed of a user's connection.
-//! 4. At the end, all applicants get tickets, and the threshold rises to the end of the range. A
+//! 4. At the end, all applicants get tickets, and the threshold rises beyond the last of them. A
 //!    place below the threshold never gets a ticket again.
 //!
 //! Decision 041 in `docs/decisions` has the reasons.
 
 use sluice_protocol::limits::LINE_TICKETS_MAX;
 use sluice_protocol::line::order::{places_between, position_after};
-use sluice_protocol::line::{FULL_TURNOUT_PPM, LinePhase};
+use sluice_protocol::line::{FULL_TURNOUT_PPM, LinePhase, LineSettings};
 
 use super::admissions::LineAdmission;
-use super::line::{LedgerLine, TierCursor};
+use super::line::{LedgerLine, LineState, TierCursor, Wave};
 use super::supply::SaleSupply;
 use crate::fault::{self, Mutant};
 
 /// The longest time between two steps that counts as line time, in milliseconds. A working leader
-/// writes an entry each second, so the rest of a longer gap is an outage.
+/// writes an entry each second, so a longer gap is an outage.
 const STEP_GAP_MS_MAX: u64 = 1500;
 
 /// A wave calls this many times the places that it expects to need, and [`EXTRA_PLACES`] more. A
@@ -34,24 +34,35 @@ const EXTRA_PLACES: u64 = 16;
 /// The expected turnout falls by at most this factor after each wave.
 const WIDENING_FACTOR: u32 = 8;
 
+/// After this many periods without an applicant, a wave calls all remaining users.
+pub(super) const WIDENINGS_MAX: u8 = 7;
+
 impl LedgerLine {
     /// Does everything that depends on time and on the stock.
     pub(super) fn step(&mut self, supply: &SaleSupply, now_ms: u64) {
         let gap_ms = now_ms.saturating_sub(self.state.stepped_ms);
+        let is_outage = gap_ms > STEP_GAP_MS_MAX && !fault::is_on(Mutant::LineTimeNeverPauses);
         self.state.stepped_ms += gap_ms;
-        self.state.paused_ms += match self.phase() {
-            _ if fault::is_on(Mutant::LineTimeNeverPauses) => 0,
-            LinePhase::Paused => gap_ms,
-            _ => gap_ms.saturating_sub(STEP_GAP_MS_MAX),
-        };
+        if is_outage || self.state.is_paused && !fault::is_on(Mutant::LineTimeNeverPauses) {
+            self.state.paused_ms += gap_ms;
+        }
         if !self.state.is_drawn {
             self.prepare_draw(supply, now_ms);
         }
-        let line_ms = self.state.stepped_ms - self.state.paused_ms;
+        let line_ms = self.line_ms();
+        // Called users could not claim, so they get the whole time again.
+        if (is_outage || supply.is_shut) && self.state.wave.ends_ms != 0 {
+            let ends_ms = line_ms.saturating_add(self.settings().wave_ms.into());
+            self.state.wave.ends_ms = self.state.wave.ends_ms.max(ends_ms);
+        }
         self.expire_tickets(line_ms);
-        self.trim(supply);
-        let is_paused =
+        if !supply.is_shut {
+            self.trim(supply);
+        }
+        let is_lagging =
             supply.is_lagging && supply.has_stock && !fault::is_on(Mutant::LineIgnoresLag);
+        let is_paused = self.state.is_drawn && (supply.is_shut || is_lagging);
+        self.state.is_paused = is_paused;
         if !is_paused && (1..=line_ms).contains(&self.state.wave.ends_ms) {
             self.end_wave(line_ms);
         }
@@ -68,12 +79,37 @@ impl LedgerLine {
     /// Adds an applicant whose position is called. The line may remove this one or another one at
     /// once. `now_ms` is ledger time.
     pub(super) fn apply(&mut self, applicant: LineAdmission, supply: &SaleSupply, now_ms: u64) {
+        if supply.is_shut {
+            return;
+        }
         self.admissions.put(applicant);
         self.trim(supply);
         if self.state.wave.ends_ms == 0 && self.admissions.applicants() > 0 {
             let line_ms = now_ms.saturating_sub(self.state.paused_ms);
-            self.state.wave.ends_ms = line_ms.saturating_add(self.settings().wave_ms.into());
+            let periods = 1 + u64::from(self.state.wave.widenings);
+            let duration_ms = periods * u64::from(self.settings().wave_ms);
+            self.state.wave.ends_ms = line_ms.saturating_add(duration_ms);
         }
+    }
+
+    /// Changes the settings. A shorter wave and a higher rate also apply to the current wave.
+    pub(super) fn set_settings(&mut self, new: LineSettings) {
+        let (old, line_ms) = (self.settings(), self.line_ms());
+        let wave = &mut self.state.wave;
+        if new.wave_ms < old.wave_ms {
+            let ends_ms = line_ms.saturating_add(new.wave_ms.into());
+            (wave.ends_ms, wave.widens_ms) =
+                (wave.ends_ms.min(ends_ms), wave.widens_ms.min(ends_ms));
+        }
+        if new.rate_per_minute > old.rate_per_minute {
+            wave.opens_ms = wave.opens_ms.min(line_ms.saturating_add(new.duration_ms(1)));
+        }
+        self.state.settings = new.into();
+    }
+
+    /// The line time of the last step.
+    fn line_ms(&self) -> u64 {
+        self.state.stepped_ms - self.state.paused_ms
     }
 
     /// Closes the early list and draws the order, when their times have come.
@@ -117,6 +153,8 @@ impl LedgerLine {
                 let cursor = self.state.tiers.iter_mut().find(|cursor| cursor.tier == last.tier);
                 let cursor = cursor.expect("each admission has its tier");
                 cursor.called_below = last.position.clamp(cursor.passed_below, cursor.called_below);
+                // A later user of another tier must not take common units that return in this wave.
+                self.state.wave.common_below = self.state.wave.common_below.min(last.position);
             }
         }
     }
@@ -178,6 +216,11 @@ impl LedgerLine {
         let (settings, crowd) = (self.settings(), self.state.early_list.crowd());
         let expires_ms = line_ms.saturating_add(settings.ticket_ms.into()).min(u64::MAX - 1);
         let issued = self.admissions.applicants();
+        let lasts =
+            self.state.tiers.iter().filter_map(|cursor| self.admissions.last_of(cursor.tier));
+        let ends =
+            lasts.filter(LineAdmission::is_applicant).map(|last| last.position.saturating_add(1));
+        let end = ends.max().unwrap_or(0);
         for cursor in &mut self.state.tiers {
             let mut admitted = 0;
             while let Some(last) =
@@ -190,29 +233,25 @@ impl LedgerLine {
             if places > 0 {
                 cursor.learn_turnout(share_ppm(admitted, places));
             }
-            cursor.passed_below = cursor.called_below;
+            cursor.passed_below = end.clamp(cursor.passed_below, cursor.called_below);
+            cursor.called_below = cursor.passed_below;
         }
         self.state.issued += issued;
         // The next wave issues its tickets one wave after it opens, or later.
         let wait_ms = settings.duration_ms(issued).saturating_sub(settings.wave_ms.into());
-        self.state.wave.opens_ms = line_ms.saturating_add(wait_ms);
-        self.state.wave.ends_ms = 0;
+        self.state.wave = Wave { opens_ms: line_ms.saturating_add(wait_ms), ..Wave::default() };
     }
 
     /// Chooses the ranges of a wave that has no applicant yet.
     fn call(&mut self, supply: &SaleSupply, is_paused: bool, line_ms: u64) {
-        let is_calling = |cursor: &TierCursor| cursor.called_below > cursor.passed_below;
-        let was_calling = self.state.tiers.iter().any(is_calling);
-        if !was_calling || line_ms >= self.state.wave.widens_ms {
-            let calling = self.state.tiers.iter_mut().filter(|cursor| is_calling(cursor));
-            calling.for_each(|cursor| cursor.learn_turnout(0));
-            self.state.wave.widens_ms = line_ms.saturating_add(self.settings().wave_ms.into());
-        }
+        self.widen(line_ms);
         let may_call = !is_paused && line_ms >= self.state.wave.opens_ms;
         let (crowd, end) = (self.state.early_list.crowd(), self.end());
+        let calls_all = self.state.wave.widenings == WIDENINGS_MAX;
         let users_max = if may_call { self.applicants_max() } else { 0 };
         let range_end = |from: u64, units: u64, turnout_ppm: u64| match units.min(users_max) {
             0 => from,
+            _ if calls_all => end,
             users => {
                 let places = users * u64::from(FULL_TURNOUT_PPM) / turnout_ppm.max(1);
                 position_after(from, places * CALL_FACTOR + EXTRA_PLACES, crowd).min(end)
@@ -234,6 +273,25 @@ impl LedgerLine {
             let own_below = range_end(cursor.passed_below, own, cursor.turnout_ppm.into());
             cursor.called_below = own_below.max(if common > 0 { common_below } else { 0 });
         }
+    }
+
+    /// Lowers the expected turnout after each period in which no called user has come.
+    fn widen(&mut self, line_ms: u64) {
+        let (end, wave_ms) = (self.end(), self.settings().wave_ms);
+        let LineState { tiers, wave, .. } = &mut self.state;
+        let can_grow =
+            |cursor: &TierCursor| (cursor.passed_below + 1..end).contains(&cursor.called_below);
+        if tiers.iter().any(can_grow) {
+            if line_ms < wave.widens_ms {
+                return;
+            }
+            tiers
+                .iter_mut()
+                .filter(|cursor| can_grow(cursor))
+                .for_each(|cursor| cursor.learn_turnout(0));
+            wave.widenings = (wave.widenings + 1).min(WIDENINGS_MAX);
+        }
+        wave.widens_ms = line_ms.saturating_add(wave_ms.into());
     }
 
     fn current_phase(&self, supply: &SaleSupply, is_paused: bool) -> LinePhase {
