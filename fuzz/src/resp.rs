@@ -6,7 +6,7 @@
 //! - Both sessions pass the same commands to the engine, and send the same replies.
 //! - The replies are well-formed, so no word of the client can forge a reply.
 //! - If the input is a sequence of arrays, each array gets exactly one reply.
-//! - A batch does not contain an id twice.
+//! - A batch does not contain an id twice, or two joins or claims of one user.
 //! - A session that needs input has left fewer bytes than its limit.
 //!
 //! Deliberately not here: the execution of commands.
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 use sluice_access::accounts::Accounts;
 use sluice_adapter::AdapterMetrics;
-use sluice_adapter::command::{AdapterCommand, AdapterReply, ReplyStatus, ReplyValue};
+use sluice_adapter::command::{AdapterCommand, AdapterReply, LineAction, ReplyStatus, ReplyValue};
 use sluice_adapter::redis::parser::COMMAND_BYTES_MAX;
 use sluice_adapter::redis::session::{BATCH_COMMANDS_MAX, RedisSession};
 
@@ -76,7 +76,14 @@ fn check_batch(batch: &[AdapterCommand]) {
         AdapterCommand::Reserve { id, .. } | AdapterCommand::Reservation { id, .. } => Some(id),
         _ => None,
     });
-    assert!(batch.len() == 1 || ids.collect::<BTreeSet<_>>().len() == batch.len());
+    let users = batch.iter().filter_map(|command| match command {
+        AdapterCommand::Line(_, LineAction::Join(user, _) | LineAction::Claim(user, ..)) => {
+            Some(user.0)
+        }
+        _ => None,
+    });
+    let counts = [1, ids.collect::<BTreeSet<_>>().len(), users.collect::<BTreeSet<_>>().len()];
+    assert!(counts.contains(&batch.len()));
     assert!(batch.len() <= BATCH_COMMANDS_MAX);
 }
 

@@ -9,7 +9,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use sluice_access::Access;
 use sluice_client::member_requests::FetchConnection;
-use sluice_client::{Client, SaleName};
+use sluice_client::{Client, LineCache, SaleName};
 use sluice_protocol::ticket::TicketKey;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -18,6 +18,9 @@ use crate::node_connector::{LocalConnect, NodeConnector, THIS_NODE};
 /// The most polls and event streams of one consumer group that one thread serves at once. This is
 /// two for each possible member. Each has its own connection to the leader.
 const GROUP_READERS_MAX: usize = 128;
+
+/// How long a node reuses the public state of a line.
+const LINE_AGE_MAX: Duration = Duration::from_millis(250);
 
 /// Returns the key of a sale with this id. The state of a follower may lag.
 pub type TicketKeyLookup = Arc<dyn Fn(SaleName, u32) -> Option<TicketKey> + Send + Sync>;
@@ -82,16 +85,19 @@ pub(crate) struct AdapterContext {
     /// Connections that earlier polls have used.
     pub(crate) idle_fetch_connections: Mutex<Vec<FetchConnection>>,
     client: OnceLock<Client>,
+    /// All threads of the node have the same cache.
+    line_cache: Arc<OnceLock<LineCache>>,
 }
 
 impl AdapterContext {
-    pub(crate) fn new(node: AdapterNode) -> Self {
+    pub(crate) fn new(node: AdapterNode, line_cache: Arc<OnceLock<LineCache>>) -> Self {
         Self {
             node,
             unread_bytes: AtomicUsize::new(0),
             group_readers: Mutex::default(),
             idle_fetch_connections: Mutex::default(),
             client: OnceLock::new(),
+            line_cache,
         }
     }
 
@@ -101,6 +107,11 @@ impl AdapterContext {
         groups.retain(|_, permits| permits.available_permits() < GROUP_READERS_MAX);
         let new_permits = || Arc::new(Semaphore::new(GROUP_READERS_MAX));
         Arc::clone(groups.entry(group_id).or_insert_with(new_permits)).try_acquire_owned().ok()
+    }
+
+    /// The public states of lines. The cache uses the client of the thread that needs it first.
+    pub(crate) fn line_cache(&self) -> &LineCache {
+        self.line_cache.get_or_init(|| LineCache::new(self.client().clone(), LINE_AGE_MAX))
     }
 
     /// The client of this thread. It has the account of the node, so the caller must check the

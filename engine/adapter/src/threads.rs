@@ -78,12 +78,13 @@ impl AdapterThreads {
         let ports: Vec<_> =
             ports.iter().filter_map(|(port, socket)| Some((*port, socket.as_ref()?))).collect();
         let mut running = Self { stop: watch::Sender::new(()), threads: Vec::new() };
+        let line_cache = Arc::default();
         for index in 0..if ports.is_empty() { 0 } else { count } {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .max_io_events_per_tick(SOCKETS_PER_FRAME)
                 .enable_all()
                 .build()?;
-            let context = Arc::new(AdapterContext::new(node.clone()));
+            let context = Arc::new(AdapterContext::new(node.clone(), Arc::clone(&line_cache)));
             for (port, listener) in &ports {
                 let _runtime = runtime.enter();
                 let listener = tokio::net::TcpListener::from_std(listener.try_clone()?)?;

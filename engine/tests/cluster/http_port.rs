@@ -1,13 +1,19 @@
 //! Tests the HTTP ports of a cluster: each node serves each request, and a consumer misses no event
-//! when it changes its node or when the leader fails.
+//! when it changes its node or when the leader fails. A line keeps its places and its tickets.
 
 #[allow(dead_code, reason = "these tests use a part of it")]
 #[path = "../harness/http_client.rs"]
 mod client;
+#[allow(dead_code, reason = "these tests use a part of it")]
+#[path = "../harness/line_port.rs"]
+mod line_port;
 
+use serde_json::{Value, json};
 use sluice_client::new_reservation_id;
+use sluice_testkit::resp_client::RespClient;
 
 use self::client::{HttpClient, ack_request, sequences};
+use self::line_port::{LinePort, create_sale};
 use crate::harness::{ClusterHarness, run, seed};
 
 fn http_of(harness: &ClusterHarness, id: u64) -> HttpClient {
@@ -45,5 +51,77 @@ fn buyers_and_a_consumer_continue_on_other_nodes_after_a_fail_over() {
         first.done(&ack_request(&rest));
         assert_eq!(second.done("GET /v1/groups/orders")["cursor"], "4");
         assert_eq!(first.done("GET /v1/products/7")["free"], "3");
+    });
+}
+
+/// The members of a line's state that a fail-over must not change.
+fn lasting_state(state: &Value) -> Value {
+    let names = "line_id commitment root seed start_ms early_joins late_joins tickets issued tiers";
+    names.split(' ').map(|name| (name, state.get(name).unwrap().clone())).collect()
+}
+
+#[test]
+fn a_line_keeps_its_places_and_tickets_when_the_leader_is_killed() {
+    run(async {
+        let mut harness = ClusterHarness::start(seed(), &["--adapter-deadline", "30s"]).await;
+        let leader = harness.leader().await;
+        let ids = [0, 1, 2].map(|n| (leader - 1 + n) % 3 + 1);
+        let [old, first, _] = ids.map(|id| http_of(&harness, id));
+        let redis =
+            harness.cluster.node(ids[2]).process().unwrap().port_address("redis").to_owned();
+
+        // In `taken`, user 1 has the ticket for the only unit, and a late user waits. In `empty`,
+        // the whole early crowd waits for a restock.
+        let mut taken = LinePort::http("taken", &old);
+        let mut empty = LinePort::http("empty", &old);
+        for (port, product, stock) in [(&mut taken, 7, 1), (&mut empty, 8, 0)] {
+            create_sale(&old, port.sale, product, stock);
+            assert_eq!(port.put(500, 3_600_000)["status"], "done");
+        }
+        let winner = taken.join(1);
+        let crowd: Vec<_> = (10..30).map(|user| (user, empty.join(user))).collect();
+        old.done("POST /v1/sales/taken/open");
+        old.done("POST /v1/sales/empty/open");
+        let ticket = taken.wait_for_ticket(1, &winner);
+        let late = taken.join(2);
+        let before = [
+            taken.wait_for_state(|state| state["phase"] == "all_taken" && state["late_joins"] == 1),
+            empty.wait_for_state(|state| state["phase"] == "no_stock"),
+        ];
+        let places_ahead = |port: &mut LinePort| -> Vec<_> {
+            crowd
+                .iter()
+                .map(|(user, place)| port.claim(*user, place)["ahead"].as_u64().unwrap())
+                .collect()
+        };
+        let ahead = places_ahead(&mut empty);
+        assert!(ahead.iter().min() < ahead.iter().max(), "{ahead:?}");
+
+        // The caches of the other nodes are still empty, so all states come from the new leader.
+        harness.kill(leader);
+        let mut taken = LinePort::http("taken", &first);
+        let mut empty = LinePort::redis("empty", RespClient::connect(redis).unwrap());
+        assert_eq!(
+            [taken.show(), empty.show()].each_ref().map(lasting_state),
+            before.each_ref().map(lasting_state)
+        );
+        assert_eq!(places_ahead(&mut empty), ahead);
+        let waiting = taken.claim(2, &late);
+        assert_eq!(json!([waiting["stage"], waiting["ahead"]]), json!(["not_called", 0]));
+        assert!(taken.join(3)["position"].as_u64() > late["position"].as_u64());
+        assert_eq!(taken.claim(1, &winner)["status"], "admitted");
+
+        // The ticket of the old leader reserves once, and both lines continue.
+        let id = new_reservation_id();
+        assert_eq!(taken.reserve(id, 7, 1, 1, &ticket)["status"], "reserved");
+        first.expect(&format!("POST /v1/reservations/{id}/cancel"), 200, "cancelled");
+        assert_eq!(taken.reserve(new_reservation_id(), 7, 1, 1, &ticket)["fault"], "not_admitted");
+        let next = taken.wait_for_ticket(2, &late);
+        assert_eq!(taken.reserve(new_reservation_id(), 7, 2, 1, &next)["status"], "reserved");
+        let restock = first.with("Idempotency-Key", &new_reservation_id().to_string());
+        restock.done(r#"POST /v1/products/8/restock {"quantity":1}"#);
+        let (user, place) = &crowd[(0..crowd.len()).min_by_key(|at| ahead[*at]).unwrap()];
+        let next = empty.wait_for_ticket(*user, place);
+        assert_eq!(empty.reserve(new_reservation_id(), 8, *user, 1, &next)["status"], "reserved");
     });
 }

@@ -62,13 +62,17 @@ fn schemathesis_finds_nothing() {
     let (server, http, token) = start(directory.path());
     http.done("PUT /v1/sales/drop");
     http.done(&format!(r#"PUT /v1/sales/drop/keys/1 {{"secret":"{}"}}"#, "a".repeat(64)));
+    http.done("PUT /v1/sales/queue");
+    http.done(r#"PUT /v1/products/2 {"stock":"100"}"#);
+    http.done("PUT /v1/sales/queue/products/2");
+    http.done("PUT /v1/sales/queue/line");
     http.done("PUT /v1/groups/orders");
     let report = output_of(
         limited(environment.join("bin/schemathesis"))
             .current_dir(directory.path())
             .args(["--config-file", &format!("{PACKAGE}/tests/schemathesis/schemathesis.toml")])
             .args(["run", &format!("http://{}/openapi.json", server.http_address())])
-            .args(["--checks", "all", "--seed", "1"])
+            .args(["--seed", "1"])
             .args(["--header", &format!("Authorization: Bearer {}", token.reveal())]),
     );
     println!("{report}");

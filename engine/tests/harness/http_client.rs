@@ -1,5 +1,5 @@
 //! A blocking client for the HTTP port. It opens a connection for each request, and compares each
-//! JSON response with the schema in `/openapi.json`.
+//! JSON response with the schema in `/openapi.json`. Only the state of a line may be cacheable.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -60,6 +60,10 @@ impl HttpClient {
         };
         assert!(answer.head.contains(&format!("content-type: {media_type}\r\n")), "{answer:?}");
         assert!(answer.status == 200 || answer.json["status"] == answer.status, "{answer:?}");
+        let is_line_state =
+            answer.status == 200 && request.starts_with("GET ") && answer.json["tiers"].is_array();
+        let caching = if is_line_state { "public, max-age=1" } else { "no-store" };
+        assert!(answer.head.contains(&format!("cache-control: {caching}\r\n")), "{answer:?}");
         check_schema(schema, &answer.json);
         answer
     }

@@ -125,6 +125,15 @@ fn a_wrong_command_gets_an_error_and_keeps_the_connection() {
         SLUICE.RESERVE 7 #1 1 1 NOW -> INVALID
         SLUICE.PRODUCT 7 TERMS HOLD_MS 1000 HOLD_MS 2000 -> INVALID
         SLUICE.RESERVE 7 00000000000170008000000000000001 1 1 -> TOO_OLD
+        SLUICE.JOIN Drop 1 -> INVALID
+        SLUICE.JOIN drop\0 1 -> INVALID
+        SLUICE.JOIN drop 1 TIER 256 -> INVALID
+        SLUICE.CLAIM drop 1 x -> INVALID
+        SLUICE.LINE drop OPEN -> INVALID
+        SLUICE.LINE drop BEACONVALUE abc -> INVALID
+        SLUICE.LINE drop PUT WAVE_MS 1000 WAVE_MS 2000 -> INVALID
+        SLUICE.LINE drop PUT BEACON drand 1 2 -> INVALID
+        SLUICE.LINE drop PUT ANNOUNCE 5 BEACON drand 1 -> INVALID
         MULTI -> OK
         SLUICE.RESERVE 7 #1 1 1 -> EXECABORT
         EXEC -> EXECABORT
@@ -233,6 +242,7 @@ async fn a_client_needs_a_token_and_a_role() {
         TestServer::start_with_config(|config| config.with("access.accounts", path.display()));
     let mut client = RespClient::connect(server.redis_address()).unwrap();
     let (shop_token, admin_token) = (shop.reveal(), admin.reveal());
+    let (value, place) = ("b".repeat(64), format!("gQ{}", "A".repeat(148)));
     run_script(
         &mut client,
         &format!(
@@ -244,10 +254,18 @@ async fn a_client_needs_a_token_and_a_role() {
             PING -> NOAUTH
             AUTH ann {admin_token} -> OK
             SLUICE.PRODUCT 7 PUT 5 -> done
+            SLUICE.JOIN drop 1 -> unknown_line
+            SLUICE.LINE drop PUT -> unknown_sale
             RESET -> RESET
             SLUICE.RESERVE 7 #1 1 1 -> NOAUTH
             AUTH {shop_token} -> OK
             SLUICE.PRODUCT 7 RESTOCK #2 1 -> NOPERM
+            SLUICE.JOIN drop 1 -> NOPERM
+            SLUICE.LINE drop PUT -> NOPERM
+            SLUICE.LINE drop REMOVE -> NOPERM
+            SLUICE.LINE drop BEACONVALUE {value} -> NOPERM
+            SLUICE.LINE drop SHOW -> unknown_line
+            SLUICE.CLAIM drop 1 {place} -> unknown_line
             SLUICE.RESERVE 7 #1 1 1 -> reserved
             SLUICE.PRODUCT 7 SHOW -> done stock=5"
         ),
@@ -260,7 +278,7 @@ async fn a_client_needs_a_token_and_a_role() {
 #[test]
 fn the_documentation_lists_every_status_and_every_command() {
     let page = include_str!("../../../docs/REDIS.md");
-    let only_on_http = "unknown_sale sale_in_use in_other_sale key_conflict no_key unknown_group \
+    let only_on_http = "has_line sale_in_use in_other_sale key_conflict no_key unknown_group \
                         not_member parked gap";
     let is_on_redis = |status: &&ReplyStatus| !only_on_http.split(' ').any(|n| n == status.name());
     for status in ReplyStatus::ALL.iter().filter(is_on_redis) {

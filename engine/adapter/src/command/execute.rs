@@ -11,7 +11,7 @@ use sluice_client::{Client, Error, ProductId, ReservationId, Reserve, StockChang
 
 use super::outcomes::{ToReply, no_product, no_reservation};
 use super::{AdapterCommand, AdapterReply, ProductAction, ReplyStatus, ReservationAction};
-use super::{groups, lists, sales};
+use super::{groups, lines, lists, sales};
 use crate::context::AdapterContext;
 
 /// Executes one command for an account.
@@ -102,6 +102,7 @@ async fn call(context: &AdapterContext, command: &AdapterCommand) -> Result<Adap
         AdapterCommand::ListProducts(page) => Box::pin(lists::products(client, page)).await,
         AdapterCommand::ListSales => Box::pin(lists::sales(client)).await,
         AdapterCommand::Sale(name, action) => Box::pin(sales::call(context, name, action)).await,
+        AdapterCommand::Line(name, action) => Box::pin(lines::call(context, name, action)).await,
         AdapterCommand::Group(name, action) => Box::pin(groups::call(context, name, action)).await,
     }
 }

@@ -230,7 +230,7 @@ fn batch(status: ReplyStatus, receipt: DeliveryReceipt, events: Vec<ReplyValue>)
 /// Converts an event. It has the fields of the relay's JSON, and the state of its delivery.
 fn event_value(record: &EventRecord) -> Option<ReplyValue> {
     let event = record.view()?;
-    let fields: [(_, Option<ReplyValue>); 13] = [
+    let fields: [(_, Option<ReplyValue>); 14] = [
         ("sequence", Some(event.sequence.into())),
         ("index", Some(event.index.into())),
         ("time", Some(Utc(event.time_ms).to_string().into())),
@@ -242,6 +242,7 @@ fn event_value(record: &EventRecord) -> Option<ReplyValue> {
         ("quantity", (event.quantity != 0).then(|| event.quantity.into())),
         ("deadline_ms", (event.kind == EventKind::Reserved).then(|| event.detail.into())),
         ("reason", (event.kind == EventKind::Cancelled).then(|| (event.detail as u32).into())),
+        ("line_id", (event.kind == EventKind::Joined).then(|| event.detail.into())),
         ("attempts", Some(u32::from(record.attempts()).into())),
         ("redriven", Some(record.is_redriven().into())),
     ];

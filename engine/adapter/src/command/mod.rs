@@ -6,6 +6,7 @@
 //!
 //! - `execute`: checks the permission, and calls the client
 //! - `lists`, `sales`, `groups`: the commands that only the HTTP port has
+//! - `lines`: the commands about the line of a sale; `line_state`: its public state
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `outcomes`: converts outcomes and errors of the client to replies
 //! - `reply`: a reply and its fields; `status`: all statuses
@@ -15,6 +16,8 @@
 mod execute;
 mod group_reader;
 mod groups;
+mod line_state;
+mod lines;
 mod lists;
 mod outcomes;
 mod receipt;
@@ -28,13 +31,15 @@ use sluice_client::{GroupName, ProductId, ProductPut, ReservationId, SaleName, T
 pub(crate) use self::execute::{authorize, execute, execute_all};
 pub(crate) use self::group_reader::{GroupReader, event_kind_name};
 pub use self::groups::GroupAction;
+pub use self::lines::LineAction;
 pub use self::lists::ProductPage;
 pub use self::receipt::DeliveryReceipt;
+pub(crate) use self::reply::COUNT_MAX;
 pub use self::reply::{AdapterReply, ReplyValue};
 pub use self::sales::{SaleAction, TicketOrder};
 pub use self::status::ReplyStatus;
 
-/// A request of a Redis client or an HTTP client. Executing it twice has the same effect as once.
+/// A request of a Redis client or an HTTP client. The client may repeat it after a lost reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdapterCommand {
     /// Reserves units.
@@ -65,6 +70,8 @@ pub enum AdapterCommand {
     ListProducts(ProductPage),
     /// Changes or reads a sale, or issues one of its tickets.
     Sale(SaleName, SaleAction),
+    /// Changes or reads the line of a sale, or acts for one of its users.
+    Line(SaleName, LineAction),
     /// Lists all sales.
     ListSales,
     /// Changes or reads a consumer group, or acts as one of its members.
@@ -111,6 +118,7 @@ impl AdapterCommand {
             Self::Product(..) => Permission::Operate,
             Self::ListProducts(_) | Self::ListSales => Permission::Read,
             Self::Sale(_, action) => action.permission(),
+            Self::Line(_, action) => action.permission(),
             Self::Group(name, action) => action.permission(name),
         }
     }

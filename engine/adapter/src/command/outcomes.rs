@@ -1,12 +1,15 @@
 //! Converts the outcomes and the errors of the client to replies.
 
 use std::fmt::Debug;
+use std::time::Duration;
 
 use sluice_client::{
     CancelOutcome, ConfirmOutcome, Error, HoldOutcome, InvalidField, Product, PutProductOutcome,
-    Reservation, ReservationState, ReserveOutcome, Resolution, RetireOutcome, SealOutcome, Status,
-    StockChangeOutcome, Utc,
+    RateScope, Reservation, ReservationState, ReserveOutcome, Resolution, RetireOutcome,
+    SealOutcome, Status, StockChangeOutcome, Utc,
 };
+use sluice_protocol::RefusedField;
+use sluice_protocol::ticket::TicketFault;
 
 use super::{AdapterReply, ReplyStatus};
 
@@ -52,15 +55,9 @@ impl ToReply for ReserveOutcome {
             Self::IdConflict { .. } => refusal(ReplyStatus::IdConflict),
             Self::Tombstone { .. } => refusal(ReplyStatus::Tombstone),
             Self::Queueing { .. } => refusal(ReplyStatus::Queueing),
-            Self::Banned { until_ms, reason, .. } => {
-                refusal(ReplyStatus::Banned).with("until_ms", until_ms).with("reason", reason)
-            }
-            Self::BadTicket { fault, .. } => {
-                refusal(ReplyStatus::BadTicket).with("fault", snake_case(fault))
-            }
-            Self::Limited { scope, retry_after, .. } => refusal(ReplyStatus::Limited)
-                .with("scope", snake_case(scope))
-                .with("retry_after_ms", u32::try_from(retry_after.as_millis()).unwrap_or(u32::MAX)),
+            Self::Banned { until_ms, reason, .. } => banned(until_ms, reason),
+            Self::BadTicket { fault, .. } => bad_ticket(fault),
+            Self::Limited { scope, retry_after, .. } => limited(scope, retry_after),
             Self::Invalid(field) => field.to_reply(),
             other => unknown_outcome(other),
         }
@@ -228,8 +225,31 @@ impl ToReply for RetireOutcome {
 impl ToReply for InvalidField {
     fn to_reply(&self) -> AdapterReply {
         let Self { value, low, high, .. } = *self;
-        let field = snake_case(self.field);
-        let detail = format!("{field} is {value}, but must be from {low} to {high}");
+        let field = match self.field {
+            RefusedField::LineRate => "rate_per_minute".to_owned(),
+            RefusedField::LineTiers => "tier".to_owned(),
+            other => snake_case(other),
+        };
+        let detail = match self.field {
+            RefusedField::LineTiers => {
+                format!("a line can have at most {high} different tiers: use one that it has")
+            }
+            RefusedField::BeaconSource => {
+                "the line has announced no beacon: announce one before the early list closes".into()
+            }
+            RefusedField::EarlyUntilMs => {
+                format!(
+                    "{field} is {value}, but must be in the future; 0 is allowed without a beacon"
+                )
+            }
+            RefusedField::BeaconMs => {
+                format!("the beacon must follow the early list: its time must be at least {low}")
+            }
+            RefusedField::RequiresTicket => {
+                "a sale with a line always requires tickets: remove the line first".to_owned()
+            }
+            _ => format!("{field} is {value}, but must be from {low} to {high}"),
+        };
         AdapterReply::error(ReplyStatus::Invalid, detail).with("field", field)
     }
 }
@@ -274,6 +294,36 @@ impl ToReply for Error {
 
 pub(super) fn done(sequence: u64) -> AdapterReply {
     AdapterReply::success(ReplyStatus::Done).with("sequence", sequence)
+}
+
+pub(super) fn banned(until_ms: u64, reason: u32) -> AdapterReply {
+    AdapterReply::refusal(ReplyStatus::Banned).with("until_ms", until_ms).with("reason", reason)
+}
+
+pub(super) fn bad_ticket(fault: TicketFault) -> AdapterReply {
+    let status = ReplyStatus::BadTicket;
+    let reply = match fault {
+        TicketFault::NotAdmitted => AdapterReply::error(
+            status,
+            "the ticket was used, or the line has withdrawn it: join again",
+        ),
+        TicketFault::TooManyUnits => AdapterReply::error(
+            status,
+            "the ticket allows fewer units: reserve at most the units of its claim",
+        ),
+        _ => AdapterReply::refusal(status),
+    };
+    reply.with("fault", snake_case(fault))
+}
+
+pub(super) fn limited(scope: RateScope, retry_after: Duration) -> AdapterReply {
+    let reply = AdapterReply::refusal(ReplyStatus::Limited).with("scope", snake_case(scope));
+    reply.with("retry_after_ms", milliseconds(retry_after))
+}
+
+/// The value of a field such as `retry_after_ms`. It is at most `u32::MAX`.
+pub(super) fn milliseconds(duration: Duration) -> u32 {
+    u32::try_from(duration.as_millis()).unwrap_or(u32::MAX)
 }
 
 fn held(sequence: u64, deadline_ms: u64) -> AdapterReply {

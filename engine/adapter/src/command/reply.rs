@@ -8,6 +8,9 @@ use super::status::ReplyStatus;
 /// The name of the field with the explanation of an error.
 const DETAIL: &str = "detail";
 
+/// The largest integer that JavaScript does not round.
+pub(crate) const COUNT_MAX: u64 = (1 << 53) - 1;
+
 /// The reply to a command. As JSON, it is an object with `status` and the fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdapterReply {
@@ -25,6 +28,8 @@ pub struct AdapterReply {
 pub enum ReplyValue {
     /// A number of 64 bits. JSON contains it as a string, because JavaScript would round it.
     Long(u64),
+    /// A number below 2^53. JSON contains it as a number, so that a browser can compute with it.
+    Count(u64),
     /// A number of 32 bits.
     Number(u32),
     /// Yes or no.
@@ -61,12 +66,29 @@ impl AdapterReply {
         self
     }
 
+    /// Adds a field if it has a value.
+    pub(crate) fn with_optional(
+        mut self,
+        name: &'static str,
+        value: Option<impl Into<ReplyValue>>,
+    ) -> Self {
+        self.fields.extend(value.map(|value| (name, value.into())));
+        self
+    }
+
     /// An explanation for people.
     pub fn detail(&self) -> &str {
         match self.fields.iter().find(|(name, _)| *name == DETAIL) {
             Some((_, ReplyValue::Text(detail))) => detail,
             _ => self.status.description(),
         }
+    }
+}
+
+impl ReplyValue {
+    /// Creates a [`Self::Count`]. A number beyond [`COUNT_MAX`] becomes this maximum.
+    pub(crate) fn count(number: u64) -> Self {
+        Self::Count(number.min(COUNT_MAX))
     }
 }
 
@@ -83,6 +105,7 @@ impl Serialize for ReplyValue {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::Long(number) => serializer.serialize_str(itoa::Buffer::new().format(*number)),
+            Self::Count(number) => serializer.serialize_u64(*number),
             Self::Number(number) => serializer.serialize_u32(*number),
             Self::Flag(flag) => serializer.serialize_bool(*flag),
             Self::Id(id) => serializer.collect_str(id),

@@ -1,5 +1,6 @@
 //! The commands about one sale: its settings, its products, its keys and its tickets.
 
+use futures_util::future::try_join;
 use sluice_access::role::Permission;
 use sluice_client::{
     Error, KeySecret, ProductId, ReservationId, Sale, SaleChange, SaleName, SaleOutcome,
@@ -84,9 +85,13 @@ pub(super) async fn call(
         }
         SaleAction::AddKey(id, secret) => client.add_sale_key(name, id, &secret).await?.to_reply(),
         SaleAction::RemoveKey(id) => client.remove_sale_key(name, id).await?.to_reply(),
+        // The cache would not know a line that an operator has just created or removed.
         SaleAction::IssueTicket(order) => {
-            let sale = client.sale(name).await?;
-            sale.map_or_else(no_sale, |sale| issue(&sale, order, &context.node.ticket_key))
+            match try_join(client.sale(name), client.line(name)).await? {
+                (None, _) => no_sale(),
+                (Some(_), Some(_)) => AdapterReply::refusal(ReplyStatus::HasLine),
+                (Some(sale), None) => issue(&sale, order, &context.node.ticket_key),
+            }
         }
     })
 }
@@ -111,15 +116,12 @@ fn issue(sale: &Sale, order: TicketOrder, find_key: &TicketKeyLookup) -> Adapter
     });
     let TicketOrder { user, tier, .. } = order;
     let claims = TicketClaims { sale: sale.name, user, tier, earliest_ms, latest_ms, reservation };
-    let reply = AdapterReply::success(ReplyStatus::Done)
+    AdapterReply::success(ReplyStatus::Done)
         .with("ticket", key.sign(&claims).to_string())
         .with("key", key.id())
         .with("earliest_ms", earliest_ms)
-        .with("latest_ms", latest_ms);
-    match reservation {
-        Some(id) => reply.with("id", id),
-        None => reply,
-    }
+        .with("latest_ms", latest_ms)
+        .with_optional("id", reservation)
 }
 
 fn no_sale() -> AdapterReply {

@@ -72,7 +72,7 @@ statuses! {
         BadTicket = "bad_ticket",
         /// A rate limit is reached. Send the same id again after `retry_after_ms`.
         Limited = "limited",
-        /// An order system lags too much. Send the same id again later.
+        /// Send the same request again later: an order system lags, or the user waits in a line.
         Queueing = "queueing",
         /// The request with this id was refused. `refusal` contains its status.
         Refused = "refused",
@@ -102,6 +102,20 @@ statuses! {
         KeyConflict = "key_conflict",
         /// The sale has no such key, so it cannot issue the ticket. Add the key first.
         NoKey = "no_key",
+        /// The sale has a line, and accepts only its tickets. Join the line, and claim a ticket.
+        HasLine = "has_line",
+        /// The user is in the line. Give `place` to the user, because no node can find it again.
+        Joined = "joined",
+        /// The line has admitted the user. `ticket` allows one reservation of up to `units` units.
+        Admitted = "admitted",
+        /// The line has passed this place, and the user has no valid ticket. Join again.
+        PlacePassed = "place_passed",
+        /// The place is forged, or belongs to another user, sale or line.
+        BadPlace = "bad_place",
+        /// The sale does not exist, or has no line.
+        UnknownLine = "unknown_line",
+        /// The line does not allow this change in its present phase.
+        WrongPhase = "wrong_phase",
         /// The consumer group does not exist.
         UnknownGroup = "unknown_group",
         /// The member has left the group, or has lost partitions. Poll again.

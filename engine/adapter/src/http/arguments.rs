@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use serde_json::{Map, Value as Json};
 
-use super::field::{HttpField, check_object, unquote};
+use super::field::{FieldType, HttpField, check_object, unquote};
 use super::problem::HttpProblem;
 
 /// Values that their fields have accepted. The methods panic if the route does not have the field.
@@ -62,8 +62,12 @@ impl RouteArguments {
         self.values[field.name].as_array().into_iter().flatten().filter_map(Json::as_str)
     }
 
-    /// The values of an object whose fields are all required.
+    /// The values of an object. `None` if the request has omitted the object.
     pub(super) fn object(&self, field: HttpField) -> Option<Self> {
-        Some(Self { values: self.values[field.name].as_object()?.clone() })
+        let FieldType::Object(fields) = field.kind else { panic!("the field is not an object") };
+        let mut object = Self::default();
+        let added = object.add(fields, self.values[field.name].as_object()?.clone());
+        added.expect("the field has checked its value");
+        Some(object)
     }
 }

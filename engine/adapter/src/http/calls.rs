@@ -3,16 +3,16 @@
 //! Deliberately not here: what a command does ([`crate::command`]).
 
 use sluice_client::{
-    EventKind, GroupName, GroupSettings, ProductId, ProductPut, RateLimit, ReservationId,
-    SaleChange, SaleName, TermsChange,
+    Beacon, BeaconSource, EventKind, GroupName, GroupSettings, LineAnnouncement, LineChange,
+    ProductId, ProductPut, RateLimit, ReservationId, SaleChange, SaleName, TermsChange,
 };
 
 use super::arguments::RouteArguments;
 use super::field::UNLIMITED;
 use super::fields::*;
 use crate::command::{
-    AdapterCommand, GroupAction, ProductAction, ProductPage, ReservationAction, SaleAction,
-    TicketOrder, event_kind_name,
+    AdapterCommand, GroupAction, LineAction, ProductAction, ProductPage, ReservationAction,
+    SaleAction, TicketOrder, event_kind_name,
 };
 
 /// What a valid request asks for.
@@ -82,8 +82,7 @@ pub(super) fn change_stock(
 }
 
 pub(super) fn sale(values: &RouteArguments, action: SaleAction) -> HttpCall {
-    let name = SaleName::new(values.text(SALE)).expect("the field has checked the name");
-    HttpCall::Command(AdapterCommand::Sale(name, action))
+    HttpCall::Command(AdapterCommand::Sale(sale_name(values), action))
 }
 
 pub(super) fn put_sale(values: &RouteArguments) -> HttpCall {
@@ -105,12 +104,46 @@ pub(super) fn put_sale(values: &RouteArguments) -> HttpCall {
 pub(super) fn issue_ticket(values: &RouteArguments) -> HttpCall {
     let order = TicketOrder {
         user: values.value(USER),
-        tier: values.number(TIER).try_into().expect("the field has checked the tier"),
+        tier: tier(values),
         valid_ms: values.number(VALID),
         single_use: values.flag(SINGLE_USE).unwrap_or(false),
         key: values.optional_number(KEY),
     };
     sale(values, SaleAction::IssueTicket(order))
+}
+
+pub(super) fn line(values: &RouteArguments, action: LineAction) -> HttpCall {
+    HttpCall::Command(AdapterCommand::Line(sale_name(values), action))
+}
+
+pub(super) fn put_line(values: &RouteArguments) -> HttpCall {
+    let beacon = |values: RouteArguments| Beacon {
+        source: BeaconSource::new(values.text(BEACON_SOURCE)).expect("the field has checked it"),
+        round: values.value(BEACON_ROUND),
+        time_ms: values.value(BEACON_TIME),
+    };
+    let announcement = |values: RouteArguments| LineAnnouncement {
+        early_until_ms: values.value(EARLY_UNTIL),
+        beacon: values.object(BEACON).map(beacon),
+    };
+    let change = LineChange {
+        rate_per_minute: values.optional_number(LINE_RATE),
+        wave_ms: values.optional_number(WAVE),
+        ticket_ms: values.optional_number(TICKET_LIFE),
+        announcement: values.object(ANNOUNCEMENT).map(announcement),
+    };
+    line(values, LineAction::Put(change))
+}
+
+pub(super) fn join_line(values: &RouteArguments) -> HttpCall {
+    line(values, LineAction::Join(values.value(USER), tier(values)))
+}
+
+pub(super) fn claim_ticket(values: &RouteArguments) -> HttpCall {
+    line(
+        values,
+        LineAction::Claim(values.value(USER), values.value(PLACE), values.number(QUANTITY)),
+    )
 }
 
 pub(super) fn group(values: &RouteArguments, action: GroupAction) -> HttpCall {
@@ -167,6 +200,14 @@ fn terms(values: &RouteArguments) -> TermsChange {
         per_user_limit: values.optional_number(PER_USER_LIMIT),
         hold_ms: values.optional_number(HOLD),
     }
+}
+
+fn tier(values: &RouteArguments) -> u8 {
+    values.number(TIER).try_into().expect("the field has checked the tier")
+}
+
+fn sale_name(values: &RouteArguments) -> SaleName {
+    SaleName::new(values.text(SALE)).expect("the field has checked the name")
 }
 
 fn group_name(values: &RouteArguments) -> GroupName {

@@ -2,16 +2,20 @@
 //! schema, and both accept the same values.
 
 use serde_json::{Map, Value as Json, json};
-use sluice_client::{EventKind, KeySecret, ReservationId, SaleName, Ticket};
+use sluice_client::{EventKind, KeySecret, Place, ReservationId, SaleName, Ticket};
 
 use super::problem::HttpProblem;
-use crate::command::{DeliveryReceipt, event_kind_name};
+use crate::command::{COUNT_MAX, DeliveryReceipt, event_kind_name};
 
 /// The value of [`FieldType::Stock`] for a product without a limit.
 pub(super) const UNLIMITED: &str = "unlimited";
 
 /// The pattern of a reservation id: 32 hexadecimal digits, or a UUID.
 const ID_PATTERN: &str = "[0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}";
+
+/// The pattern of a place: 112 bytes in base64url. They start with the version 0x81, any tier, 0 or
+/// 1, and 13 zeros.
+const PLACE_PATTERN: &str = "g[Q-Za-f][AEIMQUYcgkosw048][AB]A{17}[A-P][A-Za-z0-9_-]{127}[AQgw]";
 
 /// A member of a JSON object, a segment of a path, a query parameter or a header.
 #[derive(Clone, Copy, Debug)]
@@ -35,6 +39,8 @@ pub(super) enum FieldType {
     Stock(u64),
     /// A number from the first value to the second.
     Number(u32, u32),
+    /// A number that JavaScript does not round.
+    Count,
     Flag,
     Text,
     /// The name of a sale or of a consumer group.
@@ -43,7 +49,9 @@ pub(super) enum FieldType {
     /// Like `Id`, with or without double quotes.
     QuotedId,
     Ticket,
-    Secret,
+    Place,
+    /// 32 bytes as hexadecimal digits.
+    Hex,
     Receipt,
     EventKind,
     List(&'static FieldType),
@@ -79,6 +87,7 @@ impl FieldType {
             Self::Number(low, high) => {
                 json!({ "type": "integer", "minimum": low, "maximum": high })
             }
+            Self::Count => json!({ "type": "integer", "minimum": 0, "maximum": COUNT_MAX }),
             Self::Flag => json!({ "type": "boolean" }),
             Self::Text => json!({ "type": "string" }),
             Self::Name => text("[a-z0-9_.-]{1,32}"),
@@ -86,7 +95,8 @@ impl FieldType {
             Self::QuotedId => text(&format!("{ID_PATTERN}|\"({ID_PATTERN})\"")),
             // The last character of 112 bytes in base64 has four bits that are 0.
             Self::Ticket => text("[A-Za-z0-9_-]{149}[AQgw]"),
-            Self::Secret => text("[0-9a-fA-F]{64}"),
+            Self::Place => text(PLACE_PATTERN),
+            Self::Hex => text("[0-9a-fA-F]{64}"),
             Self::Receipt => text(&format!("[0-9a-fA-F]{{{}}}", DeliveryReceipt::DIGITS)),
             Self::EventKind => json!({ "type": "string", "enum": event_kind_names() }),
             Self::List(item) => json!({ "type": "array", "items": item.schema() }),
@@ -105,6 +115,7 @@ impl FieldType {
             (Self::Number(low, high), Json::Number(number)) => number.as_f64().is_some_and(|n| {
                 n.fract() == 0.0 && (f64::from(low)..=f64::from(high)).contains(&n)
             }),
+            (Self::Count, Json::Number(number)) => number.as_u64().is_some_and(|n| n <= COUNT_MAX),
             (Self::Flag, Json::Bool(_)) => true,
             (_, Json::String(text)) => self.accepts_text(text),
             _ => false,
@@ -126,10 +137,11 @@ impl FieldType {
             Self::Id => text.parse::<ReservationId>().is_ok(),
             Self::QuotedId => Self::Id.accepts_text(unquote(text)),
             Self::Ticket => text.parse::<Ticket>().is_ok(),
-            Self::Secret => text.parse::<KeySecret>().is_ok(),
+            Self::Place => text.parse::<Place>().is_ok(),
+            Self::Hex => text.parse::<KeySecret>().is_ok(),
             Self::Receipt => text.parse::<DeliveryReceipt>().is_ok(),
             Self::EventKind => event_kind_names().iter().any(|name| name == text),
-            Self::Number(..) | Self::Flag | Self::List(_) | Self::Object(_) => false,
+            Self::Number(..) | Self::Count | Self::Flag | Self::List(_) | Self::Object(_) => false,
         }
     }
 
@@ -144,12 +156,14 @@ impl FieldType {
             Self::Number(low, high) => {
                 format!("a whole number from {low} to {high}, without quotes")
             }
+            Self::Count => format!("a whole number from 0 to {COUNT_MAX}, without quotes"),
             Self::Flag => "true or false".to_owned(),
             Self::Text => "a string".to_owned(),
             Self::Name => "1 to 32 characters: a-z, 0-9, '-', '_' and '.'".to_owned(),
             Self::Id | Self::QuotedId => "a UUID, or 32 hexadecimal digits".to_owned(),
             Self::Ticket => "150 characters of base64url, without padding".to_owned(),
-            Self::Secret => "64 hexadecimal digits".to_owned(),
+            Self::Place => "the 150 characters that a join has returned".to_owned(),
+            Self::Hex => "64 hexadecimal digits".to_owned(),
             Self::Receipt => "the receipt of a batch".to_owned(),
             Self::EventKind => format!("one of {}", event_kind_names().join(", ")),
             Self::List(_) => "an array".to_owned(),

@@ -3,13 +3,13 @@
 //! Deliberately not here: which route has which fields (`routes`).
 
 use sluice_protocol::limits::{
-    HOLD_MS_MAX, QUANTITY_MAX, RATE_PERIOD_MS_MAX, RETRY_DELAY_MS_MAX, SESSION_TIMEOUT_MS_MAX,
-    SESSION_TIMEOUT_MS_MIN, STOCK_MAX,
+    HOLD_MS_MAX, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, QUANTITY_MAX, RATE_PERIOD_MS_MAX,
+    RETRY_DELAY_MS_MAX, SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN, STOCK_MAX,
 };
 
 use super::field::FieldType::{
-    Flag, Id, List, Long, Name, Number, Object, PositiveLong, QuotedId, Receipt, Secret, Stock,
-    Text, Ticket,
+    Count, Flag, Hex, Id, List, Long, Name, Number, Object, Place, PositiveLong, QuotedId, Receipt,
+    Stock, Text, Ticket,
 };
 use super::field::{FieldType, HttpField};
 
@@ -68,13 +68,45 @@ pub(super) const USER_RATE: HttpField =
 pub(super) const SALE_RATE: HttpField =
     field("sale_rate", RATE, "The limit for all users. All 0 = no limit.");
 pub(super) const KEY: HttpField = field("key", ANY_NUMBER, "The id of a ticket key.");
-pub(super) const SECRET: HttpField = field("secret", Secret, "32 random bytes.");
+pub(super) const SECRET: HttpField = field("secret", Hex, "32 random bytes.");
 pub(super) const TIER: HttpField =
     field("tier", Number(0, 255), "The tier of the user. 0 = none.").or(0);
 pub(super) const VALID: HttpField =
     field("valid_ms", Number(1000, 3_600_000), "How long the ticket is valid.").or(60_000);
 pub(super) const SINGLE_USE: HttpField =
     field("single_use", Flag, "Whether the ticket names a new reservation id.").optional();
+
+// Lines.
+const LINE_PERIOD: FieldType = Number(LINE_PERIOD_MS_MIN, LINE_PERIOD_MS_MAX);
+pub(super) const LINE_RATE: HttpField =
+    field("rate_per_minute", Number(1, u32::MAX), "The most users who get a ticket in a minute.");
+pub(super) const WAVE: HttpField =
+    field("wave_ms", LINE_PERIOD, "The time in which called users must claim their tickets.");
+pub(super) const TICKET_LIFE: HttpField =
+    field("ticket_ms", LINE_PERIOD, "The time in which a user must use a ticket.");
+pub(super) const ANNOUNCEMENT: HttpField = field(
+    "announcement",
+    Object(&[EARLY_UNTIL, BEACON]),
+    "When and how the order is drawn. It replaces the whole earlier announcement.",
+)
+.optional();
+pub(super) const EARLY_UNTIL: HttpField =
+    field("early_until_ms", Long, "When the early list closes. 0 = at the start.");
+pub(super) const BEACON: HttpField = field(
+    "beacon",
+    Object(&[BEACON_SOURCE, BEACON_ROUND, BEACON_TIME]),
+    "The public random value for the draw. Without it, the order is not proven.",
+)
+.optional();
+pub(super) const BEACON_SOURCE: HttpField =
+    field("source", Name, "The service that publishes the beacon's value.");
+pub(super) const BEACON_ROUND: HttpField =
+    field("round", Long, "The number of the beacon's value at its source.");
+pub(super) const BEACON_TIME: HttpField =
+    field("time_ms", Long, "When the source publishes the beacon's value.");
+pub(super) const BEACON_VALUE: HttpField =
+    field("value", Hex, "The value that the beacon's source has published.");
+pub(super) const PLACE: HttpField = field("place", Place, "The signed proof of a join.");
 
 // Consumer groups.
 pub(super) const GROUP: HttpField = field("group", Name, "The name of the consumer group.");
@@ -185,6 +217,81 @@ pub(super) const TICKET_REPLY: &[HttpField] = &[
     field("id", Id, "The `Idempotency-Key` that a single-use ticket needs.").optional(),
 ];
 
+const LINE_ID: HttpField = field("line_id", Long, "The id of the line.");
+const PHASE: HttpField = field(
+    "phase",
+    Text,
+    "What the line is doing: `gathering`, `awaiting_draw`, `admitting`, `paused`, `all_taken`, \
+     `no_stock` or `closed`.",
+);
+
+const LINE_TIER: &[HttpField] = &[
+    field("tier", Number(0, 255), "The tier. 0 = users without a tier."),
+    field("passed_below", Count, "The line has passed all positions below this one."),
+    field("called_below", Count, "Users with a position below this one should claim now."),
+    field("spare_units", Count, "The units for this tier that are not promised yet."),
+    field("turnout_ppm", ANY_NUMBER, "The recent tickets for each million passed places."),
+];
+
+pub(super) const LINE_REPLY: &[HttpField] = &[
+    SALE,
+    LINE_ID,
+    PHASE,
+    TIME,
+    field("start_ms", Long, "When the order is drawn. 2^64 - 1 = not scheduled."),
+    LINE_RATE,
+    WAVE,
+    TICKET_LIFE,
+    EARLY_UNTIL,
+    field("commitment", Hex, "The SHA-256 hash of the ordering key."),
+    field("root", Hex, "The Merkle root of the early list, after it has closed.").optional(),
+    field("listed_ms", Long, "When the early list has closed. 0 = not yet."),
+    HttpField { name: "beacon_source", ..BEACON_SOURCE.optional() },
+    HttpField { name: "beacon_round", ..BEACON_ROUND.optional() },
+    HttpField { name: "beacon_ms", ..BEACON_TIME.optional() },
+    HttpField { name: "beacon_value", ..BEACON_VALUE.optional() },
+    field("ordering_key", Hex, "The ordering key, from the start on.").optional(),
+    field("seed", Hex, "The HMAC key for the positions of early users, from the start on.")
+        .optional(),
+    field("early_joins", Count, "The length of the early list, with repeated joins."),
+    field("crowd", Count, "The different users in the early list. An estimate above 1,000."),
+    field("late_joins", Count, "The joins after the early list has closed."),
+    field("wave_ends_ms", Long, "When the current wave ends. 0 = it has no applicant yet."),
+    field("applicants", Count, "The applicants of the current wave."),
+    field("tickets", Count, "The valid, unused tickets."),
+    field("issued", Count, "All tickets that the line has issued."),
+    field("used", Count, "The tickets that have reserved units."),
+    field("tiers", List(&Object(LINE_TIER)), "The progress of each tier whose users have joined."),
+];
+
+pub(super) const JOIN_REPLY: &[HttpField] = &[
+    PLACE,
+    field("late", Flag, "Whether the user has joined after the early list closed."),
+    field("position", Count, "The position of a late user.").optional(),
+    LINE_ID,
+    field("tier", Number(0, 255), "The tier of the place."),
+    field("joined_ms", Long, "The ledger time of the join."),
+];
+
+/// The first three fields belong to the status `admitted`, and the others to `queueing`.
+pub(super) const CLAIM_REPLY: &[HttpField] = &[
+    TICKET.optional(),
+    field("units", ANY_NUMBER, "The most units that the ticket can reserve.").optional(),
+    field("latest_ms", Long, "The latest use of the ticket.").optional(),
+    field("stage", Text, "Why the user waits: `before_draw`, `not_called` or `applicant`.")
+        .optional(),
+    RETRY_AFTER,
+    PHASE.optional(),
+    field("ahead", Count, "The places ahead. An estimate while early places remain.").optional(),
+    field("ahead_min", Count, "The lowest likely number of places ahead.").optional(),
+    field("ahead_max", Count, "The highest likely number of places ahead.").optional(),
+    field("wait_ms_min", Count, "The shortest wait for a ticket.").optional(),
+    field("wait_ms_likely", Count, "The estimated wait, if the units last at the recent turnout.")
+        .optional(),
+    field("wait_ms_max", Count, "The estimated wait, if the units last although all users come.")
+        .optional(),
+];
+
 pub(super) const GROUP_REPLY: &[HttpField] = &[
     GROUP,
     field("cursor", Long, "All events up to this sequence are acknowledged."),
@@ -209,6 +316,7 @@ const EVENT: &[HttpField] = &[
     field("quantity", Long, "A number of units.").optional(),
     DEADLINE,
     REASON.optional(),
+    LINE_ID.optional(),
     ATTEMPTS,
     field("redriven", Flag, "Whether this is a dead letter that is delivered again."),
 ];
@@ -242,7 +350,8 @@ pub(super) const PROBLEM: &[HttpField] = &[
     CLOSES.optional(),
     field("until_ms", Long, "When the ban ends.").optional(),
     REASON.optional(),
-    field("fault", Text, "What is wrong with the ticket.").optional(),
+    field("fault", Text, "What is wrong with the ticket or the place.").optional(),
+    PHASE.optional(),
     field("scope", Text, "The rate limit that is reached: `user` or `sale`.").optional(),
     RETRY_AFTER,
     field("stock_at_creation", Long, "The stock with which the product was created.").optional(),

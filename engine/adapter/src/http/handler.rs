@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue, ORIGIN};
+use hyper::header::{AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, HOST, HeaderValue, ORIGIN};
 use hyper::http::request::Parts;
 use hyper::{Method, Response, StatusCode};
 use sluice_access::accounts::Login;
@@ -13,7 +13,7 @@ use sluice_access::web_guard::{WebGuardError, WebRequest};
 use super::calls::HttpCall;
 use super::event_stream;
 use super::openapi::{OPENAPI, OPENAPI_PATH};
-use super::problem::{HttpProblem, JSON, response};
+use super::problem::{CACHEABLE, HttpProblem, JSON, response};
 use super::request::{find_route, parse_request};
 use crate::command::{AdapterCommand, AdapterReply, ReplyStatus, execute};
 use crate::context::AdapterContext;
@@ -54,7 +54,11 @@ async fn try_respond(
     if !reply.is_success {
         return Err(reply.into());
     }
-    Ok(response(JSON, serde_json::to_vec(&reply).expect("a reply is valid JSON")))
+    let mut response = response(JSON, serde_json::to_vec(&reply).expect("a reply is valid JSON"));
+    if route.is_cacheable {
+        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static(CACHEABLE));
+    }
+    Ok(response)
 }
 
 /// Checks the host and the origin. Returns `false` if the request is a change without JSON.

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::field::{HttpField, object_schema};
 use super::fields::PROBLEM;
-use super::problem::{EVENT_STREAM, JSON, PROBLEM_JSON};
+use super::problem::{CACHEABLE, EVENT_STREAM, JSON, PROBLEM_JSON};
 use super::routes::{HttpRoute, ROUTES};
 use crate::command::ReplyStatus;
 
@@ -21,7 +21,7 @@ const PROBLEM_STATUSES: [(&str, &str); 9] = [
     ("400", "The request is malformed. Nothing was done."),
     ("401", "The token is missing or unknown. Nothing was done."),
     ("403", "The account, the host or the origin is not allowed. Nothing was done."),
-    ("404", "The product, the reservation, the sale or the group does not exist."),
+    ("404", "The product, the reservation, the sale, the line or the group does not exist."),
     ("409", "The engine has refused the request. `code` says why."),
     ("413", "The body is too large. Nothing was done."),
     ("415", "The header Content-Type is not application/json. Nothing was done."),
@@ -79,6 +79,10 @@ fn operation(route: &HttpRoute) -> Json {
         operation["responses"][status]["$ref"] =
             format!("#/components/responses/Problem{status}").into();
     }
+    if route.is_cacheable {
+        operation["responses"]["200"]["headers"]["Cache-Control"] =
+            json!({ "required": true, "schema": { "type": "string", "const": CACHEABLE } });
+    }
     if route.has_body() {
         // Even a body without fields is required, so that generated clients send its Content-Type.
         let content = json!({ JSON: { "schema": object_schema(route.body) } });
@@ -90,7 +94,7 @@ fn operation(route: &HttpRoute) -> Json {
 fn success_response(route: &HttpRoute) -> Json {
     let schema = schema_with_status(route.reply, "status");
     if !route.is_stream {
-        let help = "The state is as the request has asked for.";
+        let help = "The request has succeeded. `status` names the state.";
         return json!({ "description": help, "content": { JSON: { "schema": schema } } });
     }
     let data = json!({ "anyOf": [schema, { "$ref": "#/components/schemas/Problem" }] });

@@ -16,6 +16,9 @@ pub(super) const JSON: &str = "application/json";
 pub(super) const PROBLEM_JSON: &str = "application/problem+json";
 pub(super) const EVENT_STREAM: &str = "text/event-stream";
 
+/// The header `Cache-Control` of a response that is the same for all users.
+pub(super) const CACHEABLE: &str = "public, max-age=1";
+
 /// Why a request has not succeeded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpProblem {
@@ -95,6 +98,7 @@ impl From<AdapterReply> for HttpProblem {
             ReplyStatus::UnknownProduct
             | ReplyStatus::UnknownReservation
             | ReplyStatus::UnknownSale
+            | ReplyStatus::UnknownLine
             | ReplyStatus::UnknownGroup => StatusCode::NOT_FOUND,
             ReplyStatus::Limited | ReplyStatus::Queueing => StatusCode::TOO_MANY_REQUESTS,
             ReplyStatus::Unavailable | ReplyStatus::OutcomeUnknown => {

@@ -3,10 +3,12 @@
 //! Deliberately not here: the permission of a route. It belongs to the command.
 
 use super::arguments::RouteArguments;
-use super::calls::{self, HttpCall, change_stock, group, page, product, reservation, sale};
+use super::calls::{self, HttpCall, change_stock, group, line, page, product, reservation, sale};
 use super::field::HttpField;
 use super::fields::*;
-use crate::command::{AdapterCommand, GroupAction, ProductAction, ReservationAction, SaleAction};
+use crate::command::{
+    AdapterCommand, GroupAction, LineAction, ProductAction, ReservationAction, SaleAction,
+};
 
 /// The fields that a path can contain in braces.
 const PATH_FIELDS: &[HttpField] = &[ID, PRODUCT, SALE, KEY, GROUP, MEMBER];
@@ -26,6 +28,8 @@ pub(super) struct HttpRoute {
     pub(super) reply: &'static [HttpField],
     /// Whether the response consists of server-sent events, each with the fields `reply`.
     pub(super) is_stream: bool,
+    /// Whether any cache may store a successful response, and serve it to all users.
+    pub(super) is_cacheable: bool,
     pub(super) to_call: fn(&RouteArguments) -> HttpCall,
 }
 
@@ -158,9 +162,36 @@ pub(super) const ROUTES: &[HttpRoute] = &[
     .summary("Remove a ticket key")
     .reply(SALE_CHANGE_REPLY),
     route("POST", "/v1/sales/{sale}/tickets", "issueTicket", calls::issue_ticket)
-        .summary("Issue a ticket")
+        .summary("Issue a ticket for a sale that has no line")
         .body(&[USER, TIER, VALID, SINGLE_USE, KEY.optional()])
         .reply(TICKET_REPLY),
+    route("GET", "/v1/sales/{sale}/line", "showLine", |values| line(values, LineAction::Show))
+        .summary("Read the public state of a line from the cache of the node")
+        .reply(LINE_REPLY)
+        .cacheable(),
+    route("PUT", "/v1/sales/{sale}/line", "putLine", calls::put_line)
+        .summary("Give a sale a line, or change the settings of its line")
+        .body(&[LINE_RATE.optional(), WAVE.optional(), TICKET_LIFE.optional(), ANNOUNCEMENT])
+        .reply(SALE_CHANGE_REPLY),
+    route("DELETE", "/v1/sales/{sale}/line", "removeLine", |values| {
+        line(values, LineAction::Remove)
+    })
+    .summary("Remove a line with its places and tickets")
+    .reply(SALE_CHANGE_REPLY),
+    route("PUT", "/v1/sales/{sale}/line/beacon-value", "putBeaconValue", |values| {
+        line(values, LineAction::PutBeaconValue(values.value(BEACON_VALUE)))
+    })
+    .summary("Pass the value of the announced beacon to a line")
+    .body(&[BEACON_VALUE])
+    .reply(SALE_CHANGE_REPLY),
+    route("POST", "/v1/sales/{sale}/line/join", "joinLine", calls::join_line)
+        .summary("Add a user to a line")
+        .body(&[USER, TIER])
+        .reply(JOIN_REPLY),
+    route("POST", "/v1/sales/{sale}/line/claim", "claimTicket", calls::claim_ticket)
+        .summary("Present a place: the status is admitted, or queueing while the user waits")
+        .body(&[USER, PLACE, QUANTITY.or(1)])
+        .reply(CLAIM_REPLY),
     route("GET", "/v1/groups/{group}", "showGroup", |values| group(values, GroupAction::Show))
         .summary("Read a consumer group")
         .reply(GROUP_REPLY),
@@ -240,6 +271,10 @@ impl HttpRoute {
         Self { reply, ..self }
     }
 
+    const fn cacheable(self) -> Self {
+        Self { is_cacheable: true, ..self }
+    }
+
     const fn streamed(self) -> Self {
         Self { is_stream: true, ..self }
     }
@@ -261,6 +296,7 @@ const fn route(
         body: &[],
         reply: &[],
         is_stream: false,
+        is_cacheable: false,
         to_call,
     }
 }

@@ -11,6 +11,9 @@ pub(super) enum RedisVerb {
     Resolve,
     Show,
     Product,
+    Join,
+    Claim,
+    Line,
     Hello,
     Auth,
     Client,
@@ -50,6 +53,11 @@ const CATALOG: &[CatalogEntry] = catalog! {
     Show "sluice.show" "product id [JSON]" "Read a reservation",
     Product "sluice.product" "product SHOW|PUT|TERMS|RESTOCK|WRITEOFF|SEAL|RETIRE [arguments] [JSON]"
         "Read, create or change a product",
+    Join "sluice.join" "sale user [TIER number] [JSON]" "Add a user to the line of a sale",
+    Claim "sluice.claim" "sale user place [QUANTITY number] [JSON]"
+        "Present a place in a line, to get a ticket",
+    Line "sluice.line" "sale SHOW|PUT|BEACONVALUE|REMOVE [arguments] [JSON]"
+        "Read, create or change the line of a sale",
     Ping "ping" "[message]" "Check the connection",
     Hello "hello" "[version] [AUTH account token] [SETNAME name]" "Choose RESP2 or RESP3",
     Auth "auth" "token" "Log in with the token of an account",
@@ -100,7 +108,7 @@ pub(super) fn describe(arguments: &[&[u8]], out: &mut RespEncoder) {
 }
 
 impl CatalogEntry {
-    /// Whether the command is sent to the engine. Its first argument is then the product.
+    /// Whether the command is sent to the engine. Its first argument is then a product or a sale.
     pub(super) fn is_for_engine(&self) -> bool {
         self.name.starts_with("sluice.")
     }
@@ -118,7 +126,7 @@ impl CatalogEntry {
     }
 
     /// Writes the name, the arity, the flags and the positions of keys. Proxies route by the key,
-    /// so the product counts as one. Four lists that Redis 7 has added follow, and are empty.
+    /// so the product or the sale counts as one. Four empty lists follow, which Redis 7 has added.
     fn write_info(&self, out: &mut RespEncoder) {
         out.array(10);
         out.bulk(self.name);

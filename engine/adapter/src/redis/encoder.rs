@@ -46,7 +46,9 @@ impl RespEncoder {
         for (name, value) in &reply.fields {
             self.bulk(name);
             match value {
-                ReplyValue::Long(number) => self.bulk(itoa::Buffer::new().format(*number)),
+                ReplyValue::Long(number) | ReplyValue::Count(number) => {
+                    self.bulk(itoa::Buffer::new().format(*number))
+                }
                 ReplyValue::Number(number) => self.bulk(itoa::Buffer::new().format(*number)),
                 ReplyValue::Flag(flag) => self.bulk(if *flag { "1" } else { "0" }),
                 ReplyValue::Id(id) => self.bulk(id.to_string()),

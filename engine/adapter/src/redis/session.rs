@@ -7,20 +7,22 @@
 //!
 //! - The batch has a command with the same id.
 //! - It is a reserve, and the batch has a cancel, which may free the units that it needs.
-//! - It or the batch concerns a whole product.
+//! - It or the batch concerns a whole product or a whole line.
+//! - It is a join or a claim, and the batch has one of the same user.
+//! - It is a join or a claim and the batch has reservations, or the reverse.
 //!
 //! Deliberately not here: sockets, deadlines, and the execution of commands.
 
 use sluice_access::accounts::Accounts;
 use sluice_access::role::Account;
-use sluice_client::ReservationId;
+use sluice_client::{ReservationId, UserId};
 
 use super::catalog::{self, CatalogEntry, RedisVerb};
 use super::connection_commands::RedisClientState;
 use super::encoder::{ReplyForm, RespEncoder, quote};
 use super::parser::{COMMAND_BYTES_MAX, RespEvent, RespParser, WORDS_MAX};
 use super::syntax;
-use crate::command::{AdapterCommand, AdapterReply, ReplyStatus, ReservationAction};
+use crate::command::{AdapterCommand, AdapterReply, LineAction, ReplyStatus, ReservationAction};
 use crate::context::AdapterMetrics;
 
 /// The most commands in a batch.
@@ -30,6 +32,15 @@ pub const BATCH_COMMANDS_MAX: usize = 256;
 /// cause much work or output between two checks of its limits.
 const OWN_REPLIES_MAX: usize = 16;
 
+/// What a command of a batch concerns.
+#[derive(Clone, Copy)]
+enum CommandSubject {
+    Reservation(ReservationId),
+    WaitingUser(UserId),
+    /// A whole product or a whole line.
+    Whole,
+}
+
 /// The state of one connection. Call [`Self::receive`]. If [`Self::batch`] then has commands,
 /// execute them and call [`Self::complete_batch`]. Send the bytes of [`Self::output`], and repeat.
 pub struct RedisSession<'a> {
@@ -37,8 +48,8 @@ pub struct RedisSession<'a> {
     parser: RespParser,
     out: RespEncoder,
     commands: Vec<AdapterCommand>,
-    /// The id and the form of the reply for each of `commands`. A command for a product has no id.
-    batch_entries: Vec<(Option<ReservationId>, ReplyForm)>,
+    /// The subject and the form of the reply for each of `commands`.
+    batch_entries: Vec<(CommandSubject, ReplyForm)>,
     has_cancel: bool,
     /// Whether the client has sent `MULTI`, and not `EXEC` or `DISCARD` yet.
     is_in_transaction: bool,
@@ -154,22 +165,29 @@ impl<'a> RedisSession<'a> {
 
     /// Adds a command to the batch, unless it may depend on a command of the batch.
     fn try_add(&mut self, command: AdapterCommand, form: ReplyForm) -> bool {
-        let (id, is_cancel) = match command {
+        use CommandSubject::{Reservation, WaitingUser, Whole};
+        let (subject, is_cancel) = match command {
             AdapterCommand::Reserve { .. } if self.has_cancel => return false,
-            AdapterCommand::Reserve { id, .. } => (Some(id), false),
+            AdapterCommand::Reserve { id, .. } => (Reservation(id), false),
             AdapterCommand::Reservation { id, action, .. } => {
-                (Some(id), matches!(action, ReservationAction::Cancel(_)))
+                (Reservation(id), matches!(action, ReservationAction::Cancel(_)))
             }
-            _ => (None, false),
+            AdapterCommand::Line(_, LineAction::Join(user, _) | LineAction::Claim(user, ..)) => {
+                (WaitingUser(user), false)
+            }
+            _ => (Whole, false),
         };
-        let conflicts =
-            |(other, _): &(Option<_>, _)| id.is_none() || other.is_none() || *other == id;
+        let conflicts = |(other, _): &(CommandSubject, _)| match (subject, *other) {
+            (Reservation(id), Reservation(other)) => id == other,
+            (WaitingUser(user), WaitingUser(other)) => user == other,
+            _ => true,
+        };
         if self.commands.len() == BATCH_COMMANDS_MAX || self.batch_entries.iter().any(conflicts) {
             return false;
         }
         self.has_cancel |= is_cancel;
         self.commands.push(command);
-        self.batch_entries.push((id, form));
+        self.batch_entries.push((subject, form));
         true
     }
 

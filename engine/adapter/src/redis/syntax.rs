@@ -5,16 +5,24 @@
 use std::fmt::Display;
 use std::str::FromStr;
 
-use sluice_client::{ProductId, ProductPut, TermsChange};
+use sluice_client::{
+    Beacon, BeaconSource, LineAnnouncement, LineChange, ProductId, ProductPut, SaleName,
+    TermsChange,
+};
 
 use super::catalog::{CatalogEntry, RedisVerb};
 use super::encoder::{ReplyForm, quote};
-use crate::command::{AdapterCommand, ProductAction, ReservationAction};
+use crate::command::{AdapterCommand, LineAction, ProductAction, ReservationAction};
 
 /// The arguments of `SLUICE.PRODUCT`, for an error.
 const PRODUCT_USAGE: &str = "SHOW, PUT stock|UNLIMITED [terms], TERMS terms, RESTOCK id quantity, \
     WRITEOFF id quantity, SEAL or RETIRE; the terms are PER_USER_LIMIT, HOLD_MS, OPENS_MS and \
     CLOSES_MS, each with a number";
+
+/// The arguments of `SLUICE.LINE`, for an error.
+const LINE_USAGE: &str = "SHOW, PUT [settings], BEACONVALUE value or REMOVE; the settings are \
+    RATE_PER_MINUTE, WAVE_MS and TICKET_MS, each with a number, and ANNOUNCE early_until_ms \
+    [BEACON source round time]";
 
 /// Parses the arguments of a command for the engine. The error says what is wrong.
 pub(super) fn parse(
@@ -33,6 +41,9 @@ pub(super) fn parse(
         Err(why) if entry.verb == RedisVerb::Product => {
             Err(format!("{why}; usage: SLUICE.PRODUCT product, and then {PRODUCT_USAGE}"))
         }
+        Err(why) if entry.verb == RedisVerb::Line => {
+            Err(format!("{why}; usage: SLUICE.LINE sale, and then {LINE_USAGE}"))
+        }
         Err(why) => Err(format!("{why}; usage: {}", entry.synopsis())),
     }
 }
@@ -41,6 +52,10 @@ fn parse_command(
     verb: RedisVerb,
     words: &mut ArgumentReader<'_>,
 ) -> Result<AdapterCommand, String> {
+    if matches!(verb, RedisVerb::Join | RedisVerb::Claim | RedisVerb::Line) {
+        let sale = words.name("sale", SaleName::new)?;
+        return Ok(AdapterCommand::Line(sale, parse_line_action(verb, words)?));
+    }
     let product = ProductId(words.number("product")?);
     if verb == RedisVerb::Product {
         return Ok(AdapterCommand::Product(product, parse_product_action(product, words)?));
@@ -100,6 +115,54 @@ fn parse_product_action(
     }
 }
 
+fn parse_line_action(
+    verb: RedisVerb,
+    words: &mut ArgumentReader<'_>,
+) -> Result<LineAction, String> {
+    if verb == RedisVerb::Line {
+        let action = words.word("the action")?;
+        return match &action.to_ascii_uppercase()[..] {
+            b"SHOW" => Ok(LineAction::Show),
+            b"PUT" => parse_line_change(words).map(LineAction::Put),
+            b"BEACONVALUE" => words.value("value").map(LineAction::PutBeaconValue),
+            b"REMOVE" => Ok(LineAction::Remove),
+            _ => Err(format!("unknown action {}", quote(action))),
+        };
+    }
+    let user = words.number::<u64>("user")?.into();
+    if verb == RedisVerb::Join {
+        let tier = if words.keyword("TIER") { words.number("tier")? } else { 0 };
+        return Ok(LineAction::Join(user, tier));
+    }
+    let place = words.value("place")?;
+    let quantity = if words.keyword("QUANTITY") { words.number("quantity")? } else { 1 };
+    Ok(LineAction::Claim(user, place, quantity))
+}
+
+fn parse_line_change(words: &mut ArgumentReader<'_>) -> Result<LineChange, String> {
+    let mut change = LineChange::default();
+    loop {
+        if change.rate_per_minute.is_none() && words.keyword("RATE_PER_MINUTE") {
+            change.rate_per_minute = Some(words.number("RATE_PER_MINUTE")?);
+        } else if change.wave_ms.is_none() && words.keyword("WAVE_MS") {
+            change.wave_ms = Some(words.number("WAVE_MS")?);
+        } else if change.ticket_ms.is_none() && words.keyword("TICKET_MS") {
+            change.ticket_ms = Some(words.number("TICKET_MS")?);
+        } else if change.announcement.is_none() && words.keyword("ANNOUNCE") {
+            let early_until_ms = words.number("early_until_ms")?;
+            let beacon = words.keyword("BEACON").then(|| parse_beacon(words)).transpose()?;
+            change.announcement = Some(LineAnnouncement { early_until_ms, beacon });
+        } else {
+            return Ok(change);
+        }
+    }
+}
+
+fn parse_beacon(words: &mut ArgumentReader<'_>) -> Result<Beacon, String> {
+    let source = words.name("source", BeaconSource::new)?;
+    Ok(Beacon { source, round: words.number("round")?, time_ms: words.number("time")? })
+}
+
 /// The arguments that were not read yet.
 struct ArgumentReader<'a>(&'a [&'a [u8]]);
 
@@ -114,7 +177,18 @@ impl<'a> ArgumentReader<'a> {
             && self.0.split_off_first().is_some()
     }
 
-    /// Reads an id or a ticket. The error does not quote it, because a ticket is a secret.
+    /// Reads the name of a sale or of a beacon's source.
+    fn name<T>(&mut self, name: &str, parse: fn(&str) -> Option<T>) -> Result<T, String> {
+        let word = self.word(name)?;
+        // A stored name is padded with zeros, so `parse` would ignore zeros at the end.
+        let text = str::from_utf8(word).ok().filter(|text| !text.contains('\0'));
+        text.and_then(parse).ok_or_else(|| {
+            let expected = "1 to 32 characters: a-z, 0-9, '-', '_' and '.'";
+            format!("{name} is {}, but must be {expected}", quote(word))
+        })
+    }
+
+    /// Reads a value such as an id. The error does not quote it, because a ticket is a secret.
     fn value<T: FromStr<Err: Display>>(&mut self, name: &str) -> Result<T, String> {
         let text = String::from_utf8_lossy(self.word(name)?);
         text.parse().map_err(|error| format!("invalid {name}: {error}"))

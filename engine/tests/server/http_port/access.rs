@@ -43,7 +43,8 @@ fn role_of(operation: &str) -> &'static str {
         "reserve" | "confirm" | "cancel" | "resolve" | "showReservation" | "showProduct"
         | "listProducts" | "showSale" | "listSales" | "listSaleProducts" => "buy",
         "showGroup" | "join" | "leave" | "poll" | "streamEvents" | "ack" | "nak" => "consume",
-        "issueTicket" => "issue",
+        "showLine" | "claimTicket" => "buy",
+        "issueTicket" | "joinLine" => "issue",
         _ => "operate",
     }
 }
@@ -55,7 +56,8 @@ fn each_route_needs_a_token_and_its_role() {
     let (http, _) = with_new_key(&http);
     let values = json!({
         "product": "1", "user": "1", "quantity": 1, "stock": "1", "secret": "a".repeat(64),
-        "receipt": "0".repeat(72), "sequence": "1",
+        "receipt": "0".repeat(72), "sequence": "1", "value": "b".repeat(64),
+        "place": format!("gQ{}", "A".repeat(148)),
     });
     let openapi = http.send_unchecked("GET /openapi.json").json;
     for (path, methods) in openapi["paths"].as_object().unwrap() {

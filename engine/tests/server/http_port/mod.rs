@@ -6,6 +6,9 @@ mod client;
 mod consumers;
 mod gap;
 mod hostile;
+#[path = "../../harness/line_port.rs"]
+mod line_port;
+mod lines;
 mod shop;
 
 use sluice_client::new_reservation_id;
