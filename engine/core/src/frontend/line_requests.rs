@@ -1,8 +1,8 @@
 //! Joins and claims: checks places, and signs places and tickets.
 //!
-//! A claim reaches the log only if its place is genuine, and the line has called or passed it. The
-//! other claims are answered here. They need no ReadIndex: `Queueing` and `Limited` are not final,
-//! and a wrong signature stays wrong.
+//! A claim reaches the log if its place is genuine, and the line has called or passed it. It also
+//! does if this node does not know its line. The other claims are answered here. They need no
+//! ReadIndex: `Queueing` and `Limited` are not final, and a wrong signature stays wrong.
 //!
 //! Deliberately not here: the decision which users get tickets, which the ledger makes.
 
@@ -12,7 +12,7 @@ use sluice_protocol::sale::{RateScope, SaleName};
 use sluice_protocol::ticket::{TicketClaims, TicketFault};
 use sluice_protocol::{Answer, Status, UserId};
 
-use super::{BUSY_RETRY_MS, FrameReply, Frontend, ReplyTarget};
+use super::{FrameReply, Frontend, ReplyTarget};
 use crate::fault::{self, Mutant};
 use crate::gate::{PublishedLine, PublishedLines};
 use crate::ledger::command::{ClaimCommand, CommandBatch};
@@ -51,7 +51,10 @@ impl Frontend {
             let unchecked = ClaimCommand { name, line_id: 0, user, position: 0, quantity, tier: 0 };
             let Some(line) = lines.get(&name) else { return Ok(unchecked) };
             let claims = self.check_place(line, item)?;
-            let position = called_position(line, &claims)?;
+            let position = match claims.line_id == line.view.id {
+                true => called_position(line, &claims)?,
+                false => ClaimCommand::OTHER_LINE,
+            };
             self.take_user_token(line, item.user(), now)?;
             Ok(ClaimCommand { line_id: line.view.id, position, tier: claims.tier, ..unchecked })
         };
@@ -122,8 +125,8 @@ impl Frontend {
         } else if claims.user != item.user() && !fault::is_on(Mutant::PlaceUserUnchecked) {
             TicketFault::WrongUser
         } else if claims.line_id > line.view.id {
-            // Another leader may have replaced the line.
-            return Err(Answer::busy(BUSY_RETRY_MS));
+            // Another leader may have replaced the line. Only the log may say that it has not.
+            return Ok(claims);
         } else if claims.line_id < line.view.id {
             TicketFault::UnknownKey
         } else if !item.place.is_signed_by(line.key())

@@ -45,12 +45,18 @@ pub struct ClaimCommand {
     pub line_id: u64,
     /// User id.
     pub user: u64,
-    /// The position of the place.
+    /// The position of the place, or [`Self::OTHER_LINE`].
     pub position: u64,
     /// The number of units that the user wants.
     pub quantity: u32,
     /// The tier in the place.
     pub tier: u8,
+}
+
+impl ClaimCommand {
+    /// The position of a place that names a newer line than `line_id`. The net thread could not
+    /// verify it. If `line_id` is still the line of the sale, the place is forged.
+    pub const OTHER_LINE: u64 = u64::MAX;
 }
 
 impl From<&ArchivedClaimCommand> for ClaimCommand {

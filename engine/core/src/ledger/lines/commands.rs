@@ -9,7 +9,7 @@ use sluice_protocol::limits::{LINE_TIERS_MAX, QUANTITY_MAX, SALE_NAME_MAX};
 use sluice_protocol::line::order::places_between;
 use sluice_protocol::line::{BeaconValueItem, JoinLineItem, LineSettings, PutLineItem, WaitStage};
 use sluice_protocol::sale::{SaleName, SaleSettings};
-use sluice_protocol::ticket::SECRET_LEN;
+use sluice_protocol::ticket::{SECRET_LEN, TicketFault};
 use sluice_protocol::{Answer, RefusedField, ReservationId, Status, UserId};
 
 use super::admissions::{LineAdmission, NO_TICKET_YET};
@@ -165,6 +165,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         // The net thread has not checked the place against this line, because the line is new.
         if claim.line_id != key.line_id {
             return Answer::busy(SWEEP_RETRY_MS);
+        }
+        if claim.position == ClaimCommand::OTHER_LINE {
+            return Answer::bad_ticket(at, TicketFault::UnknownKey);
         }
         if !(1..=QUANTITY_MAX).contains(&claim.quantity) {
             let (value, high) = (claim.quantity.into(), QUANTITY_MAX.into());
