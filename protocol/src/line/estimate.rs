@@ -54,7 +54,7 @@ impl LineView {
         let wait_ms_min = match (should_claim, self.wave_ends_ms) {
             _ if position < progress.passed_below => 0,
             (true, 1..) => rest_of_wave_ms,
-            _ => rest_of_wave_ms + wave_ms,
+            _ => rest_of_wave_ms.saturating_add(wave_ms),
         };
         // The wait if this many users get their tickets first.
         let wait_ms = |users: u64, extra_waves: u64| {
