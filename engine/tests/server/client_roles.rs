@@ -10,8 +10,8 @@ use sluice_access::accounts_file::{AccountEntry, AccountsFile};
 use sluice_access::role::Role;
 use sluice_access::token::AccessToken;
 use sluice_client::{
-    Client, ConsumeError, Consumer, Error, GroupName, GroupSettings, ReadFrom, Reserve, Start,
-    new_reservation_id,
+    Client, ConsumeError, Consumer, Error, GroupName, GroupSettings, LineChange, Place, ReadFrom,
+    Reserve, Start, new_reservation_id,
 };
 use sluice_protocol::consumer_request::{AckItem, MemberItem, NakItem};
 use sluice_protocol::event::EventRecord;
@@ -204,6 +204,11 @@ async fn the_client_reports_a_forbidden_call_of_any_shape_as_forbidden() {
     assert_forbidden(client.sales().await, K::ListSales);
     assert_forbidden(client.tiers(1).await, K::ListTiers);
     assert_forbidden(client.ban_of(1).await, K::ListBans);
+    assert_forbidden(client.line("drop").await, K::QueryLine);
+    assert_forbidden(client.put_line("drop", LineChange::default()).await, K::PutLine);
+    assert_forbidden(client.claim_ticket("drop", 1, &Place::new_zeroed(), 1).await, K::ClaimTicket);
+    let error = server.client("shop").await.join_line("drop", 1, 0).await.unwrap_err();
+    assert!(error.to_string().contains("the role issue"), "{error}");
     assert_forbidden(client.groups().await, K::ListGroups);
     assert_forbidden(client.members("orders").await, K::ListMembers);
     assert_forbidden(client.partition_cursors(&group).await, K::QueryQueuePosition);
