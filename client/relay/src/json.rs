@@ -8,9 +8,10 @@
 //! | `product` | number | all |
 //! | `user` | number | those that concern a user |
 //! | `id` | 32 hexadecimal digits | reservations, restocks, write-offs; not a new product's stock |
-//! | `quantity` | units | all except changes of terms, seals and retirements |
+//! | `quantity` | units | all except changes of terms, seals, retirements and joins |
 //! | `deadline_ms` | end of the hold | reserved |
 //! | `reason` | number | cancelled |
+//! | `line_id` | number | joined |
 //!
 //! Deliberately not here: the human-readable form, and the binary form
 //! ([`crate::PayloadFormat::Binary`]).
@@ -96,5 +97,7 @@ mod tests {
         };
         let keys: Vec<String> = event_json(&sealed).as_object().unwrap().keys().cloned().collect();
         assert_eq!(keys, ["index", "kind", "product", "sequence", "time", "time_ms"]);
+        let joined = event_json(&EventView { kind: EventKind::Joined, detail: 5, ..sealed });
+        assert_eq!([&joined["line_id"], &joined["user"]], [&json!(5), &json!(0)]);
     }
 }

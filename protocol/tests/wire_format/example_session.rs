@@ -1,6 +1,7 @@
 //! Tests the binary format byte by byte, with at least one frame of every kind. The frames show a
 //! short sale (`example_session/sale.rs`), an order system that reads its events
-//! (`example_session/consumers.rs`), and a sale with tickets (`example_session/access.rs`).
+//! (`example_session/consumers.rs`), a sale with tickets (`example_session/access.rs`), and a line
+//! (`example_session/lines.rs`).
 //!
 //! Each frame is given three times: as values, as hexadecimal digits, and in a code block of
 //! `docs/PROTOCOL.md` with the language `hex` and the frame's name. All three must agree, so
@@ -11,6 +12,8 @@ mod access;
 mod access_bytes;
 mod capacity;
 mod consumers;
+mod lines;
+mod lines_bytes;
 mod sale;
 
 use sluice_protocol::header::{FrameHeader, HEADER_LEN, write_header};
@@ -72,7 +75,7 @@ fn example_frames() -> Vec<(String, Vec<u8>)> {
     frames.extend(consumers::example_frames());
     frames.extend(capacity::example_frames());
     let frames = frames.into_iter().map(|(name, bytes)| (name.to_owned(), bytes));
-    frames.chain(access::example_frames()).collect()
+    frames.chain(access::example_frames()).chain(lines::example_frames()).collect()
 }
 
 /// The *golden* frames: the expected bytes of each frame, by name. They define version 1 of the
@@ -225,6 +228,7 @@ fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
         .chain(consumers::GOLDEN)
         .chain(capacity::GOLDEN)
         .chain(access_bytes::GOLDEN)
+        .chain(lines_bytes::GOLDEN)
         .copied()
 }
 

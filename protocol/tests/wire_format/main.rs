@@ -6,6 +6,8 @@ mod page;
 
 mod example_session;
 mod ids;
+mod line_estimate;
+mod line_order;
 mod malformed;
 mod tables;
 mod tickets;

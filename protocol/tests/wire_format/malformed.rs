@@ -5,12 +5,13 @@
 //!
 //! Deliberately not here: valid frames (`example_session.rs`), the bodies of the handshake
 //! (`malformed/handshake.rs`), the items of consumers (`malformed/consumers.rs`), the items of
-//! sales, tiers and bans (`malformed/access.rs`), and valid frames that a connection rejects, for
-//! example because of their order or version.
+//! sales, tiers and bans (`malformed/access.rs`) and of lines (`malformed/lines.rs`), and valid
+//! frames that a connection rejects, for example because of their order or version.
 
 mod access;
 mod consumers;
 mod handshake;
+mod lines;
 
 use proptest::prelude::*;
 use sluice_protocol::FrameKind;
@@ -86,7 +87,7 @@ fn read(kind: FrameKind, body: &[u8]) -> Result<(), DecodeError> {
             response::parse_items::<ProductReply>(body).expect("the length must have been checked");
             Ok(())
         }
-        _ => access::read(kind, body),
+        _ => lines::read(kind, body),
     }
 }
 

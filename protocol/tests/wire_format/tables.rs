@@ -5,6 +5,7 @@
 use sluice_protocol::event::EventKind;
 use sluice_protocol::handshake::{FAULT_BODY_MAX, HELLO_BODY_MAX, WELCOME_BODY_MAX};
 use sluice_protocol::limits;
+use sluice_protocol::line::{LinePhase, WaitStage};
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{FaultCode, FrameKind, RefusedField, ReservationState, Status};
 
@@ -91,6 +92,16 @@ fn every_ticket_fault_is_documented() {
 }
 
 #[test]
+fn every_phase_and_stage_of_a_line_is_documented() {
+    let phases: Vec<_> =
+        LinePhase::ALL.iter().map(|phase| debug_name(*phase as u64, phase)).collect();
+    assert_eq!(table_rows("phase"), phases);
+    let stages: Vec<_> =
+        WaitStage::ALL.iter().map(|stage| debug_name(*stage as u64, stage)).collect();
+    assert_eq!(table_rows("stage"), stages);
+}
+
+#[test]
 fn every_kind_of_event_is_documented() {
     let expected: Vec<_> =
         EventKind::ALL.iter().map(|kind| debug_name(*kind as u64, kind)).collect();
@@ -144,6 +155,12 @@ fn every_limit_is_documented() {
         ("SALE_KEYS_MAX", limits::SALE_KEYS_MAX as u64),
         ("PRODUCT_TIERS_MAX", limits::PRODUCT_TIERS_MAX as u64),
         ("RATE_PERIOD_MS_MAX", u64::from(limits::RATE_PERIOD_MS_MAX)),
+        ("LINE_TIERS_MAX", limits::LINE_TIERS_MAX as u64),
+        ("LINE_ITEMS_MAX", limits::LINE_ITEMS_MAX as u64),
+        ("LINE_TICKETS_MAX", limits::LINE_TICKETS_MAX as u64),
+        ("LINE_PERIOD_MS_MIN", u64::from(limits::LINE_PERIOD_MS_MIN)),
+        ("LINE_PERIOD_MS_MAX", u64::from(limits::LINE_PERIOD_MS_MAX)),
+        ("BEACON_GAP_MS_MIN", limits::BEACON_GAP_MS_MIN),
     ];
     let shown: Vec<_> = page::table("limit")
         .into_iter()

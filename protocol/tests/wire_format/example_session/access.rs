@@ -1,4 +1,4 @@
-//! The last part of the example: the shop prepares a sale with tickets, a tier and a ban, sells,
+//! A part of the example: the shop prepares a sale with tickets, a tier and a ban, sells,
 //! and removes the sale. This file has the frames as values. `access_bytes.rs` has their bytes.
 
 use sluice_protocol::ban::{AddBanItem, BanReply, BanTerms, BanView, ListBansItem, UserIdItem};
@@ -43,13 +43,13 @@ const CHANGE: SaleChange = SaleChange {
 };
 
 /// Collects requests and their replies. Each request gets the next correlation.
-struct Exchanges {
-    frames: Vec<(String, Vec<u8>)>,
-    correlation: u64,
+pub(super) struct Exchanges {
+    pub(super) frames: Vec<(String, Vec<u8>)>,
+    pub(super) correlation: u64,
 }
 
 impl Exchanges {
-    fn add<T, R>(&mut self, name: &str, kind: FrameKind, items: &[T], replies: &[R])
+    pub(super) fn add<T, R>(&mut self, name: &str, kind: FrameKind, items: &[T], replies: &[R])
     where
         T: IntoBytes + Immutable,
         R: IntoBytes + Immutable,
@@ -188,7 +188,7 @@ fn sale_view() -> SaleView {
     SaleView { name: launch(), settings, products: 1, keys }
 }
 
-fn first_item<T: RequestItem + Copy>(name: &str) -> T {
+pub(super) fn first_item<T: RequestItem + Copy>(name: &str) -> T {
     request::parse_items::<T>(&body_of(name)).expect(name)[0]
 }
 
