@@ -18,7 +18,7 @@ use sluice_core::ledger::settings::LedgerSettings;
 
 use crate::allocations;
 use crate::observed_ledger::ObservedLedger;
-use crate::script::ScriptRule;
+use crate::script::{ScriptLine, ScriptRule};
 
 /// The term in which the prepared ledger was created.
 const TERM: u64 = 7;
@@ -67,8 +67,8 @@ fn with_prefix(archive: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Returns the ledger with which each input starts. It has products with different terms, and ids
-/// in every state.
+/// Returns the ledger with which each input starts. It has products with different terms, ids in
+/// every state, and a line with an applicant.
 pub fn prepared_ledger() -> ObservedLedger {
     let mut observed = ObservedLedger::new(LedgerSettings { records_max: 40, retention_ms: 1000 });
     for (index, (proposer_time_ms, batches)) in (1..).zip(entries()) {
@@ -160,6 +160,7 @@ fn entries() -> Vec<(u64, Vec<CommandBatch>)> {
         ),
         (2300, vec![CommandBatch::Seal(vec![4]), CommandBatch::Reserve(vec![reserve(15, 1)])]),
         (2300, rules()),
+        (2300, [vec![CommandBatch::PutProduct(vec![put(u64::MAX, 0, false)])], line()].concat()),
     ]
 }
 
@@ -185,4 +186,43 @@ fn rules() -> Vec<CommandBatch> {
     let ticket = TicketVerdict::Valid(1);
     let hold = ReserveCommand { id: 16, product: 4, user: 1, quantity: 2, ticket };
     rules.into_iter().map(ScriptRule::to_batch).chain([CommandBatch::Reserve(vec![hold])]).collect()
+}
+
+/// Creates a second sale with a line. Three users join early, and one of them becomes an applicant.
+fn line() -> Vec<CommandBatch> {
+    let put_sale =
+        |opens| ScriptRule::PutSale { sale: 1, opens, closes: None, tickets: None, rate: None };
+    let put_line = ScriptLine::Put {
+        sale: 1,
+        rate: None,
+        wave: Some(0),
+        ticket: Some(100),
+        announcement: None,
+        ordering_key: 1,
+    };
+    vec![
+        put_sale(None).to_batch(),
+        ScriptRule::AddProduct { sale: 1, product: 255 }.to_batch(),
+        put_line.to_batch(),
+        ScriptLine::Join { sale: 1, users: vec![(0, 0), (1, 1), (2, 0)] }.to_batch(),
+        put_sale(Some(0)).to_batch(),
+        // A put advances the line at once, so the draw happens in this entry.
+        put_line.to_batch(),
+        // The two sales have the ids 1 and 2, so the line has the id 3.
+        ScriptLine::Claim { sale: 1, line: 3, places: vec![(0, 0, 5, 1)] }.to_batch(),
+    ]
+}
+
+#[test]
+fn the_applicant_of_the_prepared_line_buys_after_a_reload() {
+    let mut observed = prepared_ledger();
+    observed.reload();
+    let ticket = TicketVerdict::Valid(0);
+    let hold = ReserveCommand { id: 40, product: u64::MAX, user: 0, quantity: 1, ticket };
+    let batches = vec![CommandBatch::Reserve(vec![hold])];
+    let payload =
+        EntryPayload { proposer_term: TERM, proposer_time_ms: 2800, grace_ms: 0, batches };
+    observed.apply_batch(observed.ledger.index() + 1, TERM, &payload);
+    let line = observed.ledger.line(crate::script::sale_names()[1]).unwrap();
+    assert_eq!((line.early_joins, line.issued, line.used), (3, 1, 1));
 }

@@ -23,6 +23,7 @@ use crate::{allocations, reference};
 
 mod access;
 mod consumers;
+mod lines;
 
 /// The fuzz target: compares the parser with the reference implementation.
 pub fn target(data: &[u8]) {
@@ -139,6 +140,9 @@ fn reencode(kind: FrameKind, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
             }
         }
         FrameKind::ReserveWithTicket => return access::reencode(kind, body),
+        kind if kind as u8 & 0x7f >= FrameKind::PutLine as u8 => {
+            return lines::reencode(kind, body);
+        }
         kind if kind as u8 & 0x7f >= FrameKind::PutSale as u8 => {
             return access::reencode(kind, body);
         }
@@ -208,6 +212,6 @@ fn read_answer(answer: &Answer) -> &Answer {
     );
     assert!(!format!("{answer:?}").is_empty());
     let _ = (answer.state(), answer.refused_with(), answer.refused_field());
-    let _ = (answer.ticket_fault(), answer.rate_scope());
+    let _ = (answer.ticket_fault(), answer.rate_scope(), answer.wait_stage(), answer.line_phase());
     answer
 }

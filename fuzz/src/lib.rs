@@ -13,6 +13,7 @@
 //! - [`reference`]: a simple implementation of the protocol, written from its documentation
 //! - [`observed_ledger`]: a ledger whose output is checked after each entry
 //! - [`observed_state`]: the state that follows from this output
+//! - [`observed_lines`]: the early lists that follow from this output
 //! - [`script`]: converts bytes to commands
 //! - [`allocations`]: counts allocated bytes
 //!
@@ -26,6 +27,7 @@ pub mod frame;
 pub mod http_request;
 pub mod ledger;
 pub mod observed_ledger;
+pub mod observed_lines;
 pub mod observed_state;
 pub mod peer;
 pub mod reference;

@@ -12,6 +12,7 @@ use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::ledger::{ApplyResult, ImageError, Ledger};
 use sluice_protocol::{Answer, ProductId, Status};
 
+use crate::observed_lines::ObservedLines;
 use crate::observed_state::{ObservedState, RecordedEffects};
 
 /// The sections of an encoded ledger.
@@ -30,6 +31,8 @@ pub struct ObservedLedger {
     second_ledger: Ledger,
     /// The state that follows from the events and answers.
     state: ObservedState,
+    /// `None` if the ledger was loaded from an image, which contains no early lists.
+    lines: Option<ObservedLines>,
     /// The hash key of the second ledger.
     second_hash_key: u64,
 }
@@ -41,6 +44,7 @@ impl ObservedLedger {
             ledger: Ledger::new(settings, HashKey::new(1)),
             second_ledger: Ledger::new(settings, HashKey::new(2)),
             state: ObservedState::default(),
+            lines: Some(ObservedLines::default()),
             second_hash_key: 2,
         }
     }
@@ -62,7 +66,7 @@ impl ObservedLedger {
             "a ledger has exactly one image"
         );
         let state = ObservedState::of(&ledger);
-        let mut observed = Self { ledger, second_ledger, state, second_hash_key: 3 };
+        let mut observed = Self { ledger, second_ledger, state, lines: None, second_hash_key: 3 };
         observed.check();
         Ok(observed)
     }
@@ -103,6 +107,9 @@ impl ObservedLedger {
             assert_eq!(effects, RecordedEffects::default(), "only the index changes");
         }
         self.state.observe_entry(&self.ledger, &effects);
+        if let Some(lines) = &mut self.lines {
+            lines.observe_entry(&self.ledger, &effects.events);
+        }
         if !applied.voided && !data.is_empty() {
             self.state.release_buyer_totals(&self.ledger);
             self.check_answers(data, &effects, &units_before, had_bans);
@@ -212,6 +219,10 @@ impl ObservedLedger {
     /// entry.
     fn check_answer(&mut self, batch: &CommandBatch, position: usize, answer: &Answer) {
         let status = answer.status().expect("the status is known");
+        // These answers decide nothing, so they have no position in the log.
+        if let (CommandBatch::Claim(_), Status::Queueing | Status::Busy) = (batch, status) {
+            return;
+        }
         assert_eq!(answer.as_of(), self.ledger.position());
         match (batch, status) {
             (CommandBatch::Reserve(items), Status::Insufficient) => {

@@ -217,6 +217,10 @@ impl ObservedState {
             }
             LedgerChange::Retired => assert_eq!(self.units(product).held, 0),
             LedgerChange::Sealed => assert!(self.products.contains_key(&product)),
+            LedgerChange::Joined { .. } => {
+                assert!(self.products.contains_key(&product));
+                assert_eq!((event.quantity, event.id.0), (0, 0), "a join takes no units");
+            }
             LedgerChange::Restocked | LedgerChange::WrittenOff => {
                 let sign = if event.change == LedgerChange::Restocked { 1 } else { -1 };
                 let units = self.units(product);

@@ -61,7 +61,7 @@ const REQUEST_BODY_MAX: usize = 65_536;
 const REPLY_BODY_MAX: usize = 1024 * 128;
 
 /// All kinds, requests first. docs/PROTOCOL.md has the name of each number.
-pub const KINDS: [KindRow; 93] = [
+pub const KINDS: [KindRow; 105] = [
     row(HELLO, 0, (0, 0), 4168, &[]),
     row(PING, 0, (0, 0), 0, &[]),
     row(0x10, 40, (1, 1024), REQUEST_BODY_MAX, &[(37, 40)]),
@@ -108,6 +108,12 @@ pub const KINDS: [KindRow; 93] = [
     row(0x4c, 24, (1, 1024), REQUEST_BODY_MAX, &[]),
     row(0x4d, 8, (1, 1024), REQUEST_BODY_MAX, &[]),
     row(0x4e, 16, (1, 1), REQUEST_BODY_MAX, &[(12, 16)]),
+    row(0x50, 168, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x51, 32, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x52, 64, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x53, 32, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x54, 48, (1, 256), REQUEST_BODY_MAX, &[(41, 48)]),
+    row(0x55, 160, (1, 256), REQUEST_BODY_MAX, &[(44, 48)]),
     row(0x81, 0, (0, 0), 56 + 255, &[]),
     row(0x82, 0, (0, 0), 0, &[]),
     row(0x90, 48, (1, 1024), REPLY_BODY_MAX, &[]),
@@ -154,6 +160,12 @@ pub const KINDS: [KindRow; 93] = [
     row(0xcc, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xcd, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xce, 88, (0, 1024), REPLY_BODY_MAX, &[]),
+    row(0xd0, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xd1, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xd2, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xd3, 936, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0xd4, 160, (1, 256), REPLY_BODY_MAX, &[]),
+    row(0xd5, 160, (1, 256), REPLY_BODY_MAX, &[]),
     row(0xff, 0, (0, 0), 520, &[]),
 ];
 
@@ -240,6 +252,7 @@ pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
         0x3a => Some((32, 1)),  // Nak
         0x40 => Some((72, 63)), // PutSale
         0x4c => Some((20, 1)),  // AddBan
+        0x50 => Some((44, 15)), // PutLine
         _ => None,
     }
 }

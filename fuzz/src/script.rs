@@ -4,6 +4,7 @@
 //! Deliberately not here: the expected results.
 
 mod access;
+mod lines;
 
 use arbitrary::Arbitrary;
 use sluice_core::ledger::command::{
@@ -13,7 +14,8 @@ use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::limits::{HOLD_MS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::request::PUT_KEEP_TERMS;
 
-pub use self::access::ScriptRule;
+pub use self::access::{ScriptRule, sale_names};
+pub use self::lines::ScriptLine;
 
 /// Time of the first entry, in milliseconds.
 pub const BEGIN_MS: u64 = 1_000_000;
@@ -117,6 +119,8 @@ pub enum ScriptCommand {
     Retire(u8),
     /// Changes a sale, a tier or a ban.
     Rule(ScriptRule),
+    /// Changes a line, joins it, or claims tickets.
+    Line(ScriptLine),
 }
 
 /// The creation of a product, or a change of its terms.
@@ -145,6 +149,7 @@ impl ScriptCommand {
                 CommandBatch::WriteOff(items.iter().map(stock_change).collect())
             }
             Self::Rule(rule) => rule.to_batch(),
+            Self::Line(line) => line.to_batch(),
             Self::Retire(byte) => CommandBatch::Retire(vec![product(*byte)]),
             Self::Seal(products) => {
                 CommandBatch::Seal(products.iter().map(|byte| product(*byte)).collect())

@@ -382,6 +382,11 @@ fn request_body(items: &RequestItems<'_>) -> Vec<u8> {
         RequestItems::AddBan(items) => items.as_bytes(),
         RequestItems::RemoveBan(items) => items.as_bytes(),
         RequestItems::ListBans(item) => item.as_bytes(),
+        RequestItems::PutLine(item) => item.as_bytes(),
+        RequestItems::RemoveLine(name) | RequestItems::QueryLine(name) => name.as_bytes(),
+        RequestItems::PutBeaconValue(item) => item.as_bytes(),
+        RequestItems::JoinLine(items) => items.as_bytes(),
+        RequestItems::ClaimTicket(items) => items.as_bytes(),
     }
     .to_vec()
 }

@@ -54,7 +54,7 @@ pub fn target(data: &[u8]) {
         _ => {
             if let Ok(sections) = Vec::<(u8, Vec<u8>)>::arbitrary(&mut input) {
                 let sections =
-                    sections.iter().map(|(kind, archive)| encode_section(1 + kind % 6, archive));
+                    sections.iter().map(|(kind, archive)| encode_section(1 + kind % 7, archive));
                 check_image(&sections.collect::<Sections>(), &[]);
             }
         }

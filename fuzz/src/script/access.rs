@@ -120,7 +120,12 @@ pub(super) fn verdict(byte: u8) -> TicketVerdict {
     }
 }
 
+/// The names of the two sales that scripts can create.
+pub fn sale_names() -> [SaleName; 2] {
+    [0, 1].map(name)
+}
+
 /// Returns one of two names, or an invalid one.
-fn name(byte: u8) -> SaleName {
+pub(super) fn name(byte: u8) -> SaleName {
     if byte == 255 { SaleName::NONE } else { SaleName::from([b'a' + byte % 2; 32]) }
 }
