@@ -223,6 +223,6 @@ fn the_applicant_of_the_prepared_line_buys_after_a_reload() {
     let payload =
         EntryPayload { proposer_term: TERM, proposer_time_ms: 2800, grace_ms: 0, batches };
     observed.apply_batch(observed.ledger.index() + 1, TERM, &payload);
-    let line = observed.ledger.line(crate::script::sale_names()[1]).unwrap();
+    let line = observed.ledger.line(crate::script::sale_names()[1]).expect("the line exists");
     assert_eq!((line.early_joins, line.issued, line.used), (3, 1, 1));
 }

@@ -140,9 +140,6 @@ fn reencode(kind: FrameKind, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
             }
         }
         FrameKind::ReserveWithTicket => return access::reencode(kind, body),
-        kind if kind as u8 & 0x7f >= FrameKind::PutLine as u8 => {
-            return lines::reencode(kind, body);
-        }
         kind if kind as u8 & 0x7f >= FrameKind::PutSale as u8 => {
             return access::reencode(kind, body);
         }

@@ -1,4 +1,5 @@
-//! Decodes frames about sales, tiers and bans, and encodes them again.
+//! Decodes frames about sales, tiers and bans, and encodes them again. It passes the frames about
+//! lines to `lines`.
 
 use sluice_protocol::ban::{AddBanItem, BanReply, ListBansItem, UserIdItem};
 use sluice_protocol::request::ProductIdItem;
@@ -10,7 +11,7 @@ use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 use sluice_protocol::tier::{PutTierItem, TierReply};
 use sluice_protocol::{DecodeError, FrameKind};
 
-use super::{read_answer, reencode_items, reencode_reserve, reply_items};
+use super::{lines, read_answer, reencode_items, reencode_reserve, reply_items};
 
 /// Decodes a body and encodes it again. The body of a reply is only decoded, and is returned
 /// unchanged.
@@ -61,6 +62,7 @@ pub(super) fn reencode(kind: FrameKind, body: &[u8]) -> Result<Vec<u8>, DecodeEr
         FrameKind::ListBans => reencode_items(body, |item: &ListBansItem| {
             ListBansItem::new(item.first_user(), item.limit())
         }),
+        kind if kind as u8 & 0x7f >= FrameKind::PutLine as u8 => lines::reencode(kind, body),
         reply => {
             read_reply(reply, body);
             Ok(body.to_vec())

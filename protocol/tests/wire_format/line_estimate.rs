@@ -119,7 +119,7 @@ fn a_wave_that_ends_at_the_largest_time_causes_no_overflow() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 4096, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: ProptestConfig::default().cases * 16, ..ProptestConfig::default() })]
 
     #[test]
     fn each_estimate_is_within_its_range(

@@ -97,7 +97,7 @@ fn late_users_follow_the_early_crowd() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 4096, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: ProptestConfig::default().cases * 16, ..ProptestConfig::default() })]
 
     #[test]
     fn the_places_of_two_ranges_add_up(
