@@ -23,6 +23,7 @@ use crate::{allocations, reference};
 
 mod access;
 mod consumers;
+mod lines;
 
 /// The fuzz target: compares the parser with the reference implementation.
 pub fn target(data: &[u8]) {
@@ -208,6 +209,6 @@ fn read_answer(answer: &Answer) -> &Answer {
     );
     assert!(!format!("{answer:?}").is_empty());
     let _ = (answer.state(), answer.refused_with(), answer.refused_field());
-    let _ = (answer.ticket_fault(), answer.rate_scope());
+    let _ = (answer.ticket_fault(), answer.rate_scope(), answer.wait_stage(), answer.line_phase());
     answer
 }
