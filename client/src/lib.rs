@@ -50,6 +50,7 @@
 //!   buy. `examples/tickets.rs` prepares a sale, and sells with tickets
 //! - [`Client::put_line`], [`Client::join_line`], [`Client::claim_ticket`], [`LineCache`]: the
 //!   waiting room of a sale
+//! - [`line_audit`], [`BeaconSchedule`]: the check that the order of a waiting room is fair
 //! - [`consume`]: the event stream; [`ReservationWatch`]: the changes of one reservation
 //! - [`statement`]: the stock of a server at one sequence, for auditors
 //! - [`outcome`]: final answers; [`view`]: results of queries
@@ -82,7 +83,7 @@
 //! 4. The rest of the public client
 //!    - `batch`, `products`, `tail`, `watch`: calls that consist of several requests
 //!    - `sales`, `bans`, `ticket_issuer`: the rules on who may buy
-//!    - `lines`, `line_cache`: the waiting room
+//!    - `lines`, `line_cache`, `beacon_schedule`, [`line_audit`]: the waiting room
 //!    - [`consume`]: consumers. Each has its own task and its own connection
 //!    - `member_requests`: single requests of a group's member, for the HTTP port
 //!    - `node_events`: the events of one particular node, for the other nodes of its cluster
@@ -90,6 +91,7 @@
 
 mod bans;
 mod batch;
+mod beacon_schedule;
 mod builder;
 mod call;
 mod call_queue;
@@ -107,6 +109,7 @@ mod handshake;
 mod ids;
 mod leader_search;
 mod leader_watchdog;
+pub mod line_audit;
 mod line_cache;
 mod lines;
 #[doc(hidden)]
@@ -136,6 +139,7 @@ mod utc;
 pub mod view;
 mod watch;
 
+pub use beacon_schedule::BeaconSchedule;
 pub use builder::{
     Builder, CONNECT_DEADLINE_DEFAULT, CONNECTIONS_MAX, DEADLINE_DEFAULT, REPLY_GRACE_DEFAULT,
     RESOLVE_BUDGET_DEFAULT,
