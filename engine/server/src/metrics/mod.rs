@@ -14,7 +14,7 @@
 //!   a lock
 //! - [`labels`]: the fixed sets of label values
 //! - [`rates`]: answers per second; [`groups`]: consumer groups; [`members`]: the members of the
-//!   cluster
+//!   cluster; [`lines`]: the waiting rooms
 //! - [`health`]: the condition of the node and its reason
 //! - [`stats`]: the main numbers as JSON; `export`: all of them in the OpenMetrics format
 //!
@@ -28,6 +28,7 @@ pub mod groups;
 pub mod health;
 pub mod histogram;
 pub mod labels;
+pub mod lines;
 pub mod members;
 pub mod rates;
 pub mod stats;
@@ -48,6 +49,7 @@ use self::export::export;
 use self::groups::GroupsCell;
 use self::histogram::{DurationHistogram, SizeHistogram};
 use self::labels::{FaultLabel, GateOutcome, IoDriver, Queue};
+use self::lines::LinesCell;
 use self::members::MembersCell;
 use self::rates::AnswerRatesCell;
 
@@ -72,6 +74,8 @@ macro_rules! metrics {
             pub members: MembersCell,
             /// The consumer groups. Empty unless this node is the leader.
             pub groups: GroupsCell,
+            /// The lines of the sales.
+            pub lines: LinesCell,
             $($(#[doc = $help])+ pub $field: $cell,)*
         }
 
@@ -129,7 +133,8 @@ metrics! {
     frame_items: SizeHistogram = "sluice_frame_items",
     /// Answers sent, by request kind and status.
     answers: AnswerCounts = "sluice_answers",
-    /// Reserve requests that were rejected because of a ticket, a ban or a rate limit, by reason.
+    /// Reserve requests, joins and claims that were rejected because of a ticket, a place, a ban or
+    /// a rate limit, by reason.
     rejections: RejectionCounts = "sluice_rejections",
     /// Time from the arrival of a frame to its reply, counted once per item.
     request_duration: DurationHistogram = "sluice_request_duration_seconds",
@@ -318,6 +323,7 @@ impl Collector for Metrics {
         self.encode_declared(&mut encoder)?;
         self.members.encode(&mut encoder)?;
         self.groups.encode(&mut encoder)?;
+        self.lines.encode(&mut encoder)?;
         let totals = self.totals.get();
         for (name, help, read) in TOTALS_METRICS {
             export(&mut encoder, name, help, &ConstGauge::new(read(&totals)))?;

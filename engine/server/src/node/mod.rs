@@ -135,6 +135,7 @@ impl Node {
         // `set` fails only if the cell has a value. The metrics are new, so it is empty.
         let _ = metrics.identity.set(NodeIdentity { cluster: identity.0, node: identity.1 });
         let published = Arc::new(new_published(config, &opened));
+        metrics.lines.attach(&published);
         let replica_config = replica_config(config, &opened);
         let replica_waker = Arc::<ThreadWaker>::default();
         let peer_port = PeerPortParts { access, metrics, waker: &replica_waker };
