@@ -284,6 +284,12 @@ pub(super) fn invalid_output(refused: &InvalidField) -> CommandOutput {
         RefusedField::Sales => "Remove a finished sale with `sluice sale remove`.",
         RefusedField::BanUntilMs => "The end of the ban has passed.",
         RefusedField::RecordsMax | RefusedField::RetentionMs => "A limit can only be raised.",
+        RefusedField::EarlyUntilMs => "The end of the early list must be in the future.",
+        RefusedField::BeaconMs => "The value must appear at least 1s after the early list closes.",
+        RefusedField::BeaconSource => "The line has announced no beacon, so it takes no value.",
+        RefusedField::WaveMs | RefusedField::TicketMs => "The time must be from 500ms to 1d.",
+        RefusedField::LineTiers => "The line has too many tiers. Use a tier that it has already.",
+        RefusedField::RequiresTicket => "A sale with a line always requires tickets.",
         _ => return output,
     };
     output.note(note.into())

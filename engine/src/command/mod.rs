@@ -42,6 +42,7 @@ mod group;
 mod input_file;
 mod layout;
 mod limits;
+mod line;
 mod manual;
 mod node;
 mod ops_client;
@@ -78,6 +79,7 @@ pub use digest::DigestArgs;
 pub use exit::Exit;
 pub use group::GroupCommand;
 pub use limits::LimitsArgs;
+pub use line::LineSubcommand;
 pub use manual::ManualArgs;
 pub use node::NodeCommand;
 pub use position::{PositionArgs, WatchArgs};
@@ -134,6 +136,9 @@ pub enum SluiceCommand {
     /// Prepare, check, open and close sales: schedule, tickets and rate limits
     #[command(subcommand)]
     Sale(SaleSubcommand),
+    /// Manage the waiting room of a sale, and check that its order is fair
+    #[command(subcommand)]
+    Line(LineSubcommand),
     /// Ban users, remove bans, and list them
     #[command(subcommand)]
     Ban(BanSubcommand),
@@ -196,6 +201,7 @@ impl SluiceCli {
             SluiceCommand::Reconcile(args) => args.run(),
             SluiceCommand::Product(command) => command.run(),
             SluiceCommand::Sale(command) => command.run(),
+            SluiceCommand::Line(command) => command.run(),
             SluiceCommand::Ban(command) => command.run(),
             SluiceCommand::Reserve(args) => args.run(),
             SluiceCommand::Confirm(args) => args.run(),

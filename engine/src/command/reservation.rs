@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use sluice_client::{
     CancelOutcome, ConfirmOutcome, HoldOutcome, NOT_SCHEDULED, ProductId, RateScope, Reservation,
-    ReservationId, Reserve, ReserveOutcome, Resolution, Ticket, UserId,
+    ReservationId, Reserve, ReserveOutcome, Resolution, Ticket, TicketFault, UserId,
 };
 
 use super::arguments::{
@@ -55,7 +55,7 @@ impl ReserveArgs {
         let request = self.ticket.map_or(request, |ticket| request.with_ticket(ticket));
         self.remote.run(async |client| match client.reserve_with(request).await? {
             ReserveOutcome::Limited { id, scope, retry_after } => {
-                Err(limited_error(id, scope, retry_after))
+                Err(limited_error(scope, retry_after).field("id", id.to_string()))
             }
             ReserveOutcome::Queueing { id } => Err(queueing_error(id)),
             outcome => Ok(reserve_output(&request, &outcome)),
@@ -76,7 +76,7 @@ fn queueing_error(id: ReservationId) -> CommandError {
 }
 
 /// Creates the error for the outcome `Limited`. Like `Queueing`, it is not a final answer.
-fn limited_error(id: ReservationId, scope: RateScope, retry_after: Duration) -> CommandError {
+pub(super) fn limited_error(scope: RateScope, retry_after: Duration) -> CommandError {
     let (scope, ms) = (snake_case_name(scope), retry_after.as_millis() as u64);
     // The text omits fractions of a second, so the time is rounded up.
     let wait = HumanDuration { ms: if ms < 1000 { ms } else { ms.next_multiple_of(1000) } };
@@ -84,10 +84,21 @@ fn limited_error(id: ReservationId, scope: RateScope, retry_after: Duration) -> 
         "the rate limit of the {scope} is reached: nothing was done. Repeat the command in {wait}"
     );
     CommandError::new(Exit::Unavailable, "limited", message)
-        .field("id", id.to_string())
         .field("scope", scope)
         .field("retry_after_ms", ms)
         .field("retryable", true)
+}
+
+fn bad_ticket_output(fault: TicketFault) -> CommandOutput {
+    let output = CommandOutput::refusal("bad_ticket").field("fault", Text(snake_case_name(fault)));
+    let note = match fault {
+        TicketFault::NotAdmitted => {
+            "The ticket was used, or the line has withdrawn it. The user can join the line again."
+        }
+        TicketFault::TooManyUnits => "The line has promised fewer units. Use a lower --quantity.",
+        _ => return output,
+    };
+    output.note(note.into())
 }
 
 fn reserve_output(request: &Reserve, outcome: &ReserveOutcome) -> CommandOutput {
@@ -123,9 +134,7 @@ fn reserve_output(request: &Reserve, outcome: &ReserveOutcome) -> CommandOutput 
         ReserveOutcome::Banned { until_ms, reason, .. } => CommandOutput::refusal("banned")
             .field("until", Time(until_ms))
             .field("reason", Number(reason.into())),
-        ReserveOutcome::BadTicket { fault, .. } => {
-            CommandOutput::refusal("bad_ticket").field("fault", Text(snake_case_name(fault)))
-        }
+        ReserveOutcome::BadTicket { fault, .. } => bad_ticket_output(fault),
         ReserveOutcome::Closed { closed_ms, .. } => {
             CommandOutput::refusal("closed").field("closed", Time(closed_ms))
         }

@@ -36,7 +36,7 @@ pub struct TailArgs {
     #[arg(long, value_parser = parse_product)]
     product: Option<ProductId>,
     /// Print only events of these kinds: reserved, confirmed, cancelled, expired, restocked,
-    /// written-off, terms-changed, sealed, retired
+    /// written-off, terms-changed, sealed, retired, joined
     #[arg(long, value_name = "KIND,…", value_parser = parse_kind, value_delimiter = ',')]
     kind: Vec<EventKind>,
     /// Maximum number of events to print [default: all]
@@ -139,6 +139,7 @@ fn event_text(event: &EventView) -> String {
         EventKind::Cancelled if event.detail != 0 => {
             details.push(format!("reason {}", event.detail));
         }
+        EventKind::Joined => details.push(format!("line {}", event.detail)),
         _ => {}
     }
     if !details.is_empty() {

@@ -22,6 +22,8 @@ mod bans;
 mod capacity;
 mod destination_tls;
 mod http_tools;
+mod line_verify;
+mod lines;
 mod python_client;
 mod readme;
 mod reconcile;

@@ -59,6 +59,18 @@ const MISTAKES: &[(&str, &str, &str)] = &[
         "product tier remove 42 1",
         "set_aside_not_released[42]",
     ),
+    ("line put drop", "line remove drop --yes", "no_beacon keys_ignored"),
+    (
+        "line put drop --early-until +47h --beacon drand-default; sale key remove drop 1 --yes; \
+        product tier set 42 1 --early 2h",
+        "product tier remove 42 1",
+        "!beacon_after_start",
+    ),
+    (
+        "product tier set 42 1 --early 1m; line remove drop --yes",
+        "product tier remove 42 1; sale key add drop 1 --key-file 1.key",
+        "!no_key !tiers_without_key[42]",
+    ),
     (
         "product put 43 --stock 0; sale product add drop 43; group create orders --update \
         --product 43",
@@ -77,7 +89,7 @@ fn run_all(shop: &TestShop, commands: &str) {
     shop.run(&format!("sluice {}", commands.replace("; ", "; sluice ")));
 }
 
-fn assert_problems(shop: &TestShop, expected: &str) {
+pub fn assert_problems(shop: &TestShop, expected: &str) {
     let (exit, word) = if expected.contains('!') { (1, "not_ready") } else { (0, "ready") };
     let checked = shop.expect("sluice sale check drop", exit, word);
     let describe = |problem: &Value| {

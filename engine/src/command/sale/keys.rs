@@ -36,6 +36,8 @@ Examples:
 
 /// The end of `sluice sale ticket --help`.
 const TICKET_EXAMPLES: &str = "\
+A sale with a line refuses these tickets. Use `sluice line claim` for it.
+
 Examples:
   ticket=$(sluice sale ticket drop --key 1 --key-file drop-1.key --user 7)
   sluice reserve 42 --user 7 --ticket $ticket";

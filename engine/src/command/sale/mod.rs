@@ -33,6 +33,7 @@ use keys::{KeySubcommand, TicketArgs};
 use output::{key_fields, name_field, outcome_output, settings_fields, state_of, unknown_sale};
 use products::SaleProductSubcommand;
 use put::SalePutArgs;
+pub(super) use rate::parse_rate;
 use readiness::SaleReadiness;
 
 /// The end of `sluice sale check --help`.
@@ -149,6 +150,7 @@ async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError
         .fields(vec![name_field(name), ("state", state_of(&sale))])
         .fields(settings_fields(&sale.settings))
         .field("products", Number(sale.products.into()))
+        .field("line", readiness.line_phase())
         .with_table("keys", sale.keys.iter().map(key_fields).collect());
     Ok(readiness.add_to(output).at(sale.at))
 }

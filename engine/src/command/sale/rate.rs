@@ -15,7 +15,7 @@ const NAMED_PERIODS: [(&str, u32); 4] =
 const RULE: &str = "a rate is `none`, or for example 5/s, 100/min, 20/h or 3/10m";
 
 /// Parses a rate. Its burst is the number of requests in one period.
-pub(super) fn parse_rate(text: &str) -> Result<RateLimit, String> {
+pub(in crate::command) fn parse_rate(text: &str) -> Result<RateLimit, String> {
     if text == "none" {
         return Ok(RateLimit::NONE);
     }

@@ -8,11 +8,12 @@
 
 use serde_json::{Value as Json, json};
 use sluice_client::{
-    Client, Error, NOT_SCHEDULED, Product, ProductId, RateLimit, Sale, SaleSettings, TierTerms,
+    Beacon, Client, Error, LinePhase, LineView, NOT_SCHEDULED, Product, ProductId, RateLimit, Sale,
+    SaleSettings, TierTerms,
 };
 
-use crate::command::command_output::CommandOutput;
-use crate::command::command_output::FieldValue::{Flag, Structure};
+use crate::command::command_output::FieldValue::{Flag, Missing, Structure, Text};
+use crate::command::command_output::{CommandOutput, FieldValue, snake_case_name};
 
 /// The number of products whose tiers are read at the same time.
 const CONCURRENT_READS: usize = 64;
@@ -41,7 +42,8 @@ struct ReadinessRule<T: 'static> {
 struct SaleFacts {
     settings: SaleSettings,
     now_ms: u64,
-    has_keys: bool,
+    /// Whether the sale has a key or a line.
+    has_signer: bool,
     has_products: bool,
 }
 
@@ -75,7 +77,7 @@ const SALE_RULES: &[ReadinessRule<SaleFacts>] = &[
         severity: ProblemSeverity::Error,
         code: "no_key",
         message: "The sale requires tickets, but has no key. Add one with `sluice sale key add`.",
-        applies: |sale| sale.settings.requires_ticket && !sale.has_keys,
+        applies: |sale| sale.settings.requires_ticket && !sale.has_signer,
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
@@ -91,13 +93,95 @@ const SALE_RULES: &[ReadinessRule<SaleFacts>] = &[
     },
 ];
 
+/// What the rules for the line of a sale read.
+struct LineFacts {
+    line: LineView,
+    /// The time of the draw. `None` if the sale is not scheduled.
+    start_ms: Option<u64>,
+    now_ms: u64,
+    sale_has_keys: bool,
+}
+
+impl LineFacts {
+    fn new(line: LineView, sale: &Sale, products: &[ProductFacts]) -> Self {
+        // The start in the state of the line follows a change of the sale only after a moment.
+        let in_use = products.iter().filter(|facts| !facts.product.retired);
+        let early_ms = in_use.flat_map(|facts| &facts.tiers).map(|tier| tier.early_ms).max();
+        let opens_ms = Some(sale.settings.opens_ms).filter(|time| *time != NOT_SCHEDULED);
+        let start_ms = opens_ms.map(|opens_ms| opens_ms.saturating_sub(early_ms.unwrap_or(0)));
+        Self { line, start_ms, now_ms: sale.at.time_ms, sale_has_keys: !sale.keys.is_empty() }
+    }
+
+    /// The announced beacon, while the line does not have its value.
+    fn beacon_without_value(&self) -> Option<Beacon> {
+        self.line.settings.announcement.beacon.filter(|_| self.line.beacon_value.is_none())
+    }
+
+    /// The time of the value, while the line can still take it.
+    fn value_due_ms(&self) -> Option<u64> {
+        let beacon = self.beacon_without_value().filter(|_| self.line.ordering_key.is_none());
+        beacon.map(|beacon| beacon.time_ms)
+    }
+}
+
+const LINE_RULES: &[ReadinessRule<LineFacts>] = &[
+    ReadinessRule {
+        severity: ProblemSeverity::Error,
+        code: "beacon_after_start",
+        message: "The beacon publishes its value only after the line starts, so the order will \
+            not be proven. Set an earlier --early-until with `sluice line put`, or open the sale \
+            later. Early access of a tier also starts the line.",
+        applies: |facts| {
+            facts.value_due_ms().zip(facts.start_ms).is_some_and(|(due, start)| due >= start)
+        },
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Error,
+        code: "beacon_value_missing",
+        message: "The beacon has published its value, but the line does not have it. Pass it in \
+            with `sluice line value` before the start.",
+        applies: |facts| facts.value_due_ms().is_some_and(|due_ms| due_ms <= facts.now_ms),
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
+        code: "beacon_value_pending",
+        message: "The early list has closed. When the beacon publishes its value, pass it in with \
+            `sluice line value`.",
+        applies: |facts| {
+            facts.line.root.is_some() && facts.value_due_ms().is_some_and(|due| due > facts.now_ms)
+        },
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
+        code: "drawn_without_value",
+        message: "The line has started without the value of its beacon, so its order is not proven.",
+        applies: |facts| {
+            facts.line.ordering_key.is_some() && facts.beacon_without_value().is_some()
+        },
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
+        code: "no_beacon",
+        message: "The line has no beacon, so its order cannot be proven. Until the early list \
+            closes, you can set --beacon with `sluice line put`.",
+        applies: |facts| facts.line.settings.announcement.beacon.is_none(),
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
+        code: "keys_ignored",
+        message: "The sale accepts only the tickets of its line, and ignores its own keys. Remove \
+            them with `sluice sale key remove`.",
+        applies: |facts| facts.sale_has_keys,
+    },
+];
+
 /// What the rules for one product read.
 struct ProductFacts {
     product: Product,
     tiers: Vec<TierTerms>,
     settings: SaleSettings,
     now_ms: u64,
-    sale_has_keys: bool,
+    sale_has_signer: bool,
     has_group: bool,
 }
 
@@ -161,7 +245,7 @@ const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
         code: "tiers_without_key",
         message: "It has tiers, but the sale has no key, so no user can get a tier. Add a key with \
             `sluice sale key add`.",
-        applies: |facts| !facts.tiers.is_empty() && !facts.sale_has_keys,
+        applies: |facts| !facts.tiers.is_empty() && !facts.sale_has_signer,
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
@@ -259,42 +343,57 @@ impl SaleProblem {
 
 /// The problems of a sale, errors first. Create it with [`SaleReadiness::read`].
 #[derive(Debug)]
-pub(super) struct SaleReadiness(Vec<SaleProblem>);
+pub(super) struct SaleReadiness {
+    problems: Vec<SaleProblem>,
+    line_phase: Option<LinePhase>,
+}
 
 impl SaleReadiness {
-    /// Reads the products of the sale, their tiers and the consumer groups, and applies all rules.
+    /// Reads the line, the products, their tiers and the consumer groups, and applies all rules.
     pub(super) async fn read(client: &Client, sale: &Sale) -> Result<Self, Error> {
-        let products = read_products(client, sale).await?;
+        let line = client.line(sale.name.as_str()).await?.map(|line| line.state);
+        let has_signer = line.is_some() || !sale.keys.is_empty();
+        let products = read_products(client, sale, has_signer).await?;
         let facts = SaleFacts {
             settings: sale.settings,
             now_ms: sale.at.time_ms,
-            has_keys: !sale.keys.is_empty(),
+            has_signer,
             has_products: !products.is_empty(),
         };
         let of_sale = SALE_RULES.iter().filter(|rule| (rule.applies)(&facts));
         let mut problems: Vec<_> = of_sale.map(|rule| SaleProblem::new(rule, Vec::new())).collect();
+        let line_phase = line.as_ref().map(|line| line.phase);
+        if let Some(facts) = line.map(|line| LineFacts::new(line, sale, &products)) {
+            let of_line = LINE_RULES.iter().filter(|rule| (rule.applies)(&facts));
+            problems.extend(of_line.map(|rule| SaleProblem::new(rule, Vec::new())));
+        }
         problems.extend(product_problem(&RETIRED_RULE, products.iter()));
         let in_use = products.iter().filter(|facts| !facts.product.retired);
         problems
             .extend(PRODUCT_RULES.iter().filter_map(|rule| product_problem(rule, in_use.clone())));
         problems.sort_by_key(|problem| problem.severity);
-        Ok(Self(problems))
+        Ok(Self { problems, line_phase })
+    }
+
+    /// The phase of the line. The text format omits the field if the sale has no line.
+    pub(super) fn line_phase(&self) -> FieldValue {
+        self.line_phase.map_or_else(|| Missing.json_only(), |phase| Text(snake_case_name(phase)))
     }
 
     /// Whether there is no error.
     pub(super) fn is_ready(&self) -> bool {
-        self.0.iter().all(|problem| problem.severity != ProblemSeverity::Error)
+        self.problems.iter().all(|problem| problem.severity != ProblemSeverity::Error)
     }
 
     /// Adds the problems to the end of an output.
     pub(super) fn add_to(&self, output: CommandOutput) -> CommandOutput {
         let output = output
             .field("ready", Flag(self.is_ready()).json_only())
-            .field("problems", Structure(self.0.iter().map(SaleProblem::json).collect()));
-        if self.0.is_empty() {
+            .field("problems", Structure(self.problems.iter().map(SaleProblem::json).collect()));
+        if self.problems.is_empty() {
             return output.note("Nothing is missing.".to_owned());
         }
-        self.0.iter().fold(output, |output, problem| output.note(problem.text()))
+        self.problems.iter().fold(output, |output, problem| output.note(problem.text()))
     }
 }
 
@@ -307,7 +406,11 @@ fn product_problem<'a>(
     (!ids.is_empty()).then(|| SaleProblem::new(rule, ids))
 }
 
-async fn read_products(client: &Client, sale: &Sale) -> Result<Vec<ProductFacts>, Error> {
+async fn read_products(
+    client: &Client,
+    sale: &Sale,
+    sale_has_signer: bool,
+) -> Result<Vec<ProductFacts>, Error> {
     let products = client.sale_products(sale.name.as_str()).await?.unwrap_or_default();
     let groups = client.groups().await?;
     let mut facts = Vec::new();
@@ -328,7 +431,7 @@ async fn read_products(client: &Client, sale: &Sale) -> Result<Vec<ProductFacts>
                 tiers: terms.filter(|terms| *terms != TierTerms::default()).collect(),
                 settings: sale.settings,
                 now_ms: sale.at.time_ms,
-                sale_has_keys: !sale.keys.is_empty(),
+                sale_has_signer,
                 has_group: groups.iter().any(|group| receives(&group.settings.products)),
             });
         }

@@ -1,0 +1,215 @@
+//! Tests that `sluice line verify` proves an honest draw, and finds each change of its inputs.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use sluice_client::{Bytes32, Draw, Place, PlaceClaims, UserId, Utc};
+use sluice_protocol::ticket::{KeySecret, TicketKey};
+
+use crate::lines::{PLANNED_SALE, join, text_of, wait_for_state};
+use crate::sale_check::assert_problems;
+use crate::shop::TestShop;
+
+/// The early list. Two users join twice.
+const JOINS: [u64; 9] = [11, 12, 13, 11, 14, u64::MAX, 15, 16, 13];
+
+const VALUE: &str = "5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a";
+const OTHER_HASH: &str = "0101010101010101010101010101010101010101010101010101010101010101";
+
+/// A line after an honest draw. The file `saved` has its state from before the value, and the file
+/// `list` has its export.
+struct DrawnLine {
+    shop: TestShop,
+    /// The place of each join.
+    places: Vec<String>,
+    state: Value,
+}
+
+impl DrawnLine {
+    fn new() -> Self {
+        let shop = TestShop::start();
+        shop.run(PLANNED_SALE);
+        // A stalled server publishes its root too late. Such a line is not the input of this test.
+        let closed = [1000, 4000, 16_000].into_iter().find_map(|ms| close_list(&shop, ms));
+        let (places, saved) = closed.expect("the server has stalled in each attempt");
+        fs::write(shop.dir.path().join("saved"), saved.to_string()).unwrap();
+        wait_for_state(&shop, |state| state["time_ms"].as_u64() >= saved["beacon_ms"].as_u64());
+        assert_problems(&shop, "!beacon_value_missing");
+        shop.expect(&format!("sluice line value drop {VALUE}"), 0, "done");
+        assert_problems(&shop, "");
+        shop.run("sluice sale open drop");
+        let state = wait_for_state(&shop, |state| state["ordering_key"].is_string());
+        shop.expect("sluice line export drop --file list", 0, "exported");
+        Self { shop, places, state }
+    }
+
+    /// Checks the verdict and the reasons. A reason of a contradiction starts with `!`.
+    fn verify(&self, flags: &str, reasons: &str) -> Value {
+        let (exit, word) = match reasons {
+            "" => (0, "proven"),
+            _ if reasons.starts_with('!') => (1, "contradicted"),
+            _ => (1, "not_proven"),
+        };
+        let report = self.shop.expect(&format!("sluice line verify {flags}"), exit, word);
+        let expected: Vec<_> = reasons.trim_start_matches('!').split_whitespace().collect();
+        assert_eq!(report["reasons"], json!(expected), "{flags}");
+        assert!(word != "contradicted" || report["exact_place"].is_null(), "{report}");
+        report
+    }
+
+    /// Copies a file to the file `changed`, and replaces members of the state in its first line.
+    fn change_state(&self, file: &str, members: &Value) {
+        let text = self.shop.read(file);
+        let (header, users) = text.split_once('\n').unwrap_or((&text, ""));
+        let mut state: Value = serde_json::from_str(header).unwrap();
+        state.as_object_mut().unwrap().extend(members.as_object().unwrap().clone());
+        self.write_changed(&format!("{state}\n{users}"));
+    }
+
+    fn write_changed(&self, text: &str) {
+        fs::write(self.shop.dir.path().join("changed"), text).unwrap();
+    }
+}
+
+/// Creates a line with [`JOINS`], and closes its list after `margin_ms`. Returns the places, and a
+/// state with the root. `None` if this state is not from before the time of the value.
+fn close_list(shop: &TestShop, margin_ms: u64) -> Option<(Vec<String>, Value)> {
+    shop.run("sluice line put drop; sluice line remove drop --yes; sluice line put drop");
+    let places = JOINS.iter().map(|user| join(shop, *user)).collect();
+    let now_ms = shop.expect("sluice line put drop", 0, "unchanged")["ledger_time_ms"].as_u64()?;
+    let put = shop.shell(&format!(
+        "sluice line put drop --early-until {} --beacon lottery --beacon-round 5 --beacon-time {}",
+        Utc(now_ms + margin_ms),
+        Utc(now_ms + 3 * margin_ms)
+    ));
+    if String::from_utf8_lossy(&put.stdout).contains("must be in the future") {
+        return None;
+    }
+    assert!(put.status.success(), "{put:?}");
+    let state = wait_for_state(shop, |state| state["root"].is_string());
+    (state["time_ms"].as_u64() < state["beacon_ms"].as_u64()).then_some((places, state))
+}
+
+/// One test shares the line, because a draw takes seconds.
+#[test]
+fn an_honest_draw_is_proven_and_each_change_is_found() {
+    let line = DrawnLine::new();
+    check_exact_places(&line);
+    check_limits_of_the_proof(&line);
+    check_changed_lists(&line);
+    check_changed_states(&line);
+    check_changed_saved_states(&line);
+    check_changed_places(&line);
+}
+
+fn check_exact_places(line: &DrawnLine) {
+    let hash = |name: &str| line.state[name].as_str().unwrap().parse::<Bytes32>().unwrap();
+    let draw = Draw::new(&hash("ordering_key"), &hash("root"), Some(&VALUE.parse().unwrap()));
+    let mut order = JOINS.to_vec();
+    order.sort_by_key(|user| draw.position(UserId(*user)));
+    order.dedup();
+    let sources = ["drop", "--file list --server 127.0.0.1:1", "drop --file list"];
+    for ((user, place), source) in JOINS.iter().zip(&line.places).zip(sources.iter().cycle()) {
+        let rank = order.iter().position(|other| other == user).unwrap() + 1;
+        for subject in [format!("--place {place}"), format!("--user {user}")] {
+            let report = line.verify(&format!("{source} {subject} --value {VALUE}"), "");
+            assert_eq!((&report["exact_place"], &report["early_users"]), (&json!(rank), &json!(7)));
+        }
+    }
+    let late = [99, 11].map(|user| join(&line.shop, user));
+    let report = line.verify(&format!("drop --place {} --value {VALUE}", late[1]), "");
+    assert_eq!(report["exact_place"], 9);
+    let report = line.verify(&format!("drop --user 99 --value {VALUE}"), "user_not_listed");
+    assert_eq!(report["exact_place"], Value::Null);
+}
+
+fn check_limits_of_the_proof(line: &DrawnLine) {
+    let flags = format!("drop --user 11 --value {VALUE}");
+    let text = |flags: &str| text_of(&line.shop, &format!("sluice line verify {flags}"));
+    assert_eq!(line.verify(&flags, "")["root_witnessed"], false);
+    assert!(text(&flags).contains("the server's own word"));
+    assert!(text(&flags).contains("does not know the source lottery"));
+    assert_eq!(line.verify(&format!("{flags} --saved saved"), "")["root_witnessed"], true);
+    assert!(!text(&format!("{flags} --saved saved")).contains("own word"));
+    line.write_changed(&line.state.to_string());
+    assert_eq!(line.verify(&format!("{flags} --saved changed"), "")["root_witnessed"], false);
+    line.verify("drop --user 11", "value_not_compared");
+    assert!(text("drop --user 11").contains("round 5 at the source lottery"));
+    line.verify(&format!("drop --user 11 --value {OTHER_HASH}"), "!wrong_value");
+}
+
+fn check_changed_lists(line: &DrawnLine) {
+    let list = line.shop.read("list");
+    let users: Vec<u64> = list.lines().skip(1).map(|user| user.parse().unwrap()).collect();
+    assert_eq!(users, JOINS);
+    let flags = format!("--file changed --user 11 --value {VALUE}");
+    for new in ["\n17\n15\n", "\n15\n", "\n16\n15\n", "\n15\n16\n17\n", "\n15\n17\n"] {
+        line.write_changed(&list.replace("\n15\n16\n", new));
+        line.verify(&flags, "!wrong_list");
+        line.verify(&format!("drop {flags}"), "!wrong_list");
+    }
+    for text in [&list.replace("\n15\n", "\nfifteen\n"), "11\n12\n", "{}\n", ""] {
+        line.write_changed(text);
+        line.shop.expect(&format!("sluice line verify {flags}"), 2, "usage");
+    }
+}
+
+fn check_changed_states(line: &DrawnLine) {
+    // Round 5 of drand-quicknet has appeared four periods after its first round.
+    let drand = |beacon_ms: u64| {
+        json!({
+            "beacon_source": "drand-quicknet", "beacon_ms": beacon_ms,
+            "listed_ms": beacon_ms - 1, "start_ms": beacon_ms,
+        })
+    };
+    let beacon_ms = line.state["beacon_ms"].as_u64().unwrap();
+    for (members, reasons) in [
+        (json!({ "ordering_key": OTHER_HASH }), "!wrong_key"),
+        (json!({ "commitment": OTHER_HASH }), "!wrong_key"),
+        (json!({ "root": OTHER_HASH }), "!wrong_list"),
+        (json!({ "early_joins": 8 }), "!wrong_list"),
+        (json!({ "beacon_value": OTHER_HASH }), "!wrong_value"),
+        (json!({ "beacon_value": null }), "no_value_used"),
+        (json!({ "beacon_source": null }), "no_beacon"),
+        (json!({ "ordering_key": null }), "not_drawn"),
+        (json!({ "root": null }), "not_drawn"),
+        (json!({ "listed_ms": beacon_ms }), "root_too_late"),
+        (json!({ "listed_ms": 0 }), "root_too_late"),
+        (json!({ "start_ms": beacon_ms - 1 }), "value_too_early"),
+        (drand(1_692_803_379_000), ""),
+        (drand(1_692_803_382_000), "!wrong_round_time"),
+    ] {
+        line.change_state("list", &members);
+        line.verify(&format!("--file changed --user 11 --value {VALUE}"), reasons);
+    }
+}
+
+fn check_changed_saved_states(line: &DrawnLine) {
+    for (members, reasons) in [
+        (json!({ "commitment": OTHER_HASH }), "!saved_state_differs"),
+        (json!({ "root": OTHER_HASH }), "!saved_state_differs"),
+        (json!({ "beacon_round": 6 }), "!saved_state_differs"),
+        (json!({ "root": null, "beacon_round": 6 }), "beacon_changed"),
+        (json!({ "root": null }), ""),
+    ] {
+        line.change_state("saved", &members);
+        let report =
+            line.verify(&format!("drop --user 11 --value {VALUE} --saved changed"), reasons);
+        assert_eq!(report["root_witnessed"], false);
+    }
+}
+
+/// These are the places of users whom a dishonest server has left out of its list.
+fn check_changed_places(line: &DrawnLine) {
+    let claims = line.places[1].parse::<Place>().unwrap().claims();
+    for (changed, reasons) in [
+        (PlaceClaims { user: UserId(99), ..claims }, "!join_not_listed"),
+        (PlaceClaims { number: 3, ..claims }, "!join_not_listed"),
+        (PlaceClaims { number: 10, ..claims }, "!join_not_listed"),
+        (PlaceClaims { is_late: true, ..claims }, "!join_not_listed"),
+        (PlaceClaims { line_id: claims.line_id - 1, ..claims }, "other_line"),
+    ] {
+        let place = Place::sign(&changed, &TicketKey::new(1, &KeySecret([1; 32])));
+        line.verify(&format!("drop --place {place} --value {VALUE}"), reasons);
+    }
+}
