@@ -12,14 +12,24 @@ use sluice_testkit::TIMEOUT;
 
 use crate::shop::{OPEN_SALE, TestShop};
 
-const GUIDE: &str = include_str!("../../../docs/SALES.md");
+/// Runs all commands of a guide, checks that their output fits the terminal, and returns it.
+fn run_guide(guide: &str) -> String {
+    let blocks = guide.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
+    let output = TestShop::start().run(&blocks.collect::<String>());
+    assert_eq!(output.lines().find(|line| line.chars().count() > 80), None);
+    output
+}
 
 #[test]
-fn all_commands_of_the_guide_succeed_and_fit_the_terminal() {
-    let blocks = GUIDE.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
-    let output = TestShop::start().run(&blocks.collect::<String>());
+fn all_commands_of_the_guide_succeed() {
+    let output = run_guide(include_str!("../../../docs/SALES.md"));
     assert!(output.contains("Nothing is missing.") && output.contains("closed"), "{output}");
-    assert_eq!(output.lines().find(|line| line.chars().count() > 80), None);
+}
+
+#[test]
+fn all_commands_of_the_guide_to_the_waiting_room_succeed() {
+    let output = run_guide(include_str!("../../../docs/WAITING-ROOM.md"));
+    assert!(output.contains("reserved") && output.contains("exported"), "{output}");
 }
 
 #[test]
