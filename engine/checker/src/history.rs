@@ -10,6 +10,7 @@ use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
+use sluice_protocol::line::{LineReply, SignedReply};
 use sluice_protocol::request::{
     ListProductsItem, PUT_MUST_EXIST, PUT_UNLIMITED, ProductIdItem, PutProductItem,
     ReservationIdItem, ReserveItem, StockChangeItem,
@@ -22,6 +23,7 @@ use sluice_protocol::{Answer, Status};
 
 use crate::access_operation::{AccessOperation, AccessQuery};
 use crate::group_operation::GroupOperation;
+use crate::line_request::LineRequest;
 use crate::log_command::{CommandKind, LogCommand};
 
 /// Identifies a call in this run.
@@ -63,6 +65,8 @@ pub enum RecordedRequest {
     Access(AccessOperation),
     /// A read of sales, tiers or bans.
     AccessQuery(AccessQuery),
+    /// A request about a line.
+    Line(LineRequest),
 }
 
 /// The reply to one item.
@@ -82,6 +86,10 @@ pub enum RecordedReply {
     Tiers(Vec<TierReply>),
     /// A page of bans, or a single answer.
     Bans(Vec<BanReply>),
+    /// An answer and a place or a ticket.
+    Signed(SignedReply),
+    /// An answer and the public state of a line.
+    Line(Box<LineReply>),
     /// Events for a consumer.
     Delivery(Box<RecordedDelivery>),
 }
@@ -125,6 +133,7 @@ impl RecordedRequest {
         Some(match self {
             Self::Group(operation) => operation.log_command(),
             Self::Access(operation) => operation.log_command(),
+            Self::Line(request) => request.log_command()?,
             Self::Reserve(item) | Self::TicketReserve(TicketReserveItem { reserve: item, .. }) => {
                 let payload = [item.product().0, item.user().0, u64::from(item.quantity())];
                 LogCommand::new(kind, item.id().0, payload)
@@ -190,6 +199,7 @@ impl RecordedRequest {
             | Self::ListProducts(_)
             | Self::Group(_)
             | Self::Access(_)
+            | Self::Line(_)
             | Self::AccessQuery(_) => None,
         }
     }
@@ -223,6 +233,8 @@ impl RecordedRequest {
             Self::Group(GroupOperation::Leave(..)) => CommandKind::LeaveGroup,
             Self::Group(_) => CommandKind::Group,
             Self::Access(_) => CommandKind::Access,
+            Self::Line(LineRequest::Query(_)) => return None,
+            Self::Line(_) => CommandKind::Line,
             Self::QueryReservation(_)
             | Self::QueryProduct(_)
             | Self::ListProducts(_)
@@ -256,6 +268,8 @@ impl RecordedReply {
             Self::Sales(replies) => replies.iter().map(|reply| reply.answer).collect(),
             Self::Tiers(replies) => replies.iter().map(|reply| reply.answer).collect(),
             Self::Bans(replies) => replies.iter().map(|reply| reply.answer).collect(),
+            Self::Signed(reply) => vec![reply.answer],
+            Self::Line(reply) => vec![reply.answer],
             Self::Delivery(delivery) => vec![delivery.head.answer],
         }
     }
@@ -270,6 +284,8 @@ impl RecordedReply {
             Self::Sales(replies) => replies.first().map(|reply| reply.answer),
             Self::Tiers(replies) => replies.first().map(|reply| reply.answer),
             Self::Bans(replies) => replies.first().map(|reply| reply.answer),
+            Self::Signed(reply) => Some(reply.answer),
+            Self::Line(reply) => Some(reply.answer),
             Self::Delivery(delivery) => Some(delivery.head.answer),
         }
     }

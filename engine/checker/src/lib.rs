@@ -5,6 +5,7 @@
 //! - [`history`]: the requests and replies of clients
 //! - [`group_operation`]: the requests about consumer groups
 //! - [`access_operation`]: the requests about sales, tiers and bans
+//! - [`line_request`]: the requests about lines
 //! - [`log_command`]: the commands in the log, in a form that can be compared with requests
 //! - [`model`]: a simple model of the whole service
 //! - [`checkers`]: one file for each invariant. The checkers check a run while it is in progress.
@@ -21,6 +22,7 @@ pub mod audit;
 pub mod checkers;
 pub mod group_operation;
 pub mod history;
+pub mod line_request;
 pub mod log_command;
 pub mod model;
 pub mod recorded_run;

@@ -28,6 +28,8 @@ pub enum CommandKind {
     RaiseLimits,
     /// Any change of a sale, a tier or a ban.
     Access,
+    /// Any change of a line, a join, or a claim.
+    Line,
     /// Any change of a consumer group other than [`Self::LeaveGroup`].
     Group,
     /// The removal of a member from a group. The leader also proposes this itself when a session
@@ -41,8 +43,8 @@ pub enum CommandKind {
 pub struct LogCommand {
     /// The kind of the command.
     pub kind: CommandKind,
-    /// The id or the product that the command changes. For consumer groups, sales, tiers and bans,
-    /// a hash of the operation.
+    /// The id or the product that the command changes. For consumer groups, sales, tiers, bans
+    /// and lines, a hash of the operation.
     pub subject: u128,
     /// The other parameters, which depend on the kind. Reserve: product, user and quantity. Restock
     /// and write-off: product and quantity. Cancel: the reason. Put: stock (0 = unchanged), opening

@@ -236,6 +236,25 @@ paths! {
     /// A client read the tiers of a product.
     TiersListed = "tier: tiers listed", true;
 
+    /// A user entered the early list of a line.
+    JoinedEarly = "line: joined early", true;
+    /// A user joined a line after its early list had closed.
+    JoinedLate = "line: joined late", true;
+    /// An early user got a ticket, and the draw had used a beacon.
+    AdmittedWithBeacon = "line: admitted after a draw with a beacon", true;
+    /// A user got a ticket from another leader than the place.
+    AdmittedByNextLeader = "line: admitted by a later leader", true;
+    /// A node refused a forged, copied or outdated place.
+    PlaceRefused = "line: place refused", true;
+    /// A user waited while a consumer group lagged.
+    LinePaused = "line: paused", true;
+    /// A user waited while all units were held or promised.
+    LineAllTaken = "line: all units taken", true;
+    /// A user sent a ticket that the line no longer had.
+    TicketNotAdmitted = "line: ticket used or withdrawn", true;
+    /// A user requested more units than the line had promised.
+    TicketTooManyUnits = "line: too many units", true;
+
     /// A copy got the refusal of an earlier copy from the memory of the leader.
     RefusalRepeated = "copy: refusal repeated from memory", true;
     /// A copy got the outcome of its id without a log entry.

@@ -91,6 +91,8 @@ pub struct RunPlan {
     pub ticket_buyers: usize,
     /// The number of buyers whose requests are unmarked, and arrive several times.
     pub repeating_buyers: usize,
+    /// The number of users who join a line. If it is 0, the run has no line.
+    pub line_users: usize,
     /// How the nodes remember their refusals of unmarked requests.
     pub refusal_limits: RefusalLimits,
     /// The number of clients.
@@ -130,6 +132,9 @@ const JOBS_WITH_SALES_MAX: u64 = 500;
 /// The number of buyers with unmarked requests in a run that has them.
 const REPEATING_BUYERS: usize = 200;
 
+/// The number of users in a run with a line.
+const LINE_USERS: usize = 120;
+
 impl RunPlan {
     /// Computes the parameters from the seed and the mode. `span_us` replaces the duration that the
     /// seed determines.
@@ -157,6 +162,8 @@ impl RunPlan {
             (true, true) => (jobs / 2, jobs / 2),
         };
         let (repeating_buyers, refusal_limits) = draw_copy_parameters(seed, small);
+        let may_have_line = !small && !fills_up && ticket_buyers == 0;
+        let has_line = may_have_line && SimRng::new(seed).fork("line", 0).chance(1, 3);
         Self {
             seed,
             mode,
@@ -167,6 +174,7 @@ impl RunPlan {
             jobs: jobs as usize,
             ticket_buyers: ticket_buyers as usize,
             repeating_buyers,
+            line_users: if has_line { LINE_USERS } else { 0 },
             refusal_limits,
             clients: if small { 3 } else { random.between(3, 16) as usize },
             products: if small { random.between(1, 2) } else { random.between(2, 6) },
@@ -186,13 +194,7 @@ impl RunPlan {
             fills_up,
             disks_are_reliable: mode != RunMode::Safety || random.chance(1, 2),
             changes_membership: !small && random.chance(2, 3),
-            outage_rules: OutageRules {
-                // Small runs have no grace period. Their checker searches for a valid order of the
-                // calls, and it cannot know when a grace period starts.
-                grace_ms: if small { 0 } else { *random.pick(&[0, 5_000, 60_000]) },
-                sync_wait_ms: *random.pick(&[0, 3_000, 30_000]),
-                jump_ms_max: u64::MAX,
-            },
+            outage_rules: draw_outage_rules(&mut random, small),
             scope,
         }
     }
@@ -217,6 +219,16 @@ impl RunPlan {
     /// A separate random generator for one purpose.
     pub fn random(&self, name: &str, number: u64) -> SimRng {
         SimRng::new(self.seed).fork(name, number)
+    }
+}
+
+/// Small runs have no grace period. Their checker searches for a valid order of the calls, and it
+/// cannot know when a grace period starts.
+fn draw_outage_rules(random: &mut SimRng, is_small: bool) -> OutageRules {
+    OutageRules {
+        grace_ms: if is_small { 0 } else { *random.pick(&[0, 5_000, 60_000]) },
+        sync_wait_ms: *random.pick(&[0, 3_000, 30_000]),
+        jump_ms_max: u64::MAX,
     }
 }
 

@@ -22,6 +22,7 @@
 //! - 16, `tickets`: each ticket verdict in the log is true for a ticket that a client has sent.
 //! - 17, `rates`: rate limits hold, and `Limited` is true.
 //! - 18, `copies`: all copies of an unmarked request agree.
+//! - 19, `lines`, `line_order` and `line_tickets`: lines are fair, and keep their promises.
 //! - [`groups`]: each member of a consumer group receives the correct events.
 //!
 //! The other modules:
@@ -51,7 +52,10 @@ pub mod finality;
 pub mod gate;
 pub mod groups;
 pub mod limits;
+mod line_order;
+mod line_tickets;
 pub mod linearizability;
+mod lines;
 pub mod liveness;
 mod node_disks;
 pub mod outcome;
@@ -102,6 +106,7 @@ pub struct Checkers {
     tickets: tickets::TicketChecker,
     rates: rates::RateChecker,
     copies: copies::CopyChecker,
+    lines: lines::LineChecker,
 }
 
 impl Checkers {
@@ -120,6 +125,7 @@ impl Checkers {
             tickets: tickets::TicketChecker::default(),
             rates: rates::RateChecker::new(setup.drift_ppm_max),
             copies: copies::CopyChecker::new(setup.refusal_limits),
+            lines: lines::LineChecker::default(),
             setup,
         }
     }
@@ -132,6 +138,7 @@ impl Checkers {
     /// Reports that a client sends an item.
     pub fn on_request(&mut self, call: RecordedCall) -> CallId {
         self.windows.on_request(self.run_checkers.timeline.last_index());
+        self.lines.on_request(&call.request);
         let id = self.run_checkers.on_request(call);
         self.tickets.on_request(id, &self.run_checkers.history.get(id).request);
         id
@@ -166,6 +173,7 @@ impl Checkers {
         }
         self.quorum.check_reply(call.node, reply)?;
         self.windows.on_reply(&call.request, reply);
+        self.lines.check_reply(&call.request, reply, &self.run_checkers.timeline)?;
         if let Some(answer) = reply.answer()
             && answer.status() == Some(Status::Limited)
         {
@@ -260,6 +268,7 @@ impl Checkers {
             self.run_checkers.replicas.on_committed(entry);
             let RunCheckers { history, timeline, .. } = &self.run_checkers;
             self.tickets.check_entry(history, &self.windows, timeline)?;
+            self.lines.check_entry(timeline)?;
         }
         self.run_checkers.raft.check_applied(node, entry, &self.run_checkers.timeline)?;
         self.quorum.check_applied(node, entry, is_first, &self.disks)?;
@@ -420,6 +429,7 @@ impl Checkers {
             ("tickets", self.tickets.checks),
             ("rates", self.rates.checks),
             ("copies", self.copies.checks),
+            ("lines", self.lines.checks),
         ]);
         counts.copy_cases = self.copies.cases;
         Ok(counts)

@@ -21,6 +21,8 @@ pub struct ModelSale {
     pub settings: SaleSettings,
     /// The secret of each key, by the id of the key.
     pub keys: BTreeMap<u32, [u8; 32]>,
+    /// The secret that signs the tickets of its line. `None` if it has no line.
+    pub line_secret: Option<[u8; 32]>,
     /// The ids of its products.
     pub products: BTreeSet<u64>,
 }
@@ -42,6 +44,11 @@ pub struct ModelAccess {
 }
 
 impl ModelAccess {
+    /// The sale with this name.
+    pub fn sale(&self, name: SaleName) -> Option<&ModelSale> {
+        self.sales.get(&name)
+    }
+
     /// The sale to which a product belongs.
     pub fn sale_of(&self, product: u64) -> Option<&ModelSale> {
         self.sales.values().find(|sale| sale.products.contains(&product))
@@ -150,7 +157,7 @@ impl ProductOffer {
     }
 
     /// The refusal if the product is closed.
-    pub(super) fn closed_answer(&self, at: LedgerPosition) -> Option<Answer> {
+    pub(crate) fn closed_answer(&self, at: LedgerPosition) -> Option<Answer> {
         let is_closed = self.product.retired || (1..=at.time_ms).contains(&self.closes_ms);
         is_closed.then(|| Answer::closed(at, self.closes_ms))
     }

@@ -11,6 +11,7 @@ use super::access::{ACCESS_REFUSALS, ModelAccess, OFFER_REFUSALS, ProductOffer};
 use super::state::{ModelRecord, RecordKind};
 use super::timeline::{AnswerSource, Timeline};
 use crate::history::{RecordedReply, RecordedRequest};
+use crate::line_request::LineRequest;
 
 impl Timeline {
     /// Checks a reply. Returns where the server can have taken the answer from: the log entry at
@@ -46,6 +47,12 @@ impl Timeline {
             };
         }
         self.check_position(&answer)?;
+        // A net thread refuses a place without a ReadIndex. The checker `lines` checks the refusal.
+        if let RecordedRequest::Line(LineRequest::Claim(_)) = request
+            && answer.status() == Some(Status::BadTicket)
+        {
+            return Ok(AnswerSource::NoSource);
+        }
         if self.is_logged(request, &answer) {
             if request.reserve_item().is_some()
                 && self.check_unlogged_answer(request, &answer).is_ok()
@@ -66,6 +73,9 @@ impl Timeline {
             }
             (RecordedRequest::QueryProduct(item), RecordedReply::Product(reply)) => {
                 self.check_equal(reply, &self.product_reply(item.product().0, answer.as_of()))?;
+            }
+            (RecordedRequest::Line(LineRequest::Query(name)), RecordedReply::Line(reply)) => {
+                self.check_equal(&**reply, &self.line_reply(*name, answer.as_of().index))?;
             }
             (RecordedRequest::ListProducts(item), _) if !has_valid_limit(item) => {
                 self.check_equal(&answer, &invalid_limit_answer(item, answer.as_of()))?;

@@ -16,6 +16,7 @@ use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status
 use super::access::ProductOffer;
 use super::commands::commands;
 use super::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
+use crate::line_request::LoggedLineCommand;
 use crate::log_command::LogCommand;
 
 /// The objects that an entry has changed.
@@ -33,6 +34,8 @@ pub struct EntryChanges {
     pub events: Vec<EventView>,
     /// The verdict on the ticket of each reserve command, with its position in the entry.
     pub verdicts: Vec<(usize, TicketVerdict)>,
+    /// The commands about lines with their answers, in order.
+    pub line_commands: Vec<(LoggedLineCommand, Answer)>,
 }
 
 /// A command and its answer.
@@ -49,6 +52,8 @@ pub struct ModelApplier<'a> {
     /// The number of due holds that the commands may still expire, in addition to the
     /// `SWEEPS_PER_COMMAND_MIN` holds that each command may always expire.
     sweeps_left: usize,
+    /// The answer of the shadow ledger to the current command. Only the rules of lines use it.
+    pub(super) decision: Option<Answer>,
 }
 
 /// The result of sweeping due holds for a request.
@@ -66,7 +71,7 @@ impl<'a> ModelApplier<'a> {
     /// Creates an applier for the entry at this index, with the current ledger time.
     pub fn new(state: &'a mut ModelState, changed: &'a mut EntryChanges, index: u64) -> Self {
         let at = LedgerPosition { index, time_ms: state.now_ms };
-        Self { state, changed, at, sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX }
+        Self { state, changed, at, sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX, decision: None }
     }
 
     /// Creates an applier for a single call without a log entry, at any ledger time. Expires all
@@ -98,6 +103,7 @@ impl<'a> ModelApplier<'a> {
     /// Applies an entry. Returns the commands with their answers, or `None` if the Raft term of the
     /// entry differs from the term in which it was proposed. Such an entry has no effect, because
     /// the node that proposed it may have told the clients that their commands were not executed.
+    /// `decisions` contains the answers of a real ledger. It may be empty if there are no lines.
     ///
     /// # Errors
     /// [`EntryError`] if the data cannot be decoded.
@@ -107,6 +113,7 @@ impl<'a> ModelApplier<'a> {
         index: u64,
         term: u64,
         data: &[u8],
+        decisions: &[Answer],
     ) -> Result<Option<Vec<CommandAnswer>>, EntryError> {
         if data.is_empty() {
             return Ok(Some(Vec::new()));
@@ -122,7 +129,7 @@ impl<'a> ModelApplier<'a> {
             payload.grace_ms.to_native(),
         );
         let mut applier = ModelApplier::new(state, changed, index);
-        let answers = applier.apply_all(commands(payload));
+        let answers = applier.apply_all(commands(payload), decisions);
         applier.finish_entry();
         Ok(Some(answers))
     }

@@ -15,6 +15,7 @@ use zerocopy::transmute;
 use super::applier::{CommandAnswer, ModelApplier};
 use crate::access_operation::AccessOperation;
 use crate::group_operation::GroupOperation;
+use crate::line_request::LoggedLineCommand;
 use crate::log_command::{CommandKind, LogCommand};
 
 fn put_command(item: &ArchivedPutProductCommand) -> LogCommand {
@@ -45,6 +46,8 @@ pub(super) enum ModelCommand {
     Access(AccessOperation),
     /// A command about a consumer group.
     Group(GroupOperation),
+    /// A command about a line.
+    Line(LoggedLineCommand),
 }
 
 /// Returns the commands of a log entry, in order.
@@ -53,7 +56,8 @@ pub(super) fn commands(entry: &ArchivedEntryPayload) -> Vec<ModelCommand> {
 }
 
 fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
-    use ModelCommand::{Access, Group, Reserve, Stock};
+    use LoggedLineCommand::{Change, Claim, Join};
+    use ModelCommand::{Access, Group, Line, Reserve, Stock};
     fn each<T>(items: &[T], command: impl Fn(&T) -> ModelCommand) -> Vec<ModelCommand> {
         items.iter().map(command).collect()
     }
@@ -102,9 +106,11 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
         ArchivedCommandBatch::RemoveBan(users) => each(users, |user| {
             Access(AccessOperation::RemoveBan(UserIdItem::new(UserId(user.to_native()))))
         }),
-        ArchivedCommandBatch::Lines(_)
-        | ArchivedCommandBatch::JoinLine(_)
-        | ArchivedCommandBatch::Claim(_) => unreachable!("the model has no lines"),
+        ArchivedCommandBatch::Lines(items) => each(items, |item| Line(Change(item.into()))),
+        ArchivedCommandBatch::JoinLine(items) => {
+            each(items, |bytes| Line(Join(transmute!(*bytes))))
+        }
+        ArchivedCommandBatch::Claim(items) => each(items, |item| Line(Claim(item.into()))),
         ArchivedCommandBatch::ConsumerGroups(items) => {
             each(items, |item| Group(GroupOperation::from(item)))
         }
@@ -126,9 +132,26 @@ fn product_id(command: &LogCommand) -> u64 {
 }
 
 impl ModelApplier<'_> {
-    /// Executes the commands in order, and returns them with their answers.
-    pub(super) fn apply_all(&mut self, commands: Vec<ModelCommand>) -> Vec<CommandAnswer> {
-        let apply = |(position, command)| match command {
+    /// Executes the commands in order, and returns them with their answers. `decisions` contains
+    /// the answers of the shadow ledger.
+    pub(super) fn apply_all(
+        &mut self,
+        commands: Vec<ModelCommand>,
+        decisions: &[Answer],
+    ) -> Vec<CommandAnswer> {
+        let apply = |(position, command)| {
+            self.decision = decisions.get(position).copied();
+            self.apply_at(position, command)
+        };
+        commands.into_iter().enumerate().map(apply).collect()
+    }
+
+    /// Executes the command at this position of its entry.
+    fn apply_at(&mut self, position: usize, command: ModelCommand) -> CommandAnswer {
+        match command {
+            ModelCommand::Line(command) => {
+                (command.log_command(), self.apply_line_command(&command))
+            }
             ModelCommand::Reserve(command, verdict) => {
                 self.changed.verdicts.push((position, verdict));
                 (command, self.apply_command(&command, verdict))
@@ -142,8 +165,7 @@ impl ModelApplier<'_> {
             ModelCommand::Group(operation) => {
                 (operation.log_command(), self.apply_group_operation(&operation))
             }
-        };
-        commands.into_iter().enumerate().map(apply).collect()
+        }
     }
 
     /// Executes a command about a sale, a tier or a ban.
@@ -160,7 +182,7 @@ impl ModelApplier<'_> {
     /// Executes a command about a product or a reservation. Only a reserve command uses `ticket`.
     ///
     /// # Panics
-    /// If the command concerns a consumer group, a sale, a tier or a ban.
+    /// If the command concerns a consumer group, a sale, a tier, a ban or a line.
     pub fn apply_command(&mut self, command: &LogCommand, ticket: TicketVerdict) -> Answer {
         let id = command.subject;
         let [first, second, third, ..] = command.payload;
@@ -194,7 +216,10 @@ impl ModelApplier<'_> {
             CommandKind::Seal => self.seal(product_id(command)),
             CommandKind::Retire => self.retire(product_id(command)),
             CommandKind::RaiseLimits => self.raise_limits(first, second),
-            CommandKind::Access | CommandKind::Group | CommandKind::LeaveGroup => {
+            CommandKind::Access
+            | CommandKind::Line
+            | CommandKind::Group
+            | CommandKind::LeaveGroup => {
                 unreachable!("these commands are executed elsewhere")
             }
         }

@@ -287,11 +287,7 @@ impl ModelApplier<'_> {
     /// Returns whether new reservations of this product must wait because a consumer group lags
     /// too much.
     pub(super) fn has_to_wait(&self, product: u64) -> bool {
-        let last_event = self.state.sequence;
-        self.state.groups.values().any(|group| {
-            let (lag_max, lag) = (group.settings.admission_lag_max, last_event - group.cursor());
-            lag_max > 0 && lag >= lag_max && group.wants_product(product.into())
-        })
+        self.state.groups.values().any(|group| group.delays_buyers(product, self.state.sequence))
     }
 }
 

@@ -126,6 +126,12 @@ impl ModelGroup {
         selected.peek().is_none() || selected.any(|selected| *selected == product)
     }
 
+    /// Whether the group lags so much that the buyers of this product must wait.
+    pub(super) fn delays_buyers(&self, product: u64, last_event: u64) -> bool {
+        let (lag_max, lag) = (self.settings.admission_lag_max, last_event - self.cursor());
+        lag_max > 0 && lag >= lag_max && self.wants_product(product.into())
+    }
+
     /// Whether the group selects this event.
     pub fn wants(&self, event: &EventView) -> bool {
         (self.settings.kinds == 0 || self.settings.kinds & event.kind.bit() != 0)

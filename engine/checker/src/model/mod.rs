@@ -9,6 +9,7 @@
 //!   execute them.
 //! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
 //!   and `tier_commands` change them. `ticket` verifies tickets.
+//! - `lines`: takes the decisions about lines from a real ledger, and applies their effects
 //! - `groups`: consumer groups; `retention`: deletes old records, and retires products
 //! - `timeline`: the state at each index. `answers` decides whether a reply is correct at its
 //!   index. `access_history` does the same for sales, tiers and bans.
@@ -23,6 +24,7 @@ mod ban_commands;
 mod commands;
 mod group_commands;
 mod groups;
+mod lines;
 mod reservation;
 mod retention;
 mod sale_commands;
@@ -37,6 +39,7 @@ pub use self::access::{ModelAccess, ModelSale, ProductOffer};
 pub(crate) use self::answers::unlogged_refusals;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
 pub use self::groups::ModelGroup;
+pub(crate) use self::lines::is_line_refusal;
 pub use self::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
 pub(crate) use self::timeline::checksum;
 pub use self::timeline::{AnswerSource, AppliedEntry, Timeline};

@@ -77,7 +77,9 @@ impl ModelApplier<'_> {
             return Ok(Some(Answer::status_only(at, Status::UnknownProduct)));
         };
         let refusal = self.access_refusal(item).or(offer.closed_answer(at));
-        if let Some(refusal) = refusal.or(offer.not_open_answer(at)) {
+        if let Some(refusal) =
+            refusal.or(offer.not_open_answer(at)).or(self.line_refusal(item.product))
+        {
             return Ok(Some(refusal));
         }
         match self.find_shortage(item.product, item.user, tier, units)? {

@@ -34,7 +34,7 @@ impl ModelApplier<'_> {
             (Some(sale), _) => sale.clone(),
             (None, SaleCommand::Put(_)) => {
                 let (keys, products) = (BTreeMap::new(), BTreeSet::new());
-                ModelSale { name, settings: NEW_SALE, keys, products }
+                ModelSale { name, settings: NEW_SALE, keys, line_secret: None, products }
             }
             (None, _) => return Err(Answer::status_only(self.at, Status::UnknownSale)),
         };
@@ -60,6 +60,13 @@ impl ModelApplier<'_> {
             SaleCommand::RemoveProduct(item) => return self.leave_sale(sale, item.product().0),
         }
         self.check_settings(&sale.settings)?;
+        if sale.line_secret.is_some() {
+            self.check_range(
+                RefusedField::RequiresTicket,
+                sale.settings.requires_ticket.into(),
+                1..=1,
+            )?;
+        }
         if !self.state.access.sales.contains_key(&name) {
             self.check_count(RefusedField::Sales, self.state.access.sales.len() + 1, SALES_MAX)?;
         }

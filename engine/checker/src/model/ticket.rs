@@ -13,6 +13,7 @@ use sluice_protocol::ReservationId;
 use sluice_protocol::ticket::{TicketFault, TicketReserveItem};
 
 use super::access::ModelSale;
+use super::lines::LINE_FAULTS;
 
 /// Whether a verdict on the ticket of a request is true at one of these ledger times. `sale` is the
 /// sale of the requested product.
@@ -28,9 +29,17 @@ pub(super) fn is_verdict_true(
     };
     let (earliest_ms, latest_ms, id) =
         (number(48, 56) as u64, number(56, 64) as u64, number(64, 80));
-    let secret = sale.and_then(|sale| sale.keys.get(&(number(4, 8) as u32)));
+    // A sale with a line accepts only the key of the line, which has the highest id.
+    let (key_id, line_secret) =
+        (number(4, 8) as u32, sale.and_then(|sale| sale.line_secret.as_ref()));
+    let secret = match line_secret {
+        Some(secret) => (key_id == u32::MAX).then_some(secret),
+        None => sale.and_then(|sale| sale.keys.get(&key_id)),
+    };
     let has_fault = |fault: TicketFault| match fault {
-        TicketFault::Missing | TicketFault::NotAdmitted | TicketFault::TooManyUnits => false,
+        TicketFault::Missing => false,
+        // The checker `lines` decides whether the line has a ticket.
+        TicketFault::NotAdmitted | TicketFault::TooManyUnits => line_secret.is_some(),
         TicketFault::Malformed => {
             (bytes[0], number(2, 4)) != (1, 0)
                 || id != 0 && ReservationId(id).created_ms() != Some(earliest_ms)
@@ -49,8 +58,10 @@ pub(super) fn is_verdict_true(
         TicketVerdict::Absent => false,
         TicketVerdict::Invalid(fault) => TicketFault::from_byte(fault).is_some_and(has_fault),
         TicketVerdict::Valid(tier) => {
-            let is_timeless =
-                |fault: &_| !matches!(fault, TicketFault::TooEarly | TicketFault::Expired);
+            let is_timeless = |fault: &_| {
+                !matches!(fault, TicketFault::TooEarly | TicketFault::Expired)
+                    && !LINE_FAULTS.contains(fault)
+            };
             tier == bytes[1]
                 && earliest_ms.max(*times_ms.start()) <= latest_ms.min(*times_ms.end())
                 && !TicketFault::ALL.iter().copied().filter(is_timeless).any(has_fault)

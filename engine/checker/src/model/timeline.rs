@@ -10,8 +10,9 @@ use std::sync::Arc;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::command::TicketVerdict;
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_core::replica::disk::{EntryKind, LogEntry};
+use sluice_core::replica::disk::LogEntry;
 use sluice_protocol::event::EventView;
+use sluice_protocol::line::LineView;
 use sluice_protocol::response::{LedgerPosition, ProductView};
 use sluice_protocol::tier::TierView;
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
@@ -19,7 +20,9 @@ use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 use super::access::ModelAccess;
 use super::applier::{CommandAnswer, EntryChanges, ModelApplier};
 use super::groups::ModelGroup;
+use super::lines::{ShadowLedger, entry_data};
 use super::state::{ModelHorizon, ModelRecord, ModelState};
+use crate::line_request::LoggedLineCommand;
 use crate::log_command::LogCommand;
 
 /// The results of one log entry.
@@ -47,6 +50,10 @@ pub struct AppliedEntry {
     pub answers: Vec<CommandAnswer>,
     /// The verdict on the ticket of each reserve command, with its position in `answers`.
     pub verdicts: Vec<(usize, TicketVerdict)>,
+    /// The commands about lines with their answers, in order.
+    pub line_commands: Vec<(LoggedLineCommand, Answer)>,
+    /// The public state of each line after the entry.
+    pub lines: Vec<LineView>,
     /// The products that may have changed.
     pub products: Vec<u64>,
     /// The ids whose record may have changed.
@@ -81,6 +88,7 @@ type ValueHistory<T> = Vec<(u64, T)>;
 #[derive(Debug)]
 pub struct Timeline {
     state: ModelState,
+    shadow: ShadowLedger,
     /// The results of all entries. The first element belongs to index 1.
     entries: Vec<AppliedEntry>,
     products: BTreeMap<u64, ValueHistory<ProductView>>,
@@ -117,6 +125,7 @@ impl Timeline {
         Self {
             initial_access: Arc::clone(&state.access),
             state,
+            shadow: ShadowLedger::new(settings),
             entries: Vec::new(),
             products: BTreeMap::new(),
             tiers: BTreeMap::new(),
@@ -141,11 +150,19 @@ impl Timeline {
                 self.last_index()
             ));
         }
-        let data: &[u8] = if entry.kind == EntryKind::Membership { &[] } else { &entry.data };
+        let undecodable = |error| format!("cannot decode entry {index}: {error}");
+        let (data, decisions) =
+            (entry_data(entry), self.shadow.decide(entry).map_err(undecodable)?);
         let mut changed = EntryChanges::default();
-        let answers =
-            ModelApplier::apply_entry(&mut self.state, &mut changed, index, entry.term, data)
-                .map_err(|error| format!("cannot decode entry {index}: {error}"))?;
+        let answers = ModelApplier::apply_entry(
+            &mut self.state,
+            &mut changed,
+            index,
+            entry.term,
+            data,
+            &decisions,
+        )
+        .map_err(undecodable)?;
         self.record_changes(index, &changed);
         self.events.append(&mut changed.events);
         let is_void = answers.is_none();
@@ -153,6 +170,10 @@ impl Timeline {
         for (command, answer) in &answers {
             self.commands.entry(*command).or_default().push((index, *answer));
         }
+        let shadow = self.shadow.ledger();
+        let lines: Vec<_> =
+            self.state.access.sales.keys().filter_map(|name| shadow.line(*name)).collect();
+        let line_step_ms = if lines.is_empty() { None } else { shadow.next_time_entry_ms() };
         self.entries.push(AppliedEntry {
             term: entry.term,
             checksum: checksum(entry),
@@ -160,11 +181,18 @@ impl Timeline {
             cutoff_ms: self.state.cutoff_ms,
             horizon: self.state.horizon,
             access: Arc::clone(&self.state.access),
-            next_time_entry_ms: self.state.next_time_entry_ms(),
+            next_time_entry_ms: self
+                .state
+                .next_time_entry_ms()
+                .into_iter()
+                .chain(line_step_ms)
+                .min(),
             sequence: self.state.sequence(),
             is_void,
             answers,
             verdicts: changed.verdicts,
+            line_commands: changed.line_commands,
+            lines,
             products: changed.products.into_iter().collect(),
             ids: changed.ids.into_iter().collect(),
             touches_groups: !changed.groups.is_empty(),

@@ -179,6 +179,7 @@ fn fault_path(fault: TicketFault) -> Path {
         TicketFault::Expired => Path::TicketExpired,
         TicketFault::UnknownKey => Path::TicketUnknownKey,
         TicketFault::BadSignature => Path::TicketBadSignature,
-        TicketFault::NotAdmitted | TicketFault::TooManyUnits => unreachable!("no sale has a line"),
+        TicketFault::NotAdmitted => Path::TicketNotAdmitted,
+        TicketFault::TooManyUnits => Path::TicketTooManyUnits,
     }
 }

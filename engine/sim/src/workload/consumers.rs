@@ -157,7 +157,12 @@ fn random_settings(plan: &RunPlan, group: u64, random: &mut SimRng) -> GroupSett
         session_timeout_ms: random.between(500, 6000) as u32,
         dead_letter_cancel_reason: random.chance(1, 2).then_some(77),
         backlog_max: if random.chance(1, 3) { random.between(5, 120) } else { 0 },
-        admission_lag_max: if random.chance(1, 4) { random.between(30, 300) } else { 0 },
+        admission_lag_max: match plan.line_users {
+            0 if random.chance(1, 4) => random.between(30, 300),
+            // A low limit often pauses the line.
+            1.. if random.chance(1, 3) => random.between(8, 60),
+            _ => 0,
+        },
     }
 }
 

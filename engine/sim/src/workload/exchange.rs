@@ -7,7 +7,7 @@ use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::request::{ReservationIdItem, ReserveItem};
 use sluice_protocol::{FrameKind, ProductId, ReservationId, Status, UserId};
 
-use super::{ClientFrame, ClientJob, JobRequest, SimWorkload, frame_kind};
+use super::{ClientFrame, ClientJob, JobRequest, SimWorkload, frame_kind, line_users};
 use crate::coverage::{Coverage, Path};
 use crate::random::SimRng;
 
@@ -168,6 +168,15 @@ impl SimWorkload {
             // that its outcome is unknown.
             let answer = reply.answer();
             let is_refused = answer.is_some_and(|answer| answer.status_byte() >= 16);
+            let signed =
+                if let RecordedReply::Signed(signed) = reply { Some(signed) } else { None };
+            if let RecordedRequest::Line(request) = request {
+                line_users::count_paths(
+                    (request, &reply),
+                    context.checkers.timeline(),
+                    context.coverage,
+                );
+            }
             context.checkers.on_reply(*call, context.now_us, reply)?;
             if let Some(answer) = &answer {
                 let WorkloadContext { now_us, checkers, coverage, .. } = context;
@@ -177,6 +186,13 @@ impl SimWorkload {
                 continue;
             }
             self.jobs[*job].pending_frame = None;
+            // After the faults, the users leave the line, so that the run can end.
+            if let (RecordedRequest::Line(request), Some(reply), false) =
+                (request, &signed, self.is_healed)
+            {
+                let sender = (frame.client, context.now_us);
+                next_jobs.extend(self.line_users.react((request, reply), sender, &mut self.jobs));
+            }
             let delay_us = match action {
                 ClientAction::Continue => self.advance(*job, is_refused),
                 ClientAction::Retry(after_us) => self.retry_job(*job, after_us),

@@ -59,12 +59,21 @@ pub(super) fn issue(plan: &RunPlan, random: &mut SimRng, item: &ReserveItem, at_
     sign(key_id, &claims)
 }
 
+/// Chooses a fault that [`spoil`] can give to a ticket.
+pub(super) fn draw_fault(random: &mut SimRng) -> TicketFault {
+    let needs_no_line =
+        |fault: &_| !matches!(fault, TicketFault::NotAdmitted | TicketFault::TooManyUnits);
+    *random.pick(&TicketFault::ALL.iter().copied().filter(needs_no_line).collect::<Vec<_>>())
+}
+
 /// Turns a valid ticket into one with this fault. `None` stands for a request without a ticket.
 pub(super) fn spoil(ticket: Ticket, fault: TicketFault, random: &mut SimRng) -> Option<Ticket> {
     let (mut claims, mut key_id) = (ticket.claims(), ticket.key_id());
     let mut bytes = ticket.to_bytes();
     match fault {
-        TicketFault::Missing | TicketFault::NotAdmitted | TicketFault::TooManyUnits => return None,
+        TicketFault::Missing => return None,
+        // These faults depend on the state of a line, and not on the ticket.
+        TicketFault::NotAdmitted | TicketFault::TooManyUnits => return Some(ticket),
         TicketFault::Malformed if random.chance(1, 2) => {
             claims.reservation = Some(ReservationId::with_time(claims.earliest_ms + 1, 1));
         }

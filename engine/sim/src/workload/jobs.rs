@@ -8,7 +8,7 @@ use sluice_protocol::request::{
 };
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
-use super::{ClientJob, JobRequest, JobSteps, copy_jobs, sale_jobs, ticket_jobs};
+use super::{ClientJob, JobRequest, JobSteps, copy_jobs, line_jobs, sale_jobs, ticket_jobs};
 use crate::clock::START_MS;
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
@@ -106,6 +106,13 @@ pub(super) fn draw_jobs(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob
     }
     let repeating_buyers = plan.repeating_buyers * count / plan.jobs;
     copy_jobs::add_jobs(plan, repeating_buyers, fault_times_us, &mut jobs);
+    if plan.line_users > 0 {
+        jobs.extend(line_jobs::draw_jobs(
+            plan,
+            plan.line_users * count / plan.jobs,
+            fault_times_us,
+        ));
+    }
     jobs
 }
 

@@ -3,6 +3,7 @@
 //! - `jobs`: the jobs, computed from the seed
 //! - `sale_jobs`, `ticket_jobs`: the additional jobs in a run with sales; `gateway`: their tickets
 //! - `copy_jobs`: the additional jobs in a run with unmarked requests
+//! - `line_jobs`, `line_users`: the additional jobs in a run with a line
 //! - `access_paths`: counts which rules of sales, tiers and bans the replies have reached
 //! - `exchange`: sends requests and processes replies
 //! - `consumers`: members of consumer groups
@@ -24,6 +25,8 @@ mod deliveries;
 mod exchange;
 mod gateway;
 mod jobs;
+mod line_jobs;
+mod line_users;
 mod sale_jobs;
 mod ticket_jobs;
 
@@ -31,8 +34,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use sluice_checker::access_operation::{AccessOperation, AccessQuery};
 use sluice_checker::history::{CallId, RecordedRequest};
+use sluice_checker::line_request::LineRequest;
 use sluice_core::ledger::Ledger;
-use sluice_core::ledger::command::SaleCommand;
+use sluice_core::ledger::command::{LineCommand, SaleCommand};
 use sluice_protocol::FrameKind;
 use sluice_protocol::limits::ATTEMPT_MAX;
 
@@ -40,6 +44,7 @@ use self::access_paths::AccessPaths;
 pub(crate) use self::consumers::ConsumerAction;
 use self::consumers::SimConsumers;
 pub(crate) use self::exchange::{FrameRequest, WorkloadContext};
+use self::line_users::LineUsers;
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 
@@ -58,7 +63,7 @@ type JobSteps = Vec<(u64, RecordedRequest)>;
 #[derive(Debug)]
 pub(crate) struct ClientJob {
     /// The start time. `u64::MAX` if the job is in the `batched_jobs` of another one, and starts
-    /// together with it.
+    /// together with it, or if a reply has created the job.
     pub(crate) begins_us: u64,
     client: usize,
     requests: VecDeque<JobRequest>,
@@ -133,6 +138,7 @@ pub(crate) struct SimWorkload {
     /// limit, so that they contain few calls.
     retries_max: u32,
     access_paths: AccessPaths,
+    line_users: LineUsers,
     pub(crate) consumers: SimConsumers,
 }
 
@@ -169,6 +175,14 @@ pub(crate) fn frame_kind(request: &RecordedRequest) -> FrameKind {
         RecordedRequest::AccessQuery(AccessQuery::SaleProducts(_)) => FrameKind::ListSaleProducts,
         RecordedRequest::AccessQuery(AccessQuery::Tiers(_)) => FrameKind::ListTiers,
         RecordedRequest::AccessQuery(AccessQuery::Bans(_)) => FrameKind::ListBans,
+        RecordedRequest::Line(request) => match request {
+            LineRequest::Change(LineCommand::Put(_)) => FrameKind::PutLine,
+            LineRequest::Change(LineCommand::Remove(_)) => FrameKind::RemoveLine,
+            LineRequest::Change(LineCommand::BeaconValue(_)) => FrameKind::PutBeaconValue,
+            LineRequest::Join(_) => FrameKind::JoinLine,
+            LineRequest::Claim(_) => FrameKind::ClaimTicket,
+            LineRequest::Query(_) => FrameKind::QueryLine,
+        },
         RecordedRequest::Group(_) => unreachable!("no job contains group requests"),
     }
 }
@@ -187,6 +201,7 @@ impl SimWorkload {
             probes_from: usize::MAX,
             probe_retries: 0,
             access_paths: AccessPaths::default(),
+            line_users: LineUsers::new(plan),
             consumers: SimConsumers::new(plan),
             retries_max: if plan.mode == crate::plan::RunMode::Small { 3 } else { 10 },
         }

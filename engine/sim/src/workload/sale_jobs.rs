@@ -222,7 +222,7 @@ fn put_tier(
     RecordedRequest::Access(AccessOperation::PutTier(PutTierItem::new(product, tier, terms)))
 }
 
-fn put_sale(name: SaleName, change: SaleChange) -> RecordedRequest {
+pub(super) fn put_sale(name: SaleName, change: SaleChange) -> RecordedRequest {
     sale_request(SaleCommand::Put(PutSaleItem::new(name, change)))
 }
 
@@ -230,6 +230,6 @@ fn add_key(name: SaleName, key_id: u32) -> RecordedRequest {
     sale_request(SaleCommand::AddKey(SaleKeyItem::new(name, key_id, secret(name, key_id))))
 }
 
-fn sale_request(command: SaleCommand) -> RecordedRequest {
+pub(super) fn sale_request(command: SaleCommand) -> RecordedRequest {
     RecordedRequest::Access(AccessOperation::Sale(command))
 }

@@ -5,10 +5,10 @@
 
 use sluice_checker::history::RecordedRequest;
 use sluice_protocol::request::{ReservationIdItem, ReserveItem};
-use sluice_protocol::ticket::{TicketFault, TicketReserveItem};
+use sluice_protocol::ticket::TicketReserveItem;
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
-use super::gateway::{issue, ledger_ms, spoil};
+use super::gateway::{draw_fault, issue, ledger_ms, spoil};
 use super::jobs::{SECOND_US, draw_start, follow_up_requests};
 use super::sale_jobs::{SUSPECTS, add_ban, remove_ban};
 use super::{ClientJob, JobSteps};
@@ -44,7 +44,7 @@ impl Buyer<'_> {
         match self.random.weighted(&[8, 8, 3, 3, 4, 2]) {
             0 => self.buy(0, request),
             1 => {
-                let fault = *self.random.pick(TicketFault::ALL);
+                let fault = draw_fault(&mut self.random);
                 let request = match spoil(item.ticket, fault, &mut self.random) {
                     Some(ticket) => {
                         RecordedRequest::TicketReserve(TicketReserveItem { ticket, ..item })

@@ -1,10 +1,12 @@
-//! Converts the requests about sales, tiers and bans to the items that a frontend accepts. Each
-//! frame of the simulated operators has one item.
+//! Converts the requests about sales, tiers, bans and lines to the items that a frontend accepts.
+//! Each frame of the simulated operators has one item.
 
 use std::slice::from_ref;
 
 use sluice_checker::access_operation::{AccessOperation, AccessQuery};
-use sluice_core::ledger::command::SaleCommand;
+use sluice_checker::history::RecordedRequest;
+use sluice_checker::line_request::LineRequest;
+use sluice_core::ledger::command::{LineCommand, SaleCommand};
 use sluice_core::session::RequestItems;
 
 pub(super) fn operation_items(operation: &AccessOperation) -> RequestItems<'_> {
@@ -23,6 +25,26 @@ pub(super) fn operation_items(operation: &AccessOperation) -> RequestItems<'_> {
         AccessOperation::AddBan(item) => RequestItems::AddBan(from_ref(item)),
         AccessOperation::RemoveBan(item) => RequestItems::RemoveBan(from_ref(item)),
     }
+}
+
+/// Passes the items of a frame about a line to `submit`. Only claims share a frame.
+pub(super) fn with_line_items(requests: &[RecordedRequest], submit: impl FnOnce(RequestItems<'_>)) {
+    let RecordedRequest::Line(first) = &requests[0] else {
+        unreachable!("the frame is about a line")
+    };
+    let claim = |request: &RecordedRequest| match request {
+        RecordedRequest::Line(LineRequest::Claim(item)) => Some(*item),
+        _ => None,
+    };
+    let claims: Vec<_> = requests.iter().filter_map(claim).collect();
+    submit(match first {
+        LineRequest::Change(LineCommand::Put(item)) => RequestItems::PutLine(item),
+        LineRequest::Change(LineCommand::Remove(name)) => RequestItems::RemoveLine(name),
+        LineRequest::Change(LineCommand::BeaconValue(item)) => RequestItems::PutBeaconValue(item),
+        LineRequest::Join(item) => RequestItems::JoinLine(from_ref(item)),
+        LineRequest::Claim(_) => RequestItems::ClaimTicket(&claims),
+        LineRequest::Query(name) => RequestItems::QueryLine(name),
+    });
 }
 
 pub(super) fn query_items(query: &AccessQuery) -> RequestItems<'_> {

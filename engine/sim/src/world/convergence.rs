@@ -221,10 +221,8 @@ impl World {
         }
         let tokens: Vec<(u64, u64)> =
             leader_process.published.gate().map_or_else(Vec::new, |gate| {
-                let limited = (1..=self.plan.products).filter(|product| {
-                    let state = leader_process.replica.ledger().product_state(ProductId(*product));
-                    state.is_some_and(|state| !state.unlimited)
-                });
+                let products = leader_process.replica.ledger().products_from(ProductId(0));
+                let limited = products.filter(|view| !view.terms.unlimited).map(|view| view.product.0);
                 let free = limited.map(|product| {
                     let product_gate = gate
                         .product_gate(ProductId(product))

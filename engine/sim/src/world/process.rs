@@ -245,6 +245,11 @@ impl SimProcess {
             RecordedRequest::AccessQuery(query) => {
                 frontend.submit(target, access_calls::query_items(&query), budget_ms, now);
             }
+            RecordedRequest::Line(_) => {
+                access_calls::with_line_items(requests, |items| {
+                    frontend.submit(target, items, budget_ms, now)
+                });
+            }
             RecordedRequest::Group(_) => {
                 consumer_calls::submit(frontend, target, requests, budget_ms, now);
             }
@@ -404,6 +409,10 @@ fn split_by_item(kind: FrameKind, answers: ReplyItems) -> Vec<RecordedReply> {
         ReplyItems::Sales(page) => vec![RecordedReply::Sales(page)],
         ReplyItems::Tiers(page) => vec![RecordedReply::Tiers(page)],
         ReplyItems::Bans(page) => vec![RecordedReply::Bans(page)],
+        ReplyItems::Signed(replies) => replies.into_iter().map(RecordedReply::Signed).collect(),
+        ReplyItems::Lines(replies) => {
+            replies.into_iter().map(|reply| RecordedReply::Line(Box::new(reply))).collect()
+        }
         other => unreachable!("simulated clients never request {other:?}"),
     }
 }

@@ -1,0 +1,135 @@
+//! The part of invariant 19 about the order of a line: joins get consecutive numbers, the root is
+//! that of the early list, published values never change, the key is secret until the start, and no
+//! threshold falls.
+//!
+//! This file computes all hashes itself, so it shares no code with the server.
+
+use hmac::{Hmac, KeyInit, Mac};
+use sha2::{Digest, Sha256};
+use sluice_protocol::Answer;
+use sluice_protocol::line::{LineView, PlaceClaims};
+use sluice_protocol::sale::NOT_SCHEDULED;
+
+use crate::model::Timeline;
+
+/// Positions in the early crowd have this many bits.
+const POSITION_BITS: u32 = 52;
+
+/// The joins of one line. Report the joins of an entry first, and then the state after the entry.
+#[derive(Debug, Default)]
+pub(super) struct LineOrder {
+    early_users: Vec<u64>,
+    late_joins: u64,
+}
+
+impl LineOrder {
+    /// Checks a successful join. `before` is the line before the entry.
+    pub(super) fn check_join(
+        &mut self,
+        user: u64,
+        answer: &Answer,
+        before: Option<&LineView>,
+    ) -> Result<(), String> {
+        let [number, is_late, _] = answer.numbers();
+        let expected = if is_late != 0 {
+            self.late_joins += 1;
+            self.late_joins
+        } else if before.is_some_and(|view| view.root.is_some()) {
+            return Err(format!("user {user} has entered the early list after its end"));
+        } else {
+            self.early_users.push(user);
+            self.early_users.len() as u64
+        };
+        if number != expected {
+            return Err(format!("user {user} got the number {number}, expected {expected}"));
+        }
+        Ok(())
+    }
+
+    /// Checks the public state after the last entry of the timeline.
+    pub(super) fn check_view(
+        &self,
+        before: Option<&LineView>,
+        view: &LineView,
+        timeline: &Timeline,
+    ) -> Result<(), String> {
+        if (view.early_joins, view.late_joins) != (self.early_users.len() as u64, self.late_joins) {
+            return Err(format!("the line has other joins than the log: {self:?}"));
+        }
+        if let (None, Some(root)) = (before.and_then(|before| before.root), view.root)
+            && root.0 != merkle_root(&self.early_users)
+        {
+            return Err(format!("the root is not that of the users {:?}", self.early_users));
+        }
+        if let (None, Some(key)) = (before.and_then(|view| view.ordering_key), view.ordering_key) {
+            let index = timeline.last_index();
+            if view.commitment.0 != sha256(&[&key.0]) {
+                return Err("the ordering key does not match the commitment".to_owned());
+            }
+            let starts_ms = [index - 1, index].map(|index| start_ms(view, index, timeline));
+            if view.root.is_none() || starts_ms.iter().all(|ms| *ms > timeline.at(index).time_ms) {
+                return Err("the ordering key is public before the start".to_owned());
+            }
+        }
+        before.map_or(Ok(()), |before| check_nothing_withdrawn(before, view))
+    }
+}
+
+/// The position of a place. `None` before the draw.
+pub(super) fn position_of(place: &PlaceClaims, view: &LineView) -> Option<u64> {
+    let value = view.beacon_value.as_ref().map_or(&[][..], |value| &value.0);
+    let seed = sha256(&[&view.ordering_key?.0, &view.root?.0, value]);
+    if place.is_late {
+        return Some((1 << POSITION_BITS) + place.number - 1);
+    }
+    let hmac = Hmac::<Sha256>::new_from_slice(&seed).expect("HMAC accepts keys of any length");
+    let tag = hmac.chain_update(place.user.0.to_be_bytes()).finalize().into_bytes();
+    let first = tag[..8].iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
+    Some(first >> (u64::BITS - POSITION_BITS))
+}
+
+/// The threshold of a tier. 0 if no user of this tier has joined.
+pub(super) fn threshold(view: &LineView, tier: u8) -> u64 {
+    view.tier(tier).map_or(0, |progress| progress.passed_below)
+}
+
+fn check_nothing_withdrawn(before: &LineView, view: &LineView) -> Result<(), String> {
+    let list = |view: &LineView| (view.root, view.listed_ms, view.settings.announcement);
+    let draw = |view: &LineView| (view.ordering_key, view.beacon_value, view.start_ms);
+    if before.commitment != view.commitment
+        || before.root.is_some() && list(before) != list(view)
+        || before.ordering_key.is_some() && draw(before) != draw(view)
+    {
+        return Err(format!("a published value has changed. The line was {before:?}"));
+    }
+    match before.tiers.iter().find(|old| threshold(view, old.tier) < old.passed_below) {
+        Some(old) => Err(format!("a threshold has fallen. The tier was {old:?}")),
+        None => Ok(()),
+    }
+}
+
+/// The earliest time at which the sale of a line opens for any tier, as of this index.
+fn start_ms(view: &LineView, index: u64, timeline: &Timeline) -> u64 {
+    let sale = timeline.access(index).sale(view.name);
+    let Some(sale) = sale.filter(|sale| sale.settings.opens_ms != NOT_SCHEDULED) else {
+        return NOT_SCHEDULED;
+    };
+    let tiers = sale.products.iter().flat_map(|product| timeline.tiers(*product, index));
+    sale.settings.opens_ms.saturating_sub(tiers.map(|tier| tier.terms.early_ms).max().unwrap_or(0))
+}
+
+/// The Merkle tree hash in the recursive form of RFC 6962, section 2.1.
+fn merkle_root(users: &[u64]) -> [u8; 32] {
+    match users {
+        [] => sha256(&[]),
+        [user] => sha256(&[&[0], &user.to_be_bytes()]),
+        _ => {
+            let (left, right) = users.split_at(users.len().next_power_of_two() / 2);
+            sha256(&[&[1], &merkle_root(left), &merkle_root(right)])
+        }
+    }
+}
+
+fn sha256(parts: &[&[u8]]) -> [u8; 32] {
+    Sha256::digest(parts.concat()).into()
+}
