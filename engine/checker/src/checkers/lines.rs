@@ -23,6 +23,9 @@ use crate::line_request::{LineRequest, LoggedLineCommand};
 use crate::log_command::CommandKind;
 use crate::model::{AppliedEntry, Timeline, is_line_refusal};
 
+/// The number of late joins that a user can make at once.
+const LATE_JOINS_BURST: u64 = 5;
+
 /// Checks the decisions of all lines. Report requests, replies and committed entries in order.
 #[derive(Debug, Default)]
 pub(super) struct LineChecker {
@@ -32,11 +35,16 @@ pub(super) struct LineChecker {
     genuine: BTreeSet<Vec<u8>>,
     /// The genuine places that their own users have presented, by line and user.
     presented: BTreeMap<(u64, u64), Vec<PlaceClaims>>,
+    /// The number of join requests of each user.
+    joins: BTreeMap<u64, u64>,
     lines: BTreeMap<u64, (LineOrder, LineTickets)>,
 }
 
 impl LineChecker {
     pub(super) fn on_request(&mut self, request: &RecordedRequest) {
+        if let RecordedRequest::Line(LineRequest::Join(item)) = request {
+            *self.joins.entry(item.user().0).or_default() += 1;
+        }
         if let RecordedRequest::Line(LineRequest::Claim(item)) = request
             && self.is_genuine(item)
         {
@@ -62,6 +70,11 @@ impl LineChecker {
             {
                 self.genuine.insert(signed.place().as_bytes().to_vec());
                 is_place_of_join(item, signed)
+            }
+            (RecordedRequest::Line(LineRequest::Join(item)), _)
+                if status == Some(Status::Limited) =>
+            {
+                self.joins[&item.user().0] > LATE_JOINS_BURST
             }
             (RecordedRequest::Line(LineRequest::Claim(item)), _) => match status {
                 Some(Status::Done) => self.is_genuine(item),

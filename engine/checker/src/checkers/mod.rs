@@ -85,7 +85,8 @@ use self::setup::violation;
 pub use self::setup::{
     CheckCounts, CheckerSetup, CopyCase, MemberAction, RecoveredDisk, Violation,
 };
-use crate::history::{CallId, RecordedCall, RecordedReply};
+use crate::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
+use crate::line_request::LineRequest;
 use crate::model::Timeline;
 
 /// All checkers of one run. The test creates them before the first node starts. It calls one of the
@@ -174,8 +175,10 @@ impl Checkers {
         self.quorum.check_reply(call.node, reply)?;
         self.windows.on_reply(&call.request, reply);
         self.lines.check_reply(&call.request, reply, &self.run_checkers.timeline)?;
+        // The checker `lines` has checked the limit for joins.
         if let Some(answer) = reply.answer()
             && answer.status() == Some(Status::Limited)
+            && !matches!(call.request, RecordedRequest::Line(LineRequest::Join(_)))
         {
             let (window, timeline) = (self.windows.get(id), &self.run_checkers.timeline);
             self.rates.check_limited((id, call), &answer, window, timeline)?;

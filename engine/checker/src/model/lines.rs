@@ -44,7 +44,7 @@ impl ShadowLedger {
     /// the first command about a line.
     pub(super) fn decide(&mut self, entry: &LogEntry) -> Result<Vec<Answer>, EntryError> {
         self.unapplied.push(entry.clone());
-        let mut answers = CollectedAnswers(Vec::new());
+        let mut answers = ShadowAnswers(Vec::new());
         if self.ledger.index() > 0 || has_line_command(entry)? {
             for entry in self.unapplied.drain(..) {
                 answers.0.clear();
@@ -141,9 +141,9 @@ fn has_line_command(entry: &LogEntry) -> Result<bool, EntryError> {
     Ok(!data.is_empty() && EntryPayload::decode(data)?.batches.iter().any(is_about_line))
 }
 
-struct CollectedAnswers(Vec<Answer>);
+struct ShadowAnswers(Vec<Answer>);
 
-impl EffectSink for CollectedAnswers {
+impl EffectSink for ShadowAnswers {
     fn on_answer(&mut self, answer: Answer) {
         self.0.push(answer);
     }

@@ -222,7 +222,8 @@ impl World {
         let tokens: Vec<(u64, u64)> =
             leader_process.published.gate().map_or_else(Vec::new, |gate| {
                 let products = leader_process.replica.ledger().products_from(ProductId(0));
-                let limited = products.filter(|view| !view.terms.unlimited).map(|view| view.product.0);
+                let limited =
+                    products.filter(|view| !view.terms.unlimited).map(|view| view.product.0);
                 let free = limited.map(|product| {
                     let product_gate = gate
                         .product_gate(ProductId(product))

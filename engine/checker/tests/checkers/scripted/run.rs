@@ -329,8 +329,8 @@ pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
         RecordedRequest::WriteOff(item) => CommandBatch::WriteOff(vec![change(item)]),
         RecordedRequest::Retire(item) => CommandBatch::Retire(vec![item.product().0]),
         RecordedRequest::Seal(item) => CommandBatch::Seal(vec![item.product().0]),
-        RecordedRequest::Group(_) => {
-            panic!("requests about consumer groups are not supported here")
+        RecordedRequest::Group(_) | RecordedRequest::Line(_) => {
+            panic!("requests about consumer groups and lines are not supported here")
         }
         RecordedRequest::QueryReservation(_)
         | RecordedRequest::QueryProduct(_)
