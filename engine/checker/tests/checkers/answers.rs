@@ -91,7 +91,8 @@ fn a_correct_run_passes_and_is_checked_by_each_checker() {
     run.check_idle().unwrap();
     let counts = run.checkers.finish().unwrap();
     for (checker, checks) in &counts.checks {
-        let unused = ["search undecided", "rates", "copies"]; // The run has no limits or copies.
+        // The run has no limits, copies or lines.
+        let unused = ["search undecided", "rates", "copies", "lines"];
         assert!(*checks > 0 || unused.contains(checker), "{checker} checked nothing");
     }
     assert_eq!(counts.unanswered, 1);
