@@ -46,6 +46,9 @@ pub enum BenchError {
         /// Number of wrong answers.
         answers: usize,
     },
+    /// A condition of the measurement is not met. The report has the figures.
+    #[error("a check failed: {0}")]
+    CheckFailed(&'static str),
     /// The flags contradict each other, or one is out of range. The text says what to change.
     #[error("{0}")]
     Usage(&'static str),

@@ -12,7 +12,8 @@
 //! - [`measure`]: the results of a measurement; [`machine`]: the machine on which it ran;
 //!   [`chart`]: draws the results
 //! - [`load`], [`restart`], [`idle`], [`soak`], [`failover`], [`catch_up`], [`stream`], [`relay`],
-//!   [`postgres`], [`compare`]: the commands of the binary; [`args`]: the arguments that they share
+//!   [`postgres`], [`compare`], [`line`](mod@line): the commands of the binary; [`args`]: the
+//!   arguments that they share
 //!
 //! Benchmarks of single stages (codec, ticket, gate, ledger, log) are in `benches/`. Deliberately
 //! not here: the correctness of the answers, which other tests check. The rates of a system that
@@ -29,6 +30,7 @@ pub mod driver;
 pub mod error;
 pub mod failover;
 pub mod idle;
+pub mod line;
 pub mod load;
 pub mod machine;
 pub mod measure;

@@ -7,6 +7,7 @@ use sluice_bench::catch_up::CatchUpArgs;
 use sluice_bench::compare::CompareCommand;
 use sluice_bench::failover::FailoverArgs;
 use sluice_bench::idle::IdleArgs;
+use sluice_bench::line::LineBenchCommand;
 use sluice_bench::load::LoadArgs;
 use sluice_bench::postgres::PostgresArgs;
 use sluice_bench::relay::RelayBenchArgs;
@@ -45,6 +46,9 @@ enum BenchCommand {
     /// Compare Sluice with Redis, or one node with a cluster
     #[command(subcommand)]
     Compare(CompareCommand),
+    /// Measure the fairness and the costs of a waiting room
+    #[command(subcommand)]
+    Line(LineBenchCommand),
 }
 
 fn main() -> ExitCode {
@@ -59,6 +63,7 @@ fn main() -> ExitCode {
         BenchCommand::Relay(args) => args.run(),
         BenchCommand::Postgres(args) => args.run(),
         BenchCommand::Compare(command) => command.run(),
+        BenchCommand::Line(command) => command.run(),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -19,6 +19,10 @@ pub struct SluiceServer {
     address: SocketAddr,
     /// `None` if the Redis port is off.
     redis_address: Option<SocketAddr>,
+    /// `None` if the HTTP port is off, or uses TLS.
+    http_address: Option<SocketAddr>,
+    /// `None` if the ops port uses TLS.
+    ops_address: Option<SocketAddr>,
     /// The data folder, if it must be removed together with this value.
     _data: Option<TempDir>,
 }
@@ -72,9 +76,17 @@ impl SluiceServer {
                 output: child.kill_and_read_stderr(),
             });
         };
-        let redis = startup_report["redis"].as_str().and_then(|url| url.strip_prefix("redis://"));
-        let redis_address = redis.and_then(|address| address.parse().ok());
-        Ok(Self { child, address: resolve(url)?, redis_address, _data: None })
+        let address_of = |port: &str, scheme: &str| {
+            startup_report[port].as_str()?.strip_prefix(scheme)?.parse().ok()
+        };
+        Ok(Self {
+            child,
+            address: resolve(url)?,
+            redis_address: address_of("redis", "redis://"),
+            http_address: address_of("http", "http://"),
+            ops_address: address_of("ops", "http://"),
+            _data: None,
+        })
     }
 
     /// The address for clients.
@@ -88,6 +100,16 @@ impl SluiceServer {
     /// If the port is off.
     pub fn redis_address(&self) -> SocketAddr {
         self.redis_address.expect("the Redis port is on")
+    }
+
+    /// The address of the HTTP port. `None` if the port is off, or uses TLS.
+    pub fn http_address(&self) -> Option<SocketAddr> {
+        self.http_address
+    }
+
+    /// The address of the ops port. `None` if the port uses TLS.
+    pub fn ops_address(&self) -> Option<SocketAddr> {
+        self.ops_address
     }
 
     /// The URL for clients.

@@ -10,6 +10,7 @@ mod report;
 
 mod bots;
 mod cluster;
+mod line;
 mod redis_port;
 mod soak;
 mod stream;
