@@ -56,12 +56,13 @@ impl LineView {
             (true, 1..) => rest_of_wave_ms,
             _ => rest_of_wave_ms + wave_ms,
         };
-        // The wait if this many users get their tickets first.
-        let wait_ms = |users: u64, extra_waves: u64| {
+        // The wait if this many users get their tickets first. They can also get the units of
+        // `applicants` users, which are not spare.
+        let wait_ms = |users: u64, applicants: u64, extra_waves: u64| {
             let per_wave = self.settings.tickets_per_wave();
             let wave_ms = self.settings.duration_ms(per_wave).max(wave_ms) + REACTION_MS;
             let waves = (users / per_wave).saturating_add(extra_waves);
-            let units = progress.spare_units.saturating_add(self.applicants);
+            let units = progress.spare_units.saturating_add(applicants);
             (self.phase == LinePhase::Admitting && users < units)
                 .then(|| wait_ms_min.saturating_add(waves.saturating_mul(wave_ms)))
         };
@@ -71,14 +72,22 @@ impl LineView {
         let (_, _, users_max) = self.places_ahead(self.slowest(), position);
         // If called users do not come, the line needs some waves to widen its calls.
         let widening_waves = 2 + u64::from(users_max.checked_ilog2().unwrap_or(0)) / 3;
+        // The applicants of other tiers may have set-aside units, which this tier cannot get.
+        let is_calling = progress.called_below > progress.passed_below;
+        let likely_applicants = if is_calling { self.applicants } else { 0 };
+        let certain_applicants = if self.tiers.len() == 1 { likely_applicants } else { 0 };
         WaitEstimate {
             should_claim,
             ahead: Some(ahead),
             ahead_min,
             ahead_max,
             wait_ms_min,
-            wait_ms_likely: wait_ms(ahead.saturating_mul(turnout.min(full)) / full, 0),
-            wait_ms_max: wait_ms(users_max, widening_waves),
+            wait_ms_likely: wait_ms(
+                ahead.saturating_mul(turnout.min(full)) / full,
+                likely_applicants,
+                0,
+            ),
+            wait_ms_max: wait_ms(users_max, certain_applicants, widening_waves),
         }
     }
 
