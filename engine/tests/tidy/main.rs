@@ -102,6 +102,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
         "sluice-bench",
         &[
             "sluice-protocol",
+            "sluice-core",
             "sluice-client",
             "sluice-postgres",
             "sluice-relay",
