@@ -16,7 +16,9 @@ use crate::shop::{OPEN_SALE, TestShop};
 fn run_guide(guide: &str) -> String {
     let blocks = guide.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
     let output = TestShop::start().run(&blocks.collect::<String>());
-    assert_eq!(output.lines().find(|line| line.chars().count() > 80), None);
+    // A line break would make a URL unusable.
+    let mut lines = output.lines().filter(|line| !line.trim_start().starts_with("https://"));
+    assert_eq!(lines.find(|line| line.chars().count() > 80), None);
     output
 }
 

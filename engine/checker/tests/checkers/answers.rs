@@ -91,8 +91,7 @@ fn a_correct_run_passes_and_is_checked_by_each_checker() {
     run.check_idle().unwrap();
     let counts = run.checkers.finish().unwrap();
     for (checker, checks) in &counts.checks {
-        // The run has no limits, copies or lines.
-        let unused = ["search undecided", "rates", "copies", "lines"];
+        let unused = ["search undecided", "rates", "copies", "lines"]; // The run has none.
         assert!(*checks > 0 || unused.contains(checker), "{checker} checked nothing");
     }
     assert_eq!(counts.unanswered, 1);

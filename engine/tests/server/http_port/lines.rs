@@ -62,18 +62,20 @@ fn wait_and_buy(http: &HttpClient, port: &mut LinePort) {
     assert_has(&port.put(500, HOUR_MS), &json!({ "status": "done", "changed": true }));
     assert_has(&port.put(500, HOUR_MS), &json!({ "status": "done", "changed": false }));
 
-    let [winner, absent] = [1, 2].map(|user| port.join(user));
-    assert_has(&winner, &json!({ "status": "joined", "late": false, "position": null }));
+    let [absent, _] = [2, 4].map(|user| port.join(user));
+    assert_has(&absent, &json!({ "status": "joined", "late": false, "position": null }));
     let expected = json!({
         "status": "queueing", "stage": "before_draw", "phase": "gathering", "retry_after_ms": 125,
         "ahead": null, "ahead_min": 0, "ahead_max": 2, "wait_ms_min": 500, "wait_ms_max": null,
     });
-    assert_has(&port.claim(1, &winner), &expected);
+    assert_has(&port.claim(2, &absent), &expected);
     let seed = draw(http, port);
 
     // A browser compares its own position with the threshold.
-    let state = port.wait_for_state(|state| state["phase"] == "admitting");
-    assert!(seed.position(UserId(1)) < state["tiers"][0]["called_below"].as_u64().unwrap());
+    let winner = port.join(1);
+    let called_below = |state: &Value| state["tiers"][0]["called_below"].as_u64();
+    let state = port.wait_for_state(|state| called_below(state) > winner["position"].as_u64());
+    assert!(Some(seed.position(UserId(2))) < called_below(&state));
     refuse_bad_places(port, &winner);
     let applicant = port.claim(1, &winner);
     assert_has(&applicant, &json!({ "status": "queueing", "stage": "applicant" }));
@@ -83,7 +85,7 @@ fn wait_and_buy(http: &HttpClient, port: &mut LinePort) {
     assert_eq!(port.claim(2, &absent)["status"], "place_passed");
 
     let second_try = port.join(2);
-    port.wait_for_state(|state| state["phase"] == "all_taken" && state["late_joins"] == 2);
+    port.wait_for_state(|state| state["phase"] == "all_taken" && state["late_joins"] == 3);
     let expected = json!({
         "status": "queueing", "stage": "not_called", "phase": "all_taken",
         "ahead": 0, "ahead_min": 0, "ahead_max": 0, "wait_ms_likely": null, "wait_ms_max": null,
