@@ -47,7 +47,7 @@ impl RespEncoder {
             self.bulk(name);
             match value {
                 ReplyValue::Long(number) | ReplyValue::Count(number) => {
-                    self.bulk(itoa::Buffer::new().format(*number))
+                    self.bulk(itoa::Buffer::new().format(*number));
                 }
                 ReplyValue::Number(number) => self.bulk(itoa::Buffer::new().format(*number)),
                 ReplyValue::Flag(flag) => self.bulk(if *flag { "1" } else { "0" }),

@@ -102,7 +102,7 @@ impl LineChecker {
     pub(super) fn check_entry(&mut self, timeline: &Timeline) -> Result<(), Violation> {
         let index = timeline.last_index();
         let Some(entry) = timeline.applied_entry(index) else { return Ok(()) };
-        for view in entry.lines.iter() {
+        for view in &entry.lines {
             self.checks += 1;
             if let Err(what) = self.check_line(view, entry, timeline) {
                 return violation!("lines", "entry {index}: {what}. The line is now {view:?}");

@@ -141,16 +141,16 @@ impl ModelApplier<'_> {
     ) -> Vec<CommandAnswer> {
         let apply = |(position, command)| {
             self.decision = decisions.get(position).copied();
-            self.apply_at(position, command)
+            self.apply_at(position, &command)
         };
         commands.into_iter().enumerate().map(apply).collect()
     }
 
     /// Executes the command at this position of its entry.
-    fn apply_at(&mut self, position: usize, command: ModelCommand) -> CommandAnswer {
-        match command {
-            ModelCommand::Line(command) => {
-                (command.log_command(), self.apply_line_command(&command))
+    fn apply_at(&mut self, position: usize, command: &ModelCommand) -> CommandAnswer {
+        match *command {
+            ModelCommand::Line(ref command) => {
+                (command.log_command(), self.apply_line_command(command))
             }
             ModelCommand::Reserve(command, verdict) => {
                 self.changed.verdicts.push((position, verdict));
@@ -159,11 +159,11 @@ impl ModelApplier<'_> {
             ModelCommand::Stock(command) => {
                 (command, self.apply_command(&command, TicketVerdict::Absent))
             }
-            ModelCommand::Access(operation) => {
-                (operation.log_command(), self.apply_access_operation(&operation))
+            ModelCommand::Access(ref operation) => {
+                (operation.log_command(), self.apply_access_operation(operation))
             }
-            ModelCommand::Group(operation) => {
-                (operation.log_command(), self.apply_group_operation(&operation))
+            ModelCommand::Group(ref operation) => {
+                (operation.log_command(), self.apply_group_operation(operation))
             }
         }
     }

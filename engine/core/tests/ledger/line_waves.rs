@@ -323,7 +323,7 @@ fn run_random_sale(sale: &mut SaleWithLine, mut waiting: Vec<(PlaceClaims, Behav
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases / 4))]
+    #![proptest_config(ProptestConfig { cases: ProptestConfig::default().cases / 4, ..ProptestConfig::default() })]
 
     #[test]
     fn each_ticket_finds_its_units_and_no_unit_stays_while_users_wait(

@@ -247,7 +247,7 @@ impl SimProcess {
             }
             RecordedRequest::Line(_) => {
                 access_calls::with_line_items(requests, |items| {
-                    frontend.submit(target, items, budget_ms, now)
+                    frontend.submit(target, items, budget_ms, now);
                 });
             }
             RecordedRequest::Group(_) => {

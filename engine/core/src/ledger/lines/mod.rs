@@ -150,7 +150,7 @@ impl Ledger {
         let due = self.lines.steps.range(..=(self.now_ms, u64::MAX));
         for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
             self.change_line(sale, |line, ledger| {
-                line.step(&ledger.supply_of(line), ledger.now_ms)
+                line.step(&ledger.supply_of(line), ledger.now_ms);
             });
         }
     }
