@@ -99,6 +99,17 @@ const MAY_USE: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "sluice-shop",
+        &[
+            "sluice-storage",
+            "sluice-client",
+            "sluice-postgres",
+            "sluice-access",
+            "sluice-testkit",
+            "sluice-engine",
+        ],
+    ),
+    (
         "sluice-bench",
         &[
             "sluice-protocol",

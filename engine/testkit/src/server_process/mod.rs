@@ -78,7 +78,7 @@ pub struct ServerLaunch {
     pub data: PathBuf,
     /// The file for standard error. Later starts append to it.
     pub log: PathBuf,
-    /// The address for clients. The ops port is chosen by the system.
+    /// The address for clients. The system chooses the ops port, unless `flags` names one.
     pub listen: SocketAddr,
     /// Further flags of `sluice serve`.
     pub flags: Vec<String>,
@@ -154,16 +154,19 @@ impl ServerProcess {
         let log: File =
             OpenOptions::new().create(true).append(true).open(&launch.log).map_err(spawn_error)?;
         let mut command = Command::new(&launch.binary);
-        command
-            .args(["serve", "--json", "--ops-listen", "127.0.0.1:0", "--data"])
-            .arg(&launch.data);
+        command.args(["serve", "--json", "--data"]).arg(&launch.data);
         command.arg("--listen").arg(launch.listen.to_string()).args(&launch.flags);
-        // Both settings are 0 unless the caller sets them. With `--outage-grace`, a stalled machine
+        // The two times are 0 unless the caller sets them. With `--outage-grace`, a stalled machine
         // could start a grace period, but the audit expects holds to end at their deadline. With
         // `--clock-sync-wait`, a restart could wait for NTP.
-        for flag in ["--outage-grace", "--clock-sync-wait"] {
+        let defaults = [
+            ("--ops-listen", "127.0.0.1:0"),
+            ("--outage-grace", "0s"),
+            ("--clock-sync-wait", "0s"),
+        ];
+        for (flag, value) in defaults {
             if !launch.flags.iter().any(|given| given == flag) {
-                command.args([flag, "0s"]);
+                command.args([flag, value]);
             }
         }
         command.envs(launch.variables.iter().map(|(name, value)| (name, value)));

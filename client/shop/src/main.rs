@@ -1,0 +1,3 @@
+//! The binary `sluice-shop`.
+
+fn main() {}
