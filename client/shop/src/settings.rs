@@ -48,6 +48,8 @@ pub struct ShopSettings {
     pub work: u32,
     /// The time between two reconciliations, in seconds.
     pub reconcile_seconds: u64,
+    /// A directory whose files the gateway serves instead of its built-in ones.
+    pub web_dir: Option<PathBuf>,
     /// Where the gateway serves HTTPS, if buyers come from other machines.
     pub https: Option<HttpsSettings>,
 }

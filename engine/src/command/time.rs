@@ -111,7 +111,10 @@ pub(super) fn parse_start(text: &str) -> Result<Start, String> {
 }
 
 /// Parses a duration, in the same format as in the configuration.
-pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
+///
+/// # Errors
+/// A message that says how to write a duration.
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
     SettingValue::parse_duration(text).ok_or_else(|| {
         if text.parse::<u32>().is_ok() {
             return format!("a duration needs a unit: {text}s for seconds, {text}m for minutes");

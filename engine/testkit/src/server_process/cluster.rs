@@ -84,6 +84,14 @@ impl LocalNode {
         self.process.as_ref()
     }
 
+    /// Whether the node has no running process.
+    ///
+    /// # Errors
+    /// The I/O error.
+    pub fn has_exited(&mut self) -> io::Result<bool> {
+        self.process.as_mut().map_or(Ok(true), |process| Ok(process.try_wait()?.is_some()))
+    }
+
     /// Gives the process to the caller. The process may have ended.
     pub fn take_process(&mut self) -> Option<ServerProcess> {
         self.process.take()

@@ -1,0 +1,262 @@
+//! The way of a buyer: log in, join the line, wait for a ticket, and reserve a unit.
+//!
+//! The button cannot order twice, for two reasons. The order id follows from the buyer's place, so
+//! each repetition sends the same id, and Sluice returns the same reservation. And the line gives a
+//! place one ticket, which reserves once.
+//!
+//! Deliberately not here: the order row. A worker writes it from the events of Sluice.
+
+use std::sync::Arc;
+
+use altcha::{Challenge, Payload};
+use axum::Extension;
+use axum::extract::State;
+use axum::response::Json;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use sluice_client::{
+    ClaimOutcome, JoinLineOutcome, Line, LinePhase, Place, Reservation, ReservationId,
+    ReservationState, Reserve, ReserveOutcome, Ticket, UserId,
+};
+
+use super::buyer_state::{BuyerRefusal, BuyerState, BuyerWait, PaymentProgress};
+use super::error::{ApiError, JsonBody};
+use super::funnel::GatewayStage;
+use super::listener::RequestSource;
+use super::session::{SetCookie, ShopBuyer, set_cookie};
+use super::{GatewayState, ShopGateway};
+use crate::database::OrderStage;
+use crate::settings::{PRODUCT, SALE};
+
+/// The reason code of a hold that its buyer has given back.
+const BUYER_CANCELLED: u32 = 1;
+
+/// The number of order ids of one place. The next id is used only if Sluice has refused the last.
+const IDS_PER_PLACE: u8 = 16;
+
+/// The interval at which a page without a call asks for a new estimate, in milliseconds.
+const ESTIMATE_INTERVAL_MS: u64 = 10_000;
+
+/// The body of most answers.
+#[derive(Serialize)]
+pub(super) struct BuyerReply {
+    name: Option<String>,
+    user: Option<u64>,
+    #[serde(flatten)]
+    state: BuyerState,
+}
+
+type BuyerResult = Result<Json<BuyerReply>, ApiError>;
+
+fn reply(buyer: ShopBuyer, state: BuyerState) -> Json<BuyerReply> {
+    Json(BuyerReply { name: Some(buyer.name), user: Some(buyer.user.0), state })
+}
+
+#[derive(Deserialize)]
+pub(super) struct LoginForm {
+    name: String,
+}
+
+pub(super) async fn log_in(
+    State(gateway): GatewayState,
+    Extension(source): Extension<RequestSource>,
+    before: Option<ShopBuyer>,
+    form: JsonBody<LoginForm>,
+) -> Result<(SetCookie, Json<BuyerReply>), ApiError> {
+    let (buyer, session) = ShopBuyer::log_in(&form?.name, &gateway.sessions)?;
+    // A repeated login keeps the place.
+    let buyer = before.filter(|before| before.user == buyer.user).unwrap_or(buyer);
+    let state = gateway.state_of(&buyer).await?;
+    Ok((set_cookie("session", &session, source), reply(buyer, state)))
+}
+
+pub(super) async fn challenge(State(gateway): GatewayState, buyer: ShopBuyer) -> Result<Json<Challenge>, ApiError> {
+    Ok(Json(gateway.proof_of_work.challenge(buyer.user)?))
+}
+
+pub(super) async fn join(
+    State(gateway): GatewayState,
+    Extension(source): Extension<RequestSource>,
+    buyer: ShopBuyer,
+    proof: JsonBody<Payload>,
+) -> Result<(Option<SetCookie>, Json<BuyerReply>), ApiError> {
+    if !gateway.proof_of_work.is_solved(buyer.user, &proof?.0) {
+        return Err(ApiError::WrongWork);
+    }
+    gateway.funnel.count(GatewayStage::WorkVerified);
+    let state = gateway.state_of(&buyer).await?;
+    if !state.may_join() {
+        return Ok((None, reply(buyer, state)));
+    }
+    // No error may follow the join, because the buyer would not get the place.
+    let line = gateway.line().await?;
+    let refusal = match gateway.engine.join_line(SALE, buyer.user, 0).await? {
+        JoinLineOutcome::Joined { place, .. } => {
+            gateway.funnel.count(GatewayStage::Joined);
+            let cookie = set_cookie("place", &place.to_string(), source);
+            return Ok((Some(cookie), reply(buyer, waiting(&line, &place, 0))));
+        }
+        JoinLineOutcome::Banned { .. } => BuyerRefusal::Banned,
+        JoinLineOutcome::Closed { .. } => BuyerRefusal::Closed,
+        JoinLineOutcome::Limited { .. } => return Err(ApiError::TooManyRequests),
+        other => return Err(ApiError::unexpected(other)),
+    };
+    Ok((None, reply(buyer, refusal.into())))
+}
+
+pub(super) async fn show(State(gateway): GatewayState, buyer: Option<ShopBuyer>) -> BuyerResult {
+    let Some(buyer) = buyer else {
+        return Ok(Json(BuyerReply { name: None, user: None, state: BuyerState::Anonymous }));
+    };
+    let state = gateway.state_of(&buyer).await?;
+    Ok(reply(buyer, state))
+}
+
+/// The button.
+pub(super) async fn order(State(gateway): GatewayState, buyer: ShopBuyer, body: JsonBody<IgnoredAny>) -> BuyerResult {
+    _ = body?;
+    let state = match (gateway.state_of(&buyer).await?, &buyer.place) {
+        (BuyerState::Admitted { ticket, .. }, Some(place)) => gateway.reserve(&buyer, place, ticket).await?,
+        (state, _) => state,
+    };
+    Ok(reply(buyer, state))
+}
+
+pub(super) async fn cancel(State(gateway): GatewayState, buyer: ShopBuyer, body: JsonBody<IgnoredAny>) -> BuyerResult {
+    _ = body?;
+    if let BuyerState::Held { order, .. } = gateway.state_of(&buyer).await? {
+        let id = order.parse().expect("the gateway has printed this id");
+        // The payment may win the race. The state below says which has.
+        _ = gateway.engine.cancel(id, BUYER_CANCELLED).await?;
+    }
+    let state = gateway.state_of(&buyer).await?;
+    Ok(reply(buyer, state))
+}
+
+impl ShopGateway {
+    pub(super) async fn line(&self) -> Result<Arc<Line>, ApiError> {
+        let missing = || ApiError::Unavailable(format!("the sale {SALE} has no line").into());
+        self.lines.get(SALE).await?.ok_or_else(missing)
+    }
+
+    /// Finds out where a buyer stands. If the line has called the buyer, it claims the ticket.
+    async fn state_of(&self, buyer: &ShopBuyer) -> Result<BuyerState, ApiError> {
+        let line = self.line().await?;
+        let Some((place, estimate)) = buyer.place.and_then(|place| Some((place, line.estimate(&place)?))) else {
+            return Ok(self.order_in_database(buyer.user).await?.unwrap_or(BuyerState::New));
+        };
+        // Most buyers end here, and cost Sluice nothing.
+        if !estimate.should_claim {
+            return Ok(waiting(&line, &place, ESTIMATE_INTERVAL_MS));
+        }
+        if let (_, Some(reservation)) = self.order_of_place(&line, &place).await? {
+            return self.state_of_order(&reservation).await;
+        }
+        let otherwise = match self.engine.claim_ticket(SALE, buyer.user, &place, 1).await? {
+            ClaimOutcome::Admitted { ticket, .. } => {
+                return Ok(BuyerState::Admitted { until_ms: ticket.claims().latest_ms, ticket });
+            }
+            ClaimOutcome::Queueing { retry_after, .. } => {
+                return Ok(waiting(&line, &place, retry_after.as_millis() as u64));
+            }
+            ClaimOutcome::PlacePassed { .. } => BuyerState::Passed,
+            ClaimOutcome::BadPlace { .. } => BuyerState::New,
+            ClaimOutcome::LimitReached { .. } => BuyerRefusal::LimitReached.into(),
+            ClaimOutcome::Banned { .. } => BuyerRefusal::Banned.into(),
+            ClaimOutcome::Closed { .. } => BuyerRefusal::Closed.into(),
+            ClaimOutcome::Limited { .. } => return Err(ApiError::TooManyRequests),
+            other => return Err(ApiError::unexpected(other)),
+        };
+        // Another tab may have used the ticket a moment ago.
+        match self.order_of_place(&line, &place).await? {
+            (_, Some(reservation)) => self.state_of_order(&reservation).await,
+            (_, None) => Ok(self.order_in_database(buyer.user).await?.unwrap_or(otherwise)),
+        }
+    }
+
+    async fn reserve(&self, buyer: &ShopBuyer, place: &Place, ticket: Ticket) -> Result<BuyerState, ApiError> {
+        let (id, _) = self.order_of_place(&*self.line().await?, place).await?;
+        let request = Reserve::new(PRODUCT, buyer.user, 1).with_id(id).with_ticket(ticket);
+        let refusal = match self.engine.reserve_with(request).await? {
+            ReserveOutcome::Insufficient { held: 1.., .. } => BuyerRefusal::AllHeld,
+            ReserveOutcome::Insufficient { .. } | ReserveOutcome::SoldOut { .. } => BuyerRefusal::SoldOut,
+            ReserveOutcome::LimitReached { .. } => BuyerRefusal::LimitReached,
+            ReserveOutcome::NotOpen { .. } => BuyerRefusal::NotOpen,
+            ReserveOutcome::Queueing { .. } => BuyerRefusal::OrderSystemBusy,
+            ReserveOutcome::Limited { .. } => return Err(ApiError::TooManyRequests),
+            // The unit is reserved, or the state shows why the ticket no longer works.
+            _ => return self.state_of(buyer).await,
+        };
+        Ok(refusal.into())
+    }
+
+    /// Returns the order id of a drawn place, and its reservation if it has one.
+    async fn order_of_place(&self, line: &Line, place: &Place) -> Result<(ReservationId, Option<Reservation>), ApiError> {
+        let (claims, line) = (place.claims(), &line.state);
+        // All early places of a user have the same position, so they must have the same ids.
+        let number = if claims.is_late { claims.number } else { 0 };
+        for attempt in 0..IDS_PER_PLACE {
+            let unique = self.order_ids.number(&format!("{} {} {number} {attempt}", line.id, claims.user));
+            let id = ReservationId::with_time(line.start_ms.max(claims.joined_ms), unique);
+            match self.engine.reservation(id).await? {
+                Some(refused) if refused.state.took_nothing() => {}
+                reservation => return Ok((id, reservation)),
+            }
+        }
+        Err(ApiError::Unavailable("Sluice has refused all order ids of a place".into()))
+    }
+
+    /// The held or paid order of a buyer who has no place for it, for example on a second device.
+    /// While the database is down, the limit for each user still prevents a second order.
+    async fn order_in_database(&self, user: UserId) -> Result<Option<BuyerState>, ApiError> {
+        let rows = self.database.orders_of(user).await.unwrap_or_default();
+        let Some(row) = rows.iter().find(|row| matches!(row.state, OrderStage::Held | OrderStage::Paid)) else {
+            return Ok(None);
+        };
+        Ok(Some(match self.engine.reservation(row.id).await? {
+            Some(reservation) => self.state_of_order(&reservation).await?,
+            // Sluice forgets a sale after its retention time.
+            None if row.state == OrderStage::Paid => self.paid(row.id, user).await,
+            None => return Ok(None),
+        }))
+    }
+
+    async fn state_of_order(&self, reservation: &Reservation) -> Result<BuyerState, ApiError> {
+        if reservation.state == ReservationState::Confirmed {
+            return Ok(self.paid(reservation.id, reservation.user).await);
+        }
+        let order = reservation.id.to_string();
+        let payment = self.provider.state(reservation.id).await?.map(|state| match &*state {
+            "failed" => PaymentProgress::Failed,
+            "refunded" => PaymentProgress::Refunded,
+            _ => PaymentProgress::Pending,
+        });
+        Ok(match reservation.state {
+            ReservationState::Held => BuyerState::Held { order, until_ms: reservation.deadline_ms, payment },
+            ReservationState::Expired => BuyerState::Expired { order, payment },
+            _ => BuyerState::Cancelled { order, payment },
+        })
+    }
+
+    /// Sluice has confirmed the order, so it is paid even while the database is down.
+    async fn paid(&self, id: ReservationId, user: UserId) -> BuyerState {
+        let rows = self.database.orders_of(user).await.unwrap_or_default();
+        let recorded = rows.iter().any(|row| row.id == id && row.state == OrderStage::Paid);
+        let inbox = self.database.inbox(user).await;
+        let (messages, points) = inbox.map(|inbox| (inbox.messages, inbox.points)).unwrap_or_default();
+        BuyerState::Paid { order: id.to_string(), recorded, messages, points }
+    }
+}
+
+/// The state of a buyer who has a place and no ticket.
+fn waiting(line: &Line, place: &Place, retry_after_ms: u64) -> BuyerState {
+    match line.state.phase {
+        LinePhase::NoStock => BuyerRefusal::SoldOut.into(),
+        LinePhase::Closed => BuyerRefusal::Closed.into(),
+        _ => {
+            let position = line.state.draw().map(|draw| place.claims().position(&draw));
+            let estimate = line.estimate(place).unwrap_or_default();
+            BuyerState::Waiting(BuyerWait::new(position, estimate, retry_after_ms))
+        }
+    }
+}

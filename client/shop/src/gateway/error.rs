@@ -1,0 +1,67 @@
+//! The errors of the API. A refusal of Sluice is no error, but a state of the buyer.
+
+use axum::extract::rejection::JsonRejection;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Json, Response};
+use serde_json::json;
+use thiserror::Error;
+
+use crate::settings::ShopError;
+
+#[derive(Debug, Error)]
+pub(super) enum ApiError {
+    #[error("{0}")]
+    Invalid(String),
+    #[error("Log in first.")]
+    NotLoggedIn,
+    #[error("The proof of work is wrong or has expired. Get a new challenge.")]
+    WrongWork,
+    #[error("The signature is wrong.")]
+    WrongSignature,
+    #[error("Too many requests. Wait a second, and repeat the request.")]
+    TooManyRequests,
+    /// The cause goes to the log, and not to the buyer.
+    #[error("The outcome is unknown. Repeat the same request.")]
+    Unavailable(#[from] ShopError),
+}
+
+impl From<sluice_client::Error> for ApiError {
+    fn from(error: sluice_client::Error) -> Self {
+        Self::Unavailable(error.into())
+    }
+}
+
+impl From<JsonRejection> for ApiError {
+    fn from(rejection: JsonRejection) -> Self {
+        Self::Invalid(rejection.body_text())
+    }
+}
+
+impl ApiError {
+    /// The error for an outcome that the settings of this shop cannot cause.
+    pub(super) fn unexpected(outcome: impl std::fmt::Debug) -> Self {
+        Self::Unavailable(format!("unexpected answer of Sluice: {outcome:?}").into())
+    }
+}
+
+impl IntoResponse for ApiError {
+    fn into_response(self) -> Response {
+        let (status, code) = match &self {
+            Self::Invalid(_) => (StatusCode::BAD_REQUEST, "invalid"),
+            Self::NotLoggedIn => (StatusCode::UNAUTHORIZED, "not_logged_in"),
+            Self::WrongWork => (StatusCode::FORBIDDEN, "wrong_work"),
+            Self::WrongSignature => (StatusCode::FORBIDDEN, "wrong_signature"),
+            Self::TooManyRequests => (StatusCode::TOO_MANY_REQUESTS, "too_many_requests"),
+            Self::Unavailable(cause) => {
+                tracing::warn!(%cause, "a request failed; the client will repeat it");
+                (StatusCode::SERVICE_UNAVAILABLE, "unavailable")
+            }
+        };
+        let may_repeat = matches!(self, Self::TooManyRequests | Self::Unavailable(_));
+        let body = Json(json!({ "error": code, "message": self.to_string() }));
+        (status, may_repeat.then_some([(header::RETRY_AFTER, "1")]), body).into_response()
+    }
+}
+
+/// The JSON body of a request. A form on another site cannot send this content type.
+pub(super) type JsonBody<T> = Result<Json<T>, JsonRejection>;

@@ -1,0 +1,109 @@
+//! The files and answers that are the same for all buyers. A CDN can cache the files and the state
+//! of the sale, so most requests of a large sale never reach the gateway.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use axum::Extension;
+use axum::extract::State;
+use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Json, Redirect, Response};
+use bytes::Bytes;
+use serde_json::{Value, json};
+use sluice_client::{LinePhase, NOT_SCHEDULED};
+use tokio::net::TcpStream;
+
+use super::error::ApiError;
+use super::listener::RequestSource;
+use super::{GatewayState, ShopGateway};
+use crate::settings::{PRICE_CENTS, PRODUCT_NAME, now_ms};
+
+const HTML: &str = "text/html; charset=utf-8";
+const SCRIPT: &str = "text/javascript; charset=utf-8";
+
+/// The path, the name in `web/`, the content type and the contents of each file.
+const FILES: [(&str, &str, &str, &str); 7] = [
+    ("/", "index.html", HTML, include_str!("../../web/index.html")),
+    ("/shop.css", "shop.css", "text/css; charset=utf-8", include_str!("../../web/shop.css")),
+    ("/shop.js", "shop.js", SCRIPT, include_str!("../../web/shop.js")),
+    ("/work.js", "work.js", SCRIPT, include_str!("../../web/work.js")),
+    ("/product.svg", "product.svg", "image/svg+xml", include_str!("../../web/product.svg")),
+    ("/pay", "pay.html", HTML, include_str!("../../web/pay.html")),
+    ("/pay.js", "pay.js", SCRIPT, include_str!("../../web/pay.js")),
+];
+
+pub(super) async fn file(State(gateway): GatewayState, uri: Uri) -> Response {
+    let Some((_, name, content_type, contents)) = FILES.into_iter().find(|(path, ..)| *path == uri.path()) else {
+        return (StatusCode::NOT_FOUND, "There is no such page.").into_response();
+    };
+    let edited = gateway.settings.web_dir.as_ref().and_then(|dir| std::fs::read(dir.join(name)).ok());
+    let cache = if edited.is_some() { "no-store" } else { "public, max-age=300" };
+    let headers = [(header::CONTENT_TYPE, content_type), (header::CACHE_CONTROL, cache)];
+    (headers, edited.map_or(Bytes::from(contents), Bytes::from)).into_response()
+}
+
+/// The state of the sale. It costs Sluice at most five requests a second, for any number of buyers.
+pub(super) async fn sale(State(gateway): GatewayState) -> Result<Response, ApiError> {
+    let line = &gateway.line().await?.state;
+    let phase = match line.phase {
+        LinePhase::Gathering => "gathering",
+        LinePhase::AwaitingDraw => "awaiting_draw",
+        LinePhase::Admitting => "admitting",
+        LinePhase::Paused => "paused",
+        LinePhase::AllTaken => "all_taken",
+        LinePhase::NoStock => "no_stock",
+        LinePhase::Closed => "closed",
+    };
+    let body = json!({
+        "name": PRODUCT_NAME,
+        "price_cents": PRICE_CENTS,
+        "opens_ms": (line.start_ms != NOT_SCHEDULED).then_some(line.start_ms),
+        "stock": *gateway.stock_line.read().unwrap_or_else(PoisonError::into_inner),
+        "phase": phase,
+        "called_below": line.tier(0).map_or(0, |tier| tier.called_below),
+        "crowd": line.crowd + line.late_joins,
+        "wave_ms": line.settings.wave_ms,
+    });
+    Ok(([(header::CACHE_CONTROL, "public, max-age=1")], Json(body)).into_response())
+}
+
+/// The clock for the countdown. It is not part of the sale's state, because a cache would delay it.
+pub(super) async fn time() -> Json<Value> {
+    Json(json!({ "now_ms": now_ms() }))
+}
+
+/// Sends an operator to the dashboard of a node that runs.
+pub(super) async fn dashboard(State(gateway): GatewayState, Extension(source): Extension<RequestSource>) -> Response {
+    if !source.address.is_loopback() {
+        let text = format!("Open http://{}/dashboard on the shop's machine.", gateway.settings.local);
+        return (StatusCode::FORBIDDEN, text).into_response();
+    }
+    for address in &gateway.settings.ops {
+        if TcpStream::connect(address).await.is_ok() {
+            return Redirect::temporary(&format!("http://{address}/dashboard")).into_response();
+        }
+    }
+    (StatusCode::SERVICE_UNAVAILABLE, "No node answers.").into_response()
+}
+
+/// Forbids foreign scripts and frames, and keeps the answers for one buyer out of caches.
+pub(super) async fn add_headers(mut response: Response) -> Response {
+    for (name, value) in [
+        (header::CACHE_CONTROL, "no-store"),
+        (header::CONTENT_SECURITY_POLICY, "default-src 'self'; frame-ancestors 'none'"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ] {
+        response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
+    }
+    response
+}
+
+/// Reads the words for the stock from the database. While it is down, the last words stay.
+pub(super) async fn follow_stock_line(gateway: Arc<ShopGateway>) {
+    loop {
+        if let Ok(Some(words)) = gateway.database.stock_line().await {
+            *gateway.stock_line.write().unwrap_or_else(PoisonError::into_inner) = words;
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+}

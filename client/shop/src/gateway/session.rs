@@ -1,0 +1,90 @@
+//! The simulated login, and the two cookies of a buyer.
+//!
+//! Any name logs in without a password. Replace [`ShopBuyer::log_in`] and the cookie `session` with
+//! your own login. The line is only as fair as accounts are hard to get.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::extract::{FromRequestParts, OptionalFromRequestParts};
+use axum::http::request::Parts;
+use axum::http::{HeaderName, header};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sluice_client::{Place, UserId};
+
+use super::ShopGateway;
+use super::error::ApiError;
+use super::listener::RequestSource;
+use crate::signer::Signer;
+
+const NAME_CHARS_MAX: usize = 40;
+const COOKIE_SECONDS: u32 = 7 * 24 * 3600;
+
+/// A header that sets a cookie.
+pub(super) type SetCookie = [(HeaderName, String); 1];
+
+/// A buyer who has logged in.
+pub(super) struct ShopBuyer {
+    pub(super) name: String,
+    pub(super) user: UserId,
+    /// The place in the line. Only Sluice can check its signature.
+    pub(super) place: Option<Place>,
+}
+
+impl ShopBuyer {
+    /// Logs a buyer in. Returns the buyer and the value of the cookie `session`.
+    pub(super) fn log_in(name: &str, signer: &Signer) -> Result<(Self, String), ApiError> {
+        let name = name.trim();
+        if !(1..=NAME_CHARS_MAX).contains(&name.chars().count()) || name.contains(char::is_control) {
+            return Err(ApiError::Invalid(format!("Enter a name of 1 to {NAME_CHARS_MAX} characters.")));
+        }
+        let text = URL_SAFE_NO_PAD.encode(name);
+        Ok((Self::new(name.to_owned(), signer), format!("{text}.{}", signer.sign(&text))))
+    }
+
+    fn new(name: String, signer: &Signer) -> Self {
+        // The list of the line is public, so the id must not reveal the name. It has 52 bits, so
+        // that JavaScript can hold it.
+        let user = UserId((signer.number(&format!("user {name}")) >> 76) as u64);
+        Self { name, user, place: None }
+    }
+
+    fn from_cookies(request: &Parts, signer: &Signer) -> Option<Self> {
+        let (text, signature) = cookie(request, "session")?.split_once('.')?;
+        let name = URL_SAFE_NO_PAD.decode(text).ok().filter(|_| signer.verify(text, signature))?;
+        let mut buyer = Self::new(String::from_utf8(name).ok()?, signer);
+        let place = cookie(request, "place").and_then(|place| place.parse::<Place>().ok());
+        buyer.place = place.filter(|place| place.claims().user == buyer.user);
+        Some(buyer)
+    }
+}
+
+impl FromRequestParts<Arc<ShopGateway>> for ShopBuyer {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(request: &mut Parts, gateway: &Arc<ShopGateway>) -> Result<Self, ApiError> {
+        Self::from_cookies(request, &gateway.sessions).ok_or(ApiError::NotLoggedIn)
+    }
+}
+
+impl OptionalFromRequestParts<Arc<ShopGateway>> for ShopBuyer {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(request: &mut Parts, gateway: &Arc<ShopGateway>) -> Result<Option<Self>, Infallible> {
+        Ok(Self::from_cookies(request, &gateway.sessions))
+    }
+}
+
+/// Sets a cookie that scripts cannot read, and that other sites cannot send with a POST request.
+pub(super) fn set_cookie(name: &str, value: &str, source: RequestSource) -> SetCookie {
+    let secure = if source.is_https { "; Secure" } else { "" };
+    let attributes = format!("Path=/; Max-Age={COOKIE_SECONDS}; HttpOnly; SameSite=Lax{secure}");
+    [(header::SET_COOKIE, format!("{name}={value}; {attributes}"))]
+}
+
+fn cookie<'a>(request: &'a Parts, name: &str) -> Option<&'a str> {
+    let headers = request.headers.get_all(header::COOKIE).into_iter();
+    let mut pairs = headers.filter_map(|value| value.to_str().ok()).flat_map(|text| text.split(';'));
+    pairs.find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
+}

@@ -1,0 +1,148 @@
+//! A pretend payment provider. It misbehaves as real ones do: it declines cards, reports a payment
+//! late, and reports it twice.
+//!
+//! It has its own books in `provider.sqlite`, and reaches the shop only with signed callbacks over
+//! HTTP. It repeats a callback until the shop has accepted it. Replace this module with a real
+//! provider.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use rusqlite::{Connection, OptionalExtension, params};
+use serde::{Deserialize, Serialize};
+use sluice_client::ReservationId;
+use tokio::task::JoinSet;
+
+use crate::http_client::JsonClient;
+use crate::settings::{PRICE_CENTS, ShopError, ShopSettings, now_ms};
+use crate::signer::Signer;
+
+/// The path of the shop that receives the callbacks.
+pub(crate) const CALLBACK_PATH: &str = "/api/payment-callback";
+
+const SCHEMA: &str = "
+    PRAGMA journal_mode = WAL;
+    PRAGMA synchronous = FULL;
+    CREATE TABLE IF NOT EXISTS charges (
+        order_id TEXT PRIMARY KEY,
+        cents INTEGER NOT NULL,
+        state TEXT NOT NULL, -- failed, charged or refunded
+        callbacks_left INTEGER NOT NULL,
+        due_ms INTEGER NOT NULL
+    );
+    CREATE INDEX IF NOT EXISTS due ON charges (due_ms) WHERE callbacks_left > 0";
+
+/// What the buyer asks the provider to pretend.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum PaymentBehaviour {
+    Succeed,
+    Fail,
+    /// The callback comes after the hold has expired.
+    Late,
+    Twice,
+}
+
+/// The message that an order is paid.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct PaymentCallback {
+    pub(crate) order: String,
+    pub(crate) cents: i64,
+    signature: String,
+}
+
+/// The provider. Clones share its books.
+#[derive(Clone)]
+pub(crate) struct PaymentProvider {
+    books: Arc<Mutex<Connection>>,
+    signer: Arc<Signer>,
+}
+
+impl PaymentProvider {
+    pub(crate) fn open(settings: &ShopSettings) -> Result<Self, ShopError> {
+        let books = Connection::open(settings.data.join("provider.sqlite"))?;
+        books.execute_batch(SCHEMA)?;
+        let signer = Arc::new(Signer::new(&settings.secret, "payment callback"));
+        Ok(Self { books: Arc::new(Mutex::new(books)), signer })
+    }
+
+    /// Charges the buyer, unless the order is charged already. `until_ms` is the end of its hold.
+    pub(crate) async fn charge(&self, order: ReservationId, behaviour: PaymentBehaviour, until_ms: i64) -> Result<(), ShopError> {
+        let (state, callbacks, due_ms) = match behaviour {
+            PaymentBehaviour::Succeed => ("charged", 1, 0),
+            PaymentBehaviour::Fail => ("failed", 0, 0),
+            PaymentBehaviour::Late => ("charged", 1, until_ms.saturating_add(1000)),
+            PaymentBehaviour::Twice => ("charged", 2, 0),
+        };
+        let sql = "INSERT INTO charges VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO UPDATE
+            SET state = ?3, callbacks_left = ?4, due_ms = ?5 WHERE state = 'failed'";
+        let order = order.to_string();
+        self.with_books(move |books| books.execute(sql, params![order, PRICE_CENTS, state, callbacks, due_ms]).map(drop)).await
+    }
+
+    /// Returns the money of an order. A second call changes nothing.
+    pub(crate) async fn refund(&self, order: ReservationId) -> Result<(), ShopError> {
+        let sql = "UPDATE charges SET state = 'refunded' WHERE order_id = ?1 AND state = 'charged'";
+        self.with_books(move |books| books.execute(sql, [order.to_string()]).map(drop)).await
+    }
+
+    /// `failed`, `charged` or `refunded`. `None` if the buyer has not tried to pay.
+    pub(crate) async fn state(&self, order: ReservationId) -> Result<Option<String>, ShopError> {
+        let sql = "SELECT state FROM charges WHERE order_id = ?1";
+        self.with_books(move |books| books.query_row(sql, [order.to_string()], |row| row.get(0)).optional()).await
+    }
+
+    /// Whether the provider has sent this callback.
+    pub(crate) fn has_signed(&self, callback: &PaymentCallback) -> bool {
+        self.signer.verify(&format!("{} {}", callback.order, callback.cents), &callback.signature)
+    }
+
+    /// Sends the due callbacks to the shop at this address, for ever.
+    pub(crate) async fn send_callbacks(self, shop: SocketAddr) {
+        let http = JsonClient::new(None);
+        loop {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            let mut calls = JoinSet::new();
+            match self.due_callbacks().await {
+                Ok(due) => due.into_iter().for_each(|(order, cents)| {
+                    calls.spawn(self.clone().call_back(http.clone(), shop, order, cents));
+                }),
+                Err(error) => tracing::warn!(%error, "the provider cannot read its books"),
+            }
+            if let Some(error) = calls.join_all().await.into_iter().find_map(Result::err) {
+                tracing::warn!(%error, "a payment callback failed; the provider will repeat it");
+            }
+        }
+    }
+
+    async fn due_callbacks(&self) -> Result<Vec<(String, i64)>, ShopError> {
+        let sql = "SELECT order_id, cents FROM charges WHERE callbacks_left > 0 AND due_ms <= ?1 LIMIT 64";
+        self.with_books(move |books| {
+            let mut statement = books.prepare_cached(sql)?;
+            statement.query_map([now_ms() as i64], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
+        })
+        .await
+    }
+
+    async fn call_back(self, http: JsonClient, shop: SocketAddr, order: String, cents: i64) -> Result<(), ShopError> {
+        let signature = self.signer.sign(&format!("{order} {cents}"));
+        let body = serde_json::to_value(PaymentCallback { order: order.clone(), cents, signature })?;
+        let status = http.send(shop, CALLBACK_PATH, &[], Some(&body)).await?.status();
+        if !status.is_success() {
+            return Err(format!("the shop answered {status}").into());
+        }
+        let sql = "UPDATE charges SET callbacks_left = callbacks_left - 1 WHERE order_id = ?1";
+        self.with_books(move |books| books.execute(sql, [order]).map(drop)).await
+    }
+
+    /// Uses the books on a thread that may wait for the disk.
+    async fn with_books<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<T, ShopError> {
+        let books = Arc::clone(&self.books);
+        let job = move || job(&books.lock().unwrap_or_else(PoisonError::into_inner));
+        Ok(tokio::task::spawn_blocking(job).await??)
+    }
+}

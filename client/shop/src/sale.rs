@@ -1,0 +1,63 @@
+//! Creates the product, the sale and its line. An operator does the same with the command `sluice`.
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use clap::Args;
+use sluice_client::{Client, LineChange, ProductTerms, RateLimit, SaleChange};
+use sluice_engine::command::time::parse_duration;
+
+use crate::settings::{PRODUCT, SALE, ShopError, now_ms};
+
+/// The terms of the sale. The times are short, so that a person can watch a whole sale.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Sale")]
+pub(crate) struct SaleArgs {
+    /// Number of units to sell
+    #[arg(long, value_name = "UNITS", default_value_t = 100)]
+    pub(crate) stock: u64,
+    /// Open the sale after this time
+    #[arg(long, value_name = "DURATION", default_value = "45s", value_parser = parse_duration)]
+    pub(crate) opens_in: Duration,
+    /// Time in which a buyer must pay
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = parse_duration)]
+    hold: Duration,
+    /// Time in which the page of a called buyer must answer
+    #[arg(long, value_name = "DURATION", default_value = "3s", value_parser = parse_duration)]
+    wave: Duration,
+    /// Time in which an admitted buyer must press the button
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_duration)]
+    ticket_time: Duration,
+}
+
+impl SaleArgs {
+    /// Prepares the sale. Call it before the gateway starts, because the product is open to all
+    /// users until it joins the sale.
+    pub(crate) async fn create(&self, client: &Client) -> Result<(), ShopError> {
+        let millis = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+        let terms = ProductTerms { per_user_limit: 1, hold_ms: millis(self.hold), ..ProductTerms::default() };
+        let product = client.put_product(PRODUCT, self.stock, terms).await?;
+        require(product.is_done(), "the product", product)?;
+
+        let user_rate = Some(RateLimit { burst: 20, ..RateLimit::per_second(5) });
+        let sale = client.put_sale(SALE, SaleChange { user_rate, ..SaleChange::default() }).await?;
+        require(sale.is_done(), "the sale", sale)?;
+        let added = client.add_sale_products(SALE, &[PRODUCT]).await.remove(0)?;
+        require(added.is_done(), "the product of the sale", added)?;
+
+        let (wave_ms, ticket_ms) = (Some(millis(self.wave)), Some(millis(self.ticket_time)));
+        let line = client.put_line(SALE, LineChange { wave_ms, ticket_ms, ..LineChange::default() }).await?;
+        require(line.is_done(), "the line", line)?;
+
+        let opens_ms = Some(now_ms().saturating_add(self.opens_in.as_millis() as u64));
+        let schedule = client.put_sale(SALE, SaleChange { opens_ms, ..SaleChange::default() }).await?;
+        require(schedule.is_done(), "the opening time", schedule)
+    }
+}
+
+fn require(is_done: bool, what: &str, outcome: impl Debug) -> Result<(), ShopError> {
+    match is_done {
+        true => Ok(()),
+        false => Err(format!("Sluice refused {what}; change the flags: {outcome:?}").into()),
+    }
+}
