@@ -68,7 +68,12 @@ impl PaymentProvider {
     }
 
     /// Charges the buyer, unless the order is charged already. `until_ms` is the end of its hold.
-    pub(crate) async fn charge(&self, order: ReservationId, behaviour: PaymentBehaviour, until_ms: i64) -> Result<(), ShopError> {
+    pub(crate) async fn charge(
+        &self,
+        order: ReservationId,
+        behaviour: PaymentBehaviour,
+        until_ms: i64,
+    ) -> Result<(), ShopError> {
         let (state, callbacks, due_ms) = match behaviour {
             PaymentBehaviour::Succeed => ("charged", 1, 0),
             PaymentBehaviour::Fail => ("failed", 0, 0),
@@ -78,7 +83,10 @@ impl PaymentProvider {
         let sql = "INSERT INTO charges VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO UPDATE
             SET state = ?3, callbacks_left = ?4, due_ms = ?5 WHERE state = 'failed'";
         let order = order.to_string();
-        self.with_books(move |books| books.execute(sql, params![order, PRICE_CENTS, state, callbacks, due_ms]).map(drop)).await
+        self.with_books(move |books| {
+            books.execute(sql, params![order, PRICE_CENTS, state, callbacks, due_ms]).map(drop)
+        })
+        .await
     }
 
     /// Returns the money of an order. A second call changes nothing.
@@ -90,7 +98,10 @@ impl PaymentProvider {
     /// `failed`, `charged` or `refunded`. `None` if the buyer has not tried to pay.
     pub(crate) async fn state(&self, order: ReservationId) -> Result<Option<String>, ShopError> {
         let sql = "SELECT state FROM charges WHERE order_id = ?1";
-        self.with_books(move |books| books.query_row(sql, [order.to_string()], |row| row.get(0)).optional()).await
+        self.with_books(move |books| {
+            books.query_row(sql, [order.to_string()], |row| row.get(0)).optional()
+        })
+        .await
     }
 
     /// Whether the provider has sent this callback.
@@ -125,9 +136,16 @@ impl PaymentProvider {
         .await
     }
 
-    async fn call_back(self, http: JsonClient, shop: SocketAddr, order: String, cents: i64) -> Result<(), ShopError> {
+    async fn call_back(
+        self,
+        http: JsonClient,
+        shop: SocketAddr,
+        order: String,
+        cents: i64,
+    ) -> Result<(), ShopError> {
         let signature = self.signer.sign(&format!("{order} {cents}"));
-        let body = serde_json::to_value(PaymentCallback { order: order.clone(), cents, signature })?;
+        let body =
+            serde_json::to_value(PaymentCallback { order: order.clone(), cents, signature })?;
         let status = http.send(shop, CALLBACK_PATH, &[], Some(&body)).await?.status();
         if !status.is_success() {
             return Err(format!("the shop answered {status}").into());

@@ -35,7 +35,11 @@ impl SaleArgs {
     /// users until it joins the sale.
     pub(crate) async fn create(&self, client: &Client) -> Result<(), ShopError> {
         let millis = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
-        let terms = ProductTerms { per_user_limit: 1, hold_ms: millis(self.hold), ..ProductTerms::default() };
+        let terms = ProductTerms {
+            per_user_limit: 1,
+            hold_ms: millis(self.hold),
+            ..ProductTerms::default()
+        };
         let product = client.put_product(PRODUCT, self.stock, terms).await?;
         require(product.is_done(), "the product", product)?;
 
@@ -46,11 +50,14 @@ impl SaleArgs {
         require(added.is_done(), "the product of the sale", added)?;
 
         let (wave_ms, ticket_ms) = (Some(millis(self.wave)), Some(millis(self.ticket_time)));
-        let line = client.put_line(SALE, LineChange { wave_ms, ticket_ms, ..LineChange::default() }).await?;
+        let line = client
+            .put_line(SALE, LineChange { wave_ms, ticket_ms, ..LineChange::default() })
+            .await?;
         require(line.is_done(), "the line", line)?;
 
         let opens_ms = Some(now_ms().saturating_add(self.opens_in.as_millis() as u64));
-        let schedule = client.put_sale(SALE, SaleChange { opens_ms, ..SaleChange::default() }).await?;
+        let schedule =
+            client.put_sale(SALE, SaleChange { opens_ms, ..SaleChange::default() }).await?;
         require(schedule.is_done(), "the opening time", schedule)
     }
 }

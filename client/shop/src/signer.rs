@@ -9,7 +9,8 @@ pub(crate) struct Signer(hmac::Key);
 
 impl Signer {
     pub(crate) fn new(secret: &str, purpose: &str) -> Self {
-        let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), purpose.as_bytes());
+        let key =
+            hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), purpose.as_bytes());
         Self(hmac::Key::new(hmac::HMAC_SHA256, key.as_ref()))
     }
 

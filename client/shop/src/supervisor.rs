@@ -73,7 +73,8 @@ pub struct SupervisorArgs {
 /// # Errors
 /// A part could not start.
 pub async fn run(args: SupervisorArgs) -> Result<(), ShopError> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let (mut interrupt, mut terminate) =
+        (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let temporary = args.data.is_none().then(|| tempfile::tempdir()).transpose()?;
     let data = args.data.as_deref().or(temporary.as_ref().map(|dir| dir.path()));
     let data = empty_directory(data.expect("one of the two directories exists"))?;
@@ -104,7 +105,11 @@ async fn supervise(args: &SupervisorArgs, data: &Path) -> Result<(), ShopError> 
         web_dir: args.web_dir.clone(),
         https,
     };
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(data.join(SETTINGS_FILE))?;
+    let mut file = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(data.join(SETTINGS_FILE))?;
     file.write_all(toml::to_string(&settings)?.as_bytes())?;
     let database = Database::open(&settings).await?;
     database.stock_line().await.map_err(|error| format!("cannot use the database: {error}"))?;
@@ -156,7 +161,10 @@ impl SupervisorArgs {
         };
         let ShopSettings { data, engine, ops, .. } = settings;
         if self.json {
-            return println!("{}", json!({ "url": url, "data": data, "engine": engine, "ops": ops }));
+            return println!(
+                "{}",
+                json!({ "url": url, "data": data, "engine": engine, "ops": ops })
+            );
         }
         let (stock, seconds) = (self.sale.stock, self.sale.opens_in.as_secs());
         println!("\nThe sale of {stock} phones opens in {seconds} seconds:\n\n    {url}\n");
@@ -177,10 +185,14 @@ struct ShopPart {
 
 impl ShopPart {
     fn start(name: &'static str, data: &Path) -> Result<Self, ShopError> {
-        let log = OpenOptions::new().create(true).append(true).open(data.join(format!("{name}.log")))?;
+        let log =
+            OpenOptions::new().create(true).append(true).open(data.join(format!("{name}.log")))?;
         let mut command = Command::new(std::env::current_exe()?);
         command.args([name, "--supervised", "--data"]).arg(data);
-        let part = Self { name, child: command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).spawn()? };
+        let part = Self {
+            name,
+            child: command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).spawn()?,
+        };
         write_pid(data, name, part.child.id())?;
         Ok(part)
     }
@@ -241,9 +253,12 @@ fn write_pid(data: &Path, name: &str, pid: u32) -> Result<(), ShopError> {
 
 /// Creates a directory, or checks that it is empty. Returns its absolute path.
 fn empty_directory(path: &Path) -> Result<PathBuf, ShopError> {
-    fs::create_dir_all(path).map_err(|error| format!("cannot create {}: {error}", path.display()))?;
+    fs::create_dir_all(path)
+        .map_err(|error| format!("cannot create {}: {error}", path.display()))?;
     if fs::read_dir(path)?.next().is_some() {
-        return Err(format!("{} is not empty; each run needs a new directory", path.display()).into());
+        return Err(
+            format!("{} is not empty; each run needs a new directory", path.display()).into()
+        );
     }
     Ok(path.canonicalize()?)
 }

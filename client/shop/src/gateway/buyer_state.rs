@@ -18,14 +18,31 @@ pub(super) enum BuyerState {
         #[serde(skip)]
         ticket: Ticket,
     },
-    Held { order: String, until_ms: u64, payment: Option<PaymentProgress> },
+    Held {
+        order: String,
+        until_ms: u64,
+        payment: Option<PaymentProgress>,
+    },
     /// `recorded` says whether the order database already has the payment.
-    Paid { order: String, recorded: bool, messages: Vec<String>, points: i64 },
-    Expired { order: String, payment: Option<PaymentProgress> },
-    Cancelled { order: String, payment: Option<PaymentProgress> },
+    Paid {
+        order: String,
+        recorded: bool,
+        messages: Vec<String>,
+        points: i64,
+    },
+    Expired {
+        order: String,
+        payment: Option<PaymentProgress>,
+    },
+    Cancelled {
+        order: String,
+        payment: Option<PaymentProgress>,
+    },
     /// The buyer has missed the turn.
     Passed,
-    Refused { reason: BuyerRefusal },
+    Refused {
+        reason: BuyerRefusal,
+    },
 }
 
 impl BuyerState {
@@ -53,8 +70,26 @@ pub(super) struct BuyerWait {
 
 impl BuyerWait {
     pub(super) fn new(position: Option<u64>, estimate: WaitEstimate, retry_after_ms: u64) -> Self {
-        let WaitEstimate { should_claim: called, ahead, ahead_min, ahead_max, wait_ms_min, wait_ms_likely, wait_ms_max } = estimate;
-        Self { position, called, retry_after_ms, ahead, ahead_min, ahead_max, wait_ms_min, wait_ms_likely, wait_ms_max }
+        let WaitEstimate {
+            should_claim: called,
+            ahead,
+            ahead_min,
+            ahead_max,
+            wait_ms_min,
+            wait_ms_likely,
+            wait_ms_max,
+        } = estimate;
+        Self {
+            position,
+            called,
+            retry_after_ms,
+            ahead,
+            ahead_min,
+            ahead_max,
+            wait_ms_min,
+            wait_ms_likely,
+            wait_ms_max,
+        }
     }
 }
 

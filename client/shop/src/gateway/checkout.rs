@@ -70,7 +70,10 @@ pub(super) async fn log_in(
     Ok((set_cookie("session", &session, source), reply(buyer, state)))
 }
 
-pub(super) async fn challenge(State(gateway): GatewayState, buyer: ShopBuyer) -> Result<Json<Challenge>, ApiError> {
+pub(super) async fn challenge(
+    State(gateway): GatewayState,
+    buyer: ShopBuyer,
+) -> Result<Json<Challenge>, ApiError> {
     Ok(Json(gateway.proof_of_work.challenge(buyer.user)?))
 }
 
@@ -113,16 +116,26 @@ pub(super) async fn show(State(gateway): GatewayState, buyer: Option<ShopBuyer>)
 }
 
 /// The button.
-pub(super) async fn order(State(gateway): GatewayState, buyer: ShopBuyer, body: JsonBody<IgnoredAny>) -> BuyerResult {
+pub(super) async fn order(
+    State(gateway): GatewayState,
+    buyer: ShopBuyer,
+    body: JsonBody<IgnoredAny>,
+) -> BuyerResult {
     _ = body?;
     let state = match (gateway.state_of(&buyer).await?, &buyer.place) {
-        (BuyerState::Admitted { ticket, .. }, Some(place)) => gateway.reserve(&buyer, place, ticket).await?,
+        (BuyerState::Admitted { ticket, .. }, Some(place)) => {
+            gateway.reserve(&buyer, place, ticket).await?
+        }
         (state, _) => state,
     };
     Ok(reply(buyer, state))
 }
 
-pub(super) async fn cancel(State(gateway): GatewayState, buyer: ShopBuyer, body: JsonBody<IgnoredAny>) -> BuyerResult {
+pub(super) async fn cancel(
+    State(gateway): GatewayState,
+    buyer: ShopBuyer,
+    body: JsonBody<IgnoredAny>,
+) -> BuyerResult {
     _ = body?;
     if let BuyerState::Held { order, .. } = gateway.state_of(&buyer).await? {
         let id = order.parse().expect("the gateway has printed this id");
@@ -142,7 +155,9 @@ impl ShopGateway {
     /// Finds out where a buyer stands. If the line has called the buyer, it claims the ticket.
     async fn state_of(&self, buyer: &ShopBuyer) -> Result<BuyerState, ApiError> {
         let line = self.line().await?;
-        let Some((place, estimate)) = buyer.place.and_then(|place| Some((place, line.estimate(&place)?))) else {
+        let Some((place, estimate)) =
+            buyer.place.and_then(|place| Some((place, line.estimate(&place)?)))
+        else {
             return Ok(self.order_in_database(buyer.user).await?.unwrap_or(BuyerState::New));
         };
         // Most buyers end here, and cost Sluice nothing.
@@ -174,12 +189,19 @@ impl ShopGateway {
         }
     }
 
-    async fn reserve(&self, buyer: &ShopBuyer, place: &Place, ticket: Ticket) -> Result<BuyerState, ApiError> {
+    async fn reserve(
+        &self,
+        buyer: &ShopBuyer,
+        place: &Place,
+        ticket: Ticket,
+    ) -> Result<BuyerState, ApiError> {
         let (id, _) = self.order_of_place(&*self.line().await?, place).await?;
         let request = Reserve::new(PRODUCT, buyer.user, 1).with_id(id).with_ticket(ticket);
         let refusal = match self.engine.reserve_with(request).await? {
             ReserveOutcome::Insufficient { held: 1.., .. } => BuyerRefusal::AllHeld,
-            ReserveOutcome::Insufficient { .. } | ReserveOutcome::SoldOut { .. } => BuyerRefusal::SoldOut,
+            ReserveOutcome::Insufficient { .. } | ReserveOutcome::SoldOut { .. } => {
+                BuyerRefusal::SoldOut
+            }
             ReserveOutcome::LimitReached { .. } => BuyerRefusal::LimitReached,
             ReserveOutcome::NotOpen { .. } => BuyerRefusal::NotOpen,
             ReserveOutcome::Queueing { .. } => BuyerRefusal::OrderSystemBusy,
@@ -191,12 +213,17 @@ impl ShopGateway {
     }
 
     /// Returns the order id of a drawn place, and its reservation if it has one.
-    async fn order_of_place(&self, line: &Line, place: &Place) -> Result<(ReservationId, Option<Reservation>), ApiError> {
+    async fn order_of_place(
+        &self,
+        line: &Line,
+        place: &Place,
+    ) -> Result<(ReservationId, Option<Reservation>), ApiError> {
         let (claims, line) = (place.claims(), &line.state);
         // All early places of a user have the same position, so they must have the same ids.
         let number = if claims.is_late { claims.number } else { 0 };
         for attempt in 0..IDS_PER_PLACE {
-            let unique = self.order_ids.number(&format!("{} {} {number} {attempt}", line.id, claims.user));
+            let unique =
+                self.order_ids.number(&format!("{} {} {number} {attempt}", line.id, claims.user));
             let id = ReservationId::with_time(line.start_ms.max(claims.joined_ms), unique);
             match self.engine.reservation(id).await? {
                 Some(refused) if refused.state.took_nothing() => {}
@@ -210,7 +237,9 @@ impl ShopGateway {
     /// While the database is down, the limit for each user still prevents a second order.
     async fn order_in_database(&self, user: UserId) -> Result<Option<BuyerState>, ApiError> {
         let rows = self.database.orders_of(user).await.unwrap_or_default();
-        let Some(row) = rows.iter().find(|row| matches!(row.state, OrderStage::Held | OrderStage::Paid)) else {
+        let Some(row) =
+            rows.iter().find(|row| matches!(row.state, OrderStage::Held | OrderStage::Paid))
+        else {
             return Ok(None);
         };
         Ok(Some(match self.engine.reservation(row.id).await? {
@@ -232,7 +261,9 @@ impl ShopGateway {
             _ => PaymentProgress::Pending,
         });
         Ok(match reservation.state {
-            ReservationState::Held => BuyerState::Held { order, until_ms: reservation.deadline_ms, payment },
+            ReservationState::Held => {
+                BuyerState::Held { order, until_ms: reservation.deadline_ms, payment }
+            }
             ReservationState::Expired => BuyerState::Expired { order, payment },
             _ => BuyerState::Cancelled { order, payment },
         })
@@ -243,7 +274,8 @@ impl ShopGateway {
         let rows = self.database.orders_of(user).await.unwrap_or_default();
         let recorded = rows.iter().any(|row| row.id == id && row.state == OrderStage::Paid);
         let inbox = self.database.inbox(user).await;
-        let (messages, points) = inbox.map(|inbox| (inbox.messages, inbox.points)).unwrap_or_default();
+        let (messages, points) =
+            inbox.map(|inbox| (inbox.messages, inbox.points)).unwrap_or_default();
         BuyerState::Paid { order: id.to_string(), recorded, messages, points }
     }
 }

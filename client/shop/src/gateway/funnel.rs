@@ -34,7 +34,9 @@ pub(super) async fn report_each_second(gateway: Arc<ShopGateway>) {
     let http = JsonClient::new(None);
     loop {
         let stages = STAGE_NAMES.iter().zip(&gateway.funnel.0);
-        let stages: Vec<_> = stages.map(|(name, count)| json!({ "name": name, "count": count.load(Ordering::Relaxed) })).collect();
+        let stages: Vec<_> = stages
+            .map(|(name, count)| json!({ "name": name, "count": count.load(Ordering::Relaxed) }))
+            .collect();
         http.report(&gateway.settings, "funnel", &json!({ "source": "shop", "stages": stages }));
         tokio::time::sleep(Duration::from_secs(1)).await;
     }

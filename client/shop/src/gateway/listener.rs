@@ -31,7 +31,8 @@ pub(super) struct RequestSource {
 /// Serves the routes on the ports of the settings. Returns only if it cannot open one.
 pub(super) async fn serve(settings: &ShopSettings, routes: Router) -> Result<(), ShopError> {
     if let Some(HttpsSettings { listen, certificate, key }) = settings.https.clone() {
-        let tls = TlsAcceptor::from(NodeTls::load(&TlsFiles { certificate, key, ca: None })?.server);
+        let tls =
+            TlsAcceptor::from(NodeTls::load(&TlsFiles { certificate, key, ca: None })?.server);
         tokio::spawn(accept(bind(listen).await?, Some(tls), routes.clone()));
     }
     accept(bind(settings.local).await?, None, routes).await;
@@ -39,7 +40,9 @@ pub(super) async fn serve(settings: &ShopSettings, routes: Router) -> Result<(),
 }
 
 async fn bind(address: SocketAddr) -> Result<TcpListener, ShopError> {
-    Ok(TcpListener::bind(address).await.map_err(|error| format!("cannot listen on {address}: {error}"))?)
+    Ok(TcpListener::bind(address)
+        .await
+        .map_err(|error| format!("cannot listen on {address}: {error}"))?)
 }
 
 async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, routes: Router) {
@@ -64,7 +67,11 @@ async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, routes: Router)
     }
 }
 
-async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin, source: RequestSource, routes: Router) {
+async fn serve_connection(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    source: RequestSource,
+    routes: Router,
+) {
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(move |mut request: Request<_>| {
         request.extensions_mut().insert(source);

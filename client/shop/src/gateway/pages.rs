@@ -33,10 +33,13 @@ const FILES: [(&str, &str, &str, &str); 7] = [
 ];
 
 pub(super) async fn file(State(gateway): GatewayState, uri: Uri) -> Response {
-    let Some((_, name, content_type, contents)) = FILES.into_iter().find(|(path, ..)| *path == uri.path()) else {
+    let Some((_, name, content_type, contents)) =
+        FILES.into_iter().find(|(path, ..)| *path == uri.path())
+    else {
         return (StatusCode::NOT_FOUND, "There is no such page.").into_response();
     };
-    let edited = gateway.settings.web_dir.as_ref().and_then(|dir| std::fs::read(dir.join(name)).ok());
+    let edited =
+        gateway.settings.web_dir.as_ref().and_then(|dir| std::fs::read(dir.join(name)).ok());
     let cache = if edited.is_some() { "no-store" } else { "public, max-age=300" };
     let headers = [(header::CONTENT_TYPE, content_type), (header::CACHE_CONTROL, cache)];
     (headers, edited.map_or(Bytes::from(contents), Bytes::from)).into_response()
@@ -73,9 +76,13 @@ pub(super) async fn time() -> Json<Value> {
 }
 
 /// Sends an operator to the dashboard of a node that runs.
-pub(super) async fn dashboard(State(gateway): GatewayState, Extension(source): Extension<RequestSource>) -> Response {
+pub(super) async fn dashboard(
+    State(gateway): GatewayState,
+    Extension(source): Extension<RequestSource>,
+) -> Response {
     if !source.address.is_loopback() {
-        let text = format!("Open http://{}/dashboard on the shop's machine.", gateway.settings.local);
+        let text =
+            format!("Open http://{}/dashboard on the shop's machine.", gateway.settings.local);
         return (StatusCode::FORBIDDEN, text).into_response();
     }
     for address in &gateway.settings.ops {

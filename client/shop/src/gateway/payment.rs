@@ -28,14 +28,20 @@ pub(super) struct ChargeForm {
 }
 
 /// This route belongs to the pretend provider. A real provider serves it on its own site.
-pub(super) async fn charge(State(gateway): GatewayState, form: JsonBody<ChargeForm>) -> Result<Json<Value>, ApiError> {
+pub(super) async fn charge(
+    State(gateway): GatewayState,
+    form: JsonBody<ChargeForm>,
+) -> Result<Json<Value>, ApiError> {
     let form = form?;
     let order = parse_order(&form.order)?;
     gateway.provider.charge(order, form.behaviour, form.until_ms).await?;
     Ok(Json(json!({ "state": gateway.provider.state(order).await? })))
 }
 
-pub(super) async fn callback(State(gateway): GatewayState, callback: JsonBody<PaymentCallback>) -> Result<(), ApiError> {
+pub(super) async fn callback(
+    State(gateway): GatewayState,
+    callback: JsonBody<PaymentCallback>,
+) -> Result<(), ApiError> {
     let callback = callback?;
     if !gateway.provider.has_signed(&callback) {
         return Err(ApiError::WrongSignature);
@@ -53,7 +59,11 @@ pub(super) async fn callback(State(gateway): GatewayState, callback: JsonBody<Pa
 
 impl ShopGateway {
     /// Lets Sluice decide whether the buyer gets the unit or the money. The decision is final.
-    async fn confirm_or_cancel(&self, order: ReservationId, cents: i64) -> Result<PaymentOutcome, ApiError> {
+    async fn confirm_or_cancel(
+        &self,
+        order: ReservationId,
+        cents: i64,
+    ) -> Result<PaymentOutcome, ApiError> {
         let Some(reservation) = self.engine.reservation(order).await? else {
             return Ok(PaymentOutcome::Refunded);
         };

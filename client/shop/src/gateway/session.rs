@@ -36,8 +36,11 @@ impl ShopBuyer {
     /// Logs a buyer in. Returns the buyer and the value of the cookie `session`.
     pub(super) fn log_in(name: &str, signer: &Signer) -> Result<(Self, String), ApiError> {
         let name = name.trim();
-        if !(1..=NAME_CHARS_MAX).contains(&name.chars().count()) || name.contains(char::is_control) {
-            return Err(ApiError::Invalid(format!("Enter a name of 1 to {NAME_CHARS_MAX} characters.")));
+        if !(1..=NAME_CHARS_MAX).contains(&name.chars().count()) || name.contains(char::is_control)
+        {
+            return Err(ApiError::Invalid(format!(
+                "Enter a name of 1 to {NAME_CHARS_MAX} characters."
+            )));
         }
         let text = URL_SAFE_NO_PAD.encode(name);
         Ok((Self::new(name.to_owned(), signer), format!("{text}.{}", signer.sign(&text))))
@@ -63,7 +66,10 @@ impl ShopBuyer {
 impl FromRequestParts<Arc<ShopGateway>> for ShopBuyer {
     type Rejection = ApiError;
 
-    async fn from_request_parts(request: &mut Parts, gateway: &Arc<ShopGateway>) -> Result<Self, ApiError> {
+    async fn from_request_parts(
+        request: &mut Parts,
+        gateway: &Arc<ShopGateway>,
+    ) -> Result<Self, ApiError> {
         Self::from_cookies(request, &gateway.sessions).ok_or(ApiError::NotLoggedIn)
     }
 }
@@ -71,7 +77,10 @@ impl FromRequestParts<Arc<ShopGateway>> for ShopBuyer {
 impl OptionalFromRequestParts<Arc<ShopGateway>> for ShopBuyer {
     type Rejection = Infallible;
 
-    async fn from_request_parts(request: &mut Parts, gateway: &Arc<ShopGateway>) -> Result<Option<Self>, Infallible> {
+    async fn from_request_parts(
+        request: &mut Parts,
+        gateway: &Arc<ShopGateway>,
+    ) -> Result<Option<Self>, Infallible> {
         Ok(Self::from_cookies(request, &gateway.sessions))
     }
 }
@@ -85,6 +94,7 @@ pub(super) fn set_cookie(name: &str, value: &str, source: RequestSource) -> SetC
 
 fn cookie<'a>(request: &'a Parts, name: &str) -> Option<&'a str> {
     let headers = request.headers.get_all(header::COOKIE).into_iter();
-    let mut pairs = headers.filter_map(|value| value.to_str().ok()).flat_map(|text| text.split(';'));
+    let mut pairs =
+        headers.filter_map(|value| value.to_str().ok()).flat_map(|text| text.split(';'));
     pairs.find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
 }
