@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use rusqlite::types::{ToSqlOutput, ValueRef};
+use rusqlite::types::ValueRef;
 use rusqlite::{Connection, ErrorCode, Row, ToSql, TransactionBehavior, params_from_iter};
 
 use super::sql::{Sql, SqlRow, SqlValue, TABLES, TIMEOUT};
@@ -34,7 +34,11 @@ pub(super) fn connect(path: &Path) -> Result<Connection, ShopError> {
 pub(super) fn query(connection: &Connection, sql: &Sql) -> Result<Vec<SqlRow>, ShopError> {
     // SQLite writes the parameter `$1` as `?1`.
     let mut statement = connection.prepare_cached(&sql.text.replace('$', "?"))?;
-    let rows = statement.query_map(params_from_iter(&sql.parameters), read_row)?;
+    let parameters = sql.parameters.iter().map(|value| match value {
+        SqlValue::Integer(value) => value as &dyn ToSql,
+        SqlValue::Text(value) => value as &dyn ToSql,
+    });
+    let rows = statement.query_map(params_from_iter(parameters), read_row)?;
     Ok(rows.collect::<Result<_, _>>()?)
 }
 
@@ -53,13 +57,4 @@ fn read_row(row: &Row<'_>) -> rusqlite::Result<SqlRow> {
         _ => row.get(column).map(SqlValue::Text),
     });
     values.collect::<Result<_, _>>().map(SqlRow)
-}
-
-impl ToSql for SqlValue {
-    fn to_sql(&self) -> rusqlite::Result<ToSqlOutput<'_>> {
-        match self {
-            Self::Integer(value) => value.to_sql(),
-            Self::Text(value) => value.to_sql(),
-        }
-    }
 }
