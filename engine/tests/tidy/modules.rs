@@ -15,7 +15,7 @@ use super::{files, is_test, tidy};
 type Imports = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
 
 /// The packages for which ARCHITECTURE lists only the top-level modules.
-const WITHOUT_FILE_TABLES: &[&str] = &["bench", "engine/testkit"];
+const WITHOUT_FILE_TABLES: &[&str] = &["bench", "client/shop", "engine/testkit"];
 
 /// The files in `engine/core/src/replica/` that may use `Replica` and `ReplicaActions`. All other
 /// files there are parts. A new file counts as a part until it is added to this list.
