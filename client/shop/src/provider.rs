@@ -127,8 +127,13 @@ impl PaymentProvider {
         }
     }
 
+    /// Takes the oldest due callbacks. If one fails, it is due again a second later, so that it does
+    /// not block the others.
     async fn due_callbacks(&self) -> Result<Vec<(String, i64)>, ShopError> {
-        let sql = "SELECT order_id, cents FROM charges WHERE callbacks_left > 0 AND due_ms <= ?1 LIMIT 64";
+        let sql = "UPDATE charges SET due_ms = ?1 + 1000 WHERE order_id IN (
+                SELECT order_id FROM charges WHERE callbacks_left > 0 AND due_ms <= ?1
+                ORDER BY due_ms LIMIT 256
+            ) RETURNING order_id, cents";
         self.with_books(move |books| {
             let mut statement = books.prepare_cached(sql)?;
             statement.query_map([now_ms() as i64], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()

@@ -23,7 +23,7 @@ pub(crate) struct SaleArgs {
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = parse_duration)]
     hold: Duration,
     /// Time in which the page of a called buyer must answer
-    #[arg(long, value_name = "DURATION", default_value = "3s", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "6s", value_parser = parse_duration)]
     wave: Duration,
     /// Time in which an admitted buyer must press the button
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_duration)]

@@ -42,6 +42,10 @@ pub(super) async fn check(
     next: Next,
 ) -> Result<Response, ApiError> {
     gateway.funnel.count(GatewayStage::Request);
+    // A page of another site must not use up the requests of a buyer who waits.
+    if request.headers().get("sec-fetch-site").is_some_and(|site| site == "cross-site") {
+        return Err(ApiError::Invalid("Other sites may not call this shop.".to_owned()));
+    }
     if !gateway.address_limit.allows(source.address) {
         return Err(ApiError::TooManyRequests);
     }

@@ -15,24 +15,19 @@ use axum::response::Json;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use sluice_client::{
-    ClaimOutcome, JoinLineOutcome, Line, LinePhase, Place, Reservation, ReservationId,
-    ReservationState, Reserve, ReserveOutcome, Ticket, UserId,
+    ClaimOutcome, JoinLineOutcome, Line, LinePhase, Place, Reserve, ReserveOutcome, Ticket,
 };
 
-use super::buyer_state::{BuyerRefusal, BuyerState, BuyerWait, PaymentProgress};
+use super::buyer_state::{BuyerRefusal, BuyerState, BuyerWait};
 use super::error::{ApiError, JsonBody};
 use super::funnel::GatewayStage;
 use super::listener::RequestSource;
 use super::session::{SetCookie, ShopBuyer, set_cookie};
 use super::{GatewayState, ShopGateway};
-use crate::database::OrderStage;
 use crate::settings::{PRODUCT, SALE};
 
 /// The reason code of a hold that its buyer has given back.
 const BUYER_CANCELLED: u32 = 1;
-
-/// The number of order ids of one place. The next id is used only if Sluice has refused the last.
-const IDS_PER_PLACE: u8 = 16;
 
 /// The interval at which a page without a call asks for a new estimate, in milliseconds.
 const ESTIMATE_INTERVAL_MS: u64 = 10_000;
@@ -165,7 +160,7 @@ impl ShopGateway {
             return Ok(waiting(&line, &place, ESTIMATE_INTERVAL_MS));
         }
         if let (_, Some(reservation)) = self.order_of_place(&line, &place).await? {
-            return self.state_of_order(&reservation).await;
+            return self.newest_order(&reservation).await;
         }
         let otherwise = match self.engine.claim_ticket(SALE, buyer.user, &place, 1).await? {
             ClaimOutcome::Admitted { ticket, .. } => {
@@ -210,73 +205,6 @@ impl ShopGateway {
             _ => return self.state_of(buyer).await,
         };
         Ok(refusal.into())
-    }
-
-    /// Returns the order id of a drawn place, and its reservation if it has one.
-    async fn order_of_place(
-        &self,
-        line: &Line,
-        place: &Place,
-    ) -> Result<(ReservationId, Option<Reservation>), ApiError> {
-        let (claims, line) = (place.claims(), &line.state);
-        // All early places of a user have the same position, so they must have the same ids.
-        let number = if claims.is_late { claims.number } else { 0 };
-        for attempt in 0..IDS_PER_PLACE {
-            let unique =
-                self.order_ids.number(&format!("{} {} {number} {attempt}", line.id, claims.user));
-            let id = ReservationId::with_time(line.start_ms.max(claims.joined_ms), unique);
-            match self.engine.reservation(id).await? {
-                Some(refused) if refused.state.took_nothing() => {}
-                reservation => return Ok((id, reservation)),
-            }
-        }
-        Err(ApiError::Unavailable("Sluice has refused all order ids of a place".into()))
-    }
-
-    /// The held or paid order of a buyer who has no place for it, for example on a second device.
-    /// While the database is down, the limit for each user still prevents a second order.
-    async fn order_in_database(&self, user: UserId) -> Result<Option<BuyerState>, ApiError> {
-        let rows = self.database.orders_of(user).await.unwrap_or_default();
-        let Some(row) =
-            rows.iter().find(|row| matches!(row.state, OrderStage::Held | OrderStage::Paid))
-        else {
-            return Ok(None);
-        };
-        Ok(Some(match self.engine.reservation(row.id).await? {
-            Some(reservation) => self.state_of_order(&reservation).await?,
-            // Sluice forgets a sale after its retention time.
-            None if row.state == OrderStage::Paid => self.paid(row.id, user).await,
-            None => return Ok(None),
-        }))
-    }
-
-    async fn state_of_order(&self, reservation: &Reservation) -> Result<BuyerState, ApiError> {
-        if reservation.state == ReservationState::Confirmed {
-            return Ok(self.paid(reservation.id, reservation.user).await);
-        }
-        let order = reservation.id.to_string();
-        let payment = self.provider.state(reservation.id).await?.map(|state| match &*state {
-            "failed" => PaymentProgress::Failed,
-            "refunded" => PaymentProgress::Refunded,
-            _ => PaymentProgress::Pending,
-        });
-        Ok(match reservation.state {
-            ReservationState::Held => {
-                BuyerState::Held { order, until_ms: reservation.deadline_ms, payment }
-            }
-            ReservationState::Expired => BuyerState::Expired { order, payment },
-            _ => BuyerState::Cancelled { order, payment },
-        })
-    }
-
-    /// Sluice has confirmed the order, so it is paid even while the database is down.
-    async fn paid(&self, id: ReservationId, user: UserId) -> BuyerState {
-        let rows = self.database.orders_of(user).await.unwrap_or_default();
-        let recorded = rows.iter().any(|row| row.id == id && row.state == OrderStage::Paid);
-        let inbox = self.database.inbox(user).await;
-        let (messages, points) =
-            inbox.map(|inbox| (inbox.messages, inbox.points)).unwrap_or_default();
-        BuyerState::Paid { order: id.to_string(), recorded, messages, points }
     }
 }
 

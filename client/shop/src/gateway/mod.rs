@@ -11,6 +11,7 @@
 //! - `session`: the simulated login
 //! - `proof_of_work`: makes each place in the line cost some processor time
 //! - `checkout`: joins the line, claims the ticket, and reserves
+//! - `order_lookup`: finds the order of a buyer
 //! - `payment`: confirms or refunds when the provider calls back
 //!
 //! `buyer_state` and `error` are the answers, and `funnel` counts the requests for the dashboard.
@@ -21,6 +22,7 @@ mod checkout;
 mod error;
 mod funnel;
 mod listener;
+mod order_lookup;
 mod pages;
 mod payment;
 mod proof_of_work;

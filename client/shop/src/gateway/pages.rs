@@ -57,11 +57,13 @@ pub(super) async fn sale(State(gateway): GatewayState) -> Result<Response, ApiEr
         LinePhase::NoStock => "no_stock",
         LinePhase::Closed => "closed",
     };
+    let stock = gateway.stock_line.read().unwrap_or_else(PoisonError::into_inner).clone();
     let body = json!({
         "name": PRODUCT_NAME,
         "price_cents": PRICE_CENTS,
         "opens_ms": (line.start_ms != NOT_SCHEDULED).then_some(line.start_ms),
-        "stock": *gateway.stock_line.read().unwrap_or_else(PoisonError::into_inner),
+        // The stock line lags while the workers are down.
+        "stock": if line.phase == LinePhase::NoStock { "gone" } else { &stock },
         "phase": phase,
         "called_below": line.tier(0).map_or(0, |tier| tier.called_below),
         "crowd": line.crowd + line.late_joins,

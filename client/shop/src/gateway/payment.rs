@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Json;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sluice_client::{CancelOutcome, ReservationId, ReservationState};
+use sluice_client::{CancelOutcome, Error, ReservationId, ReservationState};
 
 use super::error::{ApiError, JsonBody};
 use super::{GatewayState, ShopGateway};
@@ -47,9 +47,6 @@ pub(super) async fn callback(
         return Err(ApiError::WrongSignature);
     }
     let order = parse_order(&callback.order)?;
-    if gateway.database.payment(order).await.is_ok_and(|outcome| outcome.is_some()) {
-        return Ok(());
-    }
     let outcome = gateway.confirm_or_cancel(order, callback.cents).await?;
     if outcome == PaymentOutcome::Refunded {
         gateway.provider.refund(order).await?;
@@ -64,8 +61,14 @@ impl ShopGateway {
         order: ReservationId,
         cents: i64,
     ) -> Result<PaymentOutcome, ApiError> {
-        let Some(reservation) = self.engine.reservation(order).await? else {
-            return Ok(PaymentOutcome::Refunded);
+        let reservation = match self.engine.reservation(order).await {
+            Ok(Some(reservation)) => reservation,
+            Ok(None) => return Ok(PaymentOutcome::Refunded),
+            // Sluice forgets an order after its retention time. The database still knows it.
+            Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => {
+                return Ok(self.database.payment(order).await?.unwrap_or(PaymentOutcome::Refunded));
+            }
+            Err(error) => return Err(error.into()),
         };
         // Sluice could also confirm an expired hold while its unit is free. The shop does not ask
         // for this, because the line has promised that unit to the next buyer.
