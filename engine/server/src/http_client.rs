@@ -64,6 +64,36 @@ impl OpsCredentials {
         read_timeout: Duration,
     ) -> io::Result<(u16, OpsBody)> {
         let request = format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n{}\r\n", self.header()?);
+        self.send(address, &request, timeout, read_timeout)
+    }
+
+    /// Sends a POST request with a JSON text, and returns the status and the body as a stream.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub fn post_json(
+        &self,
+        address: &str,
+        path: &str,
+        json: &str,
+        timeout: Duration,
+    ) -> io::Result<(u16, OpsBody)> {
+        let request = format!(
+            "POST {path} HTTP/1.0\r\nHost: {address}\r\nContent-Type: application/json\r\n\
+             Content-Length: {}\r\n{}\r\n{json}",
+            json.len(),
+            self.header()?
+        );
+        self.send(address, &request, timeout, timeout)
+    }
+
+    fn send(
+        &self,
+        address: &str,
+        request: &str,
+        timeout: Duration,
+        read_timeout: Duration,
+    ) -> io::Result<(u16, OpsBody)> {
         let mut socket = connect(address, timeout)?;
         socket.set_read_timeout(Some(timeout))?;
         socket.set_write_timeout(Some(timeout))?;

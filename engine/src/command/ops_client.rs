@@ -65,6 +65,12 @@ impl<'a> OpsClient<'a> {
         self.request(path, wait + READ_TIMEOUT)
     }
 
+    /// Sends a JSON text that the node stores.
+    pub(super) fn post(&self, path: &str, body: &Json) -> Result<(), CommandError> {
+        let sent = self.credentials.post_json(self.address, path, &body.to_string(), self.timeout);
+        self.check_response(sent).map(drop)
+    }
+
     /// The error for a missing or unusable response.
     pub(super) fn unavailable(&self, why: impl Display) -> CommandError {
         let tls = match self.credentials.tls {
@@ -84,6 +90,10 @@ impl<'a> OpsClient<'a> {
 
     fn request(&self, path: &str, read_timeout: Duration) -> Result<OpsBody, CommandError> {
         let sent = self.credentials.get_streaming(self.address, path, self.timeout, read_timeout);
+        self.check_response(sent)
+    }
+
+    fn check_response(&self, sent: io::Result<(u16, OpsBody)>) -> Result<OpsBody, CommandError> {
         let (status, body) = sent.map_err(|error| match error.kind() {
             io::ErrorKind::InvalidInput => {
                 CommandError::new(Exit::Usage, "usage", error.to_string())

@@ -78,7 +78,7 @@ impl CommandError {
     }
 
     /// Returns the message and the command on one line.
-    fn line(&self) -> String {
+    pub(super) fn line(&self) -> String {
         match &self.command {
             Some(command) => format!("{}: {command}", self.message),
             None => self.message.clone(),

@@ -16,6 +16,7 @@ use sluice_postgres::reconcile::{
     Finding, ReconcileError, ReconcileReport, Reconciliation, StockStatement, TableRepair,
 };
 use sluice_postgres::{PostgresConnectError, PostgresTarget};
+use sluice_server::metrics::report_types::{ReportedReconciliation, ReportedResult, cut_detail};
 
 use super::arguments::{OpsAddress, parse_count, parse_ops_address, parse_sequence};
 use super::database::DatabaseArgs;
@@ -54,6 +55,9 @@ pub struct ReconcileArgs {
     /// Write missing and different orders to the table. Extra orders are kept
     #[arg(long)]
     repair: bool,
+    /// Send the result to the ops port, which exports it as a metric
+    #[arg(long)]
+    report: bool,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -70,9 +74,14 @@ Exit codes:
 impl ReconcileArgs {
     pub(super) fn run(&self) -> Exit {
         match self.database.target() {
-            Ok(database) => {
-                self.remote.run_lines(async |client| self.reconcile(client, database).await)
-            }
+            Ok(database) => self.remote.run_lines(async |client| {
+                let outcome = self.reconcile(client, database).await;
+                let sent = if self.report { self.send_report(&outcome) } else { Ok(()) };
+                // The error of the comparison is more important than that of the report.
+                let is_equal = outcome?.result == ReportedResult::Equal;
+                sent.map_err(|error| error.with_advice("The node has not stored the result"))?;
+                Ok(if is_equal { Exit::Done } else { Exit::Refused })
+            }),
             Err(error) => printer::print_result(Err(error), self.remote.is_json()),
         }
     }
@@ -81,7 +90,7 @@ impl ReconcileArgs {
         &self,
         client: Client,
         database: PostgresTarget,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<ReportedReconciliation, CommandError> {
         let statement = self.fetch_statement()?;
         let sequence = statement.header.sequence;
         let reconcile = Reconciliation {
@@ -117,7 +126,8 @@ impl ReconcileArgs {
         let report = compared.await?;
         print_result?;
         printer::try_print(&self.summary(sequence, &report, finding_count))?;
-        if self.repair && !report.is_equal() {
+        let is_equal = report.is_equal();
+        if self.repair && !is_equal {
             let repaired = repair.write(&reconcile, &mut db, &report.cursors).await?;
             let (written, left) = (repaired.written, repaired.unavailable);
             printer::try_print(&match self.remote.is_json() {
@@ -129,14 +139,45 @@ impl ReconcileArgs {
                 }
             })?;
         }
-        Ok(if report.is_equal() { Exit::Done } else { Exit::Refused })
+        let ReconcileReport { equal, missing, extra, different, .. } = report;
+        let detail =
+            format!("{equal} equal, {missing} missing, {extra} extra, {different} different");
+        Ok(ReportedReconciliation {
+            source: self.database.group.clone(),
+            result: if is_equal { ReportedResult::Equal } else { ReportedResult::Different },
+            differences: missing + extra + different,
+            sequence: Some(sequence),
+            detail: Some(detail),
+        })
+    }
+
+    /// Sends the result of the comparison, or its error, to the ops port.
+    fn send_report(
+        &self,
+        outcome: &Result<ReportedReconciliation, CommandError>,
+    ) -> Result<(), CommandError> {
+        let report = match outcome {
+            Ok(report) => report.clone(),
+            Err(error) => ReportedReconciliation {
+                source: self.database.group.clone(),
+                result: ReportedResult::Failed,
+                differences: 0,
+                sequence: None,
+                detail: Some(cut_detail(&error.line())),
+            },
+        };
+        self.ops_client()?.post("/reports/reconciliation", &json!(report))
+    }
+
+    fn ops_client(&self) -> Result<OpsClient<'_>, CommandError> {
+        OpsClient::new(&self.ops, self.remote.credentials(), self.remote.deadline())
     }
 
     /// Reads the whole stock statement into memory.
     fn fetch_statement(&self) -> Result<StockStatement, CommandError> {
         let at = self.at.map_or(String::new(), |at| format!("&at={at}"));
         let path = format!("/statement?wait_ms={}{at}", self.wait.as_millis());
-        let ops = OpsClient::new(&self.ops, self.remote.credentials(), self.remote.deadline())?;
+        let ops = self.ops_client()?;
         let body = ops.get_as_of(&path, self.wait)?;
         let mut entries = Vec::new();
         match encoding::read_statement(body, |entry| entries.push(entry)) {

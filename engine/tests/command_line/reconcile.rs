@@ -7,6 +7,7 @@ use std::process::{Command, Output};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use sluice_client::{Client, GroupSettings, ProductTerms, ReservationId, Start};
 use sluice_postgres::orders::OrdersTable;
@@ -207,6 +208,31 @@ fn each_manipulated_order_is_listed_and_only_a_repair_changes_the_table() {
         assert!(printed[2].contains(": 64 equal, 0 missing, 1 extra, 0 different"), "{printed:?}");
         change(&db, "DELETE FROM sluice_orders", extra).await;
         assert_eq!(lines(&reconcile(&server, &postgres, &[])).0, Some(0));
+    });
+    sink.stop();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+fn the_flag_report_sends_each_kind_of_result_to_the_node() {
+    let (server, postgres) = (TestServer::start(), PostgresServer::start());
+    let reported = |flags: &[&str]| {
+        let exit = reconcile(&server, &postgres, flags).status.code().unwrap();
+        let (address, timeout) = (server.ops_address().to_string(), Duration::from_secs(30));
+        let (_, body) = sluice_server::http_client::get(&address, "/reports", timeout).unwrap();
+        let reports: serde_json::Value = serde_json::from_str(&body).unwrap();
+        let last = &reports["reconciliation"][0];
+        format!("{exit} {} {}", last["result"], last["differences"])
+    };
+    // The group of the sink does not exist yet.
+    assert_eq!(reported(&[]), "1 null null");
+    assert_eq!(reported(&["--report"]), "1 \"failed\" 0");
+    let sink = SinkThread::start(&server, &postgres);
+    run(async {
+        let ids = sell(&Client::connect(&server.url()).await.unwrap()).await;
+        assert_eq!(reported(&["--report"]), "0 \"equal\" 0");
+        tamper(&database(&postgres).await, &ids).await;
+        assert_eq!(reported(&["--report"]), "1 \"different\" 8");
     });
     sink.stop();
 }

@@ -19,6 +19,7 @@ mod hostile_clients;
 mod http_port;
 mod ops_access;
 mod ops_port;
+mod ops_reports;
 mod random_bytes;
 mod recovery;
 mod redis_limits;

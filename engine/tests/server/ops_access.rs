@@ -22,13 +22,13 @@ const ACCOUNTS: [(&str, &str); 5] = [
 ];
 
 /// The token of an account in these tests.
-fn token(account: &str) -> String {
+pub fn token(account: &str) -> String {
     let secret = format!("{account:32}").into_bytes().try_into().unwrap();
     AccessToken::from_secret(&secret).reveal().to_owned()
 }
 
 /// Opens a port with [`ACCOUNTS`]. `more` is appended to their file.
-fn open_with_accounts(more: &str) -> OpsFixture {
+pub fn open_with_accounts(more: &str) -> OpsFixture {
     let entry = |(name, roles): (&str, &str)| {
         let hash = TokenHash::of(token(name).as_bytes());
         format!("[{name}]\n{roles}\ntokens = ['{hash}']\n")

@@ -46,11 +46,11 @@ impl OpsFixture {
         Self { server: server.unwrap(), access, metrics, health }
     }
 
-    fn get(&self, path: &str) -> (u16, String) {
+    pub fn get(&self, path: &str) -> (u16, String) {
         http_client::get(&self.server.address().to_string(), path, TIMEOUT).unwrap()
     }
 
-    fn json(&self, path: &str) -> (u16, Value) {
+    pub fn json(&self, path: &str) -> (u16, Value) {
         let (status, body) = self.get(path);
         (status, serde_json::from_str(&body).unwrap())
     }
@@ -167,6 +167,9 @@ fn fill_metrics(metrics: &Metrics) {
         free: 7,
         held: 2,
         sold: 0,
+        unbalanced_products: 1,
+        held_units_not_counted: 2,
+        ..StockTotals::default()
     });
 }
 
@@ -205,6 +208,8 @@ fn the_metrics_contain_the_counted_values() {
         "sluice_log_fsync_duration_seconds_bucket{le=\"0.000128\"} 1",
         "sluice_log_fsync_duration_seconds_sum 0.00012",
         "sluice_ledger_conservation_error_units 1",
+        "sluice_ledger_unbalanced_products 1",
+        "sluice_ledger_held_not_counted_units 2",
     ] {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
     }

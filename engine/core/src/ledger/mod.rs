@@ -45,6 +45,7 @@ mod entry_applier;
 mod expiry;
 mod grace;
 pub mod groups;
+mod hold_ages;
 mod id_horizon;
 pub mod image;
 mod image_access_rules;
@@ -96,6 +97,7 @@ use settings::LedgerSettings;
 use crate::fault::{self, Mutant};
 use crate::hash_key::HashKey;
 
+pub use hold_ages::{HOLD_AGE_BOUNDS_MS, HoldAges};
 pub use image::{Image, ImageError};
 pub(crate) use sales::LedgerSale;
 pub(crate) use stored_outcome::IdLookup;

@@ -61,7 +61,7 @@ impl Ledger {
     }
 
     /// Iterates over a linked list of records, starting at `first`.
-    fn iter_list(&self, first: u32) -> impl Iterator<Item = u32> {
+    pub(super) fn iter_list(&self, first: u32) -> impl Iterator<Item = u32> {
         std::iter::successors(Some(first), |slot| {
             let next = self.records.get(*slot).next;
             (next != NO_ROW).then_some(next)

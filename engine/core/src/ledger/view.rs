@@ -115,6 +115,10 @@ pub struct LedgerTotals {
     pub held: u64,
     /// Units of confirmed reservations.
     pub sold: u64,
+    /// Held units of the unlimited products.
+    pub held_unlimited: u64,
+    /// The number of limited products for which `stock = free + held + sold` is false.
+    pub unbalanced_products: u64,
     /// The number of records that count towards `records_max`.
     pub records: u64,
     /// The number of tombstones and pinned refusals among them.
@@ -338,7 +342,12 @@ impl Ledger {
             },
             ..LedgerTotals::default()
         };
-        for product in self.products.rows.iter().filter(|product| !product.is_unlimited()) {
+        for product in self.products.rows.iter() {
+            if product.is_unlimited() {
+                totals.held_unlimited = totals.held_unlimited.saturating_add(product.held());
+                continue;
+            }
+            totals.unbalanced_products += u64::from(!product.is_balanced());
             totals.stock = totals.stock.saturating_add(product.stock());
             totals.free = totals.free.saturating_add(product.free());
             totals.held = totals.held.saturating_add(product.held());

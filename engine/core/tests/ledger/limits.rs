@@ -397,3 +397,19 @@ fn an_entry_applied_twice_panics() {
     ledger.apply(3, 1, &[], &mut DiscardEffects).unwrap();
     let _ = ledger.apply(3, 1, &[], &mut DiscardEffects);
 }
+
+#[test]
+fn holds_are_counted_by_age_and_a_limit_omits_the_youngest() {
+    let mut observed = ObservedLedger::new(SETTINGS, 1);
+    observed.apply(1000, vec![put(1, 100, 2_000_000), reserve(1..3, 1)]);
+    observed.apply(991_000, vec![reserve(3..6, 1)]);
+    // Product 2 has another hold time, so the deadline alone does not give the age.
+    observed.apply(1_000_000, vec![put(2, 100, 5_000_000), reserve(6..10, 2)]);
+    let count = |now_ms, holds_max| {
+        let ages = observed.ledger.hold_ages(now_ms, holds_max);
+        (ages.holds, ages.units)
+    };
+    assert_eq!(count(1_001_000, 100), ([7, 0, 0, 0, 0, 0, 2], 9));
+    assert_eq!(count(1_001_001, 100), ([4, 3, 0, 0, 0, 0, 2], 9));
+    assert_eq!(count(1_001_001, 3), ([0, 1, 0, 0, 0, 0, 2], 3));
+}

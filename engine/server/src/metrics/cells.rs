@@ -8,6 +8,7 @@
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
+use sluice_core::ledger::HoldAges;
 use sluice_protocol::{Answer, FrameKind, Status};
 
 use super::labels::{RejectionReason, Role};
@@ -144,6 +145,12 @@ pub struct StockTotals {
     pub held: u64,
     /// Units of confirmed reservations.
     pub sold: u64,
+    /// The number of limited products for which `stock = free + held + sold` is false.
+    pub unbalanced_products: u64,
+    /// The holds of all products by age, up to a limit.
+    pub hold_ages: HoldAges,
+    /// The units of the holds that are beyond this limit.
+    pub held_units_not_counted: u64,
 }
 
 impl StockTotals {

@@ -14,7 +14,8 @@
 //!   a lock
 //! - [`labels`]: the fixed sets of label values
 //! - [`rates`]: answers per second; [`groups`]: consumer groups; [`members`]: the members of the
-//!   cluster; [`lines`]: the waiting rooms
+//!   cluster; [`lines`]: the waiting rooms; [`holds`]: holds by age
+//! - [`reports`], [`report_types`]: what a shop reports about its reconciliation and its gateway
 //! - [`health`]: the condition of the node and its reason
 //! - [`stats`]: the main numbers as JSON; `export`: all of them in the OpenMetrics format
 //!
@@ -27,10 +28,13 @@ mod export;
 pub mod groups;
 pub mod health;
 pub mod histogram;
+pub mod holds;
 pub mod labels;
 pub mod lines;
 pub mod members;
 pub mod rates;
+pub mod report_types;
+pub mod reports;
 pub mod stats;
 
 use std::hash::Hash;
@@ -52,6 +56,7 @@ use self::labels::{FaultLabel, GateOutcome, IoDriver, Queue};
 use self::lines::LinesCell;
 use self::members::MembersCell;
 use self::rates::AnswerRatesCell;
+use self::reports::ReportsCell;
 
 /// A gauge that its owner sets. Its value is never negative.
 pub type UnsignedGauge = Gauge<u64, AtomicU64>;
@@ -76,6 +81,8 @@ macro_rules! metrics {
             pub groups: GroupsCell,
             /// The lines of the sales.
             pub lines: LinesCell,
+            /// The reports of programs outside the node.
+            pub reports: ReportsCell,
             $($(#[doc = $help])+ pub $field: $cell,)*
         }
 
@@ -252,7 +259,7 @@ type TotalsMetric = (&'static str, &'static str, fn(&StockTotals) -> i64);
 
 /// The metrics of [`StockTotals`]. All of them are read from one copy, so they belong to the same
 /// log index.
-const TOTALS_METRICS: [TotalsMetric; 9] = [
+const TOTALS_METRICS: [TotalsMetric; 11] = [
     ("sluice_ledger_products", "Products in the ledger.", |t| t.products as i64),
     (
         "sluice_ledger_records",
@@ -269,6 +276,16 @@ const TOTALS_METRICS: [TotalsMetric; 9] = [
         "sluice_ledger_conservation_error_units",
         "Stock - free - held - sold, in units; must be 0.",
         StockTotals::conservation_error,
+    ),
+    (
+        "sluice_ledger_unbalanced_products",
+        "Products whose stock is not free + held + sold; must be 0.",
+        |t| t.unbalanced_products as i64,
+    ),
+    (
+        "sluice_ledger_held_not_counted_units",
+        "Units of the holds that sluice_ledger_holds omits, because there are too many.",
+        |t| t.held_units_not_counted as i64,
     ),
 ];
 
@@ -324,7 +341,9 @@ impl Collector for Metrics {
         self.members.encode(&mut encoder)?;
         self.groups.encode(&mut encoder)?;
         self.lines.encode(&mut encoder)?;
+        self.reports.encode(&mut encoder)?;
         let totals = self.totals.get();
+        holds::encode(&totals.hold_ages, &mut encoder)?;
         for (name, help, read) in TOTALS_METRICS {
             export(&mut encoder, name, help, &ConstGauge::new(read(&totals)))?;
         }

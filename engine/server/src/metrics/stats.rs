@@ -15,6 +15,7 @@ use super::cells::AnswerCounts;
 use super::groups::GroupStats;
 use super::health::NodeHealth;
 use super::histogram::{DurationHistogram, SizeHistogram};
+use super::holds::{self, HoldAgeRange};
 use super::labels::{Queue, RejectionReason, snake_case};
 use super::members::ClusterStatus;
 
@@ -27,6 +28,15 @@ pub struct Stats {
     pub node: NodeStats,
     /// The totals of the ledger.
     pub ledger: LedgerStats,
+    /// The holds of all products by age. At most [`holds::HOLDS_COUNTED_MAX`] are counted.
+    #[serde(default)]
+    pub holds_by_age: Vec<HoldAgeRange>,
+    /// The units of the holds that `holds_by_age` omits.
+    #[serde(default)]
+    pub held_units_not_counted: u64,
+    /// The number of limited products for which `stock = free + held + sold` is false. Must be 0.
+    #[serde(default)]
+    pub unbalanced_products: u64,
     /// The client connections.
     pub connections: ConnectionStats,
     /// Answers per second, over about the last second.
@@ -261,6 +271,9 @@ impl Stats {
                 conservation_error: totals.conservation_error(),
                 memory_bytes: metrics.ledger_memory_bytes.get(),
             },
+            holds_by_age: holds::ranges(&totals.hold_ages),
+            held_units_not_counted: totals.held_units_not_counted,
+            unbalanced_products: totals.unbalanced_products,
             connections: connections(metrics),
             rates: RateStats {
                 answers_per_second: rates.answers,

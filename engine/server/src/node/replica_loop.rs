@@ -25,6 +25,7 @@ use super::readiness::update_readiness;
 use super::snapshot_worker::{CHUNKS_IN_PROGRESS_MAX, SnapshotJob};
 use crate::metrics::cells::StockTotals;
 use crate::metrics::groups::GroupLagMonitor;
+use crate::metrics::holds::HOLDS_COUNTED_MAX;
 use crate::metrics::labels::{Queue, Role};
 use crate::shared::{NodeShared, SnapshotChunkResult, StorageReport, exit_for};
 
@@ -413,21 +414,9 @@ impl ReplicaLoop {
         ] {
             metrics.queue_depth.get_or_create(&queue).set(depth as u64);
         }
-        let totals = self.replica.totals();
-        report_capacity(shared, &totals, self.replica.ledger().settings());
-        metrics.ledger_memory_bytes.set(totals.memory.total());
-        metrics.totals.set(StockTotals {
-            index: status.applied,
-            products: totals.products,
-            records: totals.records,
-            sales: totals.sales,
-            bans: totals.bans,
-            stock: totals.stock,
-            free: totals.free,
-            held: totals.held,
-            sold: totals.sold,
-        });
-        self.sample_group_metrics(shared.published.ledger_clock_ms(now).max(status.ledger_ms));
+        let ledger_ms = shared.published.ledger_clock_ms(now).max(status.ledger_ms);
+        self.sample_totals(status.applied, ledger_ms);
+        self.sample_group_metrics(ledger_ms);
         self.disk_space.update_admission(shared);
         // A leader without disk space cannot sell, and another node may have space. The transfer is
         // tried only once, because all nodes may lack space.
@@ -437,6 +426,30 @@ impl ReplicaLoop {
         }
         self.peer_driver.update_members(&mut self.replica);
         update_readiness(shared, &self.replica, &self.peer_driver);
+    }
+
+    /// Samples the totals of the ledger, which has applied the entries up to `index`.
+    fn sample_totals(&self, index: u64, now_ms: u64) {
+        let (shared, metrics) = (&self.shared, &self.shared.metrics);
+        let hold_ages = self.replica.ledger().hold_ages(now_ms, HOLDS_COUNTED_MAX);
+        let totals = self.replica.totals();
+        report_capacity(shared, &totals, self.replica.ledger().settings());
+        metrics.ledger_memory_bytes.set(totals.memory.total());
+        let held_units = totals.held.saturating_add(totals.held_unlimited);
+        metrics.totals.set(StockTotals {
+            index,
+            products: totals.products,
+            records: totals.records,
+            sales: totals.sales,
+            bans: totals.bans,
+            stock: totals.stock,
+            free: totals.free,
+            held: totals.held,
+            sold: totals.sold,
+            unbalanced_products: totals.unbalanced_products,
+            hold_ages,
+            held_units_not_counted: held_units.saturating_sub(hold_ages.units),
+        });
     }
 
     /// Samples the metrics of consumer groups. Only the leader reports them.

@@ -4,11 +4,13 @@
 //! - `stream`: a connection with or without TLS
 //! - `guard`: checks the headers and the token of each request
 //! - `statement`: the responses to auditors
+//! - `reports`: receives and lists the reports of a shop
 //!
 //! Deliberately not here: the metrics themselves ([`crate::metrics`]).
 
 mod bounded;
 mod guard;
+mod reports;
 pub mod server;
 mod statement;
 mod stream;

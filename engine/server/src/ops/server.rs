@@ -155,6 +155,7 @@ fn router(
     // A statement names the user of each reservation, as the whole event stream does.
     let read_all_events = Permission::Consume(ALL_GROUPS);
     Router::new()
+        .merge(super::reports::routes(&guard))
         .route(PATHS[0], get(healthz))
         .route(PATHS[1], get(readyz))
         .route(PATHS[2], get(metrics_text).route_layer(needs(Permission::Observe)))
@@ -215,7 +216,7 @@ async fn unknown_path(uri: Uri) -> Response {
 }
 
 async fn method_not_allowed() -> Response {
-    error_response(StatusCode::METHOD_NOT_ALLOWED, "this port answers only GET requests")
+    error_response(StatusCode::METHOD_NOT_ALLOWED, "this path does not allow this method")
 }
 
 pub(super) fn error_response(status: StatusCode, error: &str) -> Response {
