@@ -7,7 +7,7 @@ use crate::harness::command::run_sluice;
 use crate::harness::{ClusterHarness, TIMEOUT, run, seed};
 
 /// Runs a command against the cluster, and checks its exit code and its outcome.
-fn expect(harness: &ClusterHarness, line: &str, expected: (i32, &str)) -> serde_json::Value {
+pub fn expect(harness: &ClusterHarness, line: &str, expected: (i32, &str)) -> serde_json::Value {
     let line = format!("{line} --server {} --deadline 30s", harness.url);
     let result = run_sluice(&line.split(' ').collect::<Vec<_>>());
     assert_eq!(result.code_and_outcome(), expected, "{line}: {result:?}");

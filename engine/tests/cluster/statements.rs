@@ -28,7 +28,7 @@ const PRODUCTS: [InitialTerms; 3] = [
 ];
 
 /// The address of a node's ops port, from the line that the node prints when it starts to serve.
-fn ops_address(harness: &ClusterHarness, id: u64) -> String {
+pub fn ops_address(harness: &ClusterHarness, id: u64) -> String {
     let output = harness.node_log(id);
     let (_, rest) = output.rsplit_once("ops=http://").expect("the node is serving");
     rest.chars().take_while(|c| c.is_ascii_digit() || ".:".contains(*c)).collect()

@@ -163,6 +163,7 @@ fn a_line_that_starts_without_its_value_is_not_proven() {
     shop.expect(&format!("sluice line value drop {value}"), 1, "wrong_phase");
     shop.run("sluice sale open drop");
     wait_for_state(&shop, |state| state["ordering_key"].is_string());
+    wait_for_metric(&shop, "sluice_line_beacon_awaited_time_seconds{sale=\"drop\"} 0");
     shop.expect(&format!("sluice line value drop {value}"), 1, "wrong_phase");
     shop.expect("sluice line put drop --beacon none", 1, "wrong_phase");
     assert_problems(&shop, "drawn_without_value");

@@ -21,7 +21,7 @@ pub struct LinesCell(OnceLock<Weak<PublishedState>>);
 /// Name, type, help text, and the function that reads the value.
 type LineMetric = (&'static str, MetricType, &'static str, fn(&LineView) -> u64);
 
-const LINE_METRICS: [LineMetric; 8] = [
+const LINE_METRICS: [LineMetric; 9] = [
     ("sluice_line_early_joins", Counter, "Joins of the early list.", |line| line.early_joins),
     ("sluice_line_late_joins", Counter, "Joins after the early list closed.", |line| {
         line.late_joins
@@ -39,6 +39,12 @@ const LINE_METRICS: [LineMetric; 8] = [
         line.issued
     }),
     ("sluice_line_tickets_used", Counter, "Tickets that have reserved units.", |line| line.used),
+    (
+        "sluice_line_beacon_awaited_time_seconds",
+        Gauge,
+        "When the beacon publishes the value that the line lacks, in seconds since 1970. 0 = none.",
+        awaited_beacon_seconds,
+    ),
 ];
 
 impl LinesCell {
@@ -73,6 +79,14 @@ impl LinesCell {
         }
         Ok(())
     }
+}
+
+/// When the beacon publishes its value. 0 if the line has no beacon, has the value, or can no
+/// longer use it because the order is drawn.
+fn awaited_beacon_seconds(line: &LineView) -> u64 {
+    let is_awaited = line.beacon_value.is_none() && line.ordering_key.is_none();
+    let beacon = line.settings.announcement.beacon.filter(|_| is_awaited);
+    beacon.map_or(0, |beacon| beacon.time_ms / 1000)
 }
 
 /// The estimated places from the threshold of the slowest tier to the end of the line.

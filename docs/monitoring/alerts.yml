@@ -1,0 +1,428 @@
+# Alert rules for Sluice. docs/operations/monitoring.md explains how to install them.
+#
+# The label "job" must have one value for each cluster. "critical" means that buyers or data are
+# affected now or very soon. "runbook" is a path in the repository of Sluice.
+groups:
+  - name: sluice-correctness
+    rules:
+      - alert: SluiceUnitsNotConserved
+        expr: sluice_ledger_conservation_error_units != 0
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Units were created or lost on {{ $labels.instance }}. Stop selling, keep the data of
+            all nodes, and report a bug.
+          runbook: docs/operations/run.md#alarms
+
+      - alert: SluiceProductsUnbalanced
+        expr: sluice_ledger_unbalanced_products > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The stock of a product on {{ $labels.instance }} is not free + held + sold. Stop
+            selling, keep the data of all nodes, and report a bug.
+          runbook: docs/operations/run.md#alarms
+
+      - alert: SluiceReplicasDiffer
+        expr: sluice_digest_mismatches_total > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ $labels.instance }} and another node have different states. Stop selling, keep the
+            data of all nodes, and report a bug.
+          runbook: docs/operations/run.md#alarms
+
+  - name: sluice-cluster
+    rules:
+      # This rule expects that the name of the job starts with "sluice".
+      - alert: SluiceNodeDown
+        expr: up{job=~"sluice.*"} == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Prometheus cannot read the metrics of {{ $labels.instance }}. Check the node and the
+            token.
+          runbook: docs/operations/cluster.md#check-a-cluster
+
+      - alert: SluiceNoLeader
+        expr: sluice_raft_leader == 0
+        for: 5s
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ $labels.instance }} knows no leader. Check that a majority of the voters can
+            communicate.
+          runbook: docs/operations/cluster.md#check-a-cluster
+
+      - alert: SluiceLeadersAreLost
+        expr: |
+          changes(sluice_raft_term[10m]) >= 3
+          unless on (job) changes(sluice_start_time_seconds[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has seen several elections, and no node has restarted. Check
+            the network, and look for paused processes.
+          runbook: docs/operations/run.md#alarms
+
+      - alert: SluicePeerDisconnected
+        expr: sluice_peer_connected == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot reach node {{ $labels.peer }}. `sluice node list` shows
+            the reason.
+          runbook: docs/operations/trouble.md#cannot-connect-to-a-peer
+
+      - alert: SluicePeerLags
+        expr: |
+          sluice_peer_lag_entries > 1000
+          and deriv(sluice_peer_lag_entries[5m]) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Node {{ $labels.peer }} of {{ $labels.job }} lags more and more. Check its disk and
+            its network.
+          runbook: docs/operations/trouble.md#a-node-lags-and-gets-a-snapshot
+
+      - alert: SluiceLedgerTimeLags
+        expr: abs(sluice_ledger_lag_seconds) > 2
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Ledger time on {{ $labels.instance }} differs from the clocks by more than 2 s. Check
+            the disk and the clocks.
+          runbook: docs/operations/time.md#a-clock-is-wrong
+
+      - alert: SluiceClockIsWrong
+        expr: abs(sluice_clock_offset_seconds) > 2
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The clock of {{ $labels.instance }} differs from the other clocks by more than 2 s.
+          runbook: docs/operations/time.md#a-clock-is-wrong
+
+      - alert: SluiceNetworkIsSlow
+        expr: histogram_quantile(0.99, rate(sluice_read_index_duration_seconds_bucket[5m])) > 0.05
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} needs more than 50 ms to confirm its leadership, so refusals
+            are slow. Check the network between the nodes.
+          runbook: docs/operations/run.md#alarms
+
+  - name: sluice-storage
+    rules:
+      - alert: SluiceDiskIsSlow
+        expr: histogram_quantile(0.99, rate(sluice_log_fsync_duration_seconds_bucket[5m])) > 0.05
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            A sync of the log on {{ $labels.instance }} takes more than 50 ms. The disk limits the
+            rate of reservations.
+          runbook: docs/operations/run.md#alarms
+
+      # 4 times log.disk_free_min. Change the rule if you change this setting.
+      - alert: SluiceDiskIsNearlyFull
+        expr: sluice_disk_free_bytes < 4 * 256 * 1024 ^ 2
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The disk of {{ $labels.instance }} is nearly full. Soon no reservation will be
+            possible.
+          runbook: docs/operations/trouble.md#the-disk-is-nearly-full
+
+      - alert: SluiceLedgerIsNearlyFull
+        expr: sluice_ledger_fill_ratio >= 0.8
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            A table of the ledger on {{ $labels.instance }} is at least 80 percent full.
+          runbook: docs/operations/capacity.md#the-ledger-is-nearly-full
+
+      - alert: SluiceEventsAreMissing
+        expr: delta(sluice_events_missing[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} lacks more events than before. Other nodes may still have them.
+          runbook: docs/operations/trouble.md#events-are-missing-on-this-node
+
+      - alert: SluiceEventsAreLost
+        expr: sluice_events_lost > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            No node of {{ $labels.job }} has some events. Run `sluice reconcile` to find the
+            affected orders.
+          runbook: docs/operations/trouble.md#events-are-lost
+
+      - alert: SluiceEventReadsFail
+        expr: sluice_events_reads_failed_total > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            An event file of {{ $labels.instance }} is damaged, or its disk fails. The log of the
+            node names the file.
+          runbook: docs/operations/run.md#alarms
+
+      # 2 times stream.retention_bytes. Change the rule if you change this setting.
+      - alert: SluiceEventsUseTooMuchDisk
+        expr: sluice_events_disk_bytes > 2 * 16 * 1024 ^ 3
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} keeps too many events, because a consumer group does not
+            advance.
+          runbook: docs/operations/consumer-groups.md#limit-the-stored-events
+
+  - name: sluice-clients
+    rules:
+      # 80 percent of limits.replica_frames_max. Change the rule if you change this setting.
+      - alert: SluiceRequestQueueIsNearlyFull
+        expr: sluice_queue_depth{queue="requests"} > 0.8 * 4096
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Requests wait too long in the queue of {{ $labels.instance }}.
+          runbook: docs/operations/run.md#alarms
+
+      - alert: SluiceNodeIsOverloaded
+        expr: sluice_connections_waiting > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} gets more requests than it can decide.
+          runbook: docs/operations/run.md#alarms
+
+      - alert: SluiceSlowClientsAreClosed
+        expr: increase(sluice_faults_total{code="slow_client"}[5m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} closes connections that do not read their replies.
+          runbook: docs/operations/trouble.md#hostile-clients
+
+      - alert: SluiceConnectionsAreRefused
+        expr: increase(sluice_connections_refused_total[5m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has reached its maximum of connections.
+          runbook: docs/operations/run.md#ports
+
+      - alert: SluiceOutcomesAreUnknown
+        expr: |
+          sum by (job, instance) (increase(sluice_answers_total{status="outcome_unknown"}[5m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Clients of {{ $labels.instance }} must resolve the outcome of their requests. Look for
+            restarts of nodes.
+          runbook: docs/operations/trouble.md#a-client-got-no-answer
+
+      - alert: SluiceOnlyRejections
+        expr: |
+          sum by (job) (increase(sluice_rejections_total[5m])) > 10
+          unless sum by (job) (increase(sluice_answers_total{status="reserved"}[5m])) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.job }} rejects requests, and no reservation succeeds. Check the keys and
+            the clock of the gateway.
+          runbook: docs/operations/run.md#rejected-requests
+
+      - alert: SluiceSaleRateIsReached
+        expr: increase(sluice_rejections_total{reason="sale_rate"}[5m]) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The rate limit of a sale on {{ $labels.instance }} delays buyers who have passed all
+            other checks.
+          runbook: docs/SALES.md#rate-limits
+
+  - name: sluice-access
+    rules:
+      - alert: SluiceReloadFails
+        expr: sluice_reload_errors > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot use its changed accounts or certificates. It would not
+            start again.
+          runbook: docs/operations/security.md#a-reload-fails
+
+      - alert: SluiceLoginsAreRefused
+        expr: increase(sluice_logins_refused_total[5m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            A client of {{ $labels.instance }} has no token, or a revoked one.
+          runbook: docs/operations/security.md#send-a-token
+
+      - alert: SluiceRequestsAreForbidden
+        expr: increase(sluice_requests_forbidden_total[5m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            An account on {{ $labels.instance }} lacks a role, or its token has leaked.
+          runbook: docs/operations/security.md#a-token-has-leaked
+
+      - alert: SluiceTlsHandshakesFail
+        expr: increase(sluice_tls_handshakes_failed_total[5m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            TLS handshakes with {{ $labels.instance }} fail. Check the certificate and the
+            clients.
+          runbook: docs/operations/security.md#tls
+
+  - name: sluice-lines
+    rules:
+      - alert: SluiceLineIsPaused
+        expr: max by (job, sale) (sluice_line_phase{phase="paused"}) == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The line of {{ $labels.sale }} admits no users, because a consumer group lags.
+          runbook: docs/operations/consumer-groups.md#back-pressure
+
+      - alert: SluiceBeaconValueIsMissing
+        expr: time() - max by (job, sale) (sluice_line_beacon_awaited_time_seconds > 0) > 30
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The beacon of {{ $labels.sale }} has published its value. Pass it in with `sluice line
+            value` before the start, or the order is not proven.
+          runbook: docs/WAITING-ROOM.md#add-a-beacon
+
+  - name: sluice-orders
+    rules:
+      - alert: SluiceGroupLags
+        expr: sluice_group_late == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The consumer group {{ $labels.group }} lags.
+          runbook: docs/operations/consumer-groups.md#find-out-why-a-group-lags
+
+      - alert: SluiceGroupHasNoMembers
+        expr: sluice_group_members == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            No consumer reads the events of the group {{ $labels.group }}.
+          runbook: docs/operations/consumer-groups.md#find-out-why-a-group-lags
+
+      # Only the leader exports groups. The rule also compares values of different leaders.
+      - alert: SluiceDeadLettersRise
+        expr: |
+          max by (job, group) (sluice_group_dead_letters)
+          > min by (job, group) (min_over_time(sluice_group_dead_letters[10m]))
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The group {{ $labels.group }} cannot process some events. `sluice dead list` shows
+            them.
+          runbook: docs/operations/consumer-groups.md#dead-letters
+
+      # Several nodes may have a report of a source. Only the newest one counts.
+      - alert: SluiceReconciliationDiffers
+        expr: |
+          max by (job, source) (
+            sluice_reconciliation_result{result="different"} == 1
+            and on (job, instance, source) bottomk by (job, source) (1, sluice_reconciliation_age_seconds)
+          )
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The orders of {{ $labels.source }} differ from the ledger.
+          runbook: docs/operations/reconciliation.md#compare-the-order-table
+
+      # Several nodes may have a report of a source. Only the newest one counts.
+      - alert: SluiceReconciliationFails
+        expr: |
+          max by (job, source) (
+            sluice_reconciliation_result{result="failed"} == 1
+            and on (job, instance, source) bottomk by (job, source) (1, sluice_reconciliation_age_seconds)
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.source }} cannot compare its orders with the ledger. `/reports` on the ops
+            port shows the reason.
+          runbook: docs/operations/reconciliation.md#compare-the-order-table
+
+      # Raise 3600 and 1h if you compare less often. The second part finds a source whose report was
+      # lost in a restart.
+      - alert: SluiceReconciliationIsStale
+        expr: |
+          min by (job, source) (sluice_reconciliation_age_seconds) > 3600
+          or (
+            max by (job, source) (present_over_time(sluice_reconciliation_age_seconds[1d]))
+            unless max by (job, source) (present_over_time(sluice_reconciliation_age_seconds[1h]))
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.source }} has not reported a reconciliation for an hour. Check that it
+            runs.
+          runbook: docs/operations/monitoring.md#reports
