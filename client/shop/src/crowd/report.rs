@@ -1,0 +1,147 @@
+//! The report of a run: the funnel and the result of the audit, as text or as one JSON object.
+
+use std::collections::BTreeSet;
+
+use indicatif::HumanCount;
+use serde_json::{Map, Value, json};
+
+use super::audit::AuditRule;
+use super::books::{ShopBooks, UnitCounts};
+use super::bots::TRICKS;
+use super::visitor::{Exchange, VisitorLog};
+use crate::database::{OrderRow, OrderStage};
+
+/// The text shows at most this many violations of each rule.
+const VIOLATIONS_SHOWN: usize = 3;
+
+/// A line of the funnel: its name, its count, and the parts of this count.
+type FunnelLine = (&'static str, usize, Vec<(&'static str, usize)>);
+
+/// The result of a run.
+#[derive(Debug)]
+pub(super) struct CrowdReport {
+    funnel: Vec<FunnelLine>,
+    /// The counters and the rules, or the reason why no audit was made.
+    audit: Result<(UnitCounts, Vec<AuditRule>), String>,
+}
+
+impl CrowdReport {
+    pub(super) fn new(logs: &[VisitorLog], books: Result<ShopBooks, String>) -> Self {
+        let mut funnel = funnel_of_answers(logs);
+        funnel.extend(books.iter().map(|books| funnel_of_orders(logs, books)));
+        Self { funnel, audit: books.map(|books| (books.units, super::audit::audit(logs, &books))) }
+    }
+
+    /// Whether the audit was made, and has found nothing.
+    pub(super) fn is_ok(&self) -> bool {
+        self.audit.as_ref().is_ok_and(|(_, rules)| rules.iter().all(|r| r.violations.is_empty()))
+    }
+
+    pub(super) fn json(&self) -> Value {
+        let lines = self.funnel.iter().flat_map(|(name, count, parts)| {
+            [(name.trim_start_matches("→ "), *count)].into_iter().chain(parts.iter().copied())
+        });
+        let funnel: Map<_, _> = lines.map(|(name, n)| (name.replace(' ', "_"), json!(n))).collect();
+        let mut report = json!({"ok": self.is_ok(), "funnel": funnel});
+        match &self.audit {
+            Ok((UnitCounts { stock, free, held, sold }, rules)) => {
+                report["units"] = json!({"stock": stock, "free": free, "held": held, "sold": sold});
+                report["audit"] = json!(rules);
+            }
+            Err(reason) => report["error"] = json!(reason),
+        }
+        report
+    }
+
+    pub(super) fn text(&self) -> String {
+        let number = |count: usize| HumanCount(count as u64).to_string();
+        let mut lines = Vec::new();
+        for (name, count, parts) in &self.funnel {
+            lines.extend((!name.starts_with('→')).then(String::new));
+            lines.push(format!("  {name:<23}{:>12}", number(*count)));
+            lines.extend(
+                parts.iter().map(|(name, n)| format!("      {name:<31}{:>12}", number(*n))),
+            );
+        }
+        lines.push(String::new());
+        let (UnitCounts { stock, free, held, sold }, rules) = match &self.audit {
+            Ok(audit) => audit,
+            Err(reason) => {
+                lines.push(wrap("  ", &format!("NO AUDIT WAS MADE: {reason}")));
+                return lines.join("\n");
+            }
+        };
+        lines.push(format!("  stock {stock} = {free} free + {held} held + {sold} sold\n"));
+        for AuditRule { name, checked, violations } in rules {
+            let mark = match (checked, violations.len()) {
+                (0, _) => "unused",
+                (_, 0) => "ok",
+                _ => "FAILED",
+            };
+            lines.push(format!("  {mark:<7}{name:<50}{:>10} checks", number(*checked as usize)));
+            let shown = violations.iter().take(VIOLATIONS_SHOWN);
+            lines.extend(shown.map(|violation| wrap("           ", violation)));
+        }
+        let violations: usize = rules.iter().map(|rule| rule.violations.len()).sum();
+        lines.push(match violations {
+            0 => "\n  The audit has found no violation.".to_owned(),
+            count => format!("\n  THE AUDIT HAS FAILED. Violations: {count}. --json lists all."),
+        });
+        lines.join("\n")
+    }
+}
+
+fn funnel_of_answers(logs: &[VisitorLog]) -> Vec<FunnelLine> {
+    let requests = |is_counted: &dyn Fn(&Exchange) -> bool| {
+        logs.iter().flat_map(|log| &log.exchanges).filter(|exchange| is_counted(exchange)).count()
+    };
+    let status = |status| requests(&|exchange| exchange.status == Some(status));
+    let (served, lost) = (status(200), requests(&Exchange::is_unanswered));
+    let mut reasons = vec![
+        ("too many requests", status(429)),
+        ("not logged in", status(401)),
+        ("wrong proof or signature", status(403)),
+    ];
+    let rejected = requests(&|_| true) - served - lost;
+    reasons.push(("invalid", rejected - reasons.iter().map(|(_, count)| count).sum::<usize>()));
+    let bots = |trick| logs.iter().filter(|log| log.trick == Some(trick)).count();
+    let buyers = || logs.iter().filter(|log| log.trick.is_none());
+    let buyers_with = |is_counted: &dyn Fn(&Exchange) -> bool| {
+        buyers().filter(|log| log.exchanges.iter().any(is_counted)).count()
+    };
+    let in_line = |e: &Exchange| matches!(e.state(), "waiting" | "admitted");
+    let left = buyers().filter(|log| log.has_left && log.last_state().is_some_and(in_line));
+    let tricks = TRICKS.map(|(trick, name)| (name, bots(trick))).to_vec();
+    vec![
+        ("requests", served + lost + rejected, vec![]),
+        ("→ rejected", rejected, reasons),
+        ("→ lost and repeated", lost, vec![]),
+        ("→ served", served, vec![]),
+        ("bots", logs.len() - buyers().count(), tricks),
+        ("buyers", buyers().count(), vec![]),
+        ("→ joined the line", buyers_with(&in_line), vec![]),
+        ("→ left the line", left.count(), vec![]),
+        ("→ sold out", buyers_with(&|e| e.answer["reason"] == "sold_out"), vec![]),
+        ("→ admitted", buyers_with(&|e| e.state() == "admitted"), vec![]),
+    ]
+}
+
+fn funnel_of_orders(logs: &[VisitorLog], books: &ShopBooks) -> FunnelLine {
+    let users: BTreeSet<_> = logs.iter().filter_map(VisitorLog::user).collect();
+    let rows = || books.orders.iter().filter(|row| users.contains(&row.user));
+    let is_refunded =
+        |row: &&OrderRow| books.charges.get(&row.id).is_some_and(|c| c.state == "refunded");
+    let count = |stage| rows().filter(|row| row.state == stage && !is_refunded(row)).count();
+    let parts = vec![
+        ("cancelled", count(OrderStage::Cancelled)),
+        ("expired", count(OrderStage::Expired)),
+        ("paid too late and refunded", rows().filter(is_refunded).count()),
+        ("paid", count(OrderStage::Paid)),
+    ];
+    ("orders", rows().count(), parts)
+}
+
+/// Breaks a text into indented lines of at most 80 columns.
+fn wrap(indent: &str, text: &str) -> String {
+    textwrap::indent(&textwrap::fill(text, 80 - indent.len()), indent)
+}
