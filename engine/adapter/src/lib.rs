@@ -6,6 +6,7 @@
 //!
 //! The modules from the top down. No module uses one above it:
 //! - `threads`: the threads of both ports, and the acceptance of connections
+//! - `handle`: the commands and the routes, for the dashboard on the ops port
 //! - [`redis`]: the Redis protocol; [`http`]: HTTP and JSON
 //! - [`command`]: the commands of both ports, and their replies
 //! - `context`: what the connections of one thread share
@@ -15,11 +16,13 @@
 
 pub mod command;
 mod context;
+mod handle;
 pub mod http;
 mod node_connector;
 pub mod redis;
 mod threads;
 
 pub use context::{AdapterLimits, AdapterMetrics, AdapterNode, TicketKeyLookup};
+pub use handle::AdapterHandle;
 pub use node_connector::LocalConnect;
 pub use threads::{AdapterListeners, AdapterThreads};

@@ -51,7 +51,8 @@ fn boot_clock_us() -> u64 {
     time.tv_sec as u64 * 1_000_000 + time.tv_nsec as u64 / 1000
 }
 
-fn system_clock_ms() -> u64 {
+/// The system clock, in milliseconds since 1970.
+pub(crate) fn system_clock_ms() -> u64 {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
     since_epoch.map_or(0, |since_epoch| since_epoch.as_millis() as u64)
 }

@@ -1,5 +1,6 @@
 //! Tests the HTTP ports of a cluster: each node serves each request, and a consumer misses no event
-//! when it changes its node or when the leader fails. A line keeps its places and its tickets.
+//! when it changes its node or when the leader fails. A line keeps its places and its tickets. The
+//! dashboard of a follower reaches the leader.
 
 #[allow(dead_code, reason = "these tests use a part of it")]
 #[path = "../harness/http_client.rs"]
@@ -9,8 +10,10 @@ mod client;
 mod line_port;
 
 use serde_json::{Value, json};
+use sluice_access::role::Role;
 use sluice_client::new_reservation_id;
 use sluice_testkit::resp_client::RespClient;
+use sluice_testkit::until;
 
 use self::client::{HttpClient, ack_request, sequences};
 use self::line_port::{LinePort, create_sale};
@@ -123,5 +126,43 @@ fn a_line_keeps_its_places_and_tickets_when_the_leader_is_killed() {
         let (user, place) = &crowd[(0..crowd.len()).min_by_key(|at| ahead[*at]).unwrap()];
         let next = empty.wait_for_ticket(*user, place);
         assert_eq!(empty.reserve(new_reservation_id(), 8, *user, 1, &next)["status"], "reserved");
+    });
+}
+
+#[test]
+fn the_dashboard_of_a_follower_shows_the_leader_and_logs_the_account_of_a_change() {
+    run(async {
+        let flags = ["--adapter-deadline", "30s", "--ops-request-timeout", "1m"];
+        let (mut harness, security) = ClusterHarness::start_secured(seed(), &flags).await;
+        let leader = harness.leader().await;
+        let follower = 1 + leader % 3;
+        let address = harness.cluster.node(follower).process().unwrap().ops_address();
+        let mut ops = HttpClient::new(address.parse().unwrap());
+        ops.tls = Some(security.client_tls.config());
+        let with_role =
+            |role| ops.with("Authorization", &format!("Bearer {}", security.token(role)));
+        let shown_leader = || {
+            let answer = with_role(Role::Observe).send_unchecked("GET /dashboard/figures").json;
+            let node = &answer["figures"]["stats"]["node"];
+            (answer["leader_error"].is_null() && node["role"] == "leader")
+                .then(|| node["node"].clone())
+        };
+        until("the figures of the leader", async || {
+            harness.transfer_leadership(leader).await;
+            shown_leader().is_some_and(|node| node == leader)
+        })
+        .await;
+
+        let ban = with_role(Role::Operate).send_unchecked("PUT /dashboard/v1/bans/7 {}");
+        assert_eq!(ban.status, 200, "{ban:?}");
+        assert!(harness.client().await.ban_of(7).await.unwrap().is_some());
+        until("the audit message", async || {
+            let parts = ["sluice::audit", "account=operate", "Ban(", "status=done"];
+            harness.node_log(follower).lines().any(|line| parts.iter().all(|p| line.contains(p)))
+        })
+        .await;
+
+        harness.kill(leader);
+        until("the next leader", async || shown_leader().is_some_and(|node| node != leader)).await;
     });
 }

@@ -120,7 +120,15 @@ fn the_answer_to_an_unknown_path_lists_the_known_ones() {
     assert_eq!(status, 404);
     assert_eq!(
         body["paths"],
-        serde_json::json!(["/healthz", "/readyz", "/metrics", "/stats", "/digest", "/statement"])
+        serde_json::json!([
+            "/healthz",
+            "/readyz",
+            "/metrics",
+            "/stats",
+            "/digest",
+            "/statement",
+            "/dashboard"
+        ])
     );
     let mut stream = ops.connect();
     stream

@@ -11,7 +11,7 @@ use sluice_client::{Client, Error, ProductId, ReservationId, Reserve, StockChang
 
 use super::outcomes::{ToReply, no_product, no_reservation};
 use super::{AdapterCommand, AdapterReply, ProductAction, ReplyStatus, ReservationAction};
-use super::{groups, lines, lists, sales};
+use super::{bans, groups, lines, lists, sales};
 use crate::context::AdapterContext;
 
 /// Executes one command for an account.
@@ -103,6 +103,7 @@ async fn call(context: &AdapterContext, command: &AdapterCommand) -> Result<Adap
         AdapterCommand::ListSales => Box::pin(lists::sales(client)).await,
         AdapterCommand::Sale(name, action) => Box::pin(sales::call(context, name, action)).await,
         AdapterCommand::Line(name, action) => Box::pin(lines::call(context, name, action)).await,
+        AdapterCommand::Ban(user, action) => Box::pin(bans::call(client, user, action)).await,
         AdapterCommand::Group(name, action) => Box::pin(groups::call(context, name, action)).await,
     }
 }

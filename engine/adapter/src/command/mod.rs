@@ -5,7 +5,7 @@
 //! [`AdapterReply`].
 //!
 //! - `execute`: checks the permission, and calls the client
-//! - `lists`, `sales`, `groups`: the commands that only the HTTP port has
+//! - `lists`, `sales`, `bans`, `groups`: the commands that only the HTTP port has
 //! - `lines`: the commands about the line of a sale; `line_state`: its public state
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `outcomes`: converts outcomes and errors of the client to replies
@@ -13,6 +13,7 @@
 //!
 //! Deliberately not here: the syntax of requests and replies.
 
+mod bans;
 mod execute;
 mod group_reader;
 mod groups;
@@ -28,6 +29,7 @@ mod status;
 use sluice_access::role::Permission;
 use sluice_client::{GroupName, ProductId, ProductPut, ReservationId, SaleName, Ticket, UserId};
 
+pub use self::bans::BanAction;
 pub(crate) use self::execute::{authorize, execute, execute_all};
 pub(crate) use self::group_reader::{GroupReader, event_kind_name};
 pub use self::groups::GroupAction;
@@ -74,6 +76,8 @@ pub enum AdapterCommand {
     Line(SaleName, LineAction),
     /// Lists all sales.
     ListSales,
+    /// Bans a user, or removes the ban.
+    Ban(UserId, BanAction),
     /// Changes or reads a consumer group, or acts as one of its members.
     Group(GroupName, GroupAction),
 }
@@ -115,7 +119,7 @@ impl AdapterCommand {
             Self::Reservation { action: ReservationAction::Show, .. }
             | Self::Product(_, ProductAction::Show) => Permission::Read,
             Self::Reserve { .. } | Self::Reservation { .. } => Permission::Buy,
-            Self::Product(..) => Permission::Operate,
+            Self::Product(..) | Self::Ban(..) => Permission::Operate,
             Self::ListProducts(_) | Self::ListSales => Permission::Read,
             Self::Sale(_, action) => action.permission(),
             Self::Line(_, action) => action.permission(),

@@ -3,16 +3,16 @@
 //! Deliberately not here: what a command does ([`crate::command`]).
 
 use sluice_client::{
-    Beacon, BeaconSource, EventKind, GroupName, GroupSettings, LineAnnouncement, LineChange,
-    ProductId, ProductPut, RateLimit, ReservationId, SaleChange, SaleName, TermsChange,
+    BanTerms, Beacon, BeaconSource, EventKind, GroupName, GroupSettings, LineAnnouncement,
+    LineChange, ProductId, ProductPut, RateLimit, ReservationId, SaleChange, SaleName, TermsChange,
 };
 
 use super::arguments::RouteArguments;
 use super::field::UNLIMITED;
 use super::fields::*;
 use crate::command::{
-    AdapterCommand, GroupAction, LineAction, ProductAction, ProductPage, ReservationAction,
-    SaleAction, TicketOrder, event_kind_name,
+    AdapterCommand, BanAction, GroupAction, LineAction, ProductAction, ProductPage,
+    ReservationAction, SaleAction, TicketOrder, event_kind_name,
 };
 
 /// What a valid request asks for.
@@ -110,6 +110,19 @@ pub(super) fn issue_ticket(values: &RouteArguments) -> HttpCall {
         key: values.optional_number(KEY),
     };
     sale(values, SaleAction::IssueTicket(order))
+}
+
+pub(super) fn ban(values: &RouteArguments, action: BanAction) -> HttpCall {
+    HttpCall::Command(AdapterCommand::Ban(values.value(USER), action))
+}
+
+pub(super) fn put_ban(values: &RouteArguments) -> HttpCall {
+    let terms = BanTerms {
+        until_ms: values.optional_value(BAN_END).unwrap_or(0),
+        reason: values.number(REASON),
+        cancels_holds: values.flag(CANCELS_HOLDS).unwrap_or(false),
+    };
+    ban(values, BanAction::Put(terms))
 }
 
 pub(super) fn line(values: &RouteArguments, action: LineAction) -> HttpCall {

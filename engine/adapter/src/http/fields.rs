@@ -76,6 +76,12 @@ pub(super) const VALID: HttpField =
 pub(super) const SINGLE_USE: HttpField =
     field("single_use", Flag, "Whether the ticket names a new reservation id.").optional();
 
+// Bans.
+pub(super) const BAN_END: HttpField =
+    field("until_ms", Long, "When the ban ends. Default: 0 = never.").optional();
+pub(super) const CANCELS_HOLDS: HttpField =
+    field("cancels_holds", Flag, "Whether the ban cancels the holds of the user.").optional();
+
 // Lines.
 const LINE_PERIOD: FieldType = Number(LINE_PERIOD_MS_MIN, LINE_PERIOD_MS_MAX);
 pub(super) const LINE_RATE: HttpField =

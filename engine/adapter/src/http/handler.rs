@@ -18,7 +18,7 @@ use super::request::{find_route, parse_request};
 use crate::command::{AdapterCommand, AdapterReply, ReplyStatus, execute};
 use crate::context::AdapterContext;
 
-pub(super) async fn respond(
+pub(crate) async fn respond(
     context: Arc<AdapterContext>,
     head: Parts,
     body: Vec<u8>,

@@ -31,6 +31,7 @@ use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use self::calls::{EventStreamRequest, HttpCall};
+pub(crate) use self::handler::respond;
 pub use self::problem::HttpProblem;
 pub use self::request::parse_connection;
 use crate::context::AdapterContext;

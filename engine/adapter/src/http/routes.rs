@@ -7,11 +7,12 @@ use super::calls::{self, HttpCall, change_stock, group, line, page, product, res
 use super::field::HttpField;
 use super::fields::*;
 use crate::command::{
-    AdapterCommand, GroupAction, LineAction, ProductAction, ReservationAction, SaleAction,
+    AdapterCommand, BanAction, GroupAction, LineAction, ProductAction, ReservationAction,
+    SaleAction,
 };
 
 /// The fields that a path can contain in braces.
-const PATH_FIELDS: &[HttpField] = &[ID, PRODUCT, SALE, KEY, GROUP, MEMBER];
+const PATH_FIELDS: &[HttpField] = &[ID, PRODUCT, SALE, KEY, USER, GROUP, MEMBER];
 
 /// One method of one path.
 #[derive(Debug)]
@@ -192,6 +193,13 @@ pub(super) const ROUTES: &[HttpRoute] = &[
         .summary("Present a place: the status is admitted, or queueing while the user waits")
         .body(&[USER, PLACE, QUANTITY.or(1)])
         .reply(CLAIM_REPLY),
+    route("PUT", "/v1/bans/{user}", "putBan", calls::put_ban)
+        .summary("Ban a user, or replace the terms of the ban")
+        .body(&[BAN_END, REASON.or(0), CANCELS_HOLDS])
+        .reply(SALE_CHANGE_REPLY),
+    route("DELETE", "/v1/bans/{user}", "removeBan", |values| calls::ban(values, BanAction::Remove))
+        .summary("Remove the ban of a user")
+        .reply(SALE_CHANGE_REPLY),
     route("GET", "/v1/groups/{group}", "showGroup", |values| group(values, GroupAction::Show))
         .summary("Read a consumer group")
         .reply(GROUP_REPLY),

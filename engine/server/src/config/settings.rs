@@ -272,7 +272,8 @@ sections! {
 
     /// The HTTP port for operators.
     ops: OpsConfig {
-        /// Address of the ops port with `/healthz`, `/readyz`, `/metrics` and `/stats`.
+        /// Address of the ops port with the dashboard, `/healthz`, `/readyz`, `/metrics` and
+        /// `/stats`.
         listen: SocketAddr = "ops-listen", "127.0.0.1:7480", SettingKind::Address;
         /// Maximum open connections of the ops port. Further connections wait.
         connections_max: usize = "ops-connections-max", "64", SettingKind::count(1, 10_000);

@@ -133,6 +133,12 @@ impl HistogramSnapshot {
         self.max as f64
     }
 
+    /// The buckets that are not empty, as pairs of inclusive upper bound and count.
+    pub(crate) fn used_buckets(&self) -> Vec<(u64, u64)> {
+        let bounds = (1..=BUCKETS).map(lower_bound);
+        bounds.zip(self.buckets).filter(|(_, count)| *count > 0).collect()
+    }
+
     /// The buckets for the export, as pairs of inclusive upper bound and count. There is one bucket
     /// for each power of two up to `2^exponent_max` and one for all larger values. This is four
     /// times coarser than the stored buckets, which is sufficient for a dashboard.

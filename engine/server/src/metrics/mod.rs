@@ -17,6 +17,7 @@
 //!   cluster; [`lines`]: the waiting rooms
 //! - [`health`]: the condition of the node and its reason
 //! - [`stats`]: the main numbers as JSON; `export`: all of them in the OpenMetrics format
+//! - `figures`: one sample of the numbers, for the dashboard
 //!
 //! Deliberately not here: HTTP, and metrics per product. A shop may have a million products, and
 //! one time series for each would overload the monitoring system. Clients can request the figures
@@ -24,6 +25,7 @@
 
 pub mod cells;
 mod export;
+pub(crate) mod figures;
 pub mod groups;
 pub mod health;
 pub mod histogram;

@@ -9,12 +9,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use sluice_adapter::{
-    AdapterLimits, AdapterListeners, AdapterMetrics, AdapterNode, AdapterThreads, LocalConnect,
+    AdapterHandle, AdapterLimits, AdapterListeners, AdapterMetrics, AdapterNode, AdapterThreads,
+    LocalConnect,
 };
 
 use super::NodeError;
 use crate::config::{AdapterAddress, Config, LimitsConfig};
 use crate::listener;
+use crate::ops::server::OpsServer;
 use crate::shared::{AcceptedSocket, NodeShared};
 
 /// The running ports.
@@ -39,12 +41,14 @@ pub(super) fn listen(config: &Config) -> Result<AdapterListeners, NodeError> {
     })
 }
 
-/// Starts the threads of both ports. The net threads must be running.
+/// Starts the threads of both ports, and gives the dashboard its adapter. The net threads must be
+/// running.
 pub(super) fn start(
     listeners: &AdapterListeners,
     config: &Config,
     limits: &LimitsConfig,
     shared: &Arc<NodeShared>,
+    ops: &OpsServer,
 ) -> io::Result<AdapterPorts> {
     let (metrics, threads) = (&shared.metrics, config.adapters.threads);
     let published = Arc::clone(&shared.published);
@@ -69,6 +73,7 @@ pub(super) fn start(
             handshakes_failed: metrics.handshakes_failed.clone(),
         },
     };
+    ops.set_adapter(AdapterHandle::new(node.clone()));
     let address =
         |socket: &Option<TcpListener>| socket.as_ref().map(TcpListener::local_addr).transpose();
     Ok(AdapterPorts {

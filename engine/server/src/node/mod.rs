@@ -122,7 +122,7 @@ impl Node {
     pub fn start(config: &Config) -> Result<Self, NodeError> {
         failpoint::load_plan();
         let (services, ops, file_watcher) = NodeServices::start(config)?;
-        let NodeServices { metrics, access, .. } = &services;
+        let NodeServices { metrics, access, health, .. } = &services;
         let limits = effective_limits(config, metrics)?;
         let (listener, address) = listen_for_clients(config.node.listen)?;
         let client_port =
@@ -138,7 +138,7 @@ impl Node {
         metrics.lines.attach(&published);
         let replica_config = replica_config(config, &opened);
         let replica_waker = Arc::<ThreadWaker>::default();
-        let peer_port = PeerPortParts { access, metrics, waker: &replica_waker };
+        let peer_port = PeerPortParts { access, metrics, health, waker: &replica_waker };
         let peer_parts =
             peer_listener.map(|listener| peer_port.start(config, &opened, listener, address));
         let (inbox, outbox, peer_thread) = match peer_parts.transpose()? {
@@ -170,7 +170,7 @@ impl Node {
         let nets = client_port
             .start(&limits, &server_info(identity, &limits), &shared, &(scheduler as _))
             .map_err(NodeError::Thread)?;
-        let adapters = adapters::start(&adapter_listeners, config, &limits, &shared)
+        let adapters = adapters::start(&adapter_listeners, config, &limits, &shared, &ops)
             .map_err(NodeError::Thread)?;
         Ok(Self {
             adapters,

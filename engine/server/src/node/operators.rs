@@ -70,6 +70,7 @@ impl OperatorRequests {
                 let _ = reply.send(OperatorResponse::Members(status));
                 return;
             }
+            OperatorRequest::ReadFigures => unreachable!("the peer thread answers this request"),
             OperatorRequest::Transfer { to } => {
                 let result = replica.transfer_leadership(to);
                 let _ = reply.send(result.map_or_else(

@@ -15,6 +15,7 @@ use super::NodeError;
 use super::recovery::{RecoveredNode, RecoveryError};
 use crate::config::Config;
 use crate::metrics::Metrics;
+use crate::metrics::health::NodeHealth;
 use crate::peers::{self, ClusterSecret, PeerInbox, PeerOutbox, PeerThread};
 use crate::thread_waker::ThreadWaker;
 
@@ -22,6 +23,7 @@ use crate::thread_waker::ThreadWaker;
 pub(super) struct PeerPortParts<'a> {
     pub(super) access: &'a Arc<Access>,
     pub(super) metrics: &'a Arc<Metrics>,
+    pub(super) health: &'a Arc<NodeHealth>,
     /// Wakes the replica thread.
     pub(super) waker: &'a Arc<ThreadWaker>,
 }
@@ -45,6 +47,7 @@ impl PeerPortParts<'_> {
             secret,
             access: Arc::clone(self.access),
             metrics: Arc::clone(self.metrics),
+            health: Arc::clone(self.health),
             own_addresses: peers::NodeAddresses {
                 boot_count: opened.data_dir.boot_count(),
                 peer_address: advertised_address(&config.peers.advertise, peer_address),

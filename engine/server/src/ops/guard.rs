@@ -44,7 +44,7 @@ pub(super) async fn reject_web_pages(
     let headers = request.headers();
     let value = |name| headers.get(name).map(HeaderValue::as_bytes);
     let checked = guard.access.web_guard.check(&WebRequest {
-        // The port changes nothing. It answers all other methods with 405.
+        // Each route that accepts a body requires JSON itself. So a wrong method still gets 405.
         method: "GET",
         // The health checks of some load balancers have no `Host`. A browser always sends it.
         host: value(header::HOST).or(Some(b"localhost")),
@@ -57,21 +57,25 @@ pub(super) async fn reject_web_pages(
     }
 }
 
-/// Rejects a request whose account does not have the permission.
+/// Rejects a request whose account does not have the permission. Otherwise adds the account to the
+/// extensions of the request.
 pub(super) async fn require(
     State((guard, permission)): State<(OpsGuard, Permission<'static>)>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
     let checked = guard.log_in(request.headers()).and_then(|login| {
         match login.account().check(permission) {
             // The anonymous account does not have the permission, but an account with a token may.
             Err(_) if bearer_token(request.headers()).is_none() => Err(LoginError::MissingToken),
-            checked => Ok(checked),
+            checked => Ok(checked.map(|()| login.account().clone())),
         }
     });
     match checked {
-        Ok(Ok(())) => next.run(request).await,
+        Ok(Ok(account)) => {
+            request.extensions_mut().insert(account);
+            next.run(request).await
+        }
         Ok(Err(error)) => {
             guard.metrics.requests_forbidden.inc();
             rejection(StatusCode::FORBIDDEN, "forbidden", &error)

@@ -3,11 +3,13 @@
 //! - [`server`]: the port, with limits for each connection in `bounded`
 //! - `stream`: a connection with or without TLS
 //! - `guard`: checks the headers and the token of each request
+//! - `dashboard`: the page for operators, with its data and its changes
 //! - `statement`: the responses to auditors
 //!
 //! Deliberately not here: the metrics themselves ([`crate::metrics`]).
 
 mod bounded;
+mod dashboard;
 mod guard;
 pub mod server;
 mod statement;

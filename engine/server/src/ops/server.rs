@@ -1,10 +1,10 @@
-//! The HTTP port for operators: `/healthz`, `/readyz`, `/metrics` and `/stats`, and for auditors
-//! `/digest` and `/statement`.
+//! The HTTP port for operators: `/healthz`, `/readyz`, `/metrics` and `/stats`, the dashboard, and
+//! for auditors `/digest` and `/statement`.
 //!
 //! The port has its own thread and runtime. So even many requests to it do not use the time of the
 //! threads that serve clients.
 //!
-//! Deliberately not here: requests that change the node.
+//! Deliberately not here: the requests of buyers. Only the dashboard can change the ledger.
 
 use std::io;
 use std::net::SocketAddr;
@@ -21,10 +21,12 @@ use prometheus_client::registry::Registry;
 use serde_json::json;
 use sluice_access::Access;
 use sluice_access::role::{ALL_GROUPS, Permission};
+use sluice_adapter::AdapterHandle;
 use thiserror::Error;
 use tokio::sync::oneshot;
 
 use super::bounded::{BoundedListener, TimeExtension};
+use super::dashboard::Dashboard;
 use super::guard::{self, OpsGuard};
 use super::statement;
 use super::stream::OpsListener;
@@ -34,7 +36,8 @@ use crate::metrics::health::{NodeCondition, NodeHealth};
 use crate::metrics::stats::Stats;
 use crate::statement::StatementBuilder;
 
-const PATHS: [&str; 6] = ["/healthz", "/readyz", "/metrics", "/stats", "/digest", "/statement"];
+const PATHS: [&str; 7] =
+    ["/healthz", "/readyz", "/metrics", "/stats", "/digest", "/statement", "/dashboard"];
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Why the ops port could not be opened.
@@ -62,6 +65,7 @@ pub struct OpsServer {
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
     statement_builder: StatementBuilderSlot,
+    dashboard: Arc<Dashboard>,
 }
 
 /// The builder of stock statements. It is empty until the node has loaded its state.
@@ -97,7 +101,9 @@ impl OpsServer {
             .map_err(OpsError::Start)?;
         let statement_builder = StatementBuilderSlot::default();
         let guard = OpsGuard { access: Arc::clone(&access), metrics: Arc::clone(&metrics) };
-        let router = router(guard, Arc::clone(&metrics), health, Arc::clone(&statement_builder));
+        let dashboard = Dashboard::new(guard.clone(), Arc::clone(&health));
+        let router =
+            router(guard, Arc::clone(&metrics), health, Arc::clone(&statement_builder), &dashboard);
         let (stop_sender, stop_receiver) = oneshot::channel::<()>();
         let limits = (config.connections_max, config.request_timeout);
         let serve = async move {
@@ -115,7 +121,19 @@ impl OpsServer {
             .name("ops".to_owned())
             .spawn(move || runtime.block_on(serve))
             .map_err(OpsError::Start)?;
-        Ok(Self { address, stop: Some(stop_sender), thread: Some(thread), statement_builder })
+        Ok(Self {
+            address,
+            stop: Some(stop_sender),
+            thread: Some(thread),
+            statement_builder,
+            dashboard,
+        })
+    }
+
+    /// Lets the dashboard read and change what is for sale. The node calls this once, after it has
+    /// started its net threads.
+    pub(crate) fn set_adapter(&self, adapter: AdapterHandle) {
+        self.dashboard.adapter.set(adapter).expect("a node starts its net threads once");
     }
 
     /// Enables stock statements. The node calls this once, after it has loaded its state.
@@ -146,6 +164,7 @@ fn router(
     metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
     statement_builder: StatementBuilderSlot,
+    dashboard: &Arc<Dashboard>,
 ) -> Router {
     let mut registry = Registry::default();
     registry.register_collector(Box::new(Arc::clone(&metrics)));
@@ -161,6 +180,7 @@ fn router(
         .route(PATHS[3], get(stats).route_layer(needs(Permission::Observe)))
         .route(PATHS[4], get(statement::digest).route_layer(needs(Permission::Observe)))
         .route(PATHS[5], get(statement::statement).route_layer(needs(read_all_events)))
+        .merge(dashboard.router())
         .fallback(unknown_path)
         .method_not_allowed_fallback(method_not_allowed)
         .layer(from_fn_with_state(guard, guard::reject_web_pages))

@@ -19,6 +19,7 @@ use super::operator::{
 };
 use super::proof::ProofKey;
 use super::transport::PeerTransport;
+use crate::metrics::figures::read_figures;
 
 /// Maximum time to answer a request.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,7 +35,7 @@ pub(super) fn authorize(
         OperatorResponse::final_refusal("unauthenticated", &error)
     })?;
     let permission = match request {
-        OperatorRequest::ListMembers => Permission::Observe,
+        OperatorRequest::ListMembers | OperatorRequest::ReadFigures => Permission::Observe,
         _ => Permission::Operate,
     };
     login.account().check(permission).map_err(|error| {
@@ -52,6 +53,12 @@ pub(super) async fn answer_operator(
     account: &Account,
     request: OperatorRequest,
 ) -> io::Result<()> {
+    // The replica thread is not needed for this request, so a dashboard cannot delay it.
+    if request == OperatorRequest::ReadFigures {
+        let response = OperatorResponse::Figures(read_figures(&inbox.metrics, &inbox.health));
+        let frame = frame::encode_json(PeerFrameKind::OperatorResponse, &response);
+        return transport.send_last(&frame).await;
+    }
     // The first message remains if this node fails after the change was committed.
     let (account, is_change) = (&account.name, request != OperatorRequest::ListMembers);
     if is_change && !inbox.access.accounts.is_open() {
@@ -105,7 +112,9 @@ async fn execute(
 /// the request, which it does many times a second.
 fn outcome_to_log(response: &OperatorResponse) -> Option<String> {
     match response {
-        OperatorResponse::Members(_) | OperatorResponse::NotLeader { .. } => None,
+        OperatorResponse::Members(_)
+        | OperatorResponse::Figures(_)
+        | OperatorResponse::NotLeader { .. } => None,
         OperatorResponse::Refused { code, retryable, .. } => {
             (!retryable || code == "timeout").then(|| code.clone())
         }

@@ -68,6 +68,7 @@ pub(crate) use self::rate_limiter::RateLimiter;
 pub(crate) use self::secret::ClusterSecret;
 pub(crate) use self::transport::node_tls_config;
 use crate::metrics::Metrics;
+use crate::metrics::health::NodeHealth;
 use crate::thread_waker::ThreadWaker;
 
 /// The maximum number of accepted connections from peers. This is enough for one connection from
@@ -107,6 +108,7 @@ pub(crate) struct PeerInbox {
     secret: ClusterSecret,
     access: Arc<Access>,
     metrics: Arc<Metrics>,
+    health: Arc<NodeHealth>,
     address: SocketAddr,
     data_dir: PathBuf,
     queue_bytes_max: usize,
@@ -296,6 +298,7 @@ pub(crate) struct PeerThreadConfig {
     pub(crate) secret: ClusterSecret,
     pub(crate) access: Arc<Access>,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) health: Arc<NodeHealth>,
     /// The addresses that this node announces to others.
     pub(crate) own_addresses: NodeAddresses,
     pub(crate) data_dir: PathBuf,
@@ -331,6 +334,7 @@ pub(crate) fn start(
         secret,
         access,
         metrics,
+        health,
         own_addresses,
         data_dir,
         queue_bytes_max,
@@ -348,6 +352,7 @@ pub(crate) fn start(
         secret,
         access,
         metrics,
+        health,
         address,
         data_dir,
         queue_bytes_max,

@@ -1,7 +1,8 @@
 //! The requests that operators send to a node on the peer port, and the responses.
 //!
-//! Every node answers [`OperatorRequest::ListMembers`] with the status that it knows. Only the
-//! leader executes the other requests. The other nodes respond with the leader's address.
+//! Every node answers [`OperatorRequest::ListMembers`] and [`OperatorRequest::ReadFigures`] with
+//! what it knows. Only the leader executes the other requests. The other nodes respond with the
+//! leader's address.
 //!
 //! Deliberately not here: the connection of an operator ([`super::operator_client`]).
 
@@ -25,6 +26,8 @@ pub const JOIN_TOKEN_VALIDITY_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 
 pub enum OperatorRequest {
     /// List the members and their status.
     ListMembers,
+    /// Return the numbers of the node. The dashboard of a follower sends this to the leader.
+    ReadFigures,
     /// Create a token with which one new node can join.
     Invite {
         /// How long the token is valid, in milliseconds. At most [`JOIN_TOKEN_VALIDITY_MAX`].
@@ -60,6 +63,8 @@ pub enum OperatorRequest {
 pub enum OperatorResponse {
     /// The members and their status.
     Members(ClusterStatus),
+    /// The numbers of the node, as the dashboard shows them.
+    Figures(serde_json::Value),
     /// A join token was created.
     Invited {
         /// The text of the token.

@@ -11,18 +11,18 @@ use sluice_testkit::TestServer;
 use super::client::{HttpClient, ack_request, sequences};
 use super::{start_with, with_new_key};
 
-const ROLES: [&str; 5] = ["buy", "consume", "issue", "observe", "operate"];
+pub const ROLES: [&str; 5] = ["buy", "consume", "issue", "observe", "operate"];
 
 fn token_of(role: &str) -> AccessToken {
     AccessToken::from_secret(&[ROLES.iter().position(|other| *other == role).unwrap() as u8; 32])
 }
 
-fn with_role(http: &HttpClient, role: &str) -> HttpClient {
+pub fn with_role(http: &HttpClient, role: &str) -> HttpClient {
     http.with("Authorization", &format!("Bearer {}", token_of(role).reveal()))
 }
 
 /// Writes a file with one account for each role. The consumer has the group `orders`.
-fn write_accounts(path: &Path, roles: &[&str]) {
+pub fn write_accounts(path: &Path, roles: &[&str]) {
     let account = |role: &&str| {
         let groups = if *role == "consume" { "groups = ['orders']" } else { "" };
         format!("[{role}]\nroles = ['{role}']\n{groups}\ntokens = ['{}']\n", token_of(role).hash())

@@ -4,6 +4,7 @@ mod access;
 #[path = "../../harness/http_client.rs"]
 mod client;
 mod consumers;
+mod dashboard;
 mod gap;
 mod hostile;
 #[path = "../../harness/line_port.rs"]

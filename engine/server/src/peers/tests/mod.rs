@@ -74,6 +74,7 @@ fn start_peer_at(
         secret,
         access,
         metrics: Metrics::new(),
+        health: NodeHealth::new(),
         own_addresses,
         data_dir: data_dir.path().to_owned(),
         queue_bytes_max: 1 << 20,

@@ -1,0 +1,43 @@
+//! Lets another port of the node use the commands and the routes of the HTTP port. The dashboard
+//! on the ops port does this, so it has the same roles, forwarding and audit log.
+//!
+//! Deliberately not here: connections, and the limits of a request.
+
+use std::fmt;
+use std::sync::Arc;
+
+use axum::body::Body;
+use hyper::Response;
+use hyper::http::request::Parts;
+use sluice_access::role::Account;
+
+use crate::command::{AdapterCommand, AdapterReply, execute};
+use crate::context::{AdapterContext, AdapterNode};
+use crate::http;
+
+/// An adapter without a port. It works even if the Redis port and the HTTP port are off. Its client
+/// starts at the first call, on the tokio runtime of the caller.
+pub struct AdapterHandle(Arc<AdapterContext>);
+
+impl AdapterHandle {
+    /// Creates the handle. It opens no connection yet.
+    pub fn new(node: AdapterNode) -> Self {
+        Self(Arc::new(AdapterContext::new(node, Arc::default())))
+    }
+
+    /// Executes a command, if the roles of the account allow it.
+    pub async fn execute(&self, account: &Account, command: &AdapterCommand) -> AdapterReply {
+        execute(&self.0, account, command).await
+    }
+
+    /// Answers a request as the HTTP port does, with all its checks.
+    pub async fn respond(&self, head: Parts, body: Vec<u8>) -> Response<Body> {
+        http::respond(Arc::clone(&self.0), head, body).await
+    }
+}
+
+impl fmt::Debug for AdapterHandle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AdapterHandle").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,128 @@
+//! The dashboard: a page for operators at `/dashboard`, with the data and the changes that it
+//! needs. `docs/operations/dashboard.md` describes it for users.
+//!
+//! - `files`: the static files from the folder `web`
+//! - `leader_figures`: gets the numbers of the leader, on any node
+//! - `catalog`: reads a page of the products and of the sales
+//!
+//! Deliberately not here: the execution of changes. The routes of the HTTP port execute them.
+
+mod catalog;
+mod files;
+mod leader_figures;
+
+use std::sync::{Arc, OnceLock};
+
+use axum::Router;
+use axum::body::Bytes;
+use axum::extract::{Extension, State};
+use axum::http::request::Parts;
+use axum::http::{StatusCode, Uri};
+use axum::middleware::{from_fn_with_state, map_response};
+use axum::response::{IntoResponse, Json, Redirect, Response};
+use axum::routing::{get, patch, post, put};
+use serde_json::{Value, json};
+use sluice_access::role::{Account, Permission};
+use sluice_adapter::AdapterHandle;
+
+use self::leader_figures::LeaderFigures;
+use super::guard::{self, OpsGuard};
+use crate::metrics::figures::read_figures;
+use crate::metrics::health::NodeHealth;
+
+/// What the handlers of the dashboard share.
+#[derive(Debug)]
+pub(super) struct Dashboard {
+    guard: OpsGuard,
+    health: Arc<NodeHealth>,
+    leader_figures: LeaderFigures,
+    /// Empty until the node has loaded its state.
+    pub(super) adapter: OnceLock<AdapterHandle>,
+}
+
+impl Dashboard {
+    pub(super) fn new(guard: OpsGuard, health: Arc<NodeHealth>) -> Arc<Self> {
+        let leader_figures = LeaderFigures::new(Arc::clone(&guard.access));
+        Arc::new(Self { guard, health, leader_figures, adapter: OnceLock::new() })
+    }
+
+    /// The routes below `/dashboard`, and the redirect from `/`.
+    pub(super) fn router<S: Clone + Send + Sync + 'static>(self: &Arc<Self>) -> Router<S> {
+        let needs =
+            |permission| from_fn_with_state((self.guard.clone(), permission), guard::require);
+        let data = Router::new()
+            .route("/figures", get(figures))
+            .route("/catalog", get(catalog))
+            .route_layer(needs(Permission::Observe));
+        // These are the only routes of the HTTP port that the ops port has.
+        let changes = Router::new()
+            .route("/v1/sales/{sale}", put(change))
+            .route("/v1/sales/{sale}/open", post(change))
+            .route("/v1/sales/{sale}/close", post(change))
+            .route("/v1/sales/{sale}/line", put(change))
+            .route("/v1/products/{product}", patch(change))
+            .route("/v1/products/{product}/restock", post(change))
+            .route("/v1/bans/{user}", put(change).delete(change))
+            .route_layer(needs(Permission::Operate));
+        Router::new()
+            .route("/", get(Redirect::temporary("/dashboard")))
+            .route("/dashboard/", get(Redirect::temporary("/dashboard")))
+            .nest("/dashboard", files::router().merge(data).merge(changes))
+            .layer(map_response(files::add_browser_rules))
+            .with_state(Arc::clone(self))
+    }
+}
+
+/// Returns the numbers of the leader. If there is no leader or it does not answer, the response has
+/// the numbers of this node and the reason.
+async fn figures(
+    State(dashboard): State<Arc<Dashboard>>,
+    Extension(account): Extension<Account>,
+) -> Json<Value> {
+    let metrics = &dashboard.guard.metrics;
+    let cluster = metrics.members.get();
+    let own = || read_figures(metrics, &dashboard.health);
+    let result = match cluster.leader {
+        0 => Err("this node knows no leader".to_owned()),
+        leader if leader == cluster.node => Ok(own()),
+        _ => dashboard.leader_figures.get(&cluster).await,
+    };
+    let (figures, leader_error) = match result {
+        Ok(figures) => (figures, None),
+        Err(error) => (own(), Some(error)),
+    };
+    Json(json!({
+        "node": cluster.node,
+        "account": account.name,
+        "may_read": account.check(Permission::Read).is_ok(),
+        "may_operate": account.check(Permission::Operate).is_ok(),
+        "leader_error": leader_error,
+        "figures": figures,
+    }))
+}
+
+async fn catalog(
+    State(dashboard): State<Arc<Dashboard>>,
+    Extension(account): Extension<Account>,
+    uri: Uri,
+) -> Response {
+    match dashboard.adapter.get() {
+        Some(adapter) => catalog::respond(adapter, &account, uri.query().unwrap_or_default()).await,
+        None => not_started(),
+    }
+}
+
+/// Passes a change to the routes of the HTTP port. The router has removed `/dashboard` from its
+/// path, and the connection has limited its size.
+async fn change(State(dashboard): State<Arc<Dashboard>>, head: Parts, body: Bytes) -> Response {
+    match dashboard.adapter.get() {
+        Some(adapter) => adapter.respond(head, body.to_vec()).await,
+        None => not_started(),
+    }
+}
+
+fn not_started() -> Response {
+    let error = "the node has not loaded its state: send the request again later";
+    let body = json!({ "error": error, "code": "unavailable" });
+    (StatusCode::SERVICE_UNAVAILABLE, Json(body)).into_response()
+}
