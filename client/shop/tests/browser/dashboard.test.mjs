@@ -1,0 +1,290 @@
+// Tests the dashboard of a follower in a real Chromium, while buyers use a whole shop.
+// The tests run in order: the first opens the sale, and the last ones kill nodes.
+
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { pbkdf2Sync } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { promisify } from "node:util";
+import { DEADLINE_MS, launchBrowser, startShop, waitUntil } from "./shop.mjs";
+
+const FLAGS = [
+  ...["--opens-in", "1h", "--wave", "500ms", "--ticket-time", "10m", "--hold", "10m"],
+  ...["--work", "1", "--requests-per-second", "10000", "--reconcile-every", "1s"],
+];
+const LIMIT = { timeout: 3 * DEADLINE_MS };
+
+let browser;
+let shop;
+let page;
+/** The id of the node that serves the page. */
+let ownNode;
+const scriptErrors = [];
+
+const sluice = async (...words) => JSON.parse(await shop.sluice(...words, "--json", "--deadline", "60s"));
+const text = (selector) => page.locator(selector).textContent();
+const button = (name) => page.getByRole("button", { name, exact: true });
+const sees = (selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
+const request = (url, options) => fetch(url, { ...options, signal: AbortSignal.timeout(DEADLINE_MS) });
+
+async function openPage(url) {
+  page = await (await browser.newContext({ viewport: { width: 1440, height: 1000 } })).newPage();
+  page.setDefaultTimeout(DEADLINE_MS);
+  page.on("pageerror", (error) => scriptErrors.push(error.message));
+  page.on("console", (line) => /Security Policy|Trusted/.test(line.text()) && scriptErrors.push(line.text()));
+  await page.goto(url);
+}
+
+async function screenshot(name) {
+  const folder = process.env.SLUICE_SCREENSHOTS;
+  if (folder) await page.screenshot({ path: join(folder, `dashboard-${name}.png`), fullPage: true });
+}
+
+/** Returns the id of the leader, as the node with this id knows it. */
+const leaderKnownTo = (id) =>
+  waitUntil("there is a leader", async () => {
+    return (await (await request(`http://${shop.ops[id - 1]}/stats`)).json()).node.leader;
+  });
+
+/** Confirms the open dialog, and repeats the request while its outcome is unknown. */
+async function confirm(result) {
+  await waitUntil("the change has an outcome", async () => {
+    await page.locator("#action-confirm").click();
+    await sees("#action-result", /^(Done|Refused|The outcome is unknown)/);
+    return !(await text("#action-result")).includes("unknown (");
+  });
+  assert.match(await text("#action-result"), result);
+  await page.locator("#action-close").click();
+}
+
+async function change(name, fields, result) {
+  await button(name).click();
+  for (const [field, value] of Object.entries(fields)) await page.fill(`[name=${field}]`, value);
+  await confirm(result);
+}
+
+/** Returns a function that sends the requests of one buyer, with the cookies of this buyer. */
+function newBuyer() {
+  const cookies = new Map();
+  return (path, body) =>
+    waitUntil(`${path} has an answer`, async () => {
+      const headers = { cookie: [...cookies.values()].join("; "), "content-type": "application/json" };
+      const method = body ? "POST" : "GET";
+      const response = await request(shop.url + path, { method, headers, body: JSON.stringify(body) });
+      for (const line of response.headers.getSetCookie()) {
+        cookies.set(line.split("=")[0], line.split(";")[0]);
+      }
+      if ([429, 503].includes(response.status)) return null;
+      assert.equal(response.status, 200, path);
+      return response.json();
+    });
+}
+
+/** Takes a buyer through the gateway and the line to a hold, and pays if `pays` is true. */
+async function buy(name, pays) {
+  const send = newBuyer();
+  await send("/api/login", { name });
+  // With `--work 1`, the counter of the solution is 0.
+  const challenge = await send("/api/challenge");
+  const { nonce, salt, cost, keyLength } = challenge.parameters;
+  const [password, saltBytes] = [`${nonce}00000000`, salt].map((hex) => Buffer.from(hex, "hex"));
+  const derivedKey = pbkdf2Sync(password, saltBytes, cost, keyLength, "sha256").toString("hex");
+  const solved = { challenge, solution: { counter: 0, derivedKey } };
+  await send("/api/join", solved);
+  await waitUntil(`${name} is admitted`, async () => {
+    const { state } = await send("/api/me");
+    // A buyer misses the turn if the machine stalls for a whole wave.
+    if (state === "passed") await send("/api/join", solved);
+    return state === "admitted";
+  });
+  const { order, until_ms } = await send("/api/order", {});
+  assert.ok(order, `${name} has got no hold`);
+  if (pays) await send("/provider/charge", { order, until_ms, behaviour: "succeed" });
+}
+
+before(async () => (browser = await launchBrowser()));
+after(() => browser?.close());
+
+describe("the dashboard of a follower", () => {
+  before(async () => {
+    shop = await startShop(FLAGS);
+    ownNode = ((await leaderKnownTo(1)) % 3) + 1;
+    await openPage(`http://${shop.ops[ownNode - 1]}/`);
+  });
+  after(async () => {
+    await page?.context().close();
+    await shop?.stop();
+    assert.deepEqual(scriptErrors, []);
+  });
+
+  it("opens the sale only after a confirmation", LIMIT, async () => {
+    await button("Open the sale drop").click();
+    await button("Cancel").click();
+    await sees("#sale-drop", /opens in.*gathering/);
+    await change("Open the sale drop", {}, /^Done\. The sale drop is open/);
+    await sees("#sale-drop", "admitting");
+  });
+
+  it("follows the buyers with its numbers and charts", LIMIT, async () => {
+    await sees("#check", "100 stock = 100 free + 0 held + 0 sold");
+    const soldArea = async () => {
+      const height = (path) => path.getBBox().height;
+      return page.locator("#units path.sold").evaluate(height);
+    };
+    assert.equal(await soldArea(), 0);
+    await Promise.all(Array.from({ length: 12 }, (_, n) => buy(`buyer ${n}`, n < 8)));
+    await sees("#check", "100 stock = 88 free + 4 held + 8 sold");
+    await sees("#check .good", "Balanced");
+    await sees("#product-1", "8 sold4 held88 free");
+    await sees("#sale-drop", "12 used");
+    await sees("#funnel", /work verified\d+joined[1-9]\d+.*asked.*refused.*reserved.*paid/);
+    await waitUntil("the holds have an age", async () => {
+      const cells = await page.locator("#holds td.number").allTextContents();
+      return cells.reduce((sum, cell) => sum + Number(cell), 0) === 4;
+    });
+    await waitUntil("the chart shows the sold units", async () => (await soldArea()) > 0);
+    // A rate needs two samples of one leader around a purchase. A stalled page misses some.
+    let late = 0;
+    await waitUntil("the chart shows granted requests", async () => {
+      if (await page.locator("#rates path.yes").evaluate((path) => path.getBBox().height)) return true;
+      await buy(`late buyer ${late++}`, true);
+    });
+    await sees("#reasons tr", /^reservedreserve/);
+    await sees("#latency .legend", /median\d.*s/);
+    await sees("#reconciliation .good", "Equal");
+    await sees("#groups", /(?=.*orders)(?=.*messages)(?=.*stock-line)/);
+    await screenshot("desktop");
+  });
+
+  it("restocks once although the answer is lost and the page is reloaded", LIMIT, async () => {
+    await page.route("**/restock", async (route) => {
+      await route.fetch({ timeout: DEADLINE_MS });
+      await route.abort();
+    });
+    await button("Restock product 1").click();
+    await page.getByLabel("Units to add").fill("25");
+    await button("Add the units").click();
+    await sees("#action-result", "The outcome is unknown");
+    await page.unrouteAll({ behavior: "wait" });
+    await page.reload();
+    await button("Restock product 1").click();
+    await screenshot("dialog");
+    await confirm(/^Done\. The restock has added 25 units/);
+    assert.equal((await sluice("product", "show", "1")).stock, 125);
+    await sees("#check", "125 stock");
+  });
+
+  it("bans, unbans and changes the limits", LIMIT, async () => {
+    await change("Ban a user", { user: "18446744073709551616" }, /^Refused: user must be/);
+    await change("Ban a user", { user: "18446744073709551615" }, /^Done/);
+    assert.match(await shop.sluice("ban", "list", "--deadline", "60s"), /18446744073709551615/);
+    await change("Unban a user", { user: "18446744073709551615" }, /^Done/);
+    assert.doesNotMatch(await shop.sluice("ban", "list", "--deadline", "60s"), /18446744073709551615/);
+    await change("User limit of product 1", { limit: "3" }, /^Done/);
+    await change("Line rate of the sale drop", { rate: "90" }, /^Done/);
+    await change("Rate limits of the sale drop", { user_requests: "7", sale_requests: "900" }, /^Done/);
+    await sees("#product-1", "3 for each user");
+    await sees("#sale-drop", /90 tickets a minute · 7 requests in 1 s for each user · 900 requests/);
+  });
+
+  it("shows a report as text, and marks an old one as stale", LIMIT, async () => {
+    const detail = "<img src=x onerror=alert(1)>";
+    const body = JSON.stringify({ source: "audit", result: "different", differences: 2, detail });
+    const headers = { "content-type": "application/json" };
+    const url = `http://${shop.ops[ownNode - 1]}/reports/reconciliation`;
+    assert.equal((await request(url, { method: "POST", headers, body })).status, 200);
+    await sees("#reconciliation", detail);
+    assert.equal(await page.locator("main img").count(), 0);
+    await sees("#summary", "Reconciliation by audit: 2 differences");
+
+    const old = { source: "shop", result: "equal", sequence: 1, age_ms: 600_000 };
+    await page.route("**/reports", (route) => route.fulfill({ json: { reconciliation: [old], funnel: [] } }));
+    await sees("#reconciliation .warn", "Stale");
+    await page.unrouteAll({ behavior: "wait" });
+  });
+
+  it("fits a phone", LIMIT, async () => {
+    await page.emulateMedia({ colorScheme: "dark" });
+    await page.setViewportSize({ width: 360, height: 780 });
+    await sees("#funnel", "joined");
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360);
+    await screenshot("phone");
+    await page.setViewportSize({ width: 1440, height: 1000 });
+  });
+
+  it("continues with the next leader, and closes the sale there", LIMIT, async () => {
+    const term = async () => Number((await text("#age")).match(/term (\d+)/)?.[1]);
+    const oldTerm = await waitUntil("the page shows the term", term);
+    shop.kill(`node${await leaderKnownTo(ownNode)}`);
+    await waitUntil("the page shows a later term", async () => (await term()) > oldTerm);
+    await sees("#units", "new leader");
+    await sees("#check", /Balanced125 stock/);
+    await change("Close the sale drop", {}, /^Done\. The sale drop is closed/);
+    await sees("#sale-drop .title", "closed");
+  });
+
+  it("says that it is stale while its node is silent, and survives a restart", LIMIT, async () => {
+    const pid = Number(readFileSync(join(shop.data, `node${ownNode}.pid`), "utf8"));
+    process.kill(pid, "SIGSTOP");
+    try {
+      await sees("#summary", "The numbers are stale");
+      await sees("#check", "Not current");
+      await screenshot("stale");
+    } finally {
+      process.kill(pid, "SIGKILL");
+    }
+    await sees("#check .good", "Balanced");
+    // The new process does not have the report with the differences.
+    await sees("#summary", "All is well");
+  });
+});
+
+it("asks for a token, and offers only what its roles allow", LIMIT, async (test) => {
+  const binary = process.env.SLUICE_SHOP_BINARY;
+  const folder = mkdtempSync(join(tmpdir(), "sluice-dashboard-"));
+  const accounts = join(folder, "accounts.toml");
+  const tokens = {};
+  for (const role of ["observe", "operate"]) {
+    const words = ["sluice", "account", "add", `my-${role}`, "--role", role, "--file", accounts, "--json"];
+    tokens[role] = JSON.parse((await promisify(execFile)(binary, words)).stdout).token;
+  }
+  const flags = ["--data", join(folder, "data"), "--accounts", accounts, "--disk-free-min", "0"];
+  const ports = ["--listen", "127.0.0.1:0", "--ops-listen", "127.0.0.1:0"];
+  const node = spawn(binary, ["sluice", "serve", "--json", ...flags, ...ports], {
+    stdio: ["ignore", "pipe", "ignore"],
+  });
+  const exited = once(node, "exit");
+  test.after(async () => {
+    node.kill("SIGKILL");
+    await exited;
+    rmSync(folder, { recursive: true, force: true });
+  });
+  let output = "";
+  node.stdout.on("data", (chunk) => (output += chunk));
+  await waitUntil("the node serves", () => output.includes("\n"));
+  await openPage(JSON.parse(output).ops);
+
+  async function signIn(token) {
+    await page.getByLabel("Token").fill(token);
+    await button("Sign in").click();
+  }
+  await sees("#login", "needs the token");
+  await screenshot("login");
+  await signIn("wrong");
+  await sees("#login", "Refused");
+  await signIn(tokens.observe);
+  await sees("#catalog", "Not permitted");
+  await sees("#reconciliation", "No report");
+  assert.equal(await page.locator("main button").count(), 0);
+  await screenshot("observer");
+  await button("Sign out").click();
+  await signIn(tokens.operate);
+  await change("Ban a user", { user: "7" }, /^Done/);
+  const stored = await page.evaluate(() => [Object.values(sessionStorage), localStorage.length]);
+  assert.deepEqual(stored, [[tokens.operate], 0]);
+  assert.deepEqual(scriptErrors, []);
+});
