@@ -5,12 +5,14 @@
 //! - `guard`: checks the headers and the token of each request
 //! - `dashboard`: the page for operators, with its data and its changes
 //! - `statement`: the responses to auditors
+//! - `reports`: receives and lists the reports of a shop
 //!
 //! Deliberately not here: the metrics themselves ([`crate::metrics`]).
 
 mod bounded;
 mod dashboard;
 mod guard;
+mod reports;
 pub mod server;
 mod statement;
 mod stream;
