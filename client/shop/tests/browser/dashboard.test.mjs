@@ -25,23 +25,29 @@ let page;
 let ownNode;
 const scriptErrors = [];
 
-const sluice = async (...words) => JSON.parse(await shop.sluice(...words, "--json", "--deadline", "60s"));
+const sluice = async (...words) =>
+  JSON.parse(await shop.sluice(...words, "--json", "--deadline", "60s"));
 const text = (selector) => page.locator(selector).textContent();
 const button = (name) => page.getByRole("button", { name, exact: true });
 const sees = (selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
-const request = (url, options) => fetch(url, { ...options, signal: AbortSignal.timeout(DEADLINE_MS) });
+const request = (url, options) =>
+  fetch(url, { ...options, signal: AbortSignal.timeout(DEADLINE_MS) });
 
 async function openPage(url) {
   page = await (await browser.newContext({ viewport: { width: 1440, height: 1000 } })).newPage();
   page.setDefaultTimeout(DEADLINE_MS);
   page.on("pageerror", (error) => scriptErrors.push(error.message));
-  page.on("console", (line) => /Security Policy|Trusted/.test(line.text()) && scriptErrors.push(line.text()));
+  page.on(
+    "console",
+    (line) => /Security Policy|Trusted/.test(line.text()) && scriptErrors.push(line.text()),
+  );
   await page.goto(url);
 }
 
 async function screenshot(name) {
   const folder = process.env.SLUICE_SCREENSHOTS;
-  if (folder) await page.screenshot({ path: join(folder, `dashboard-${name}.png`), fullPage: true });
+  if (folder)
+    await page.screenshot({ path: join(folder, `dashboard-${name}.png`), fullPage: true });
 }
 
 /** Returns the id of the leader, as the node with this id knows it. */
@@ -72,9 +78,16 @@ function newBuyer() {
   const cookies = new Map();
   return (path, body) =>
     waitUntil(`${path} has an answer`, async () => {
-      const headers = { cookie: [...cookies.values()].join("; "), "content-type": "application/json" };
+      const headers = {
+        cookie: [...cookies.values()].join("; "),
+        "content-type": "application/json",
+      };
       const method = body ? "POST" : "GET";
-      const response = await request(shop.url + path, { method, headers, body: JSON.stringify(body) });
+      const response = await request(shop.url + path, {
+        method,
+        headers,
+        body: JSON.stringify(body),
+      });
       for (const line of response.headers.getSetCookie()) {
         cookies.set(line.split("=")[0], line.split(";")[0]);
       }
@@ -150,7 +163,8 @@ describe("the dashboard of a follower", () => {
     // A rate needs two samples of one leader around a purchase. A stalled page misses some.
     let late = 0;
     await waitUntil("the chart shows granted requests", async () => {
-      if (await page.locator("#rates path.yes").evaluate((path) => path.getBBox().height)) return true;
+      if (await page.locator("#rates path.yes").evaluate((path) => path.getBBox().height))
+        return true;
       await buy(`late buyer ${late++}`, true);
     });
     await sees("#reasons tr", /^reservedreserve/);
@@ -183,12 +197,22 @@ describe("the dashboard of a follower", () => {
     await change("Ban a user", { user: "18446744073709551615" }, /^Done/);
     assert.match(await shop.sluice("ban", "list", "--deadline", "60s"), /18446744073709551615/);
     await change("Unban a user", { user: "18446744073709551615" }, /^Done/);
-    assert.doesNotMatch(await shop.sluice("ban", "list", "--deadline", "60s"), /18446744073709551615/);
+    assert.doesNotMatch(
+      await shop.sluice("ban", "list", "--deadline", "60s"),
+      /18446744073709551615/,
+    );
     await change("User limit of product 1", { limit: "3" }, /^Done/);
     await change("Line rate of the sale drop", { rate: "90" }, /^Done/);
-    await change("Rate limits of the sale drop", { user_requests: "7", sale_requests: "900" }, /^Done/);
+    await change(
+      "Rate limits of the sale drop",
+      { user_requests: "7", sale_requests: "900" },
+      /^Done/,
+    );
     await sees("#product-1", "3 for each user");
-    await sees("#sale-drop", /90 tickets a minute · 7 requests in 1 s for each user · 900 requests/);
+    await sees(
+      "#sale-drop",
+      /90 tickets a minute · 7 requests in 1 s for each user · 900 requests/,
+    );
   });
 
   it("shows a report as text, and marks an old one as stale", LIMIT, async () => {
@@ -202,7 +226,9 @@ describe("the dashboard of a follower", () => {
     await sees("#summary", "Reconciliation by audit: 2 differences");
 
     const old = { source: "shop", result: "equal", sequence: 1, age_ms: 600_000 };
-    await page.route("**/reports", (route) => route.fulfill({ json: { reconciliation: [old], funnel: [] } }));
+    await page.route("**/reports", (route) =>
+      route.fulfill({ json: { reconciliation: [old], funnel: [] } }),
+    );
     await sees("#reconciliation .warn", "Stale");
     await page.unrouteAll({ behavior: "wait" });
   });
@@ -249,7 +275,17 @@ it("asks for a token, and offers only what its roles allow", LIMIT, async (test)
   const accounts = join(folder, "accounts.toml");
   const tokens = {};
   for (const role of ["observe", "operate"]) {
-    const words = ["sluice", "account", "add", `my-${role}`, "--role", role, "--file", accounts, "--json"];
+    const words = [
+      "sluice",
+      "account",
+      "add",
+      `my-${role}`,
+      "--role",
+      role,
+      "--file",
+      accounts,
+      "--json",
+    ];
     tokens[role] = JSON.parse((await promisify(execFile)(binary, words)).stdout).token;
   }
   const flags = ["--data", join(folder, "data"), "--accounts", accounts, "--disk-free-min", "0"];

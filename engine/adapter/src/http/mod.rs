@@ -50,6 +50,6 @@ pub(crate) async fn serve(
     context: Arc<AdapterContext>,
 ) -> io::Result<()> {
     let timeout = context.node.limits.request_timeout;
-    let respond = |head, body| handler::respond(Arc::clone(&context), head, body);
-    connection::serve(&connection::settings(), stream, timeout, respond).await
+    let answer = |head, body| respond(Arc::clone(&context), head, body);
+    connection::serve(&connection::settings(), stream, timeout, answer).await
 }

@@ -76,8 +76,8 @@ fn the_page_and_each_file_that_it_names_need_no_token() {
         let policy = "\ncontent-security-policy: default-src 'self'; frame-ancestors 'none';";
         assert!(response.contains(policy), "{path}");
         let links = response.split("=\"/dashboard/").skip(1);
-        for rest in links.chain(response.split("from './").skip(1)) {
-            let path = format!("/dashboard/{}", rest.split(['"', '\'']).next().unwrap());
+        for rest in links.chain(response.split("from \"./").skip(1)) {
+            let path = format!("/dashboard/{}", rest.split('"').next().unwrap());
             if !paths.contains(&path) {
                 paths.push(path);
             }

@@ -1,8 +1,8 @@
 // The changes of an operator. A dialog states the effect and asks for confirmation. Then it sends
 // one request to a route of the HTTP port, and shows the result.
 
-import { newId, send } from './api.js';
-import { count, h, plural } from './dom.js';
+import { newId, send } from "./api.js";
+import { count, h, plural } from "./dom.js";
 
 const NUMBER_MAX = 2 ** 32 - 1;
 const DAY_MS = 86_400_000;
@@ -15,95 +15,120 @@ const DAY_MS = 86_400_000;
 const ACTIONS = {
   open: ({ sale }) => ({
     title: `Open the sale ${sale}?`,
-    effect: 'Buyers can reserve from now on. If the sale has a line, the line starts.',
-    confirm: 'Open now',
-    request: () => ({ method: 'POST', path: `sales/${sale}/open`, body: {} }),
+    effect: "Buyers can reserve from now on. If the sale has a line, the line starts.",
+    confirm: "Open now",
+    request: () => ({ method: "POST", path: `sales/${sale}/open`, body: {} }),
     done: () => `The sale ${sale} is open.`,
   }),
   close: ({ sale }) => ({
     title: `Close the sale ${sale}?`,
-    effect: 'Buyers can no longer reserve. They can still pay for the units that they hold.',
-    confirm: 'Close now',
-    request: () => ({ method: 'POST', path: `sales/${sale}/close`, body: {} }),
+    effect: "Buyers can no longer reserve. They can still pay for the units that they hold.",
+    confirm: "Close now",
+    request: () => ({ method: "POST", path: `sales/${sale}/close`, body: {} }),
     done: () => `The sale ${sale} is closed.`,
   }),
   rates: ({ sale, user_rate, sale_rate }) => ({
     title: `Change the rate limits of the sale ${sale}?`,
-    effect: 'A buyer beyond a limit must try again later. 0 requests means no limit.',
-    confirm: 'Change the limits',
-    fields: [rateFields('user', 'For each user', user_rate), rateFields('sale', 'In total', sale_rate)],
+    effect: "A buyer beyond a limit must try again later. 0 requests means no limit.",
+    confirm: "Change the limits",
+    fields: [
+      rateFields("user", "For each user", user_rate),
+      rateFields("sale", "In total", sale_rate),
+    ],
     request: (values) => {
-      const body = { user_rate: readRate('user', values), sale_rate: readRate('sale', values) };
-      return { method: 'PUT', path: `sales/${sale}`, body };
+      const body = { user_rate: readRate("user", values), sale_rate: readRate("sale", values) };
+      return { method: "PUT", path: `sales/${sale}`, body };
     },
     done: () => `The sale ${sale} has the new rate limits.`,
   }),
   line: ({ sale, line }) => ({
     title: `Change the line rate of the sale ${sale}?`,
-    effect: 'The line issues at most this many tickets. No buyer loses a place.',
-    confirm: 'Change the rate',
-    fields: numberField('rate', 'Tickets a minute', line.rate_per_minute, 1),
-    request: ({ rate }) =>
-      ({ method: 'PUT', path: `sales/${sale}/line`, body: { rate_per_minute: Number(rate) } }),
-    done: (body) => `The line issues up to ${plural(body.rate_per_minute, 'ticket')} a minute.`,
+    effect: "The line issues at most this many tickets. No buyer loses a place.",
+    confirm: "Change the rate",
+    fields: numberField("rate", "Tickets a minute", line.rate_per_minute, 1),
+    request: ({ rate }) => ({
+      method: "PUT",
+      path: `sales/${sale}/line`,
+      body: { rate_per_minute: Number(rate) },
+    }),
+    done: (body) => `The line issues up to ${plural(body.rate_per_minute, "ticket")} a minute.`,
   }),
   limit: ({ product, per_user_limit }) => ({
     title: `Change the user limit of product ${product}?`,
-    effect: 'The limit applies to new reservations. 0 means no limit.',
-    confirm: 'Change the limit',
-    fields: numberField('limit', 'Units for each user', per_user_limit, 0),
-    request: ({ limit }) =>
-      ({ method: 'PATCH', path: `products/${product}`, body: { per_user_limit: Number(limit) } }),
+    effect: "The limit applies to new reservations. 0 means no limit.",
+    confirm: "Change the limit",
+    fields: numberField("limit", "Units for each user", per_user_limit, 0),
+    request: ({ limit }) => ({
+      method: "PATCH",
+      path: `products/${product}`,
+      body: { per_user_limit: Number(limit) },
+    }),
     done: ({ per_user_limit: limit }) =>
-      `Product ${product} has ${limit > 0 ? `a limit of ${count(limit)}` : 'no limit'} for each user.`,
+      `Product ${product} has ${limit > 0 ? `a limit of ${count(limit)}` : "no limit"} for each user.`,
   }),
   restock: ({ product, stock }) => ({
     title: `Restock product ${product}?`,
-    effect: `Its stock is ${count(stock)}. Buyers can reserve the new units at once.`,
-    confirm: 'Add the units',
-    fields: numberField('quantity', 'Units to add', '', 1, 1_000_000_000),
+    effect: `Its stock is ${count(stock)}. The new units are free at once.`,
+    confirm: "Add the units",
+    fields: numberField("quantity", "Units to add", "", 1, 1_000_000_000),
     // A second id would add the units twice. So the page keeps the request until it has an outcome.
     storageKey: `sluice-restock-${product}`,
     request: ({ quantity }, nowMs) => ({
-      method: 'POST',
+      method: "POST",
       path: `products/${product}/restock`,
       body: { quantity: Number(quantity) },
       id: newId(nowMs),
     }),
-    done: ({ quantity }) => `The restock has added ${plural(quantity, 'unit')} to product ${product}.`,
+    done: ({ quantity }) =>
+      `The restock has added ${plural(quantity, "unit")} to product ${product}.`,
   }),
   ban: () => ({
-    title: 'Ban a user?',
-    effect: 'The user can reserve no product, and can join no line.',
-    confirm: 'Ban the user',
+    title: "Ban a user?",
+    effect: "The user can reserve no product, and can join no line.",
+    confirm: "Ban the user",
     fields: [
       userField(),
-      h('label', {}, 'Duration', h('select', { name: 'duration' },
-        [[DAY_MS / 24, '1 hour'], [DAY_MS, '1 day'], [0, 'Until an operator removes the ban']]
-          .map(([value, text]) => h('option', { value }, text)))),
-      h('label', { class: 'choice' },
-        h('input', { type: 'checkbox', name: 'cancel' }), 'Cancel the holds of the user'),
+      h(
+        "label",
+        {},
+        "Duration",
+        h(
+          "select",
+          { name: "duration" },
+          [
+            [DAY_MS / 24, "1 hour"],
+            [DAY_MS, "1 day"],
+            [0, "Until an operator removes the ban"],
+          ].map(([value, text]) => h("option", { value }, text)),
+        ),
+      ),
+      h(
+        "label",
+        { class: "choice" },
+        h("input", { type: "checkbox", name: "cancel" }),
+        "Cancel the holds of the user",
+      ),
     ],
     request: ({ user, duration, cancel }, nowMs) => {
-      const until = duration === '0' ? 0 : Math.round(nowMs) + Number(duration);
+      const until = duration === "0" ? 0 : Math.round(nowMs) + Number(duration);
       const body = { until_ms: String(until), cancels_holds: cancel !== undefined };
-      return { method: 'PUT', path: `bans/${user}`, body };
+      return { method: "PUT", path: `bans/${user}`, body };
     },
     done: (_, { user }) => `User ${user} is banned.`,
   }),
   unban: () => ({
-    title: 'Unban a user?',
-    effect: 'The user can buy again. Holds that the ban has cancelled stay cancelled.',
-    confirm: 'Remove the ban',
+    title: "Unban a user?",
+    effect: "The user can buy again. Holds that the ban has cancelled stay cancelled.",
+    confirm: "Remove the ban",
     fields: userField(),
-    request: ({ user }) => ({ method: 'DELETE', path: `bans/${user}` }),
+    request: ({ user }) => ({ method: "DELETE", path: `bans/${user}` }),
     done: (_, { user }) => `User ${user} is not banned.`,
   }),
 };
 
-const dialog = document.querySelector('dialog');
-const form = dialog.querySelector('form');
-const fieldset = form.querySelector('fieldset');
+const dialog = document.querySelector("dialog");
+const form = dialog.querySelector("form");
+const fieldset = form.querySelector("fieldset");
 const part = (name) => document.getElementById(`action-${name}`);
 
 /** The action of the dialog. `pending` has the request and the values until there is an outcome. */
@@ -114,21 +139,21 @@ export function startAction(name, target, leaderNow) {
   const action = ACTIONS[name](target);
   const stored = action.storageKey && sessionStorage.getItem(action.storageKey);
   current = { action, leaderNow, pending: stored ? JSON.parse(stored) : null };
-  part('title').textContent = action.title;
-  part('effect').textContent = action.effect;
+  part("title").textContent = action.title;
+  part("effect").textContent = action.effect;
   fieldset.replaceChildren(...[action.fields ?? []].flat(Infinity));
   if (current.pending) {
     for (const [field, value] of Object.entries(current.pending.values)) form[field].value = value;
-    showUnknown('an earlier request has no answer');
+    showUnknown("an earlier request has no answer");
   } else {
-    show({ confirm: action.confirm, close: 'Cancel', isEditable: true });
+    show({ confirm: action.confirm, close: "Cancel", isEditable: true });
   }
   dialog.showModal();
 }
 
-part('close').addEventListener('click', () => dialog.close());
+part("close").addEventListener("click", () => dialog.close());
 
-form.addEventListener('submit', async (event) => {
+form.addEventListener("submit", async (event) => {
   event.preventDefault();
   const started = current;
   const { action, leaderNow } = started;
@@ -136,9 +161,11 @@ form.addEventListener('submit', async (event) => {
   const values = Object.fromEntries(new FormData(form));
   const pending = started.pending ?? { values, request: action.request(values, leaderNow()) };
   setPending(started, pending);
-  show({ text: 'Waiting for the leader…', close: 'Close' });
-  const { status, body, error } =
-    await send({ ...pending.request, path: `/dashboard/v1/${pending.request.path}` });
+  show({ text: "Waiting for the leader…", close: "Close" });
+  const { status, body, error } = await send({
+    ...pending.request,
+    path: `/dashboard/v1/${pending.request.path}`,
+  });
   // If the node rejects the token of a repeat, the first request may still have been executed.
   const isUnknown = status === 0 || status >= 500 || (isRepeat && [401, 403].includes(status));
   // If the operator has not seen the outcome, the next dialog of a restock repeats the request.
@@ -146,12 +173,15 @@ form.addEventListener('submit', async (event) => {
   if (isUnknown) return showUnknown(error);
   setPending(started, null);
   if (status === 200) {
-    const unchanged = body.changed === false ? ' Nothing had to change.' : '';
+    const unchanged = body.changed === false ? " Nothing had to change." : "";
     const text = `Done. ${action.done(pending.request.body, pending.values)}${unchanged}`;
-    show({ level: 'good', text, close: 'Close' });
+    show({ level: "good", text, close: "Close" });
+  } else if (isRepeat && body.code === "too_old") {
+    const text = "The ledger has forgotten whether it has executed this request. Check the stock.";
+    show({ level: "warn", text, close: "Close" });
   } else {
     const text = `Refused: ${error}`;
-    show({ level: 'bad', text, confirm: action.confirm, close: 'Cancel', isEditable: true });
+    show({ level: "bad", text, confirm: action.confirm, close: "Cancel", isEditable: true });
   }
 });
 
@@ -164,36 +194,50 @@ function setPending(started, pending) {
 
 function showUnknown(why) {
   const text = `The outcome is unknown (${why}). It is safe to send the same request again.`;
-  show({ level: 'warn', text, confirm: 'Send again', close: 'Close' });
+  show({ level: "warn", text, confirm: "Send again", close: "Close" });
 }
 
-function show({ level = '', text = '', confirm, close, isEditable = false }) {
+function show({ level = "", text = "", confirm, close, isEditable = false }) {
   fieldset.disabled = !isEditable;
-  Object.assign(part('result'), { className: level, textContent: text });
-  Object.assign(part('confirm'), { hidden: !confirm, disabled: !confirm, textContent: confirm ?? '' });
-  part('close').textContent = close;
-  if (dialog.open && !confirm) part('close').focus();
+  Object.assign(part("result"), { className: level, textContent: text });
+  Object.assign(part("confirm"), {
+    hidden: !confirm,
+    disabled: !confirm,
+    textContent: confirm ?? "",
+  });
+  part("close").textContent = close;
+  if (dialog.open && !confirm) part("close").focus();
 }
 
 function numberField(name, label, value, min, max = NUMBER_MAX) {
-  return h('label', {}, label, h('input', { type: 'number', name, value, min, max, required: true }));
+  return h(
+    "label",
+    {},
+    label,
+    h("input", { type: "number", name, value, min, max, required: true }),
+  );
 }
 
 /** The id of a user has 64 bits, so it is a text. */
 function userField() {
-  const rules = { inputmode: 'numeric', pattern: '0|[1-9][0-9]{0,19}', required: true };
-  return h('label', {}, 'User id', h('input', { name: 'user', autocomplete: 'off', ...rules }));
+  const rules = { inputmode: "numeric", pattern: "0|[1-9][0-9]{0,19}", required: true };
+  return h("label", {}, "User id", h("input", { name: "user", autocomplete: "off", ...rules }));
 }
 
 function rateFields(scope, title, { requests, period_ms, burst }) {
-  return h('fieldset', { class: 'row' }, h('legend', {}, title),
-    numberField(`${scope}_requests`, 'Requests', requests, 0),
-    numberField(`${scope}_period`, 'Period in ms', period_ms || 1000, 1, DAY_MS),
-    numberField(`${scope}_burst`, 'Burst', burst || 1, 1));
+  return h(
+    "fieldset",
+    { class: "row" },
+    h("legend", {}, title),
+    numberField(`${scope}_requests`, "Requests", requests, 0),
+    numberField(`${scope}_period`, "Period in ms", period_ms || 1000, 1, DAY_MS),
+    numberField(`${scope}_burst`, "Burst", burst || 1, 1),
+  );
 }
 
 function readRate(scope, values) {
-  const [requests, period_ms, burst] =
-    ['requests', 'period', 'burst'].map((name) => Number(values[`${scope}_${name}`]));
+  const [requests, period_ms, burst] = ["requests", "period", "burst"].map((name) =>
+    Number(values[`${scope}_${name}`]),
+  );
   return requests > 0 ? { requests, period_ms, burst } : { requests: 0, period_ms: 0, burst: 0 };
 }

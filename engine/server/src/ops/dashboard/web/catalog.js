@@ -1,44 +1,67 @@
 // The panel "For sale": the sales with their lines, the products, and the buttons of the operator.
 
-import { bar } from './charts.js';
-import { badge, count, duration, h, note, plural, words } from './dom.js';
+import { bar } from "./charts.js";
+import { badge, count, duration, h, note, plural, words } from "./dom.js";
 
 /** The value of `opens_ms` for a sale without an opening time: 2^64 - 1. */
-const NOT_SCHEDULED = '18446744073709551615';
+const NOT_SCHEDULED = "18446744073709551615";
 
 /** The positions of the early crowd are spread evenly below this number. Later ones follow it. */
 const EARLY_END = 2 ** 52;
 
-const PHASE_LEVELS = { admitting: 'good', paused: 'warn' };
+const PHASE_LEVELS = { admitting: "good", paused: "warn" };
 
 export function catalog(view) {
   if (!view.mayRead) {
     const { products, sales } = view.stats.ledger;
     return [
-      h('p', {}, badge('quiet', 'Not permitted')),
-      note(`The ledger has ${plural(products, 'product')} and ${plural(sales, 'sale')}. `,
-        'Their details need the role buy or operate.'),
+      h("p", {}, badge("quiet", "Not permitted")),
+      note(
+        `The ledger has ${plural(products, "product")} and ${plural(sales, "sale")}. `,
+        "Their details need the role buy or operate.",
+      ),
     ];
   }
-  if (!view.catalog) return note(view.catalogError ? `No list yet: ${view.catalogError}.` : 'Loading…');
+  if (!view.catalog)
+    return note(view.catalogError ? `No list yet: ${view.catalogError}.` : "Loading…");
   const { sales, products, next_sale, next_product } = view.catalog;
-  const action = (name, target, text, label) => view.mayOperate
-    && h('button', { 'data-action': name, 'data-target': target, 'aria-label': label }, text);
+  const action = (name, target, text, label) =>
+    view.mayOperate &&
+    h("button", { "data-action": name, "data-target": target, "aria-label": label }, text);
   const isStale = view.isCatalogStale;
   return [
-    h('div', {}, isStale && note(badge('warn', 'Stale'),
-      ` This list is ${duration(view.catalogAgeMs)} old: ${view.catalogError ?? 'no answer yet'}.`)),
-    h('ul', { class: 'offers' },
+    h(
+      "div",
+      {},
+      isStale &&
+        note(
+          badge("warn", "Stale"),
+          ` This list is ${duration(view.catalogAgeMs)} old: ${view.catalogError ?? "no answer yet"}.`,
+        ),
+    ),
+    h(
+      "ul",
+      { class: "offers" },
       sales.map((sale) => saleRow(sale, action)),
-      products.map((product) => productRow(product, view.leaderNowMs, action))),
-    h('div', {}, sales.length + products.length === 0 && note('There is no product and no sale.')),
-    h('div', { class: 'footer' },
-      note(plural(view.stats.ledger.bans, 'ban'), !view.mayOperate && ' · Changes need the role operate.'),
-      h('div', { class: 'buttons' },
-        action('ban', '', 'Ban a user'),
-        action('unban', '', 'Unban a user'),
-        pager('sale', view.page.sale !== '', next_sale),
-        pager('product', view.page.product !== '0', next_product))),
+      products.map((product) => productRow(product, view.leaderNowMs, action)),
+    ),
+    h("div", {}, sales.length + products.length === 0 && note("There is no product and no sale.")),
+    h(
+      "div",
+      { class: "footer" },
+      note(
+        plural(view.stats.ledger.bans, "ban"),
+        !view.mayOperate && " · Changes need the role operate.",
+      ),
+      h(
+        "div",
+        { class: "buttons" },
+        action("ban", "", "Ban a user"),
+        action("unban", "", "Unban a user"),
+        pager("sale", view.page.sale !== "", next_sale),
+        pager("product", view.page.product !== "0", next_product),
+      ),
+    ),
   ];
 }
 
@@ -46,19 +69,20 @@ function saleRow(sale, action) {
   const { sale: name, line } = sale;
   const [level, state] = schedule(sale, Number(sale.time_ms));
   const limit = ({ requests, period_ms }, scope) =>
-    requests > 0 && `${plural(requests, 'request')} in ${period_ms / 1000} s ${scope}`;
+    requests > 0 && `${plural(requests, "request")} in ${period_ms / 1000} s ${scope}`;
   const facts = [
-    plural(sale.product_count, 'product'),
-    line && `line: ${plural(line.rate_per_minute, 'ticket')} a minute`,
-    !line && sale.requires_ticket && 'needs tickets',
-    limit(sale.user_rate, 'for each user'),
-    limit(sale.sale_rate, 'in total'),
+    plural(sale.product_count, "product"),
+    line && `up to ${plural(line.rate_per_minute, "ticket")} a minute`,
+    !line && sale.requires_ticket && "needs tickets",
+    limit(sale.user_rate, "for each user"),
+    limit(sale.sale_rate, "in total"),
   ];
   return offer(`sale-${name}`, `Sale ${name}`, badge(level, state), facts, line && progress(line), [
-    level === 'good' ? action('close', name, 'Close', `Close the sale ${name}`)
-      : action('open', name, 'Open', `Open the sale ${name}`),
-    action('rates', name, 'Rate limits', `Rate limits of the sale ${name}`),
-    line && action('line', name, 'Line rate', `Line rate of the sale ${name}`),
+    level === "good"
+      ? action("close", name, "Close", `Close the sale ${name}`)
+      : action("open", name, "Open", `Open the sale ${name}`),
+    action("rates", name, "Rate limits", `Rate limits of the sale ${name}`),
+    line && action("line", name, "Line rate", `Line rate of the sale ${name}`),
   ]);
 }
 
@@ -69,65 +93,87 @@ function progress(line) {
   const early = Math.round(line.crowd * Math.min(1, below / EARLY_END));
   const passed = Math.min(places, early + Math.max(0, below - EARLY_END));
   return [
-    bar([['gateway', passed]], places),
-    h('p', { class: 'amounts' },
-      badge(PHASE_LEVELS[line.phase] ?? 'quiet', words(line.phase)),
-      amount(passed, 'passed'), amount(places - passed, 'waiting'),
-      amount(line.issued, 'tickets'), amount(line.used, 'used')),
+    bar([["gateway", passed]], places),
+    h(
+      "p",
+      { class: "amounts" },
+      badge(PHASE_LEVELS[line.phase] ?? "quiet", `Line: ${words(line.phase)}`),
+      amount(passed, "passed"),
+      amount(places - passed, "waiting"),
+      amount(line.issued, "tickets"),
+      amount(line.used, "used"),
+    ),
   ];
 }
 
 function productRow(product, nowMs, action) {
   const { product: id, unlimited, per_user_limit: limit } = product;
   const [level, window] = schedule(product, nowMs);
-  const state = product.retired ? badge('quiet', 'retired')
-    : level !== 'good' ? badge(level, window)
-    : unlimited || product.free !== '0' ? badge('good', 'in stock')
-    : badge('quiet', product.held === '0' ? 'sold out' : 'all held');
+  const state = product.retired
+    ? badge("quiet", "retired")
+    : level !== "good"
+      ? badge(level, window)
+      : unlimited || product.free !== "0"
+        ? badge("good", "in stock")
+        : badge("quiet", product.held === "0" ? "sold out" : "all held");
   const facts = [
-    unlimited ? 'unlimited stock' : `stock ${count(product.stock)}`,
-    limit > 0 ? `${count(limit)} for each user` : 'no limit for each user',
+    unlimited ? "unlimited stock" : `stock ${count(product.stock)}`,
+    limit > 0 ? `${count(limit)} for each user` : "no limit for each user",
     `holds last ${duration(product.hold_ms)}`,
-    product.sealed && 'sealed',
+    product.sealed && "sealed",
   ];
-  const parts = unlimited ? ['sold', 'held'] : ['sold', 'held', 'free'];
+  const parts = unlimited ? ["sold", "held"] : ["sold", "held", "free"];
   const whole = parts.reduce((total, part) => total + Number(product[part]), 0);
   const stock = [
-    bar(parts.map((part) => [part, Number(product[part])]), whole),
-    h('p', { class: 'amounts' }, parts.map((part) => amount(product[part], part, `key ${part}`))),
+    bar(
+      parts.map((part) => [part, Number(product[part])]),
+      whole,
+    ),
+    h(
+      "p",
+      { class: "amounts" },
+      parts.map((part) => amount(product[part], part, `key ${part}`)),
+    ),
   ];
   const canGrow = !unlimited && !product.sealed && !product.retired;
   return offer(`product-${id}`, `Product ${id}`, state, facts, stock, [
-    canGrow && action('restock', id, 'Restock', `Restock product ${id}`),
-    !product.retired && action('limit', id, 'User limit', `User limit of product ${id}`),
+    canGrow && action("restock", id, "Restock", `Restock product ${id}`),
+    !product.retired && action("limit", id, "User limit", `User limit of product ${id}`),
   ]);
 }
 
 /** Returns the level and the text for the opening times of a sale or a product. */
 function schedule({ opens_ms, closes_ms }, nowMs) {
   const [opensInMs, closesInMs] = [Number(opens_ms) - nowMs, Number(closes_ms) - nowMs];
-  if (closes_ms !== '0' && closesInMs <= 0) return ['quiet', 'closed'];
-  if (opens_ms === NOT_SCHEDULED) return ['quiet', 'not scheduled'];
-  if (opensInMs > 0) return ['quiet', `opens in ${duration(opensInMs)}`];
-  return ['good', closes_ms === '0' ? 'open' : `open for ${duration(closesInMs)}`];
+  if (closes_ms !== "0" && closesInMs <= 0) return ["quiet", "closed"];
+  if (opens_ms === NOT_SCHEDULED) return ["quiet", "not scheduled"];
+  if (opensInMs > 0) return ["quiet", `opens in ${duration(opensInMs)}`];
+  return ["good", closes_ms === "0" ? "open" : `open for ${duration(closesInMs)}`];
 }
 
 function offer(id, title, state, facts, details, buttons) {
-  return h('li', { id },
-    h('div', {}, h('div', { class: 'title' }, h('h3', {}, title), state),
-      note(facts.filter(Boolean).join(' · '))),
-    h('div', { class: 'buttons' }, buttons),
-    h('div', { class: 'details' }, details));
+  return h(
+    "li",
+    { id },
+    h(
+      "div",
+      {},
+      h("div", { class: "title" }, h("h3", {}, title), state),
+      note(facts.filter(Boolean).join(" · ")),
+    ),
+    h("div", { class: "buttons" }, buttons),
+    h("div", { class: "details" }, details),
+  );
 }
 
 function amount(value, name, kind) {
-  return h('span', { class: kind }, h('b', {}, count(value)), ` ${name}`);
+  return h("span", { class: kind }, h("b", {}, count(value)), ` ${name}`);
 }
 
 function pager(list, isLater, next) {
-  const button = (from, text) => h('button', { 'data-list': list, 'data-from': from }, text);
+  const button = (from, text) => h("button", { "data-list": list, "data-from": from }, text);
   return [
-    isLater && button(list === 'sale' ? '' : '0', `First ${list}s`),
+    isLater && button(list === "sale" ? "" : "0", `First ${list}s`),
     next !== null && button(next, `More ${list}s`),
   ];
 }

@@ -2,51 +2,56 @@
 //
 // The page measures ages with its own monotonic clock. So they grow while the node does not answer.
 
-import { startAction } from './actions.js';
-import { forgetToken, hasToken, send, setToken } from './api.js';
-import { catalog } from './catalog.js';
-import { duration, h, update } from './dom.js';
-import * as panels from './panels.js';
-import { addSample } from './samples.js';
+import { startAction } from "./actions.js";
+import { forgetToken, hasToken, send, setToken } from "./api.js";
+import { catalog } from "./catalog.js";
+import { duration, h, update } from "./dom.js";
+import * as panels from "./panels.js";
+import { addSample } from "./samples.js";
 
 const POLL_MS = 1000;
 
 /** Data is stale after this time without a new response. */
 const STALE_MS = 4000;
 
-const login = document.getElementById('login');
+const login = document.getElementById("login");
 
 /** The last successful response of each path as {body, at}, and the `error` of a later one. */
 const received = { figures: {}, reports: {}, catalog: {} };
 
 /** Where the lists of sales and products start. */
-const page = { sale: '', product: '0' };
+const page = { sale: "", product: "0" };
 
 let isSigningIn = false;
 
-poll('figures', () => '/dashboard/figures');
-poll('reports', () => received.figures.body && '/reports');
-poll('catalog', () => received.figures.body?.may_read && `/dashboard/catalog?${new URLSearchParams(page)}`);
+poll("figures", () => "/dashboard/figures");
+poll("reports", () => received.figures.body && "/reports");
+poll(
+  "catalog",
+  () => received.figures.body?.may_read && `/dashboard/catalog?${new URLSearchParams(page)}`,
+);
 setInterval(draw, POLL_MS);
 
-login.addEventListener('submit', (event) => {
+login.addEventListener("submit", (event) => {
   event.preventDefault();
   setToken(login.token.value.trim());
   location.reload();
 });
 
-document.addEventListener('click', ({ target }) => {
-  const { action, target: name, list, from, session } = target.closest('button')?.dataset ?? {};
+document.addEventListener("click", ({ target }) => {
+  const { action, target: name, list, from, session } = target.closest("button")?.dataset ?? {};
   if (list) page[list] = from;
-  if (session === 'start') askForToken('');
-  if (session === 'end') {
+  if (session === "start") askForToken("");
+  if (session === "end") {
     forgetToken();
     location.reload();
   }
   if (action) {
     const { sales, products } = received.catalog.body;
-    const isProduct = ['restock', 'limit'].includes(action);
-    const row = isProduct ? products.find((p) => p.product === name) : sales.find((s) => s.sale === name);
+    const isProduct = ["restock", "limit"].includes(action);
+    const row = isProduct
+      ? products.find((p) => p.product === name)
+      : sales.find((s) => s.sale === name);
     startAction(action, row, leaderNow);
   }
 });
@@ -65,28 +70,28 @@ function receive(name, { status, body, error }) {
   const isFirst = !received[name].body;
   if (status === 200) received[name] = { body, at: performance.now() };
   else received[name].error = error;
-  if (name === 'figures' && (status === 401 || status === 403)) {
+  if (name === "figures" && (status === 401 || status === 403)) {
     const isExpected = status === 401 && !hasToken();
-    askForToken(isExpected ? 'This node needs the token of an account.' : `Refused: ${error}.`);
+    askForToken(isExpected ? "This node needs the token of an account." : `Refused: ${error}.`);
     forgetToken();
   }
-  if (name === 'figures' && status === 200 && hasLeader(body)) {
+  if (name === "figures" && status === 200 && hasLeader(body)) {
     addSample(body.figures, received.figures.at);
   }
-  if (name !== 'reports' || isFirst) draw();
+  if (name !== "reports" || isFirst) draw();
 }
 
 function askForToken(reason) {
   isSigningIn = true;
-  document.getElementById('login-reason').textContent = reason;
-  document.querySelector('main').hidden = true;
-  for (const id of ['source', 'account']) update(document.getElementById(id));
+  document.getElementById("login-reason").textContent = reason;
+  document.querySelector("main").hidden = true;
+  for (const id of ["source", "account"]) update(document.getElementById(id));
   login.hidden = false;
   login.token.focus();
 }
 
 function hasLeader({ leader_error, figures }) {
-  return leader_error === null && figures.stats.node.role === 'leader';
+  return leader_error === null && figures.stats.node.role === "leader";
 }
 
 function leaderNow() {
@@ -96,24 +101,33 @@ function leaderNow() {
 function draw() {
   if (isSigningIn) return;
   const { body, at, error } = received.figures;
-  if (!body) return update(document.getElementById('source'), error && `No data yet: ${error}.`);
+  if (!body) return update(document.getElementById("source"), error && `No data yet: ${error}.`);
   const view = buildView(performance.now());
   for (const [id, panel] of Object.entries({ ...panels, catalog })) {
     update(document.querySelector(`#${id} > .content`), panel(view));
   }
   const { node, cluster, version } = view.stats.node;
-  const source = !view.hasLeader ? 'without a leader'
-    : node === body.node ? 'the leader' : `with the numbers of the leader, node ${node}`;
-  update(document.getElementById('source'), `Node ${body.node}, ${source}`);
-  update(document.getElementById('age'), view.isConnected
-    ? `Cluster ${cluster.slice(0, 8)} · term ${view.stats.node.term} · version ${version}`
-    : `The last numbers have arrived ${duration(view.now - at)} ago.`);
-  update(document.getElementById('account'), hasToken()
-    ? [body.account, h('button', { 'data-session': 'end' }, 'Sign out')]
-    : !body.may_operate && h('button', { 'data-session': 'start' }, 'Sign in'));
-  document.title = `${document.querySelector('#summary .verdict').textContent} · Sluice`;
-  document.body.classList.toggle('stale', !view.isConnected);
-  document.querySelector('main').hidden = false;
+  const source = !view.hasLeader
+    ? "without a leader"
+    : node === body.node
+      ? "the leader"
+      : `with the numbers of the leader, node ${node}`;
+  update(document.getElementById("source"), `Node ${body.node}, ${source}`);
+  update(
+    document.getElementById("age"),
+    view.isConnected
+      ? `Cluster ${cluster.slice(0, 8)} · term ${view.stats.node.term} · version ${version}`
+      : `The last numbers have arrived ${duration(view.now - at)} ago.`,
+  );
+  update(
+    document.getElementById("account"),
+    hasToken()
+      ? [body.account, h("button", { "data-session": "end" }, "Sign out")]
+      : !body.may_operate && h("button", { "data-session": "start" }, "Sign in"),
+  );
+  document.title = `${document.querySelector("#summary .verdict").textContent} · Sluice`;
+  document.body.classList.toggle("stale", !view.isConnected);
+  document.querySelector("main").hidden = false;
 }
 
 /** Collects all that the panels need. */
@@ -134,8 +148,10 @@ function buildView(now) {
     mayOperate: body.may_operate,
     figures: body.figures,
     stats: body.figures.stats,
-    reports: reports
-      && { reconciliation: reports.reconciliation.map(aged), funnel: reports.funnel.map(aged) },
+    reports: reports && {
+      reconciliation: reports.reconciliation.map(aged),
+      funnel: reports.funnel.map(aged),
+    },
     catalog: received.catalog.body,
     catalogError: received.catalog.error,
     catalogAgeMs: now - received.catalog.at,

@@ -1,6 +1,6 @@
 // Keeps the recent samples of the leader, and computes rates and latencies from their differences.
 
-import { sum } from './dom.js';
+import { sum } from "./dom.js";
 
 /** The charts show this much time. */
 export const WINDOW_MS = 120_000;
@@ -13,18 +13,18 @@ const MEAN_MS = 5000;
 
 /** The requests whose answers the page counts. */
 const STEPS = {
-  reserve: 'reserve',
-  reserve_with_ticket: 'reserve',
-  join_line: 'join',
-  claim_ticket: 'claim',
-  confirm: 'confirm',
+  reserve: "reserve",
+  reserve_with_ticket: "reserve",
+  join_line: "join",
+  claim_ticket: "claim",
+  confirm: "confirm",
 };
 
-const YES = new Set(['reserved', 'confirmed', 'done']);
-const LATER = new Set(['busy', 'queueing', 'limited', 'full', 'outcome_unknown']);
+const YES = new Set(["reserved", "confirmed", "done"]);
+const LATER = new Set(["busy", "queueing", "limited", "full", "outcome_unknown"]);
 
 /** These answers decide nothing. The first is for a repeated request, the second is a redirect. */
-const IGNORED = new Set(['already', 'not_leader']);
+const IGNORED = new Set(["already", "not_leader"]);
 
 /** Each has `at` on the clock of the page, and `figures`. Most also have `rates` and `latency`. */
 export const samples = [];
@@ -36,9 +36,9 @@ export function addSample(figures, at) {
   const sample = { at, figures, isNewLeader: last !== undefined && !isSameProcess };
   // The counters of another process have another origin, so a difference would mean nothing.
   if (isSameProcess && at - last.at < GAP_MS && figures.time_ms > last.figures.time_ms) {
-    const reserves = ratesBetween(last.figures, figures).filter((row) => row.step === 'reserve');
+    const reserves = ratesBetween(last.figures, figures).filter((row) => row.step === "reserve");
     const total = (kind) => sum(reserves.filter((row) => row.kind === kind).map((row) => row.rate));
-    sample.rates = { yes: total('yes'), no: total('no'), later: total('later') };
+    sample.rates = { yes: total("yes"), no: total("no"), later: total("later") };
     sample.latency = latencyBetween(last.figures, figures);
   }
   samples.push(sample);
@@ -52,7 +52,7 @@ export function answersOf(figures) {
     for (const [status, total] of Object.entries(figures.stats.answers[request] ?? {})) {
       if (IGNORED.has(status)) continue;
       const key = `${step} ${status}`;
-      const kind = YES.has(status) ? 'yes' : LATER.has(status) ? 'later' : 'no';
+      const kind = YES.has(status) ? "yes" : LATER.has(status) ? "later" : "no";
       rows.set(key, { key, step, status, kind, total: total + (rows.get(key)?.total ?? 0) });
     }
   }
@@ -61,10 +61,12 @@ export function answersOf(figures) {
 
 /** The answers, each with its recent `rate`. The rate is missing if there is no earlier sample. */
 export function recentAnswers(figures) {
-  const earlier = samples.map((sample) => sample.figures).find((other) => {
-    const ageMs = figures.time_ms - other.time_ms;
-    return processOf(other) === processOf(figures) && ageMs > 0 && ageMs <= MEAN_MS;
-  });
+  const earlier = samples
+    .map((sample) => sample.figures)
+    .find((other) => {
+      const ageMs = figures.time_ms - other.time_ms;
+      return processOf(other) === processOf(figures) && ageMs > 0 && ageMs <= MEAN_MS;
+    });
   return earlier ? ratesBetween(earlier, figures) : answersOf(figures);
 }
 
