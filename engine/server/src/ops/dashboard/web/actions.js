@@ -29,7 +29,9 @@ const ACTIONS = {
   }),
   rates: ({ sale, user_rate, sale_rate }) => ({
     title: `Change the rate limits of the sale ${sale}?`,
-    effect: "A buyer beyond a limit must try again later. 0 requests means no limit.",
+    effect:
+      "A buyer beyond a limit must try again later. 0 requests means no limit. " +
+      "Without a burst, all requests of a period may arrive at once.",
     confirm: "Change the limits",
     fields: [
       rateFields("user", "For each user", user_rate),
@@ -231,7 +233,18 @@ function rateFields(scope, title, { requests, period_ms, burst }) {
     h("legend", {}, title),
     numberField(`${scope}_requests`, "Requests", requests, 0),
     numberField(`${scope}_period`, "Period in ms", period_ms || 1000, 1, DAY_MS),
-    numberField(`${scope}_burst`, "Burst", burst || 1, 1),
+    h(
+      "label",
+      {},
+      "Burst",
+      h("input", {
+        type: "number",
+        name: `${scope}_burst`,
+        min: 1,
+        value: burst || "",
+        placeholder: "same",
+      }),
+    ),
   );
 }
 
@@ -239,5 +252,7 @@ function readRate(scope, values) {
   const [requests, period_ms, burst] = ["requests", "period", "burst"].map((name) =>
     Number(values[`${scope}_${name}`]),
   );
-  return requests > 0 ? { requests, period_ms, burst } : { requests: 0, period_ms: 0, burst: 0 };
+  return requests > 0
+    ? { requests, period_ms, burst: burst || requests }
+    : { requests: 0, period_ms: 0, burst: 0 };
 }
