@@ -31,6 +31,7 @@ use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use self::calls::{EventStreamRequest, HttpCall};
+pub(crate) use self::handler::respond;
 pub use self::problem::HttpProblem;
 pub use self::request::parse_connection;
 use crate::context::AdapterContext;
@@ -49,6 +50,6 @@ pub(crate) async fn serve(
     context: Arc<AdapterContext>,
 ) -> io::Result<()> {
     let timeout = context.node.limits.request_timeout;
-    let respond = |head, body| handler::respond(Arc::clone(&context), head, body);
-    connection::serve(&connection::settings(), stream, timeout, respond).await
+    let answer = |head, body| respond(Arc::clone(&context), head, body);
+    connection::serve(&connection::settings(), stream, timeout, answer).await
 }
