@@ -1,0 +1,43 @@
+//! The process `sluice-shop workers`, which does the work that a buyer does not wait for.
+//!
+//! It can be killed at any time, and several of these processes can run at the same time.
+//!
+//! - `orders`: writes the order rows
+//! - `messages`: writes messages and bonus points to the outbox, and sends them
+//! - `stock_line`: keeps the stock in words for the page
+//! - `groups`: the consumer groups of these three workers, and the loop that they share
+//! - `comparison`, `reconciliation`: compare the order rows with the books of the engine
+
+mod comparison;
+mod groups;
+mod messages;
+mod orders;
+mod reconciliation;
+mod stock_line;
+
+pub use comparison::{RowComparison, RowDifference};
+pub use groups::{GROUPS, ORDERS_LAG_MAX, create_groups};
+pub use messages::{EXPIRED_MESSAGE, PAID_MESSAGE};
+pub use reconciliation::reconcile_once;
+
+use self::groups::ShopGroup;
+use crate::database::Database;
+use crate::settings::{ShopError, ShopSettings};
+
+/// Runs all workers until the process ends. They wait while the engine or the database is down.
+///
+/// # Errors
+/// The URL of PostgreSQL is invalid, or no node answers at the start.
+pub async fn run(settings: ShopSettings) -> Result<(), ShopError> {
+    let database = Database::open(&settings).await?;
+    let client = settings.connect("shop-workers").await?;
+    tracing::info!(%database, "the workers have started");
+    tokio::join!(
+        ShopGroup::Orders.consume(&client, &database),
+        ShopGroup::Messages.consume(&client, &database),
+        ShopGroup::StockLine.consume(&client, &database),
+        messages::send_forever(&database),
+        reconciliation::reconcile_forever(&settings, &client, &database),
+    );
+    Ok(())
+}
