@@ -1,0 +1,6 @@
+//! Tests of the reference shop.
+
+#![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
+
+mod orders;
+mod workers_fixture;

@@ -1,0 +1,125 @@
+//! A server, a database and the workers of the shop, without the gateway.
+
+use std::net::SocketAddr;
+
+use sluice_client::{Client, ProductTerms, ReservationId, ReserveOutcome, TermsChange};
+use sluice_shop::database::{Database, Sql};
+use sluice_shop::settings::{PRODUCT, ShopError, ShopSettings};
+use sluice_shop::workers::{self, GROUPS, RowComparison};
+use sluice_testkit::{BackgroundTask, PostgresServer, TIMEOUT, TestServer, until};
+
+/// The time of a hold that does not expire during a test.
+const LONG_HOLD_MS: u32 = 3_600_000;
+
+pub(crate) struct WorkersFixture {
+    pub(crate) settings: ShopSettings,
+    pub(crate) client: Client,
+    pub(crate) database: Database,
+    pub(crate) postgres: Option<PostgresServer>,
+    _server: TestServer,
+    _data: tempfile::TempDir,
+}
+
+impl WorkersFixture {
+    /// Creates the product and the groups. Without `postgres`, the database is SQLite.
+    pub(crate) async fn new(postgres: Option<PostgresServer>, stock: u64) -> Self {
+        Self::with_server(TestServer::start(), postgres, stock).await
+    }
+
+    pub(crate) async fn with_server(
+        server: TestServer,
+        postgres: Option<PostgresServer>,
+        stock: u64,
+    ) -> Self {
+        let data = tempfile::tempdir().unwrap();
+        let settings = ShopSettings {
+            data: data.path().to_owned(),
+            engine: server.url(),
+            ops: vec![server.ops_address()],
+            local: SocketAddr::from(([127, 0, 0, 1], 0)),
+            postgres: postgres.as_ref().map(PostgresServer::url),
+            secret: "the secret of the test".to_owned(),
+            requests_per_second: 1,
+            work: 1,
+            reconcile_seconds: 3_600,
+            https: None,
+        };
+        let client = answer(async || settings.connect("test").await).await.with_deadline(TIMEOUT);
+        let terms = ProductTerms { hold_ms: LONG_HOLD_MS, ..ProductTerms::default() };
+        assert!(client.put_product(PRODUCT, stock, terms).await.unwrap().is_done());
+        workers::create_groups(&client).await.unwrap();
+        let database = Database::open(&settings).await.unwrap();
+        Self { settings, client, database, postgres, _server: server, _data: data }
+    }
+
+    /// Starts the workers. They have no shutdown, so the test aborts them.
+    pub(crate) fn start_workers(&self) -> BackgroundTask<(), ShopError> {
+        BackgroundTask::start(|_| workers::run(self.settings.clone()))
+    }
+
+    /// Waits until all groups have acknowledged all events, and the outbox is sent.
+    pub(crate) async fn catch_up(&self) {
+        let last = self.client.stream_bounds().await.unwrap().last;
+        for name in GROUPS {
+            let cursor = async || self.client.group(name).await.unwrap().unwrap().cursor;
+            until(&format!("the group {name} to catch up"), async || cursor().await >= last).await;
+        }
+        let is_sent = async || matches!(self.database.unsent_messages().await, Ok(0));
+        until("an empty outbox", is_sent).await;
+    }
+
+    pub(crate) async fn hold(&self, user: u64) -> ReservationId {
+        match self.client.reserve(PRODUCT, user, 1).await.unwrap() {
+            ReserveOutcome::Reserved { id, .. } => id,
+            refused => panic!("the reservation was refused: {refused:?}"),
+        }
+    }
+
+    pub(crate) async fn pay(&self, user: u64) -> ReservationId {
+        let id = self.hold(user).await;
+        assert!(self.client.confirm(id).await.unwrap().is_confirmed());
+        id
+    }
+
+    pub(crate) async fn cancel(&self, user: u64) -> ReservationId {
+        let id = self.hold(user).await;
+        assert!(self.client.cancel(id, 0).await.unwrap().is_released());
+        id
+    }
+
+    pub(crate) async fn expire(&self, user: u64) -> ReservationId {
+        let held = async || self.client.product(PRODUCT).await.unwrap().unwrap().held;
+        let held_before = held().await;
+        self.set_hold_ms(1).await;
+        let id = self.hold(user).await;
+        self.set_hold_ms(LONG_HOLD_MS).await;
+        until("the hold to expire", async || held().await == held_before).await;
+        id
+    }
+
+    pub(crate) async fn reconcile(&self) -> RowComparison {
+        answer(async || workers::reconcile_once(&self.settings, &self.client, &self.database).await)
+            .await
+    }
+
+    pub(crate) async fn execute(&self, sql: Sql) {
+        answer(async || self.database.commit(vec![sql.clone()]).await).await;
+    }
+
+    async fn set_hold_ms(&self, hold_ms: u32) {
+        let change = TermsChange { hold_ms: Some(hold_ms), ..TermsChange::default() };
+        assert!(self.client.change_terms(PRODUCT, change).await.unwrap().is_done());
+    }
+}
+
+/// Returns the first answer of a call. On a busy machine, a call can exceed its time limit. The
+/// shop then repeats it too.
+pub(crate) async fn answer<T>(call: impl AsyncFn() -> Result<T, ShopError>) -> T {
+    let mut value = None;
+    until("an answer", async || {
+        value = call().await.inspect_err(|error| eprintln!("no answer: {error}")).ok();
+        value.is_some()
+    })
+    .await;
+    value.unwrap()
+}
