@@ -1,6 +1,8 @@
 //! Tests of the reference shop.
 
-#![allow(clippy::unwrap_used)]
+#![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
 mod crowd_audit;
 mod crowd_faults;
+mod orders;
+mod workers_fixture;
