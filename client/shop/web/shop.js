@@ -1,0 +1,375 @@
+// The buyer's page. It shows a function of two answers of the gateway: the public state of the
+// sale, and the state of this buyer. It stores nothing, so a reload recovers each step.
+// Each request is safe to repeat, so the page repeats it until the gateway answers.
+
+const $ = (id) => document.getElementById(id);
+
+let sale; // The last answer of /api/sale.
+let buyer; // The last buyer state.
+let answeredAt = 0; // The server's time when `buyer` arrived.
+let clockOffset; // The server's time minus performance.now().
+let running = null; // The name of the action that runs.
+let work = null; // The progress of the proof of work: {attempts, limit}.
+
+const now = () => performance.now() + clockOffset;
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+// ---- Requests ----
+
+const troubles = new Map(); // Why each unanswered request has failed, by its path.
+const OFFLINE = "The connection is lost. This page tries again by itself.";
+const BUSY = "The shop is busy. This page tries again by itself.";
+const LIMITED = "Your network sends too many requests. This page waits and tries again.";
+
+/** Repeats a request until it gets an answer. Throws if the gateway rejects the request. */
+async function request(path, body) {
+  const headers = { "content-type": "application/json" };
+  const options = body && { method: "POST", headers, body: JSON.stringify(body) };
+  for (let failures = 0; ; failures++) {
+    // The pause stays shorter than a wave, so that the buyer does not miss a turn.
+    let pause = Math.min(250 * 2 ** failures, (sale?.wave_ms ?? 3000) / 2, 5000);
+    let trouble = OFFLINE;
+    let answer;
+    const sentAt = performance.now();
+    const signal = AbortSignal.timeout(Math.min(5000 * (failures + 1), 30_000));
+    const response = await fetch(path, { ...options, signal }).catch(() => null);
+    if (response?.status === 429) {
+      trouble = LIMITED;
+      pause = 1000 * (Number(response.headers.get("retry-after")) || 1);
+    } else if (response?.status >= 500) trouble = BUSY;
+    else answer = await response?.json().catch(() => null);
+
+    if (answer) troubles.delete(path);
+    else troubles.set(path, trouble);
+    setText($("connection"), [...troubles.values()][0]);
+    if (answer && response.ok) return { answer, roundTrip: performance.now() - sentAt };
+    if (answer) throw Object.assign(new Error(answer.message), { code: answer.error });
+    await sleep(pause * (1 + Math.random() / 4));
+  }
+}
+
+/** Reads the server's clock. The error is at most half the round trip. */
+async function setClock() {
+  for (let tries = 0, best = Infinity; tries < 3 && best > 400; tries++) {
+    const { answer, roundTrip } = await request("/api/time");
+    if (roundTrip < best) clockOffset = answer.now_ms + roundTrip / 2 - performance.now();
+    best = Math.min(best, roundTrip);
+  }
+}
+
+let queue = Promise.resolve();
+
+/** Gets a buyer state. These requests run in order, so an old state never replaces a new one. */
+function ask(path, body) {
+  const done = queue.then(async () => {
+    buyer = (await request(path, body)).answer;
+    answeredAt = now();
+    render();
+  });
+  queue = done.catch(() => {});
+  return done;
+}
+
+// ---- Polling ----
+
+const beforeDraw = () => ["gathering", "awaiting_draw"].includes(sale.phase);
+const endOfLine = () => ({ no_stock: "sold_out", closed: "closed" })[sale.phase];
+
+/** How long the buyer state stays valid, in milliseconds. */
+function lifetime() {
+  const { state, called, position, reason, payment } = buyer;
+  const isCalled = position == null ? !beforeDraw() : position < sale.called_below;
+  if (state === "waiting" && called) return Math.min(buyer.retry_after_ms, 10_000);
+  if (state === "waiting") return isCalled || endOfLine() ? 500 : 10_000;
+  // After a restock, the line continues at once.
+  if (reason === "sold_out" || reason === "closed") return reason === endOfLine() ? 10_000 : 1000;
+  if (payment === "pending" || buyer.until_ms < now()) return 500;
+  if (state === "paid") return buyer.recorded && buyer.messages.length ? Infinity : 500;
+  if (state === "admitted" || state === "held") return 3000;
+  return state === "anonymous" || state === "new" ? Infinity : 10_000;
+}
+
+async function pollSale() {
+  for (;;) {
+    await sleep(1000);
+    await request("/api/sale").then(({ answer }) => (sale = answer), showError);
+    tick();
+  }
+}
+
+let refreshing = false;
+
+async function refresh() {
+  if (refreshing || running) return;
+  refreshing = true;
+  await ask("/api/me").catch(showError);
+  answeredAt = now();
+  refreshing = false;
+}
+
+function tick() {
+  render();
+  if (now() - answeredAt >= Math.max(lifetime(), 250)) refresh();
+}
+
+// ---- Actions ----
+
+function solve({ parameters }) {
+  const worker = new Worker("/work.js");
+  return new Promise((resolve, reject) => {
+    const fail = () => reject(new Error("The check did not finish. Please try again."));
+    worker.onerror = fail;
+    worker.onmessage = ({ data }) => {
+      if (data.error) fail();
+      else if (data.solution) resolve(data.solution);
+      else work = { attempts: data.attempts, limit: parameters.data?.work };
+    };
+    worker.postMessage(parameters);
+  }).finally(() => worker.terminate());
+}
+
+async function join() {
+  if (!isSecureContext) throw new Error("Open this page with https:// to join the line.");
+  if (buyer.state === "anonymous") {
+    await ask("/api/login", { name: $("name").value.trim() });
+    if (buyer.state !== "new") return;
+  }
+  work = { attempts: 0 };
+  render();
+  for (let tries = 1; ; tries++) {
+    const challenge = (await request("/api/challenge")).answer;
+    try {
+      return await ask("/api/join", { challenge, solution: await solve(challenge) });
+    } catch (error) {
+      // A challenge can expire while the connection is lost.
+      if (error.code !== "wrong_work" || tries === 3) throw error;
+    }
+  }
+}
+
+const ACTIONS = {
+  join,
+  order: () => ask("/api/order", {}),
+  cancel: () => ask("/api/cancel", {}),
+  check: () => ask("/api/me"),
+};
+
+/** Runs one action at a time. The gateway, not this check, prevents a second order. */
+async function run(name) {
+  if (running || !name) return;
+  running = name;
+  setText($("error"), "");
+  render();
+  await ACTIONS[name]().catch(showError);
+  running = work = null;
+  render();
+}
+
+function showError(error) {
+  if (error.code === "not_logged_in") buyer = { state: "anonymous" };
+  setText($("error"), error.message);
+}
+
+// ---- Words ----
+
+const number = (value) => value.toLocaleString("en");
+const price = () => `€${(sale.price_cents / 100).toFixed(2).replace(".00", "")}`;
+const timeOfDay = (ms) => new Date(ms).toLocaleTimeString("en-GB", { timeStyle: "short" });
+
+function countdown(end) {
+  const left = Math.max(0, Math.ceil((end - now()) / 1000));
+  const [hours, minutes] = [Math.floor(left / 3600), Math.floor(left / 60) % 60];
+  const two = (value) => String(value).padStart(2, "0");
+  return `${hours ? `${hours}:${two(minutes)}` : minutes}:${two(left % 60)}`;
+}
+
+function range(least, most) {
+  const [unit, ms] = most > 90_000 ? ["min", 60_000] : ["s", 1000];
+  const [from, to] = [Math.floor(least / ms), Math.max(1, Math.ceil(most / ms))];
+  return from > 0 && from < to ? `${from} to ${to} ${unit}` : `up to ${to} ${unit}`;
+}
+
+const opening = () => sale.opens_ms > now() && { "The sale opens in": countdown(sale.opens_ms) };
+
+const STOCK = { plenty: "In stock", few: "Few left", held: "All reserved", gone: "Sold out" };
+const NO_HURRY = "There is no hurry. The order of the line is drawn at random when the sale opens.";
+const KEEP_OPEN = "Keep this page open and visible, or you may miss your turn.";
+const PHASES = {
+  paused: "The line is paused. All buyers keep their places.",
+  all_taken: "All remaining phones are reserved. Some may come back.",
+};
+const REFUSALS = {
+  sold_out: ["Sold out", "All phones are sold. The line continues only if we get more."],
+  closed: ["The sale has closed", "We take no more orders."],
+  banned: ["This account is blocked", "The shop has excluded this account from the sale."],
+  limit_reached: ["You have reached the limit", "Each customer can buy one phone."],
+  all_held: ["All phones are reserved", "Some may come back if their buyers do not pay.", true],
+  not_open: ["The sale is not open yet", "We cannot take your order before it opens.", true],
+  order_system_busy: ["Our order system is busy", "We have not taken your order yet.", true],
+};
+const PAYMENTS = {
+  pending: "Your payment is not confirmed. If it arrives, we refund it in full.",
+  failed: "Your payment failed. You have paid nothing.",
+  refunded: "Your payment arrived too late, so we have refunded it in full.",
+};
+const JOIN_AGAIN = { action: "join", label: "Join the line again" };
+
+// ---- Views: one for each buyer state. `figures` maps a label to a value. ----
+
+function welcome() {
+  const view = { step: 0, figures: opening(), action: "join", label: "Join the line" };
+  if (endOfLine()) {
+    const [title, text] = REFUSALS[endOfLine()];
+    return sale.phase === "closed" ? { title, text } : { ...view, title, text };
+  }
+  const title = buyer.name ? `Hello, ${buyer.name}` : "Get your place in the line";
+  const text = sale.phase === "gathering" ? NO_HURRY : "New buyers join at the end of the line.";
+  return { ...view, title, text, note: PHASES[sale.phase] };
+}
+
+function waiting({ position, called, ahead, ahead_max, wait_ms_min, wait_ms_max }) {
+  if (position == null) {
+    const text = sale.phase === "gathering" ? NO_HURRY : "The draw will give you your place.";
+    const figures = { ...opening(), "In the draw": `about ${number(Math.max(1, sale.crowd))}` };
+    return { step: 1, title: "You are in the draw", text, figures, note: KEEP_OPEN };
+  }
+  const figures = { "Ahead of you": ahead_max ? `about ${number(ahead ?? ahead_max)}` : "nobody" };
+  const stopped = PHASES[sale.phase];
+  if (wait_ms_max != null && !stopped) figures["Estimated wait"] = range(wait_ms_min, wait_ms_max);
+  const risk = wait_ms_max == null && "Other buyers may take all phones, so you may get nothing.";
+  const text = called ? "We have called your group. Phones go out in the order of the line."
+    : "We call buyers in small groups. A reload does not change your place.";
+  const note = [stopped, risk, KEEP_OPEN].filter(Boolean).join("\n");
+  return { step: 1, title: "You are in the line", text, figures, note };
+}
+
+function held({ order, until_ms, payment }) {
+  const figures = { "Time left": countdown(until_ms), "To pay": price() };
+  if (payment === "pending") {
+    const text = `We refund the payment if its confirmation arrives after ${timeOfDay(until_ms)}.`;
+    return { step: 3, title: "Waiting for the payment provider", text, figures };
+  }
+  return {
+    step: 3, figures, note: PAYMENTS[payment],
+    title: `Yours until ${timeOfDay(until_ms)}`,
+    text: "We hold one phone for you. Pay now, or it goes to the next buyer.",
+    pay: `/pay?${new URLSearchParams({ order, until: until_ms })}`,
+  };
+}
+
+const VIEWS = {
+  anonymous: welcome, new: welcome, waiting, held,
+  admitted: ({ until_ms }) => ({
+    step: 2, title: "It is your turn", text: "Order now. You pay in the next step.",
+    figures: { "Time to order": countdown(until_ms) },
+    action: "order", label: running ? "Ordering…" : `Order for ${price()}`,
+  }),
+  paid: ({ name, order, recorded, messages, points }) => ({
+    step: 4, title: `It is yours, ${name}`,
+    text: recorded ? "Your order is confirmed." : "You have paid. We are recording your order.",
+    figures: { Paid: price(), "Bonus points": points ? number(points) : "…", Order: String(order) },
+    note: messages.join("\n"),
+  }),
+  expired: ({ payment }) => ({
+    title: payment === "refunded" ? "Your payment was refunded" : "The time to pay has ended",
+    text: "We no longer hold a phone for you.", note: PAYMENTS[payment], ...JOIN_AGAIN,
+  }),
+  cancelled: ({ payment }) => ({
+    title: "Your order is cancelled",
+    text: "The phone goes to the next buyer.", note: PAYMENTS[payment], ...JOIN_AGAIN,
+  }),
+  passed: () => ({
+    title: "Your turn has passed", text: "You can join the end of the line.", ...JOIN_AGAIN,
+  }),
+  refused: ({ reason }) => {
+    const [title, text, temporary] = REFUSALS[reason];
+    return { title, text, action: temporary && "check", label: "Try again" };
+  },
+};
+
+const checking = () => ({
+  step: 0, title: "Checking your browser",
+  text: "Your device solves a small puzzle. This makes the line expensive for bots.",
+  figures: { Attempts: number(work.attempts) },
+});
+
+// ---- Rendering ----
+
+let shown = null; // The view on the screen.
+
+/** Changes only a text that differs, so that a live region does not repeat itself. */
+function setText(element, text) {
+  if (element.textContent !== (text ?? "")) element.textContent = text ?? "";
+}
+
+function renderFigures(figures) {
+  const list = $("figures");
+  const entries = Object.entries(figures);
+  while (list.children.length > entries.length) list.lastChild.remove();
+  entries.forEach(([label, value], index) => {
+    const tile = list.children[index] ?? list.appendChild(document.createElement("div"));
+    if (!tile.firstChild) tile.append(document.createElement("dt"), document.createElement("dd"));
+    setText(tile.firstChild, label);
+    setText(tile.lastChild, value);
+  });
+}
+
+function render() {
+  const view = work ? checking() : VIEWS[buyer.state](buyer);
+  setText($("price"), price());
+  setText($("stock"), STOCK[sale.stock]);
+  $("stock").className = sale.stock;
+  $("card").dataset.state = work ? "checking" : buyer.state;
+  $("steps").hidden = view.step == null;
+  [...$("steps").children].forEach((item, index) => {
+    item.classList.toggle("reached", index <= view.step);
+    if (index === view.step) item.setAttribute("aria-current", "step");
+    else item.removeAttribute("aria-current");
+  });
+  for (const part of ["title", "text", "note"]) setText($(part), view[part]);
+  renderFigures(view.figures || {});
+  $("work").hidden = !work;
+  $("work").value = work?.limit ? work.attempts / work.limit : 0;
+  $("form").hidden = !view.action;
+  $("login").hidden = $("name").disabled = buyer.state !== "anonymous";
+  setText($("action"), view.label);
+  $("pay").hidden = $("cancel").hidden = !view.pay;
+  if (view.pay) $("pay").href = view.pay;
+  for (const id of ["action", "cancel"]) $(id).setAttribute("aria-disabled", Boolean(running));
+
+  if (view.title !== shown?.title) {
+    document.title = `${view.title} · ${sale.name}`;
+    // A screen reader reads the new heading, and the next Tab reaches the button.
+    if (shown) $("title").focus();
+  }
+  shown = view;
+}
+
+// ---- Start ----
+
+$("form").onsubmit = (event) => {
+  event.preventDefault();
+  run(shown.action);
+};
+$("cancel").onclick = () => run("cancel");
+// The second click of a double click must not press the button of the next step.
+$("card").addEventListener("click", (event) => {
+  if (event.detail < 2 || !event.target.closest("a, button")) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, true);
+
+async function start() {
+  const [first, me] = await Promise.all([request("/api/sale"), request("/api/me"), setClock()]);
+  [sale, buyer, answeredAt] = [first.answer, me.answer, now()];
+  render();
+  setInterval(tick, 200);
+  // A browser slows the interval of a hidden page more than it slows this loop.
+  pollSale();
+  // performance.now() may stop while a device sleeps, and another tab may have acted.
+  document.addEventListener("visibilitychange", () => {
+    if (!document.hidden) Promise.all([setClock(), refresh()]).catch(showError);
+  });
+}
+
+start().catch(showError);
