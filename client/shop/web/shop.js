@@ -84,7 +84,7 @@ function lifetime() {
   // After a restock, the line continues at once.
   if (reason === "sold_out" || reason === "closed") return reason === endOfLine() ? 10_000 : 1000;
   if (payment === "pending" || buyer.until_ms < now()) return 500;
-  if (state === "paid") return buyer.recorded && buyer.messages.length ? Infinity : 500;
+  if (state === "paid") return buyer.recorded && buyer.points ? 60_000 : 1000;
   if (state === "admitted" || state === "held") return 3000;
   return state === "anonymous" || state === "new" ? Infinity : 10_000;
 }
@@ -233,7 +233,8 @@ function waiting({ position, called, ahead, ahead_max, wait_ms_min, wait_ms_max 
     const figures = { ...opening(), "In the draw": `about ${number(Math.max(1, sale.crowd))}` };
     return { step: 1, title: "You are in the draw", text, figures, note: KEEP_OPEN };
   }
-  const figures = { "Ahead of you": ahead_max ? `about ${number(ahead ?? ahead_max)}` : "nobody" };
+  const others = ahead ?? ahead_max;
+  const figures = { ...opening(), "Ahead of you": ahead_max ? `about ${number(others)}` : "0" };
   const stopped = PHASES[sale.phase];
   if (wait_ms_max != null && !stopped) figures["Estimated wait"] = range(wait_ms_min, wait_ms_max);
   const risk = wait_ms_max == null && "Other buyers may take all phones, so you may get nothing.";
@@ -267,7 +268,7 @@ const VIEWS = {
   paid: ({ name, order, recorded, messages, points }) => ({
     step: 4, title: `It is yours, ${name}`,
     text: recorded ? "Your order is confirmed." : "You have paid. We are recording your order.",
-    figures: { Paid: price(), "Bonus points": points ? number(points) : "…", Order: String(order) },
+    figures: { Paid: price(), "Bonus points": points ? number(points) : "…", Order: order },
     note: messages.join("\n"),
   }),
   expired: ({ payment }) => ({

@@ -1,0 +1,286 @@
+// Tests the buyer's page in a real Chromium against a whole shop, and checks the engine's books.
+// The tests of one shop run in order: the first needs an unopened sale, and the last sells out.
+
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import {
+  button, charge, figure, inspect, joinLine, openShop, order, pay, reads, sees, seesOrder,
+} from "./buyer.mjs";
+import { DEADLINE_MS, launchBrowser, startShop, waitUntil } from "./shop.mjs";
+
+const FLAGS = ["--opens-in", "1h", "--wave", "500ms", "--ticket-time", "10m", "--work", "500"];
+const LIMIT = { timeout: 3 * DEADLINE_MS };
+const NETWORK_ERRORS = /net::ERR_/;
+
+let browser;
+let shop;
+
+/** Gives the tests of the current suite a browser and a shop. */
+function useShop(flags) {
+  before(async () => {
+    browser = await launchBrowser();
+    shop = await startShop([...FLAGS, ...flags]);
+  });
+  after(() => Promise.all([browser?.close(), shop?.stop()]));
+}
+
+/** Runs a command that is safe to repeat. It fails while the cluster elects a leader. */
+const sluice = (...words) => shop.sluice(...words, "--deadline", "60s");
+const openSale = () => sluice("sale", "open", "drop");
+
+async function units() {
+  const { free, held, sold } = JSON.parse(await sluice("product", "show", "1", "--json"));
+  return { free, held, sold };
+}
+
+/** Checks how many units have been held and sold since `start`. */
+async function assertMoved(start, { held = 0, sold = 0 }) {
+  const free = start.free - held - sold;
+  assert.deepEqual(await units(), { free, held: start.held + held, sold: start.sold + sold });
+}
+
+/** Opens the sale, and brings a new buyer to the order button. */
+async function admit(test, name, options) {
+  await openSale();
+  const page = await openShop(test, browser, shop, options);
+  await joinLine(page, name);
+  await sees(page, "It is your turn");
+  return page;
+}
+
+async function reloadAndSee(page, heading) {
+  await sees(page, heading);
+  await page.reload();
+  await sees(page, heading);
+}
+
+const get = async (path) =>
+  (await fetch(new URL(path, shop.url), { signal: AbortSignal.timeout(DEADLINE_MS) })).json();
+const focused = (page) => page.evaluate(() => document.activeElement.textContent);
+const seconds = (clock) => clock.split(":").reduce((sum, part) => sum * 60 + Number(part), 0);
+
+describe("a shop on localhost", () => {
+  useShop(["--stock", "20", "--hold", "10m"]);
+
+  it("sells by keyboard from countdown to order, with a wrong clock", LIMIT, async (test) => {
+    const start = await units();
+    const page = await openShop(test, browser, shop, { clockErrorMs: 5 * 3600_000 });
+    await reads(page, "There is no hurry");
+    // By the device's clock, the sale opened four hours ago.
+    const { opens_ms } = await get("/api/sale");
+    await waitUntil("the countdown agrees with the server", async () => {
+      const shown = seconds(await figure(page, "The sale opens in"));
+      return Math.abs(shown - (opens_ms - (await get("/api/time")).now_ms) / 1000) < 5;
+    });
+    await inspect(page, "1-countdown");
+
+    await page.keyboard.press("Tab");
+    await page.keyboard.type("Ada");
+    await page.keyboard.press("Enter");
+    await reloadAndSee(page, "You are in the draw");
+    await reads(page, "Keep this page open");
+    await inspect(page, "3-draw");
+
+    await sluice("sale", "put", "drop", "--opens", "+2s");
+    await sees(page, "It is your turn");
+    assert.equal(await focused(page), "It is your turn");
+    await inspect(page, "5-turn");
+    await page.keyboard.press("Tab");
+    await page.keyboard.press("Enter");
+    await sees(page, /^Yours until/);
+    const link = new URL(await page.locator("#pay").getAttribute("href"), shop.url);
+    const until = new Date(Number(link.searchParams.get("until"))).toISOString().slice(11, 16);
+    assert.equal(await focused(page), `Yours until ${until}`);
+    await assertMoved(start, { held: 1 });
+    await inspect(page, "6-held");
+
+    await page.keyboard.press("Tab");
+    await page.keyboard.press("Enter");
+    await reads(page, "€499.00");
+    await inspect(page, "7-provider");
+    await button(page, "Pay").press("Enter");
+    await seesOrder(page);
+    await inspect(page, "8-order");
+    await assertMoved(start, { sold: 1 });
+  });
+
+  it("holds one unit after double clicks in two tabs, and takes it back", LIMIT, async (test) => {
+    const start = await units();
+    const first = await admit(test, "Bo");
+    const second = await first.context().newPage();
+    await second.goto(shop.url);
+    await sees(second, "It is your turn");
+    // Both tabs have sent their order before the gateway gets one of them.
+    const orders = [];
+    await first.context().route("**/api/order", (route) => orders.push(route));
+    for (const tab of [first, second]) await button(tab, /^Order for/).dblclick();
+    const unanswered = () => orders.filter((route) => !route.request().failure());
+    await waitUntil("each tab has sent one order", () => unanswered().length === 2);
+    await Promise.all(unanswered().map((route) => route.continue()));
+    await first.context().unroute("**/api/order");
+    for (const tab of [first, second]) await sees(tab, /^Yours until/);
+    const [one, other] = [first, second].map((tab) => tab.locator("#pay").getAttribute("href"));
+    assert.equal(await one, await other);
+    await assertMoved(start, { held: 1 });
+
+    await button(second, "Give it back").click();
+    for (const tab of [first, second]) await sees(tab, "Your order is cancelled");
+    await assertMoved(start, {});
+  });
+
+  it("recovers from a reload at each step", LIMIT, async (test) => {
+    await openSale();
+    const start = await units();
+    const page = await openShop(test, browser, shop, { tolerate: NETWORK_ERRORS });
+    await page.route("**/api/join", () => {});
+    const solved = page.waitForRequest("**/api/join");
+    await joinLine(page, "Cy");
+    await solved;
+    await sees(page, "Checking your browser");
+    await inspect(page, "2-work");
+    await page.reload();
+    await sees(page, "Hello, Cy");
+    await page.unroute("**/api/join");
+    await button(page, "Join the line").click();
+    await reloadAndSee(page, "It is your turn");
+    await order(page);
+    await reloadAndSee(page, /^Yours until/);
+    await page.getByRole("link", { name: "Pay now" }).click();
+    await reloadAndSee(page, "Pay the Heron shop");
+    await charge(page, "Succeed");
+    await reloadAndSee(page, "It is yours, Cy");
+    await seesOrder(page);
+    await assertMoved(start, { sold: 1 });
+  });
+
+  it("repeats an order after no network, 429, 503 and a lost reply", LIMIT, async (test) => {
+    const start = await units();
+    const page = await admit(test, "Di", { tolerate: /net::ERR_|status of 429/ });
+    let fault = (route) => route.abort();
+    await page.route("**/api/order", (route) => fault(route));
+    await page.context().setOffline(true);
+    await button(page, /^Order for/).click();
+    await reads(page, "The connection is lost");
+    await inspect(page, "9-offline");
+    await assertMoved(start, {});
+
+    const refuse = (status, error) => (route) =>
+      route.fulfill({ status, headers: { "retry-after": "1" }, json: { error, message: error } });
+    fault = refuse(429, "too_many_requests");
+    await page.context().setOffline(false);
+    await reads(page, "too many requests");
+    fault = refuse(503, "unavailable");
+    await reads(page, "The shop is busy");
+
+    // The gateway holds the unit, and the page gets no reply.
+    let lostReplies = 0;
+    fault = async (route) => {
+      const reply = await route.fetch();
+      await route.abort();
+      if (reply.ok()) lostReplies++;
+    };
+    await waitUntil("the gateway has answered the order twice", () => lostReplies >= 2);
+    await assertMoved(start, { held: 1 });
+    fault = (route) => route.continue();
+    await sees(page, /^Yours until/);
+    await page.locator("#connection:empty").waitFor({ state: "attached" });
+    await assertMoved(start, { held: 1 });
+    await button(page, "Give it back").click();
+    await sees(page, "Your order is cancelled");
+  });
+
+  it("accepts a payment after a failed one", LIMIT, async (test) => {
+    const start = await units();
+    const page = await admit(test, "Ed");
+    await order(page);
+    await pay(page, "Fail");
+    await reads(page, "The bank has declined the card");
+    await page.getByRole("link", { name: "Back to the shop" }).click();
+    await reads(page, "Your payment failed");
+    await inspect(page, "10-failed");
+    await assertMoved(start, { held: 1 });
+    await pay(page);
+    await seesOrder(page);
+    await assertMoved(start, { sold: 1 });
+  });
+
+  it("sells one unit when the provider calls back twice", LIMIT, async (test) => {
+    const start = await units();
+    const page = await admit(test, "Flo");
+    await order(page);
+    await pay(page, "Call back twice");
+    await seesOrder(page);
+    await page.reload();
+    await seesOrder(page);
+    await assertMoved(start, { sold: 1 });
+  });
+
+  it("recovers by itself after the gateway and the leader are killed", LIMIT, async (test) => {
+    const start = await units();
+    const page = await admit(test, "Gus", { tolerate: NETWORK_ERRORS });
+    const { node: leader } = await waitUntil("a node leads", async () => {
+      const stats = await Promise.all(shop.ops.map((ops) => get(`http://${ops}/stats`)));
+      return stats.map(({ node }) => node).find(({ role }) => role === "leader");
+    });
+    // The processes die when the order is on its way.
+    await page.route("**/api/order", (route) => {
+      shop.kill(`node${leader}`);
+      shop.kill("gateway");
+      return route.continue();
+    }, { times: 1 });
+    await order(page);
+    await pay(page);
+    await seesOrder(page);
+    await assertMoved(start, { sold: 1 });
+  });
+
+  it("tells a waiting buyer that all is reserved, and then sold out", LIMIT, async (test) => {
+    await sluice("product", "write-off", "1", String((await units()).free - 1));
+    const start = await units();
+    const winner = await admit(test, "Hal");
+    await order(winner);
+    const loser = await openShop(test, browser, shop);
+    await joinLine(loser, "Ivy");
+    await reloadAndSee(loser, "You are in the line");
+    await reads(loser, "All remaining phones are reserved");
+    await reads(loser, "you may get nothing");
+    assert.equal(await loser.getByText("Estimated wait").count(), 0);
+    await inspect(loser, "4-line");
+
+    await pay(winner);
+    await seesOrder(winner);
+    await reloadAndSee(loser, "Sold out");
+    await loser.locator('#stock:text-is("Sold out")').waitFor();
+    await inspect(loser, "11-sold-out");
+    await assertMoved(start, { sold: 1 });
+
+    await sluice("product", "restock", "1", "1");
+    await sees(loser, "It is your turn");
+  });
+});
+
+describe("a shop in the local network, with short holds", () => {
+  useShop(["--listen", "0.0.0.0:0", "--hold", "3s"]);
+
+  it("serves HTTPS, so that the proof of work runs", LIMIT, async (test) => {
+    assert.match(shop.url, /^https:\/\/(?!127\.|localhost|0\.0\.0\.0)/);
+    const page = await admit(test, "Jo");
+    assert.equal(await page.evaluate(() => isSecureContext), true);
+  });
+
+  it("refunds a late payment", LIMIT, async (test) => {
+    const start = await units();
+    const page = await admit(test, "Kim");
+    // On a slow machine the hold ends before the test can click, so the test makes the link itself.
+    const reply = page.waitForResponse((reply) => reply.url().endsWith("/api/order") && reply.ok());
+    await button(page, /^Order for/).click();
+    const { order: id, until_ms = Date.now() } = await (await reply).json();
+    await page.goto(`${shop.url}/pay?order=${id}&until=${until_ms}`);
+    await charge(page, "Arrive late");
+    await reloadAndSee(page, "Your payment was refunded");
+    await inspect(page, "12-refund");
+    await assertMoved(start, {});
+    await button(page, "Join the line again").click();
+    await sees(page, "It is your turn");
+  });
+});
