@@ -48,13 +48,14 @@ async function request(path, body) {
   }
 }
 
-/** Reads the server's clock. The error is at most half the round trip. */
+let clockTimer;
+
+/** Reads the server's clock. The error is up to half the round trip, so a slow one is repeated. */
 async function setClock() {
-  for (let tries = 0, best = Infinity; tries < 3 && best > 400; tries++) {
-    const { answer, roundTrip } = await request("/api/time");
-    if (roundTrip < best) clockOffset = answer.now_ms + roundTrip / 2 - performance.now();
-    best = Math.min(best, roundTrip);
-  }
+  const { answer, roundTrip } = await request("/api/time");
+  clockOffset = answer.now_ms + roundTrip / 2 - performance.now();
+  clearTimeout(clockTimer);
+  clockTimer = setTimeout(setClock, roundTrip > 1000 ? 5000 : 300_000);
 }
 
 let queue = Promise.resolve();
@@ -184,9 +185,9 @@ function countdown(end) {
 }
 
 function range(least, most) {
-  const [unit, ms] = most > 90_000 ? ["min", 60_000] : ["s", 1000];
-  const [from, to] = [Math.floor(least / ms), Math.max(1, Math.ceil(most / ms))];
-  return from > 0 && from < to ? `${from} to ${to} ${unit}` : `up to ${to} ${unit}`;
+  const words = (ms, round) => (ms > 90_000 ? `${round(ms / 6e4)} min` : `${round(ms / 1000)} s`);
+  const [from, to] = [words(least, Math.floor), words(Math.max(most, 1), Math.ceil)];
+  return least < 1000 || from === to ? `up to ${to}` : `${from} to ${to}`;
 }
 
 const opening = () => sale.opens_ms > now() && { "The sale opens in": countdown(sale.opens_ms) };
@@ -230,18 +231,20 @@ function welcome() {
 function waiting({ position, called, ahead, ahead_max, wait_ms_min, wait_ms_max }) {
   if (position == null) {
     const text = sale.phase === "gathering" ? NO_HURRY : "The draw will give you your place.";
-    const figures = { ...opening(), "In the draw": `about ${number(Math.max(1, sale.crowd))}` };
+    const crowd = sale.crowd < 10 ? "under 10" : `about ${number(sale.crowd)}`;
+    const figures = { ...opening(), "Buyers so far": crowd };
     return { step: 1, title: "You are in the draw", text, figures, note: KEEP_OPEN };
   }
-  const others = ahead ?? ahead_max;
-  const figures = { ...opening(), "Ahead of you": ahead_max ? `about ${number(others)}` : "0" };
+  const others = `about ${number(ahead ?? ahead_max)}`;
+  const figures = { ...opening(), "Ahead of you": ahead_max ? others : "nobody" };
   const stopped = PHASES[sale.phase];
   if (wait_ms_max != null && !stopped) figures["Estimated wait"] = range(wait_ms_min, wait_ms_max);
   const risk = wait_ms_max == null && "Other buyers may take all phones, so you may get nothing.";
-  const text = called ? "We have called your group. Phones go out in the order of the line."
+  const progress = called
+    ? "We have called your group. Phones go out in the order of the line."
     : "We call buyers in small groups. A reload does not change your place.";
-  const note = [stopped, risk, KEEP_OPEN].filter(Boolean).join("\n");
-  return { step: 1, title: "You are in the line", text, figures, note };
+  const note = [stopped, risk].filter(Boolean).join(" ") || progress;
+  return { step: 1, title: "You are in the line", text: KEEP_OPEN, figures, note };
 }
 
 function held({ order, until_ms, payment }) {

@@ -54,8 +54,16 @@ async function reloadAndSee(page, heading) {
   await sees(page, heading);
 }
 
-const get = async (path) =>
-  (await fetch(new URL(path, shop.url), { signal: AbortSignal.timeout(DEADLINE_MS) })).json();
+/** Gets JSON, and repeats the request after a 503, as the page does. */
+function get(path) {
+  return waitUntil(`${path} answers`, async () => {
+    const signal = AbortSignal.timeout(DEADLINE_MS);
+    const reply = await fetch(new URL(path, shop.url), { signal });
+    assert.ok(reply.ok || reply.status === 503, `${path} has the status ${reply.status}`);
+    return reply.ok && reply.json();
+  });
+}
+
 const focused = (page) => page.evaluate(() => document.activeElement.textContent);
 const seconds = (clock) => clock.split(":").reduce((sum, part) => sum * 60 + Number(part), 0);
 
@@ -232,6 +240,38 @@ describe("a shop on localhost", () => {
     await pay(page);
     await seesOrder(page);
     await assertMoved(start, { sold: 1 });
+  });
+
+  // These states need a crowd or a stalled worker, so this test supplies the two answers itself.
+  it("shows estimates, a pause and each kind of refusal", LIMIT, async (test) => {
+    const sale = { ...(await get("/api/sale")), phase: "admitting", called_below: 0 };
+    let buyer = {
+      state: "waiting", position: 7, called: false, retry_after_ms: 10_000,
+      ahead: 1200, ahead_min: 1100, ahead_max: 1300, wait_ms_min: 12_000, wait_ms_max: 200_000,
+    };
+    const page = await openShop(test, browser, shop);
+    await page.route("**/api/sale", (route) => route.fulfill({ json: sale }));
+    await page.route("**/api/me", (route) => route.fulfill({ json: buyer }));
+    await page.reload();
+    assert.equal(await figure(page, "Ahead of you"), "about 1,200");
+    assert.equal(await figure(page, "Estimated wait"), "12 s to 4 min");
+    await inspect(page, "4-estimate");
+    sale.phase = "paused";
+    await reads(page, "The line is paused");
+    assert.equal(await page.getByText("Estimated wait").count(), 0);
+
+    for (const [reason, heading] of Object.entries({
+      closed: "has closed", banned: "is blocked", limit_reached: "reached the limit",
+      all_held: "are reserved", not_open: "not open yet", order_system_busy: "system is busy",
+    })) {
+      buyer = { state: "refused", reason };
+      await page.reload();
+      await sees(page, heading);
+    }
+    await button(page, "Try again").waitFor();
+    buyer = { state: "passed" };
+    await page.reload();
+    await sees(page, "Your turn has passed");
   });
 
   it("tells a waiting buyer that all is reserved, and then sold out", LIMIT, async (test) => {
