@@ -48,18 +48,19 @@ async function request(path, body) {
   }
 }
 
-/** Reads the server's clock. The error is at most half the round trip. */
+let clockTimer;
+
+/** Reads the server's clock. The error is up to half the round trip, so a slow one is repeated. */
 async function setClock() {
-  for (let tries = 0, best = Infinity; tries < 3 && best > 400; tries++) {
-    const { answer, roundTrip } = await request("/api/time");
-    if (roundTrip < best) clockOffset = answer.now_ms + roundTrip / 2 - performance.now();
-    best = Math.min(best, roundTrip);
-  }
+  const { answer, roundTrip } = await request("/api/time");
+  clockOffset = answer.now_ms + roundTrip / 2 - performance.now();
+  clearTimeout(clockTimer);
+  clockTimer = setTimeout(setClock, roundTrip > 1000 ? 5000 : 300_000);
 }
 
 let queue = Promise.resolve();
 
-/** Gets a new buyer state. These requests run in order, so an old state never replaces a new one. */
+/** Gets a buyer state. These requests run in order, so an old state never replaces a new one. */
 function ask(path, body) {
   const done = queue.then(async () => {
     buyer = (await request(path, body)).answer;
@@ -80,11 +81,11 @@ function lifetime() {
   const { state, called, position, reason, payment } = buyer;
   const isCalled = position == null ? !beforeDraw() : position < sale.called_below;
   if (state === "waiting" && called) return Math.min(buyer.retry_after_ms, 10_000);
-  if (state === "waiting") return isCalled || endOfLine() ? 0 : 10_000;
+  if (state === "waiting") return isCalled || endOfLine() ? 500 : 10_000;
   // After a restock, the line continues at once.
   if (reason === "sold_out" || reason === "closed") return reason === endOfLine() ? 10_000 : 1000;
   if (payment === "pending" || buyer.until_ms < now()) return 500;
-  if (state === "paid") return buyer.recorded && buyer.messages.length ? Infinity : 500;
+  if (state === "paid") return buyer.recorded && buyer.points ? 60_000 : 1000;
   if (state === "admitted" || state === "held") return 3000;
   return state === "anonymous" || state === "new" ? Infinity : 10_000;
 }
@@ -109,8 +110,7 @@ async function refresh() {
 
 function tick() {
   render();
-  const age = now() - answeredAt;
-  if (age >= Math.max(lifetime(), 500)) refresh();
+  if (now() - answeredAt >= Math.max(lifetime(), 250)) refresh();
 }
 
 // ---- Actions ----
@@ -185,18 +185,18 @@ function countdown(end) {
 }
 
 function range(least, most) {
-  const [unit, ms] = most > 90_000 ? ["min", 60_000] : ["s", 1000];
-  const [from, to] = [Math.floor(least / ms), Math.max(1, Math.ceil(most / ms))];
-  return from > 0 && from < to ? `${from} to ${to} ${unit}` : `up to ${to} ${unit}`;
+  const words = (ms, round) => (ms > 90_000 ? `${round(ms / 6e4)} min` : `${round(ms / 1000)} s`);
+  const [from, to] = [words(least, Math.floor), words(Math.max(most, 1), Math.ceil)];
+  return least < 1000 || from === to ? `up to ${to}` : `${from} to ${to}`;
 }
 
-const opening = () => (sale.opens_ms > now() ? { "The sale opens in": countdown(sale.opens_ms) } : {});
+const opening = () => sale.opens_ms > now() && { "The sale opens in": countdown(sale.opens_ms) };
 
-const STOCK = { plenty: "In stock", few: "Only a few left", held: "All reserved", gone: "Sold out" };
+const STOCK = { plenty: "In stock", few: "Few left", held: "All reserved", gone: "Sold out" };
 const NO_HURRY = "There is no hurry. The order of the line is drawn at random when the sale opens.";
 const KEEP_OPEN = "Keep this page open and visible, or you may miss your turn.";
 const PHASES = {
-  paused: "The line is paused. You keep your place.",
+  paused: "The line is paused. All buyers keep their places.",
   all_taken: "All remaining phones are reserved. Some may come back.",
 };
 const REFUSALS = {
@@ -225,23 +225,26 @@ function welcome() {
   }
   const title = buyer.name ? `Hello, ${buyer.name}` : "Get your place in the line";
   const text = sale.phase === "gathering" ? NO_HURRY : "New buyers join at the end of the line.";
-  return { ...view, title, text, note: PHASES[sale.phase]?.replace(" You keep your place.", "") };
+  return { ...view, title, text, note: PHASES[sale.phase] };
 }
 
 function waiting({ position, called, ahead, ahead_max, wait_ms_min, wait_ms_max }) {
   if (position == null) {
     const text = sale.phase === "gathering" ? NO_HURRY : "The draw will give you your place.";
-    const figures = { ...opening(), "In the draw": `about ${number(Math.max(1, sale.crowd))}` };
+    const crowd = sale.crowd < 10 ? "under 10" : `about ${number(sale.crowd)}`;
+    const figures = { ...opening(), "Buyers so far": crowd };
     return { step: 1, title: "You are in the draw", text, figures, note: KEEP_OPEN };
   }
-  const figures = { "Ahead of you": ahead_max ? `about ${number(ahead ?? ahead_max)}` : "nobody" };
+  const others = `about ${number(ahead ?? ahead_max)}`;
+  const figures = { ...opening(), "Ahead of you": ahead_max ? others : "nobody" };
   const stopped = PHASES[sale.phase];
   if (wait_ms_max != null && !stopped) figures["Estimated wait"] = range(wait_ms_min, wait_ms_max);
-  const risk = wait_ms_max == null && "The buyers ahead may take all phones, so you may get nothing.";
-  const text = called ? "We have called your group. Phones go out in the order of the line."
+  const risk = wait_ms_max == null && "Other buyers may take all phones, so you may get nothing.";
+  const progress = called
+    ? "We have called your group. Phones go out in the order of the line."
     : "We call buyers in small groups. A reload does not change your place.";
-  const note = [stopped, risk, KEEP_OPEN].filter(Boolean).join("\n");
-  return { step: 1, title: "You are in the line", text, figures, note };
+  const note = [stopped, risk].filter(Boolean).join(" ") || progress;
+  return { step: 1, title: "You are in the line", text: KEEP_OPEN, figures, note };
 }
 
 function held({ order, until_ms, payment }) {
@@ -267,8 +270,8 @@ const VIEWS = {
   }),
   paid: ({ name, order, recorded, messages, points }) => ({
     step: 4, title: `It is yours, ${name}`,
-    text: recorded ? "Thank you. Your order is confirmed." : "You have paid. We are writing your order.",
-    figures: { Paid: price(), "Bonus points": points ? number(points) : "…", Order: String(order) },
+    text: recorded ? "Your order is confirmed." : "You have paid. We are recording your order.",
+    figures: { Paid: price(), "Bonus points": points ? number(points) : "…", Order: order },
     note: messages.join("\n"),
   }),
   expired: ({ payment }) => ({
@@ -280,7 +283,7 @@ const VIEWS = {
     text: "The phone goes to the next buyer.", note: PAYMENTS[payment], ...JOIN_AGAIN,
   }),
   passed: () => ({
-    title: "Your turn has passed", text: "You can join again at the end of the line.", ...JOIN_AGAIN,
+    title: "Your turn has passed", text: "You can join the end of the line.", ...JOIN_AGAIN,
   }),
   refused: ({ reason }) => {
     const [title, text, temporary] = REFUSALS[reason];
@@ -328,7 +331,7 @@ function render() {
     else item.removeAttribute("aria-current");
   });
   for (const part of ["title", "text", "note"]) setText($(part), view[part]);
-  renderFigures(view.figures ?? {});
+  renderFigures(view.figures || {});
   $("work").hidden = !work;
   $("work").value = work?.limit ? work.attempts / work.limit : 0;
   $("form").hidden = !view.action;
