@@ -127,8 +127,8 @@ impl PaymentProvider {
         }
     }
 
-    /// Takes the oldest due callbacks. If one fails, it is due again a second later, so that it does
-    /// not block the others.
+    /// Takes the oldest due callbacks. If one fails, it is due again a second later, so that it
+    /// does not block the others.
     async fn due_callbacks(&self) -> Result<Vec<(String, i64)>, ShopError> {
         let sql = "UPDATE charges SET due_ms = ?1 + 1000 WHERE order_id IN (
                 SELECT order_id FROM charges WHERE callbacks_left > 0 AND due_ms <= ?1

@@ -1,6 +1,7 @@
 //! Starts three nodes, the gateway and the workers on this machine, and restarts each that dies.
 //!
-//! It exists so that one command shows a whole sale. In production, systemd or Kubernetes does this.
+//! It exists so that one command shows a whole sale. In production, systemd or Kubernetes does
+//! this.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -75,7 +76,7 @@ pub struct SupervisorArgs {
 pub async fn run(args: SupervisorArgs) -> Result<(), ShopError> {
     let (mut interrupt, mut terminate) =
         (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-    let temporary = args.data.is_none().then(|| tempfile::tempdir()).transpose()?;
+    let temporary = args.data.is_none().then(tempfile::tempdir).transpose()?;
     let data = args.data.as_deref().or(temporary.as_ref().map(|dir| dir.path()));
     let data = empty_directory(data.expect("one of the two directories exists"))?;
     tokio::select! {
@@ -139,8 +140,8 @@ async fn supervise(args: &SupervisorArgs, data: &Path) -> Result<(), ShopError> 
 }
 
 impl SupervisorArgs {
-    /// The HTTPS port, if it is necessary. Browsers allow the cryptography of the proof of work only
-    /// over HTTPS and on loopback.
+    /// The HTTPS port, if it is necessary. Browsers allow the cryptography of the proof of work
+    /// only over HTTPS and on loopback.
     fn https(&self, listen: SocketAddr, data: &Path) -> Result<Option<HttpsSettings>, ShopError> {
         let (certificate, key) = match self.certificate.clone().zip(self.key.clone()) {
             Some(files) => files,

@@ -1,8 +1,8 @@
 //! The gateway: the web server that buyers reach. It filters requests, and passes the others to
 //! Sluice.
 //!
-//! It keeps no state of a buyer. The browser has two signed cookies, and Sluice has the rest. So the
-//! gateway can crash at any moment, and each request is safe to repeat.
+//! It keeps no state of a buyer. The browser has two signed cookies, and Sluice has the rest. So
+//! the gateway can crash at any moment, and each request is safe to repeat.
 //!
 //! A request passes the modules in this order:
 //! - `listener`: HTTP and HTTPS

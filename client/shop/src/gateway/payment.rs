@@ -1,7 +1,7 @@
 //! Payments: the callback of the provider confirms the reservation, or leads to a refund.
 //!
-//! Each step can be repeated, and the gateway answers 200 only after the last one. So the provider's
-//! repetitions complete a callback that a crash has interrupted.
+//! Each step can be repeated, and the gateway answers 200 only after the last one. So the
+//! provider's repetitions complete a callback that a crash has interrupted.
 
 use axum::extract::State;
 use axum::response::Json;

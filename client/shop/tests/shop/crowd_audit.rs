@@ -139,7 +139,7 @@ fn a_changed_payment_is_reported() {
     expect(&["refunded"], |sale| sale.books.payments.insert(PAID, PaymentOutcome::Refunded));
     expect(&["refunded"], |sale| sale.books.payments.insert(LATE, PaymentOutcome::Accepted));
     expect(&["refunded"], |sale| {
-        sale.payment(ReservationId(9), "charged", PaymentOutcome::Accepted)
+        sale.payment(ReservationId(9), "charged", PaymentOutcome::Accepted);
     });
 }
 

@@ -60,6 +60,9 @@ async fn repeated_events_and_calls_change_nothing(postgres: Option<PostgresServe
         // In the first round, both processes create the tables at the same time.
         let processes = [shop.start_workers(), shop.start_workers()];
         shop.catch_up().await;
+        // Running workers must catch up after a seek too, although no new event arrives.
+        assert!(shop.client.seek_group(GROUPS[0], 0).await.unwrap().is_done());
+        shop.catch_up().await;
         for workers in processes {
             workers.abort().await;
         }

@@ -42,6 +42,7 @@ impl WorkersFixture {
             requests_per_second: 1,
             work: 1,
             reconcile_seconds: 3_600,
+            web_dir: None,
             https: None,
         };
         let client = answer(async || settings.connect("test").await).await.with_deadline(TIMEOUT);

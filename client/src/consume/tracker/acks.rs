@@ -58,7 +58,7 @@ impl DeliveryTracker {
             .filter(|(index, _)| self.assignment.partitions & (1 << index) != 0)
         {
             let upto = partition.position(self.scanned_upto);
-            if upto > partition.acked_upto {
+            if upto > partition.acked_in_epoch {
                 positions.push((upto, index));
             }
         }
@@ -106,7 +106,7 @@ impl DeliveryTracker {
     fn partitions_to_ack(&self, partitions: u64, upto: u64) -> u64 {
         (0..PARTITION_COUNT)
             .filter(|index| {
-                partitions & (1 << index) != 0 && self.partitions[*index].acked_upto < upto
+                partitions & (1 << index) != 0 && self.partitions[*index].acked_in_epoch < upto
             })
             .fold(0, |mask, index| mask | 1 << index)
     }
@@ -144,6 +144,7 @@ impl DeliveryTracker {
             {
                 let partition = &mut self.partitions[index];
                 partition.acked_upto = partition.acked_upto.max(item.upto());
+                partition.acked_in_epoch = partition.acked_in_epoch.max(item.upto());
             }
         }
         self.ack_counter.flush_progress.notify_waiters();

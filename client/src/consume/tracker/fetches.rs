@@ -224,6 +224,7 @@ impl DeliveryTracker {
                 self.revoke_partition(index);
             } else {
                 self.outstanding -= self.partitions[index].discard_undelivered();
+                self.partitions[index].acked_in_epoch = 0;
             }
         }
         self.revoke_redriven(partitions);

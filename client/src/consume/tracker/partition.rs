@@ -98,6 +98,9 @@ pub(crate) struct PartitionTracker {
     pub(crate) done_upto: u64,
     /// The last position that the server has confirmed.
     pub(crate) acked_upto: u64,
+    /// The same for the current epoch. A seek starts a new epoch, and may have moved the cursor on
+    /// the server back. So each partition is acknowledged again, even if it has no new event.
+    pub(crate) acked_in_epoch: u64,
     /// The sequence of the last event that was put into a batch.
     pub(crate) delivered_upto: u64,
     /// The number of events in `outstanding` that failed and are not done. While it is above 0, no
@@ -203,9 +206,10 @@ impl PartitionTracker {
         before - self.outstanding.len()
     }
 
-    /// Clears everything except `done_upto` and `acked_upto`.
+    /// Clears everything except the positions that are done or acknowledged.
     pub(crate) fn reset(&mut self) {
-        *self = Self { done_upto: self.done_upto, acked_upto: self.acked_upto, ..Self::default() };
+        let Self { done_upto, acked_upto, acked_in_epoch, .. } = *self;
+        *self = Self { done_upto, acked_upto, acked_in_epoch, ..Self::default() };
     }
 
     /// Drops the events that the application has not received. The server will send them again.
