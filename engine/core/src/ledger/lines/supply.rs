@@ -24,7 +24,7 @@ pub(super) struct TierSupply {
     pub(super) common: u64,
 }
 
-/// The state of a sale, as far as its line depends on it.
+/// The parts of the state of a sale on which its line depends.
 #[derive(Debug, Default)]
 pub(super) struct SaleSupply {
     /// The earliest time at which the sale opens for any tier.

@@ -221,6 +221,7 @@ impl LedgerLine {
         let ends =
             lasts.filter(LineAdmission::is_applicant).map(|last| last.position.saturating_add(1));
         let end = ends.max().unwrap_or(0);
+        let end = if fault::is_on(Mutant::LineSkipsApplicant) { u64::MAX } else { end };
         for cursor in &mut self.state.tiers {
             let mut admitted = 0;
             while let Some(last) =
