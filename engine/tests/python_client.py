@@ -57,6 +57,10 @@ PUT_TIER = struct.Struct("<QQQQIB3x")
 BAN = struct.Struct("<QQII")
 BY_USER = struct.Struct("<Q")
 TICKET_CLAIMS = struct.Struct("<BB2xI32sQQQ16s")
+PUT_LINE = struct.Struct("<32sIIIIQQQ32s32s32s")
+JOIN_LINE = struct.Struct("<32sQB7x")
+CLAIM = struct.Struct("<32sQI4x112s")
+PLACE_CLAIMS = struct.Struct("<BBB13x32sQQQQ")
 
 REPLY_BODY_MAX = 131072
 KINDS = {
@@ -69,7 +73,8 @@ KINDS = {
     "put-sale": 0x40, "open-sale": 0x41, "close-sale": 0x42, "remove-sale": 0x43, "list-sales": 0x44,
     "add-sale-product": 0x45, "remove-sale-product": 0x46, "list-sale-products": 0x47, "add-sale-key": 0x48,
     "remove-sale-key": 0x49, "put-tier": 0x4A, "list-tiers": 0x4B, "add-ban": 0x4C, "remove-ban": 0x4D,
-    "list-bans": 0x4E,
+    "list-bans": 0x4E, "put-line": 0x50, "remove-line": 0x51, "put-beacon-value": 0x52, "query-line": 0x53,
+    "join-line": 0x54, "claim-ticket": 0x55,
 }
 REPLY, FAULT_KIND = 0x80, 0xFF
 STATUSES = {
@@ -78,7 +83,7 @@ STATUSES = {
     22: "IdConflict", 23: "UnknownReservation", 24: "Sealed", 25: "StockDiffers", 26: "AlreadyConfirmed",
     27: "Invalid", 28: "Full", 29: "UnknownGroup", 30: "NotMember", 31: "Gap", 32: "UnknownDeadLetter",
     33: "TooOld", 34: "Retired", 35: "InUse", 36: "Banned", 37: "BadTicket", 38: "UnknownSale", 39: "InOtherSale",
-    40: "SaleInUse", 41: "Forbidden",
+    40: "SaleInUse", 41: "Forbidden", 42: "UnknownLine", 43: "PlacePassed", 44: "WrongPhase",
     48: "Busy", 49: "NotLeader", 50: "OutcomeUnknown", 51: "Queueing", 52: "Limited",
 }
 STATES = ["None", "Held", "Confirmed", "Cancelled", "Expired", "Tombstone", "Refused", "Applied"]
@@ -355,6 +360,7 @@ def requests_of_page():
         "retire": frame(KINDS["retire"], [BY_PRODUCT.pack(42)], 31),
         "raise-limits": frame(KINDS["raise-limits"], [struct.pack("<QQ", 20_000_000, 0)], 32),
         **access_requests_of_page(),
+        **line_requests_of_page(),
     }
 
 
@@ -429,6 +435,28 @@ def access_requests_of_page():
     }
     return {
         step: frame(KINDS[kinds.get(step, step)], items, 33 + at) for at, (step, items) in enumerate(steps.items())
+    }
+
+
+def line_requests_of_page():
+    """Builds the requests for the waiting room in the example session, in order."""
+    name, signing_key, noon, keep_wave = b"drop", bytes(range(32)), 1_794_398_400_000, 0b10
+    announcement = (noon + 60_000, 1000, noon + 90_000, b"drand-quicknet")
+    claims = PLACE_CLAIMS.pack(0x81, 0, 0, name, 3, 7, 1, noon + 541)
+    claim = CLAIM.pack(name, 7, 2, claims + hmac.digest(signing_key, claims, "sha256"))
+    put = PUT_LINE.pack(name, 6000, 10_000, 120_000, keep_wave, *announcement, signing_key, bytes(range(32, 64)))
+    steps = {
+        "put-line": put,
+        "join-line": JOIN_LINE.pack(name, 7, 0),
+        "put-beacon-value": NAME.pack(name) + bytes(range(64, 96)),
+        "claim-ticket": claim,
+        "query-line": NAME.pack(name),
+        "claim-ticket-again": claim,
+        "remove-line": NAME.pack(name),
+    }
+    return {
+        step: frame(KINDS[step.removesuffix("-again")], [item], 52 + at)
+        for at, (step, item) in enumerate(steps.items())
     }
 
 

@@ -34,7 +34,7 @@ fn step<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
 fn the_client_builds_the_requests_of_the_document() {
     let lines = run(&["--page", PAGE]);
     let built: Vec<_> = lines.iter().filter(|line| line.get("equal").is_some()).collect();
-    assert_eq!(built.len(), 52, "number of requests in the document's session");
+    assert_eq!(built.len(), 59, "number of requests in the document's session");
     for line in built {
         assert_eq!(line["equal"], true, "{line}");
     }
