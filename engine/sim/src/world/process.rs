@@ -257,9 +257,12 @@ impl SimProcess {
     }
 
     /// Returns whether the replica has no work in progress, in memory or on the disk, and no
-    /// request to it is delayed.
+    /// request is on its way to it. Such a request already has its tokens, even if its client has
+    /// given up.
     pub(crate) fn has_nothing_in_flight(&self) -> bool {
-        self.delayed.is_empty() && self.replica.is_idle()
+        self.delayed.is_empty()
+            && self.frontends.iter().all(Frontend::is_drained)
+            && self.replica.is_idle()
     }
 
     /// Processes all inputs. The frontends and the replica run alternately, until none of them has
