@@ -332,7 +332,8 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The line of {{ $labels.sale }} admits no users, because a consumer group lags.
+            The line of {{ $labels.sale }} admits no users. A consumer group lags, or an operator
+            has postponed the sale.
           runbook: docs/operations/consumer-groups.md#back-pressure
 
       - alert: SluiceBeaconValueIsMissing

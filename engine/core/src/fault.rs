@@ -257,6 +257,8 @@ mutants! {
     LineTimeNeverPauses = "line_time_never_pauses";
     /// A place that the line has passed can apply again.
     PassedPlaceAdmitted = "passed_place_admitted";
+    /// After a change of its sale, a line announces the old start until its next step.
+    LineKeepsOldStart = "line_keeps_old_start";
     /// A join enters the early list after its root was published.
     EarlyListNeverCloses = "early_list_never_closes";
     /// The value of the beacon can change after the draw, which changes all positions.

@@ -299,6 +299,7 @@ const BANK: &[(&str, BugCheck)] = &[
     ("line_ignores_lag", Simulator),
     ("line_time_never_pauses", Simulator),
     ("passed_place_admitted", Simulator),
+    ("line_keeps_old_start", Simulator),
     ("early_list_never_closes", Simulator),
     ("beacon_value_after_draw", Simulator),
     ("ordering_key_published_early", Simulator),

@@ -1,6 +1,6 @@
 //! The part of invariant 19 about the order of a line: joins get consecutive numbers, the root is
-//! that of the early list, published values never change, the key is secret until the start, and no
-//! threshold falls.
+//! that of the early list, published values never change, the line announces the start of its sale,
+//! the key is secret until this start, and no threshold falls.
 //!
 //! This file computes all hashes itself, so it shares no code with the server.
 
@@ -71,6 +71,7 @@ impl LineOrder {
                 return Err("the ordering key is public before the start".to_owned());
             }
         }
+        check_announced_start(view, timeline)?;
         before.map_or(Ok(()), |before| check_nothing_withdrawn(before, view))
     }
 }
@@ -106,6 +107,19 @@ fn check_nothing_withdrawn(before: &LineView, view: &LineView) -> Result<(), Str
         Some(old) => Err(format!("a threshold has fallen. The tier was {old:?}")),
         None => Ok(()),
     }
+}
+
+/// The tiers of a closed product do not count, so any start from the earliest tier on is correct.
+/// If the sale has just opened, the line starts with the next entry.
+fn check_announced_start(view: &LineView, timeline: &Timeline) -> Result<(), String> {
+    let index = timeline.last_index();
+    let sale = timeline.access(index).sale(view.name).ok_or("the line has no sale")?;
+    let latest_ms = sale.settings.opens_ms.max(timeline.at(index).time_ms.saturating_add(1));
+    let starts_ms = start_ms(view, index, timeline)..=latest_ms;
+    if view.ordering_key.is_some() || starts_ms.contains(&view.start_ms) {
+        return Ok(());
+    }
+    Err(format!("the line announces a start that is not in {starts_ms:?}"))
 }
 
 /// The earliest time at which the sale of a line opens for any tier, as of this index.

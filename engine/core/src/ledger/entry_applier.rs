@@ -4,6 +4,8 @@
 //! Deliberately not here: how each command is executed (`reservation`, `product_commands`,
 //! `sale_commands`, `tiers`, `bans`, `lines` and `groups`).
 
+use std::collections::BTreeSet;
+
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Status, UserId};
 
@@ -24,12 +26,15 @@ pub(super) struct EntryApplier<'a, E> {
     /// How many extra holds the commands of this entry may still expire. Each command may expire
     /// `SWEEPS_PER_COMMAND_MIN` holds. Only the holds beyond that number count as extra.
     pub(super) sweeps_left: usize,
+    /// The ids of the sales whose start the commands of this entry may have moved.
+    pub(super) changed_sales: BTreeSet<u64>,
 }
 
 impl<'a, E: EffectSink> EntryApplier<'a, E> {
     pub(super) fn new(ledger: &'a mut Ledger, effects: &'a mut E) -> Self {
         let at = ledger.position();
-        Self { ledger, effects, at, sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX }
+        let (sweeps_left, changed_sales) = (COMMAND_SWEEPS_PER_ENTRY_MAX, BTreeSet::new());
+        Self { ledger, effects, at, sweeps_left, changed_sales }
     }
 
     /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, and
@@ -37,6 +42,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     pub(super) fn apply(mut self, payload: &ArchivedEntryPayload) -> u32 {
         self.ledger.step_lines();
         let commands = payload.batches.iter().map(|batch| self.apply_batch(batch)).sum();
+        self.changed_sales.iter().for_each(|sale| self.ledger.reschedule_line(*sale));
         self.expire_due();
         self.sweep_bans();
         self.forget_old_outcomes();
@@ -182,6 +188,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
 
     /// Emits the event `TermsChanged` and returns its sequence.
     pub(super) fn emit_terms_changed(&mut self, product_slot: u32) -> u64 {
+        self.changed_sales.insert(self.ledger.products.get(product_slot).sale);
         self.emit_event(LedgerChange::TermsChanged, product_slot, UserId(0), 0, ReservationId(0))
     }
 

@@ -185,6 +185,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
                 group.unwrap_or(0),
             );
         }
+        self.changed_sales.insert(product.sale);
         self.ledger.deadlines.remove_windows(slot, product);
         let (product, records) = (self.ledger.products.get_mut(slot), &mut self.ledger.records);
         product.retire(self.at.time_ms);

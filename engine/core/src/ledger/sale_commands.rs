@@ -100,6 +100,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return Answer::done_without_event(self.at, false);
         }
         self.ledger.sales.put(sale);
+        self.changed_sales.insert(id);
         if !fault::is_on(Mutant::SaleChangeNotPublished) {
             for slot in self.ledger.sales.products(id).values() {
                 self.ledger.products.mark_changed(*slot);
@@ -152,6 +153,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             _ => return Answer::status_only(self.at, Status::InOtherSale),
         }
         self.ledger.sales.products_mut(id).remove(&product);
+        self.changed_sales.insert(id);
         let product = self.ledger.products.get_mut(slot);
         product.sale = NO_SALE;
         // No event may follow the event `Retired`.

@@ -29,6 +29,10 @@ pub(crate) fn line_poll_ms(settings: &LineSettings) -> u32 {
     (settings.wave_ms / 4).min(1000)
 }
 
+/// The longest time for which a line lets an applicant wait before the next claim, in milliseconds.
+/// So each user who is still there claims within this time.
+pub(crate) const LINE_REACTION_MS: u32 = 10_000;
+
 /// The largest number of outcomes that one entry forgets. An entry creates fewer records than this,
 /// so forgetting keeps up.
 pub const FORGOTTEN_PER_ENTRY_MAX: usize = 4096;

@@ -8,9 +8,9 @@ use sluice_protocol::line::{
     Beacon, BeaconSource, BeaconValueItem, JoinLineItem, LineAnnouncement, LineChange, LinePhase,
     WaitStage,
 };
-use sluice_protocol::sale::SaleChange;
+use sluice_protocol::sale::{SaleChange, SaleProductItem};
 use sluice_protocol::tier::TierTerms;
-use sluice_protocol::{Answer, RefusedField, Status, UserId};
+use sluice_protocol::{Answer, ProductId, RefusedField, Status, UserId};
 
 use crate::ledger_support::{fix_checksum, load, sections};
 use crate::line_support::{ORDERING_KEY, START_MS, SaleWithLine, sale_name};
@@ -109,6 +109,29 @@ fn the_draw_follows_the_schedule_and_the_earliest_tier() {
     sale.expect_done(CommandBatch::Sales(vec![SaleCommand::Open(sale_name())]));
     sale.wait(250);
     assert!(sale.view().draw().is_some());
+}
+
+/// The bug: the line kept the old start until its next step, which can be a second later.
+#[test]
+fn the_entry_that_moves_the_start_of_the_sale_moves_that_of_the_line() {
+    let mut sale = SaleWithLine::new(5, 1);
+    sale.change_sale(SaleChange { opens_ms: Some(50_000), ..SaleChange::default() });
+    assert_eq!(sale.view().start_ms, 50_000);
+    sale.put_tier(1, TierTerms { early_ms: 100, ..TierTerms::default() });
+    assert_eq!(sale.view().start_ms, 49_900);
+    let product = SaleProductItem::new(sale_name(), ProductId(1));
+    sale.expect_done(CommandBatch::Sales(vec![SaleCommand::RemoveProduct(product)]));
+    assert_eq!(sale.view().start_ms, 50_000);
+    sale.expect_done(CommandBatch::Sales(vec![SaleCommand::AddProduct(product)]));
+    assert_eq!(sale.view().start_ms, 49_900);
+
+    sale.expect_done(CommandBatch::Sales(vec![SaleCommand::Open(sale_name())]));
+    sale.observed.reload();
+    sale.now_ms += 1;
+    assert_eq!(sale.observed.ledger.next_time_entry_ms(), Some(sale.now_ms));
+    assert!(sale.join(7, 0).is_late);
+    sale.change_sale(SaleChange { opens_ms: Some(50_000), ..SaleChange::default() });
+    assert_eq!(sale.view().start_ms, sale.now_ms, "the time of a draw is final");
 }
 
 #[test]

@@ -128,15 +128,47 @@ fn tickets_survive_while_the_sale_is_closed_or_postponed() {
     assert_eq!(sale.run_wave(&places), [0, 1]);
 }
 
+/// The bug: the sale was still open for the tier, so the line withdrew all other tickets.
 #[test]
-fn a_shorter_wave_applies_to_the_current_one() {
+fn tickets_survive_a_postponement_that_an_early_tier_does_not_notice() {
+    let mut sale = SaleWithLine::new(2, 1);
+    sale.put_tier(1, TierTerms { early_ms: 15_000, ..TierTerms::default() });
+    let places = sale.start_with_crowd(1);
+    assert_eq!(sale.run_wave(&places), [0]);
+    sale.change_sale(SaleChange { opens_ms: Some(sale.now_ms + 10_000), ..SaleChange::default() });
+    sale.wait(5000);
+    assert_eq!(sale.view().phase, LinePhase::Paused);
+    sale.wait(5000);
+    assert_eq!(sale.reserve(&places[0], 1).status(), Some(Status::Reserved));
+}
+
+fn wave(wave_ms: u32) -> LineChange {
+    LineChange { wave_ms: Some(wave_ms), ..LineChange::default() }
+}
+
+/// The bug: the applicant waited for the old end of the wave, and the ticket expired before it.
+#[test]
+fn a_shorter_wave_applies_to_the_current_one_when_its_applicants_are_back() {
     let mut sale = SaleWithLine::new(1, 1);
-    let wave = |wave_ms| LineChange { wave_ms: Some(wave_ms), ..LineChange::default() };
     sale.change_line(wave(86_400_000));
     let places = sale.start_with_crowd(1);
-    sale.claim(&places[0], 1);
+    let wait_ms = sale.claim(&places[0], 1).retry_after_ms();
     sale.change_line(wave(WAVE_MS as u32));
-    assert_eq!(sale.run_wave(&places), [0]);
+    sale.wait(wait_ms.into());
+    assert_eq!(sale.claim(&places[0], 1).status(), Some(Status::Done));
+}
+
+/// The bug: each stall started the whole wave again.
+#[test]
+fn a_long_wave_ends_although_the_cluster_stalls_each_minute() {
+    let mut sale = SaleWithLine::new(1, 1);
+    sale.change_line(wave(90_000));
+    let places = sale.start_with_crowd(1);
+    sale.claim(&places[0], 1);
+    sale.wait(60_000);
+    sale.now_ms += 2000;
+    sale.wait(31_000);
+    assert_eq!(sale.claim(&places[0], 1).status(), Some(Status::Done));
 }
 
 #[test]

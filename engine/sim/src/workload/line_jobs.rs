@@ -93,12 +93,15 @@ fn prepare_line(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
     let beacon = Some(Beacon { source, round: 1, time_ms: opens_ms - 1500 });
     let announcement = LineAnnouncement { early_until_ms: opens_ms - 2500, beacon };
     let announcement = random.chance(2, 3).then_some(announcement);
+    // The operator sets the final start before or after the line is created.
+    let first_opens_ms = opens_ms + random.below(2) * 60_000;
     vec![
         (0, RecordedRequest::PutProduct(product)),
-        (0, put_sale(name, SaleChange { opens_ms: Some(opens_ms), ..SaleChange::default() })),
+        (0, schedule(first_opens_ms)),
         (0, sale_request(SaleCommand::AddProduct(SaleProductItem::new(name, LINE_PRODUCT)))),
         (0, RecordedRequest::Access(tier)),
         (0, put_line(random, announcement)),
+        (0, schedule(opens_ms)),
     ]
 }
 
@@ -106,7 +109,7 @@ fn prepare_line(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
 fn draw_change(plan: &RunPlan, random: &mut SimRng, at_us: u64, users: usize) -> JobSteps {
     let (id, units) = (plan.new_id(random, at_us), random.between(1, 6) as u32);
     let stock_change = StockChangeItem::new(id, LINE_PRODUCT, units);
-    let request = match random.weighted(&[50, 8, 6, 8, 30, 1]) {
+    let request = match random.weighted(&[50, 8, 6, 8, 30, 4, 1]) {
         0 => RecordedRequest::Restock(stock_change),
         1 => RecordedRequest::WriteOff(stock_change),
         2 => put_line(random, None),
@@ -117,12 +120,17 @@ fn draw_change(plan: &RunPlan, random: &mut SimRng, at_us: u64, users: usize) ->
             RecordedRequest::Access(AccessOperation::AddBan(AddBanItem::new(user, terms)))
         }
         4 => RecordedRequest::Line(LineRequest::Query(line_sale())),
+        5 => schedule(ledger_ms(at_us.max(line_start_us(plan))) + random.log_uniform(200, 4000)),
         _ => {
             let remove = change_line(LineCommand::Remove(line_sale()));
             return vec![(0, remove), (random.below(SECOND_US), put_line(random, None))];
         }
     };
     vec![(0, request)]
+}
+
+fn schedule(opens_ms: u64) -> RecordedRequest {
+    put_sale(line_sale(), SaleChange { opens_ms: Some(opens_ms), ..SaleChange::default() })
 }
 
 fn put_line(random: &mut SimRng, announcement: Option<LineAnnouncement>) -> RecordedRequest {

@@ -70,3 +70,11 @@ fn safety_runs_succeed() {
 fn small_runs_succeed() {
     campaign(RunMode::Small, 40);
 }
+
+/// The bug: the simulator compared the tokens with the free units while an abandoned request was
+/// between a frontend and the replica. With this seed, a client sends one just before the end.
+#[test]
+fn a_request_at_the_end_of_a_run_is_no_lost_token() {
+    let outcome = run(253, RunMode::Liveness, None, &RunScope::default(), false);
+    assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
+}

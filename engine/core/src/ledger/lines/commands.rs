@@ -20,7 +20,7 @@ use crate::ledger::command::{ClaimCommand, LineCommand};
 use crate::ledger::effect::{EffectSink, LedgerChange};
 use crate::ledger::entry_applier::EntryApplier;
 use crate::ledger::sales::LineKey;
-use crate::ledger::settings::{SWEEP_RETRY_MS, line_poll_ms};
+use crate::ledger::settings::{LINE_REACTION_MS, SWEEP_RETRY_MS, line_poll_ms};
 use crate::ledger::{Ledger, LedgerSale};
 
 /// The supply of the line that the last claim of a batch has named. Claims change no stock, so the
@@ -230,7 +230,7 @@ impl Ledger {
         match line.admissions.get(claim.user) {
             Some(admission) if admission.is_applicant() => {
                 let wait_ms = line.to_ledger_ms(state.wave.ends_ms).saturating_sub(at.time_ms);
-                let wait_ms = u32::try_from(wait_ms).unwrap_or(u32::MAX).max(poll_ms / 2);
+                let wait_ms = wait_ms.clamp((poll_ms / 2).into(), LINE_REACTION_MS.into()) as u32;
                 Some(Answer::waiting_in_line(WaitStage::Applicant, ahead, wait_ms))
             }
             Some(ticket) => {

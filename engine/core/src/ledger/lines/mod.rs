@@ -32,6 +32,7 @@ use super::Ledger;
 use super::command::ReserveCommand;
 use super::image::{ArchivedRowSection, ImageError};
 use super::image_section::check_section_position;
+use crate::fault::{self, Mutant};
 pub(super) use commands::SupplyMemo;
 use line::LedgerLine;
 pub(super) use line::LineRow;
@@ -151,6 +152,19 @@ impl Ledger {
         for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
             self.change_line(sale, |line, ledger| {
                 line.step(&ledger.supply_of(line), ledger.now_ms);
+            });
+        }
+    }
+
+    /// Moves the planned draw to the start of a changed sale. Without this, the line would announce
+    /// the old start until its next step, and would accept early joins after the new one.
+    pub(super) fn reschedule_line(&mut self, sale: u64) {
+        let is_waiting = self.lines.lines.get(&sale).is_some_and(|line| !line.state.is_drawn);
+        if is_waiting && !fault::is_on(Mutant::LineKeepsOldStart) {
+            self.change_line(sale, |line, ledger| {
+                // The leader writes a time entry only for a deadline after the ledger time.
+                let earliest_ms = ledger.now_ms.saturating_add(1);
+                line.state.start_ms = ledger.supply_of(line).start_ms.max(earliest_ms);
             });
         }
     }

@@ -30,7 +30,8 @@ pub(super) struct SaleSupply {
     /// The earliest time at which the sale opens for any tier.
     pub(super) start_ms: u64,
     pub(super) is_closed: bool,
-    /// Whether the sale is closed, or not open yet for any tier.
+    /// Whether the sale is closed, is not open for any tier, or was postponed for a tier that has
+    /// tickets or applicants.
     pub(super) is_shut: bool,
     /// Whether a consumer group of any product lags too much.
     pub(super) is_lagging: bool,
@@ -76,7 +77,12 @@ impl Ledger {
                 }
             }
         }
-        supply.is_shut = supply.is_closed || now_ms < supply.start_ms;
+        let is_postponed = |tier: u8| {
+            line.admissions.last_of(tier).is_some() && !self.has_opened_for(sale, settings, tier)
+        };
+        supply.is_shut = supply.is_closed
+            || now_ms < supply.start_ms
+            || line.state.tiers.iter().any(|cursor| is_postponed(cursor.tier));
         supply
     }
 
@@ -127,6 +133,14 @@ impl Ledger {
         products.filter(move |product| {
             !product.retired && !(1..=self.now_ms).contains(&product.window(Some(settings)).1)
         })
+    }
+
+    /// Whether the schedule of a sale lets a tier buy now. The times of its products do not count.
+    fn has_opened_for(&self, sale: u64, settings: SaleSettings, tier: u8) -> bool {
+        let is_early = |product: &LedgerProduct| {
+            product.tiers.opens_ms(tier, settings.opens_ms) <= self.now_ms
+        };
+        settings.opens_ms <= self.now_ms || self.unclosed_products(sale).any(is_early)
     }
 
     fn is_open_for(&self, product: &LedgerProduct, sale: SaleSettings, tier: u8) -> bool {

@@ -21,6 +21,7 @@ use super::admissions::LineAdmission;
 use super::line::{LedgerLine, LineState, TierCursor, Wave};
 use super::supply::SaleSupply;
 use crate::fault::{self, Mutant};
+use crate::ledger::settings::LINE_REACTION_MS;
 
 /// The longest time between two steps that counts as line time, in milliseconds. A working leader
 /// writes an entry each second, so a longer gap is an outage.
@@ -50,9 +51,11 @@ impl LedgerLine {
             self.prepare_draw(supply, now_ms);
         }
         let line_ms = self.line_ms();
-        // Called users could not claim, so they get the whole time again.
+        // Called users could not claim, so they get more time. After an outage it is short, because
+        // a long wave would never end in a cluster that stalls now and then.
         if (is_outage || supply.is_shut) && self.state.wave.ends_ms != 0 {
-            let ends_ms = line_ms.saturating_add(self.settings().wave_ms.into());
+            let limit_ms = if supply.is_shut { u32::MAX } else { LINE_REACTION_MS };
+            let ends_ms = line_ms.saturating_add(self.settings().wave_ms.min(limit_ms).into());
             self.state.wave.ends_ms = self.state.wave.ends_ms.max(ends_ms);
         }
         self.expire_tickets(line_ms);
@@ -97,9 +100,10 @@ impl LedgerLine {
         let (old, line_ms) = (self.settings(), self.line_ms());
         let wave = &mut self.state.wave;
         if new.wave_ms < old.wave_ms {
-            let ends_ms = line_ms.saturating_add(new.wave_ms.into());
-            (wave.ends_ms, wave.widens_ms) =
-                (wave.ends_ms.min(ends_ms), wave.widens_ms.min(ends_ms));
+            wave.widens_ms = wave.widens_ms.min(line_ms.saturating_add(new.wave_ms.into()));
+            // The wave must not end before its applicants claim again.
+            let left_ms = new.wave_ms.max(LINE_REACTION_MS);
+            wave.ends_ms = wave.ends_ms.min(line_ms.saturating_add(left_ms.into()));
         }
         if new.rate_per_minute > old.rate_per_minute {
             wave.opens_ms = wave.opens_ms.min(line_ms.saturating_add(new.duration_ms(1)));
