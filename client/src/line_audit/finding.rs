@@ -27,7 +27,7 @@ pub enum LineFinding {
     WrongValue,
     /// The source is known, and publishes the announced round at another time.
     WrongRoundTime,
-    /// The saved state has another line, commitment, root, beacon or time of the root.
+    /// A saved state has another line, commitment, root, time of the root, beacon or draw.
     SavedStateDiffers,
     /// The line has not published its ordering key yet.
     NotDrawn,
@@ -41,8 +41,18 @@ pub enum LineFinding {
     ValueTooEarly,
     /// The verifier has given no value.
     ValueNotCompared,
+    /// The verifier has no state with the root from before the value. So only the operator says
+    /// that the key and the list were fixed in time.
+    RootNotWitnessed,
+    /// The verifier has no state from after the draw. So only the operator says that the line has
+    /// used this value.
+    DrawNotWitnessed,
+    /// The audit does not know the schedule of the source, and the verifier has not checked it.
+    UnknownSource,
     /// The saved state is from before the end of the early list, and has another beacon.
     BeaconChanged,
+    /// A saved state announces a later end of the early list than the real one.
+    ListClosedEarly,
     /// The place belongs to another line.
     OtherLine,
     /// The list does not contain the user, and the verifier has given no place.
@@ -81,8 +91,8 @@ impl fmt::Display for LineFinding {
                 "The source does not publish the announced round at the announced time."
             }
             Self::SavedStateDiffers => {
-                "The saved state has another commitment, root or beacon, or another time of the \
-                root."
+                "A saved state has another commitment, root, beacon or draw, or another time of \
+                the root."
             }
             Self::NotDrawn => "This state is from before the draw, so it has no order yet.",
             Self::NoBeacon => {
@@ -102,9 +112,19 @@ impl fmt::Display for LineFinding {
             Self::ValueNotCompared => {
                 "The value of the draw was not compared with the value at its source."
             }
+            Self::RootNotWitnessed => {
+                "Only the operator says that the key and the list were fixed before the value \
+                existed."
+            }
+            Self::DrawNotWitnessed => "Only the file says that the line has used this value.",
+            Self::UnknownSource => "This program does not know the source of the value.",
             Self::BeaconChanged => {
                 "The operator has changed the beacon after you saved the state. Use a state that \
                 you saved after the early list closed."
+            }
+            Self::ListClosedEarly => {
+                "The early list has closed before the time that a saved state announces. The \
+                operator could have kept users out of the draw."
             }
             Self::OtherLine => {
                 "The place belongs to another sale, or to a line that the operator has replaced."

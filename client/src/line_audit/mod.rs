@@ -3,8 +3,7 @@
 //! 1. Get the public state of the line as [`LineEvidence`].
 //! 2. Create a [`LineAudit`], and push each user of the early list in the order of the list. The
 //!    list is in the `Joined` events of the line.
-//! 3. Call [`LineAudit::finish`] with what you know without the server: the value of the beacon,
-//!    and a state that you saved before this value existed.
+//! 3. Call [`LineAudit::finish`] with the [`VerifierKnowledge`] that you have without the server.
 //!
 //! The audit needs no server. It keeps 8 bytes for each join. Deliberately not here: the signature
 //! of a place, which only a server can check.
@@ -30,6 +29,8 @@ pub struct LineEvidence {
     pub time_ms: u64,
     /// The time of the draw.
     pub start_ms: u64,
+    /// The announced end of the early list. 0 means the start.
+    pub early_until_ms: u64,
     /// When the line has published its root. 0 before.
     pub listed_ms: u64,
     /// The length of the early list.
@@ -52,6 +53,7 @@ impl From<&Line> for LineEvidence {
             line_id: state.id,
             time_ms: at.time_ms,
             start_ms: state.start_ms,
+            early_until_ms: state.settings.announcement.early_until_ms,
             listed_ms: state.listed_ms,
             early_joins: state.early_joins,
             commitment: state.commitment,
@@ -92,6 +94,19 @@ pub enum AuditSubject {
     User(UserId),
 }
 
+/// What the verifier knows without the operator's files.
+#[derive(Clone, Debug, Default)]
+pub struct VerifierKnowledge {
+    /// The value of the announced round. Take it from its source, and never from the line.
+    pub value: Option<Bytes32>,
+    /// States that you have read from the line. A proof needs two. One is from after the end of the
+    /// early list and before the value existed. The other is from after the draw.
+    pub saved: Vec<LineEvidence>,
+    /// You have checked that the source is independent of the operator, and did not reveal the
+    /// round before the announced time. A source with a [`BeaconSchedule`] does not need this.
+    pub trusts_source: bool,
+}
+
 /// The result of an audit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LineAuditReport {
@@ -104,12 +119,6 @@ pub struct LineAuditReport {
     pub position: Option<u64>,
     /// The number of different users in the list.
     pub early_users: u64,
-    /// Whether the saved state has the root, and is older than the value of the beacon. Otherwise
-    /// only the server says that it has published the root in time.
-    pub is_root_witnessed: bool,
-    /// Whether the audit knows the schedule of the beacon. Otherwise the verifier must ask the
-    /// source whether the round appeared at the announced time.
-    pub is_source_known: bool,
 }
 
 impl LineAuditReport {
@@ -165,15 +174,16 @@ impl LineAudit {
         if is_ahead { &mut self.ahead } else { &mut self.others }.push(user.0);
     }
 
-    /// Ends the audit. Take `value` from the source of the beacon, and never from the line. `saved`
-    /// is a state of the line that you saved earlier.
-    pub fn finish(self, value: Option<Bytes32>, saved: Option<&LineEvidence>) -> LineAuditReport {
+    /// Ends the audit.
+    pub fn finish(self, known: &VerifierKnowledge) -> LineAuditReport {
         let evidence = &self.evidence;
         let subject_finding = self.check_subject();
         let mut findings = self.check_hashes();
         findings.extend(subject_finding);
-        findings.extend(check_beacon(evidence, value));
-        findings.extend(saved.and_then(|saved| check_saved(evidence, saved)));
+        findings.extend(check_beacon(evidence, known));
+        for finding in known.saved.iter().filter_map(|saved| check_saved(evidence, saved)) {
+            findings.extend((!findings.contains(&finding)).then_some(finding));
+        }
         findings.sort_by_key(|finding| finding.verdict() != LineVerdict::Contradicted);
 
         let is_consistent =
@@ -185,16 +195,11 @@ impl LineAudit {
             AuditSubject::Place(place) if place.is_late => ahead.saturating_add(place.number),
             _ => ahead + 1,
         };
-        let is_witness = |(saved, beacon): (&LineEvidence, Beacon)| {
-            saved.root.is_some() && saved.beacon_value.is_none() && saved.time_ms < beacon.time_ms
-        };
         LineAuditReport {
             findings,
             rank: position.map(|_| rank),
             position,
             early_users: ahead + others,
-            is_root_witnessed: is_consistent && saved.zip(evidence.beacon).is_some_and(is_witness),
-            is_source_known: evidence.beacon.and_then(|b| BeaconSchedule::of(b.source)).is_some(),
         }
     }
 
@@ -225,33 +230,46 @@ impl LineAudit {
     }
 }
 
-fn check_beacon(evidence: &LineEvidence, value: Option<Bytes32>) -> Vec<LineFinding> {
+fn check_beacon(evidence: &LineEvidence, known: &VerifierKnowledge) -> Vec<LineFinding> {
     let Some(beacon) = evidence.beacon else { return vec![LineFinding::NoBeacon] };
+    let VerifierKnowledge { value, ref saved, trusts_source } = *known;
     let schedule = BeaconSchedule::of(beacon.source);
     // An operator can replace the value until the draw.
     let is_drawn = evidence.ordering_key.is_some();
     let used = evidence.beacon_value.filter(|_| is_drawn);
     let is_root_in_time = (1..beacon.time_ms).contains(&evidence.listed_ms);
+    let is_draw_witnessed = saved.iter().any(|saved| saved.ordering_key.is_some());
+    let is_root_witnessed = saved.iter().any(|saved| {
+        saved.root.is_some() && saved.beacon_value.is_none() && saved.time_ms < beacon.time_ms
+    });
     select([
-        (schedule.is_some_and(|known| !known.agrees_with(&beacon)), LineFinding::WrongRoundTime),
+        (schedule.is_some_and(|times| !times.agrees_with(&beacon)), LineFinding::WrongRoundTime),
         (used.zip(value).is_some_and(|(used, value)| used != value), LineFinding::WrongValue),
         (is_drawn && used.is_none(), LineFinding::NoValueUsed),
         (evidence.root.is_some() && !is_root_in_time, LineFinding::RootTooLate),
         (used.is_some() && evidence.start_ms < beacon.time_ms, LineFinding::ValueTooEarly),
         (used.is_some() && value.is_none(), LineFinding::ValueNotCompared),
+        (used.is_some() && !is_root_witnessed, LineFinding::RootNotWitnessed),
+        (used.is_some() && !is_draw_witnessed, LineFinding::DrawNotWitnessed),
+        (used.is_some() && schedule.is_none() && !trusts_source, LineFinding::UnknownSource),
     ])
 }
 
 fn check_saved(evidence: &LineEvidence, saved: &LineEvidence) -> Option<LineFinding> {
     let fixed_by_root = |state: &LineEvidence| (state.root, state.listed_ms, state.beacon);
-    if (saved.line_id, saved.commitment) != (evidence.line_id, evidence.commitment) {
+    let fixed_by_draw = |state: &LineEvidence| (state.ordering_key, state.beacon_value);
+    let are_drawn = saved.ordering_key.is_some() && evidence.ordering_key.is_some();
+    if (saved.line_id, saved.commitment) != (evidence.line_id, evidence.commitment)
+        || saved.root.is_some() && fixed_by_root(saved) != fixed_by_root(evidence)
+        || are_drawn && fixed_by_draw(saved) != fixed_by_draw(evidence)
+    {
         return Some(LineFinding::SavedStateDiffers);
     }
-    match saved.root {
-        Some(_) => (fixed_by_root(saved) != fixed_by_root(evidence))
-            .then_some(LineFinding::SavedStateDiffers),
-        None => (saved.beacon != evidence.beacon).then_some(LineFinding::BeaconChanged),
+    if saved.beacon != evidence.beacon {
+        return Some(LineFinding::BeaconChanged);
     }
+    let is_early = evidence.root.is_some() && evidence.listed_ms < saved.early_until_ms;
+    is_early.then_some(LineFinding::ListClosedEarly)
 }
 
 /// The findings whose conditions are true.

@@ -16,8 +16,13 @@ const JOINS: [u64; 9] = [11, 12, 13, 11, 14, u64::MAX, 15, 16, 13];
 const VALUE: &str = "5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a";
 const OTHER_HASH: &str = "0101010101010101010101010101010101010101010101010101010101010101";
 
-/// A line after an honest draw. The file `saved` has its state from before the value, and the file
-/// `list` has its export.
+/// The flags with which a verifier can prove the order of a [`DrawnLine`].
+fn knowledge() -> String {
+    format!("--value {VALUE} --saved saved --saved drawn --trust-source")
+}
+
+/// A line after an honest draw. The file `saved` has its state from before the value, `drawn` has
+/// its state from after the draw, and `list` has its export.
 struct DrawnLine {
     shop: TestShop,
     /// The place of each join.
@@ -39,6 +44,7 @@ impl DrawnLine {
         assert_problems(&shop, "");
         shop.run("sluice sale open drop");
         let state = wait_for_state(&shop, |state| state["ordering_key"].is_string());
+        fs::write(shop.dir.path().join("drawn"), state.to_string()).unwrap();
         shop.expect("sluice line export drop --file list", 0, "exported");
         Self { shop, places, state }
     }
@@ -96,6 +102,7 @@ fn an_honest_draw_is_proven_and_each_change_is_found() {
     let line = DrawnLine::new();
     check_exact_places(&line);
     check_limits_of_the_proof(&line);
+    check_replaced_value(&line);
     check_changed_lists(&line);
     check_changed_states(&line);
     check_changed_saved_states(&line);
@@ -112,37 +119,50 @@ fn check_exact_places(line: &DrawnLine) {
     for ((user, place), source) in JOINS.iter().zip(&line.places).zip(sources.iter().cycle()) {
         let rank = order.iter().position(|other| other == user).unwrap() + 1;
         for subject in [format!("--place {place}"), format!("--user {user}")] {
-            let report = line.verify(&format!("{source} {subject} --value {VALUE}"), "");
+            let report = line.verify(&format!("{source} {subject} {}", knowledge()), "");
             assert_eq!((&report["exact_place"], &report["early_users"]), (&json!(rank), &json!(7)));
         }
     }
     let late = [99, 11].map(|user| join(&line.shop, user));
-    let report = line.verify(&format!("drop --place {} --value {VALUE}", late[1]), "");
+    let report = line.verify(&format!("drop --place {} {}", late[1], knowledge()), "");
     assert_eq!(report["exact_place"], 9);
-    let report = line.verify(&format!("drop --user 99 --value {VALUE}"), "user_not_listed");
+    let report = line.verify(&format!("drop --user 99 {}", knowledge()), "user_not_listed");
     assert_eq!(report["exact_place"], Value::Null);
 }
 
+/// The bug: without a saved state, or with a source that the operator has invented, the verdict was
+/// `proven`.
 fn check_limits_of_the_proof(line: &DrawnLine) {
-    let flags = format!("drop --user 11 --value {VALUE}");
-    let text = |flags: &str| text_of(&line.shop, &format!("sluice line verify {flags}"));
-    assert_eq!(line.verify(&flags, "")["root_witnessed"], false);
-    assert!(text(&flags).contains("the server's own word"));
-    assert!(text(&flags).contains("does not know the source lottery"));
-    assert_eq!(line.verify(&format!("{flags} --saved saved"), "")["root_witnessed"], true);
-    assert!(!text(&format!("{flags} --saved saved")).contains("own word"));
+    let without = |part: &str| format!("drop --user 11 {}", knowledge().replace(part, ""));
+    for (part, reason, remedy) in [
+        ("--saved saved", "root_not_witnessed", "Give --saved with a state"),
+        ("--trust-source", "unknown_source", "Check that the source lottery is"),
+        (&format!("--value {VALUE}"), "value_not_compared", "round 5 at the source lottery"),
+    ] {
+        assert!(line.verify(&without(part), reason)["exact_place"].is_u64());
+        let text = text_of(&line.shop, &format!("sluice line verify {}", without(part)));
+        assert!(text.contains(remedy), "{text}");
+    }
     line.write_changed(&line.state.to_string());
-    assert_eq!(line.verify(&format!("{flags} --saved changed"), "")["root_witnessed"], false);
-    line.verify("drop --user 11", "value_not_compared");
-    assert!(text("drop --user 11").contains("round 5 at the source lottery"));
-    line.verify(&format!("drop --user 11 --value {OTHER_HASH}"), "!wrong_value");
+    line.verify(&format!("{} --saved changed", without("--saved saved")), "root_not_witnessed");
+    let flags = format!("drop --user 11 {}", knowledge().replace(VALUE, OTHER_HASH));
+    line.verify(&flags, "!wrong_value");
+}
+
+/// The bug: the operator drew with a chosen value, and wrote the value of the beacon into the
+/// export. The verdict was `proven`.
+fn check_replaced_value(line: &DrawnLine) {
+    line.change_state("list", &json!({ "beacon_value": OTHER_HASH }));
+    let flags = format!("--file changed --user 11 {}", knowledge().replace(VALUE, OTHER_HASH));
+    line.verify(&flags, "!saved_state_differs");
+    line.verify(&flags.replace("--saved drawn", ""), "draw_not_witnessed");
 }
 
 fn check_changed_lists(line: &DrawnLine) {
     let list = line.shop.read("list");
     let users: Vec<u64> = list.lines().skip(1).map(|user| user.parse().unwrap()).collect();
     assert_eq!(users, JOINS);
-    let flags = format!("--file changed --user 11 --value {VALUE}");
+    let flags = format!("--file changed --user 11 {}", knowledge());
     for new in ["\n17\n15\n", "\n15\n", "\n16\n15\n", "\n15\n16\n17\n", "\n15\n17\n"] {
         line.write_changed(&list.replace("\n15\n16\n", new));
         line.verify(&flags, "!wrong_list");
@@ -159,7 +179,7 @@ fn check_changed_states(line: &DrawnLine) {
     let drand = |beacon_ms: u64| {
         json!({
             "beacon_source": "drand-quicknet", "beacon_ms": beacon_ms,
-            "listed_ms": beacon_ms - 1, "start_ms": beacon_ms,
+            "early_until_ms": beacon_ms - 1, "listed_ms": beacon_ms - 1, "start_ms": beacon_ms,
         })
     };
     let beacon_ms = line.state["beacon_ms"].as_u64().unwrap();
@@ -172,15 +192,26 @@ fn check_changed_states(line: &DrawnLine) {
         (json!({ "beacon_value": null }), "no_value_used"),
         (json!({ "beacon_source": null }), "no_beacon"),
         (json!({ "ordering_key": null }), "not_drawn"),
-        (json!({ "root": null }), "not_drawn"),
+        (json!({ "root": null, "ordering_key": null }), "not_drawn"),
         (json!({ "listed_ms": beacon_ms }), "root_too_late"),
-        (json!({ "listed_ms": 0 }), "root_too_late"),
+        (json!({ "listed_ms": 0, "early_until_ms": 0 }), "root_too_late"),
         (json!({ "start_ms": beacon_ms - 1 }), "value_too_early"),
         (drand(1_692_803_379_000), ""),
         (drand(1_692_803_382_000), "!wrong_round_time"),
     ] {
+        // The saved states agree with the change, so the other checks must find it.
+        let mut saved = members.clone();
+        (saved["beacon_value"], saved["ordering_key"]) = (Value::Null, Value::Null);
+        let is_drand = members["beacon_source"].is_string();
+        saved["time_ms"] = json!(0);
+        line.change_state("saved", &saved);
+        fs::write(line.shop.dir.path().join("agreeing"), line.shop.read("changed")).unwrap();
+        line.change_state("drawn", &members);
+        fs::write(line.shop.dir.path().join("agreeing-later"), line.shop.read("changed")).unwrap();
         line.change_state("list", &members);
-        line.verify(&format!("--file changed --user 11 --value {VALUE}"), reasons);
+        let trust = if is_drand { "" } else { "--trust-source" };
+        let known = format!("--value {VALUE} --saved agreeing --saved agreeing-later {trust}");
+        line.verify(&format!("--file changed --user 11 {known}"), reasons);
     }
 }
 
@@ -189,13 +220,17 @@ fn check_changed_saved_states(line: &DrawnLine) {
         (json!({ "commitment": OTHER_HASH }), "!saved_state_differs"),
         (json!({ "root": OTHER_HASH }), "!saved_state_differs"),
         (json!({ "beacon_round": 6 }), "!saved_state_differs"),
-        (json!({ "root": null, "beacon_round": 6 }), "beacon_changed"),
-        (json!({ "root": null }), ""),
+        (json!({ "root": null, "beacon_round": 6 }), "root_not_witnessed beacon_changed"),
+        (json!({ "root": null }), "root_not_witnessed"),
+        (json!({ "time_ms": line.state["beacon_ms"] }), "root_not_witnessed"),
+        (
+            json!({ "root": null, "early_until_ms": line.state["beacon_ms"] }),
+            "root_not_witnessed list_closed_early",
+        ),
     ] {
         line.change_state("saved", &members);
-        let report =
-            line.verify(&format!("drop --user 11 --value {VALUE} --saved changed"), reasons);
-        assert_eq!(report["root_witnessed"], false);
+        let flags = knowledge().replace("--saved saved", "--saved changed");
+        line.verify(&format!("drop --user 11 {flags}"), reasons);
     }
 }
 
@@ -210,6 +245,6 @@ fn check_changed_places(line: &DrawnLine) {
         (PlaceClaims { line_id: claims.line_id - 1, ..claims }, "other_line"),
     ] {
         let place = Place::sign(&changed, &TicketKey::new(1, &KeySecret([1; 32])));
-        line.verify(&format!("drop --place {place} --value {VALUE}"), reasons);
+        line.verify(&format!("drop --place {place} {}", knowledge()), reasons);
     }
 }

@@ -171,6 +171,6 @@ fn a_line_that_starts_without_its_value_is_not_proven() {
     let report = shop.expect(&verify, 1, "not_proven");
     assert_eq!(
         (&report["reasons"], &report["exact_place"]),
-        (&json!(["no_value_used"]), &json!(1))
+        (&json!(["no_value_used", "list_closed_early"]), &json!(1))
     );
 }

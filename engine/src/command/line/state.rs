@@ -122,6 +122,7 @@ pub(super) fn parse_state(state: &Json) -> Result<LineEvidence, String> {
         line_id: number("line_id")?,
         time_ms: number("time_ms")?,
         start_ms: time_ms("start_ms")?,
+        early_until_ms: time_ms("early_until_ms")?,
         listed_ms: time_ms("listed_ms")?,
         early_joins: number("early_joins")?,
         commitment: hash("commitment")?.ok_or_else(|| invalid("commitment"))?,

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args, ValueHint};
 use sluice_client::line_audit::{
     AuditSubject, LineAudit, LineAuditReport, LineEvidence, LineFinding, LineVerdict,
+    VerifierKnowledge,
 };
-use sluice_client::{Bytes32, Client, Place, SaleName, UserId};
+use sluice_client::{Beacon, Bytes32, Client, Place, SaleName, UserId};
 
 use super::early_list::{read_events, read_header, read_users};
 use super::state::{beacon_fields, parse_state, value_location};
@@ -28,6 +29,10 @@ With only a sale, the command reads the state and the list from the servers.
 With only --file, it needs no server. With both, it reads the state from the
 servers and the list from the file.
 
+A proof needs --value, and a state that you saved after the early list closed
+and before the value existed. Without a server, it also needs a state that you
+saved after the draw.
+
 Exit codes:
    0  proven
    1  not proven, or contradicted: the output says why
@@ -35,7 +40,8 @@ Exit codes:
 
 Examples:
   sluice line verify drop --place $place --value $value --saved before.json
-  sluice line verify --file drop.line --user 7 --value $value";
+  sluice line verify --file drop.line --user 7 --value $value \\
+    --saved before.json --saved after.json";
 
 /// Check that the order of a line is fair, and compute the exact place of a user.
 #[derive(Debug, Args)]
@@ -61,22 +67,27 @@ pub struct LineVerifyArgs {
     /// Value of the announced round. Get it from the source of the beacon, not from the line
     #[arg(long, value_name = "HEX", value_parser = parse_value)]
     value: Option<Bytes32>,
-    /// State that you saved after the early list closed, and before the value existed
+    /// State that you saved from the line. Repeat the flag for each state
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
-    saved: Option<PathBuf>,
+    saved: Vec<PathBuf>,
+    /// Accept a source other than drand. Check its independence and its time first
+    #[arg(long)]
+    trust_source: bool,
     #[command(flatten)]
     remote: ServerArgs,
 }
 
 impl LineVerifyArgs {
     pub(super) fn run(&self) -> Exit {
-        let saved = self.saved.as_deref().map(read_saved).transpose();
+        let (value, trusts_source) = (self.value, self.trust_source);
+        let saved = self.saved.iter().map(|path| read_saved(path)).collect::<Result<_, _>>();
+        let known = saved.map(|saved| VerifierKnowledge { value, saved, trusts_source });
         match (&self.sale, &self.file) {
-            (Some(name), _) => self.remote.run_with(saved, async |client, saved| {
-                self.verify_with_server(&client, name, saved).await
+            (Some(name), _) => self.remote.run_with(known, async |client, known| {
+                self.verify_with_server(&client, name, known).await
             }),
             (None, Some(file)) => {
-                let result = saved.and_then(|saved| self.verify_file(file, saved));
+                let result = known.and_then(|known| self.verify_file(file, &known));
                 printer::print_result(result, self.remote.is_json())
             }
             (None, None) => unreachable!("the parser requires a sale or a file"),
@@ -87,7 +98,7 @@ impl LineVerifyArgs {
         &self,
         client: &Client,
         name: &str,
-        saved: Option<LineEvidence>,
+        mut known: VerifierKnowledge,
     ) -> Result<CommandOutput, CommandError> {
         let Some(line) = client.line(name).await? else { return Ok(unknown_line(name)) };
         let evidence = LineEvidence::from(&line);
@@ -104,14 +115,15 @@ impl LineVerifyArgs {
             };
             read_events(client, &line.state, push).await?;
         }
-        let report = audit.finish(self.value, saved.as_ref());
+        known.saved.push(evidence);
+        let report = audit.finish(&known);
         Ok(self.output(name, &evidence, &report).at(line.at))
     }
 
     fn verify_file(
         &self,
         file: &Path,
-        saved: Option<LineEvidence>,
+        known: &VerifierKnowledge,
     ) -> Result<CommandOutput, CommandError> {
         read_input(file, |input| {
             let header = read_header(input)?;
@@ -120,7 +132,7 @@ impl LineVerifyArgs {
             let sale = sale.ok_or_else(|| io::Error::other("its first line names no sale"))?;
             let mut audit = LineAudit::new(sale, evidence, self.subject());
             read_users(input, evidence.early_joins, |user| audit.push(user))?;
-            Ok(self.output(sale.as_str(), &evidence, &audit.finish(self.value, saved.as_ref())))
+            Ok(self.output(sale.as_str(), &evidence, &audit.finish(known)))
         })
     }
 
@@ -151,11 +163,16 @@ impl LineVerifyArgs {
             .field(
                 "reasons",
                 FieldValue::list(report.findings.iter().map(snake_case_name)).json_only(),
-            )
-            .field("root_witnessed", Flag(report.is_root_witnessed).json_only())
-            .field("source_known", Flag(report.is_source_known).json_only());
-        let mut notes: Vec<_> = report.findings.iter().map(LineFinding::to_string).collect();
-        notes.extend(self.limits_of_proof(state, report));
+            );
+        let mut notes = Vec::new();
+        for finding in &report.findings {
+            notes.push(finding.to_string());
+            notes.extend(state.beacon.into_iter().flat_map(|beacon| remedy(*finding, beacon)));
+        }
+        if let (LineVerdict::Proven, Some(beacon)) = (report.verdict(), state.beacon) {
+            let time = Utc(beacon.time_ms);
+            notes.push(format!("The proof requires that you saved the root before {time}."));
+        }
         if is_late && report.rank.is_some() {
             notes.push(
                 "A late place follows all early users. Its number is the server's own word.".into(),
@@ -163,42 +180,27 @@ impl LineVerifyArgs {
         }
         notes.into_iter().fold(output, CommandOutput::note)
     }
+}
 
-    /// Says what the verifier must still get, check or believe.
-    fn limits_of_proof(&self, state: &LineEvidence, report: &LineAuditReport) -> Vec<String> {
-        let Some(beacon) = state.beacon else { return Vec::new() };
-        let time = Utc(beacon.time_ms);
-        if report.findings.contains(&LineFinding::ValueNotCompared) {
-            return vec![
-                "Get the value yourself, and give it with --value.".into(),
-                value_location(beacon),
-            ];
+/// Says how the verifier can supply a missing part of the proof.
+fn remedy(finding: LineFinding, beacon: Beacon) -> Vec<String> {
+    let (Beacon { source, round, .. }, time) = (beacon, Utc(beacon.time_ms));
+    match finding {
+        LineFinding::ValueNotCompared => {
+            vec!["Get the value yourself, and give it with --value.".into(), value_location(beacon)]
         }
-        if report.verdict() != LineVerdict::Proven {
-            return Vec::new();
+        LineFinding::RootNotWitnessed => vec![format!(
+            "Give --saved with a state that has the root, and that you or a party that you trust \
+            saved before {time}."
+        )],
+        LineFinding::DrawNotWitnessed => {
+            vec!["Give --saved with a state that you saved during the sale.".into()]
         }
-        let mut notes = vec![match (&self.saved, report.is_root_witnessed) {
-            (Some(_), true) => format!(
-                "The saved state has the same commitment, root and beacon. The proof requires \
-                that you saved it before {time}."
-            ),
-            (Some(_), false) => format!(
-                "The publication times are the server's own word. The saved state has no root, or \
-                is not from before {time}."
-            ),
-            (None, _) => format!(
-                "The publication times are the server's own word. To check them, give --saved \
-                with a state that has the root, and that you saved before {time}."
-            ),
-        }];
-        if !report.is_source_known {
-            notes.push(format!(
-                "This program does not know the source {}. The proof requires that the source is \
-                independent of the operator, and did not reveal round {} before {time}.",
-                beacon.source, beacon.round
-            ));
-        }
-        notes
+        LineFinding::UnknownSource => vec![format!(
+            "Check that the source {source} is independent of the operator, and did not reveal \
+            round {round} before {time}. Then add --trust-source."
+        )],
+        _ => Vec::new(),
     }
 }
 
