@@ -28,7 +28,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// Runs the sale, and returns one line for each purchase and a summary.
 pub(crate) async fn run(url: &str) -> Result<Vec<String>, Box<dyn Error>> {
-    let client = Client::connect(url).await?;
+    let client = Client::connect(url).await?.with_deadline(Duration::from_secs(30));
     prepare_sale(&client).await?;
 
     // A real shop stores nothing here. It gives each place to its user, for example in a cookie.

@@ -150,7 +150,7 @@ fn a_new_source_gets_space_only_after_a_silent_one_is_forgotten() {
 #[tokio::test]
 async fn the_statistics_count_the_holds_of_limited_and_unlimited_products() {
     let server = TestServer::start();
-    let client = Client::connect(&server.url()).await.unwrap();
+    let client = Client::connect(&server.url()).await.unwrap().with_deadline(TIMEOUT);
     for (product, stock) in [(1_u64, 10), (2, 0)] {
         let (opens_ms, closes_ms, per_user_limit, unlimited) = (0, 0, 0, stock == 0);
         let terms =
