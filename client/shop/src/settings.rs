@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 use sluice_client::{Client, ProductId};
@@ -25,6 +25,9 @@ pub const PRICE_CENTS: i64 = 49_900;
 /// The name of the file with the settings, in the data directory.
 pub const SETTINGS_FILE: &str = "shop.toml";
 
+/// How long a process waits for the cluster at its start. It covers several elections.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// The contents of [`SETTINGS_FILE`]. It has secrets, so this type has no `Debug`.
 #[derive(Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -32,6 +35,8 @@ pub struct ShopSettings {
     /// The directory of the settings, of the SQLite files and of the logs.
     #[serde(skip)]
     pub data: PathBuf,
+    /// The name under which the gateway reports its funnel. Each gateway needs its own.
+    pub name: String,
     /// The URL of the cluster.
     pub engine: String,
     /// The ops ports of its nodes.
@@ -87,7 +92,11 @@ impl ShopSettings {
     /// # Errors
     /// No node answers.
     pub async fn connect(&self, name: &str) -> Result<Client, ShopError> {
-        Ok(Client::builder().name(name).connect(&self.engine).await?)
+        Ok(Client::builder()
+            .name(name)
+            .connect_deadline(CONNECT_TIMEOUT)
+            .connect(&self.engine)
+            .await?)
     }
 }
 

@@ -95,6 +95,7 @@ async fn supervise(args: &SupervisorArgs, data: &Path) -> Result<(), ShopError> 
     let https = args.https(listen, data)?;
     let settings = ShopSettings {
         data: data.to_owned(),
+        name: "shop".to_owned(),
         engine: cluster.url(),
         ops,
         local: if https.is_some() { free_address()? } else { listen },
@@ -115,7 +116,7 @@ async fn supervise(args: &SupervisorArgs, data: &Path) -> Result<(), ShopError> 
     let database = Database::open(&settings).await?;
     database.stock_line().await.map_err(|error| format!("cannot use the database: {error}"))?;
 
-    let client = settings.connect("shop-supervisor").await?;
+    let client = settings.connect("shop-supervisor").await?.with_deadline(STEP_TIMEOUT);
     workers::create_groups(&client).await?;
     args.sale.create(&client).await?;
     let mut parts = [ShopPart::start("gateway", data)?, ShopPart::start("workers", data)?];

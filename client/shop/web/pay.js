@@ -34,7 +34,7 @@ $("form").onsubmit = async (event) => {
   const { state, message } = await request("/provider/charge", {
     method: "POST",
     headers: { "content-type": "application/json" },
-    body: JSON.stringify({ order, behaviour: $("form").behaviour.value, until_ms }),
+    body: JSON.stringify({ order, behaviour: $("form").behaviour.value }),
   });
   if (state && state !== "failed") return location.replace("/");
   $("status").textContent = message ?? "The bank has declined the card. You can try again.";

@@ -19,7 +19,7 @@ const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const troubles = new Map(); // Why each unanswered request has failed, by its path.
 const OFFLINE = "The connection is lost. This page tries again by itself.";
 const BUSY = "The shop is busy. This page tries again by itself.";
-const LIMITED = "Your network sends too many requests. This page waits and tries again.";
+const limited = (sender) => `${sender} sends too many requests. This page waits and tries again.`;
 
 /** Repeats a request until it gets an answer. Throws if the gateway rejects the request. */
 async function request(path, body) {
@@ -34,7 +34,8 @@ async function request(path, body) {
     const signal = AbortSignal.timeout(Math.min(5000 * (failures + 1), 30_000));
     const response = await fetch(path, { ...options, signal }).catch(() => null);
     if (response?.status === 429) {
-      trouble = LIMITED;
+      const refusal = await response.json().catch(() => null);
+      trouble = limited(refusal?.error === "account_limited" ? "Your account" : "Your network");
       pause = 1000 * (Number(response.headers.get("retry-after")) || 1);
     } else if (response?.status >= 500) trouble = BUSY;
     else answer = await response?.json().catch(() => null);
@@ -85,7 +86,7 @@ function lifetime() {
   // After a restock, the line continues at once.
   if (reason === "sold_out" || reason === "closed") return reason === endOfLine() ? 10_000 : 1000;
   if (payment === "pending" || buyer.until_ms < now()) return 500;
-  if (state === "paid") return buyer.recorded && buyer.points ? 60_000 : 1000;
+  if (state === "paid") return buyer.recorded && buyer.points && buyer.messages[0] ? 60_000 : 1000;
   if (state === "admitted" || state === "held") return 3000;
   return state === "anonymous" || state === "new" ? Infinity : 10_000;
 }
@@ -151,7 +152,7 @@ async function join() {
 const ACTIONS = {
   join,
   order: () => ask("/api/order", {}),
-  cancel: () => ask("/api/cancel", {}),
+  cancel: () => ask("/api/cancel", { order: buyer.order }),
   check: () => ask("/api/me"),
 };
 

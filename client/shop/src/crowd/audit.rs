@@ -51,10 +51,12 @@ pub fn audit(logs: &[VisitorLog], books: &ShopBooks) -> Vec<AuditRule> {
         history.check_causes(&buyers),
         history.check_payments(logs, books),
         history.check_inboxes(logs, books),
-        history.check_sold_out(logs),
+        history.check_refusals(logs, books),
         history.check_unsold(&buyers, books),
         check_buyers_served(&buyers),
         history.check_bots(&bots),
+        check_flood(&bots, books),
+        history.check_some_order(&buyers),
     ]
 }
 
@@ -237,14 +239,27 @@ impl SaleHistory {
 
     /// The gateway may answer from a cache. So the rule is only that the answer is not too early.
     /// It compares ledger time with the crowd's clock, so the nodes must run on this machine.
-    fn check_sold_out(&self, logs: &[VisitorLog]) -> AuditRule {
-        let mut rule = AuditRule::new("\"sold out\" only after the last sale");
+    fn check_refusals(&self, logs: &[VisitorLog], books: &ShopBooks) -> AuditRule {
+        let mut rule = AuditRule::new("\"sold out\" and \"closed\" are true");
         for log in logs {
-            for exchange in log.exchanges.iter().filter(|e| e.answer["reason"] == "sold_out") {
-                let is_true = self.sold_out_ms.is_some_and(|time| time <= exchange.received_ms);
+            for exchange in &log.exchanges {
+                let since_ms = match exchange.answer["reason"].as_str() {
+                    Some("sold_out") => self.sold_out_ms,
+                    Some("closed") => Some(books.closes_ms).filter(|ms| *ms != 0),
+                    _ => continue,
+                };
+                let is_true = since_ms.is_some_and(|time| time <= exchange.received_ms);
                 rule.require(is_true, || false_answer(log, exchange));
             }
         }
+        rule
+    }
+
+    /// A shop that sells nothing would pass most other rules.
+    fn check_some_order(&self, buyers: &[&VisitorLog]) -> AuditRule {
+        let mut rule = AuditRule::new("the crowd has ordered");
+        let has_order = buyers.iter().any(|log| self.orders_of(log.user()).next().is_some());
+        rule.require(has_order, || "no buyer got a unit, so the run shows nothing".to_owned());
         rule
     }
 
@@ -301,6 +316,25 @@ fn check_buyers_served(buyers: &[&VisitorLog]) -> AuditRule {
                 && !matches!(reason, Some("banned" | "limit_reached"));
             rule.require(is_served, || false_answer(log, exchange));
         }
+    }
+    rule
+}
+
+/// The flooding bots share one address. The gateway allows a burst of one second, and a new burst
+/// after each restart. The supervisor restarts it at most once a second.
+fn check_flood(bots: &[&VisitorLog], books: &ShopBooks) -> AuditRule {
+    let mut rule = AuditRule::new("the limit for each address holds");
+    let floods = || bots.iter().filter(|log| log.trick == Some(Trick::Flood));
+    let served = floods().flat_map(|log| &log.exchanges).filter(|sent| sent.status == Some(200));
+    let times: Vec<u64> = served.map(|exchange| exchange.received_ms).collect();
+    if let Some((first, last)) = times.iter().min().zip(times.iter().max()) {
+        let seconds = (last - first).div_ceil(1000) + 1;
+        // Each bot may have sent one request long before the first answer.
+        let allowed = 2 * u64::from(books.requests_per_second) * seconds + floods().count() as u64;
+        let served = times.len() as u64;
+        rule.require(served <= allowed, || {
+            format!("one address got {served} answers in {seconds} s")
+        });
     }
     rule
 }

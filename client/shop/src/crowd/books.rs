@@ -10,7 +10,7 @@ use rusqlite::{Connection, OpenFlags};
 use sluice_client::{Client, EventKind, EventView, ReservationId, Start, TailBatch, UserId};
 
 use crate::database::{Database, Inbox, OrderRow, PaymentOutcome};
-use crate::settings::{PRODUCT, ShopError, ShopSettings};
+use crate::settings::{PRODUCT, SALE, ShopError, ShopSettings};
 use crate::workers::{GROUPS, RowComparison, reconcile_once};
 
 /// The counters of the product, in units.
@@ -42,6 +42,10 @@ pub struct ProviderCharge {
 pub struct ShopBooks {
     /// The counters of the engine.
     pub units: UnitCounts,
+    /// When the sale has closed or will close, in milliseconds since 1970. 0 means never.
+    pub closes_ms: u64,
+    /// The gateway's limit for each address.
+    pub requests_per_second: u32,
     /// All events of the product, from the first one on.
     pub events: Vec<EventView>,
     /// The order rows of all users.
@@ -99,6 +103,8 @@ pub(super) async fn read_settled(
     }
     let mut books = ShopBooks {
         units: unit_counts(client).await?,
+        closes_ms: client.sale(SALE).await?.ok_or("the sale is missing")?.settings.closes_ms,
+        requests_per_second: settings.requests_per_second,
         events,
         orders: database.all_orders().await?,
         payments: database.all_payments().await?.into_iter().collect(),

@@ -68,15 +68,8 @@ pub(super) async fn cheat(
             return Ok(());
         }
         Trick::CopiedPlace | Trick::ForgedPlace => use_other_place(visitor, trick, crowd).await?,
-        Trick::ManyJoins => {
-            let proof = visitor.prove_work().await?;
-            for _ in 0..4 {
-                visitor.cookies().remove("place");
-                visitor.post("/api/join", &proof).await;
-            }
-            // This bot has a valid place, so an order could succeed without any cheating.
-            return Ok(());
-        }
+        // This bot has a valid place, so an order could succeed without any cheating.
+        Trick::ManyJoins => return join_many_times(visitor, crowd).await,
         Trick::ForgedCallback => {
             let mut leaks = crowd.leaks.subscribe();
             leaks.wait_for(|leaks| leaks.unpaid_order.is_some() || leaks.is_final).await?;
@@ -104,6 +97,24 @@ async fn flood(visitor: &Visitor) {
     }
 }
 
+/// An early join has no position yet. So after the draw, the bot shows each of its places.
+async fn join_many_times(visitor: &Visitor, crowd: &CrowdState) -> Result<(), ShopError> {
+    let (proof, mut places, mut is_early) = (visitor.prove_work().await?, Vec::new(), true);
+    for _ in 0..4 {
+        visitor.cookies().remove("place");
+        is_early &= visitor.post("/api/join", &proof).await.answer["position"].is_null();
+        places.extend(visitor.cookies().get("place").cloned());
+    }
+    if is_early {
+        crowd.leaks.subscribe().wait_for(|leaks| leaks.place.is_some() || leaks.is_final).await?;
+        for place in places {
+            visitor.cookies().insert("place".to_owned(), place);
+            visitor.get("/api/me").await;
+        }
+    }
+    Ok(())
+}
+
 /// Waits until a buyer is admitted, and uses the buyer's place with the bot's own session.
 async fn use_other_place(
     visitor: &Visitor,
@@ -121,7 +132,7 @@ async fn use_other_place(
         place = URL_SAFE_NO_PAD.encode(bytes);
     }
     visitor.cookies().insert("place".to_owned(), place);
-    visitor.get("/api/me").await;
-    visitor.post("/api/cancel", &json!({})).await;
+    let order = visitor.get("/api/me").await.order().unwrap_or_else(new_reservation_id);
+    visitor.post("/api/cancel", &json!({ "order": order.to_string() })).await;
     Ok(())
 }

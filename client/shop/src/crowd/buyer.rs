@@ -127,7 +127,7 @@ async fn act_on_hold(visitor: &Visitor, held: &Value, crowd: &CrowdState) -> boo
             false
         }
         4 => {
-            visitor.post("/api/cancel", &json!({})).await;
+            visitor.post("/api/cancel", &json!({ "order": held["order"] })).await;
             false
         }
         5 => charge("twice").await,
@@ -138,7 +138,6 @@ async fn act_on_hold(visitor: &Visitor, held: &Value, crowd: &CrowdState) -> boo
 }
 
 async fn charge(visitor: &Visitor, held: &Value, behaviour: &'static str) -> bool {
-    let body =
-        json!({"order": held["order"], "behaviour": behaviour, "until_ms": held["until_ms"]});
+    let body = json!({"order": held["order"], "behaviour": behaviour});
     matches!(visitor.post("/provider/charge", &body).await.state(), "charged" | "refunded")
 }

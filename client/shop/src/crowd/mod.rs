@@ -71,13 +71,14 @@ pub async fn run(args: CrowdArgs) -> Result<ExitCode, ShopError> {
     let not_running = |error| format!("the shop does not answer; start it first: {error}");
     let client = settings.connect("shop-crowd").await.map_err(not_running)?;
     let database = Database::open(&settings).await?;
+    let time_limit = Duration::from_secs(args.time_limit.into());
     let crowd = Arc::new(CrowdState {
         holds: 0.into(),
-        varied_holds: books::unit_counts(&client).await?.free,
+        varied_holds: books::unit_counts(&client.with_deadline(time_limit)).await?.free,
         leaks: tokio::sync::watch::Sender::default(),
     });
     let visitors = create_visitors(&args, &settings)?;
-    let deadline = Instant::now() + Duration::from_secs(args.time_limit.into());
+    let deadline = Instant::now() + time_limit;
     let mut progress = CrowdProgress::new(args.json);
 
     let visit = timeout_at(deadline, visit(&visitors, &crowd, &client, &mut progress)).await;

@@ -121,6 +121,7 @@ fn funnel_of_answers(logs: &[VisitorLog]) -> Vec<FunnelLine> {
         ("buyers", buyers().count(), vec![]),
         ("→ joined the line", buyers_with(&in_line), vec![]),
         ("→ left the line", left.count(), vec![]),
+        ("→ missed a turn", buyers_with(&|e| e.state() == "passed"), vec![]),
         ("→ sold out", buyers_with(&|e| e.answer["reason"] == "sold_out"), vec![]),
         ("→ admitted", buyers_with(&|e| e.state() == "admitted"), vec![]),
     ]

@@ -62,6 +62,12 @@ impl Database {
         self.commit(statements.collect()).await
     }
 
+    /// Returns the order with this id, if it has a row.
+    pub async fn order(&self, id: ReservationId) -> Result<Option<OrderRow>, ShopError> {
+        let select = "SELECT id, user_id, quantity, state, sequence FROM orders WHERE id = $1";
+        self.query(Sql::new(select).order_id(id)).await?.first().map(read_order).transpose()
+    }
+
     /// Returns the orders of a user. The order that changed last comes first.
     pub async fn orders_of(&self, user: UserId) -> Result<Vec<OrderRow>, ShopError> {
         let select = "

@@ -31,12 +31,6 @@ impl Database {
         self.commit(vec![Sql::new(insert).order_id(order).text(outcome)]).await
     }
 
-    /// Returns the outcome of the payment for an order, if there is one.
-    pub async fn payment(&self, order: ReservationId) -> Result<Option<PaymentOutcome>, ShopError> {
-        let select = Sql::new("SELECT outcome FROM payments WHERE order_id = $1").order_id(order);
-        self.query(select).await?.first().map(read_outcome).transpose()
-    }
-
     /// Returns all payments, sorted by the ids of their orders.
     pub async fn all_payments(&self) -> Result<Vec<(ReservationId, PaymentOutcome)>, ShopError> {
         let select = Sql::new("SELECT outcome, order_id FROM payments ORDER BY order_id");

@@ -7,6 +7,7 @@
 //! Deliberately not here: the order row. A worker writes it from the events of Sluice.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use altcha::{Challenge, Payload};
 use axum::Extension;
@@ -15,7 +16,8 @@ use axum::response::Json;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use sluice_client::{
-    ClaimOutcome, JoinLineOutcome, Line, LinePhase, Place, Reserve, ReserveOutcome, Ticket,
+    ClaimOutcome, Error, JoinLineOutcome, Line, LinePhase, Place, Reserve, ReserveOutcome, Ticket,
+    new_reservation_id,
 };
 
 use super::buyer_state::{BuyerRefusal, BuyerState, BuyerWait};
@@ -31,6 +33,10 @@ const BUYER_CANCELLED: u32 = 1;
 
 /// The interval at which a page without a call asks for a new estimate, in milliseconds.
 const ESTIMATE_INTERVAL_MS: u64 = 10_000;
+
+/// How long a join waits for Sluice. It is long, because a user may repeat a late join only a few
+/// times. It is shorter than the timeout of the page.
+const JOIN_DEADLINE: Duration = Duration::from_secs(4);
 
 /// The body of most answers.
 #[derive(Serialize)]
@@ -88,7 +94,8 @@ pub(super) async fn join(
     }
     // No error may follow the join, because the buyer would not get the place.
     let line = gateway.line().await?;
-    let refusal = match gateway.engine.join_line(SALE, buyer.user, 0).await? {
+    let engine = gateway.engine.with_deadline(JOIN_DEADLINE);
+    let refusal = match engine.join_line(SALE, buyer.user, 0).await? {
         JoinLineOutcome::Joined { place, .. } => {
             gateway.funnel.count(GatewayStage::Joined);
             let cookie = set_cookie("place", &place.to_string(), source);
@@ -96,7 +103,7 @@ pub(super) async fn join(
         }
         JoinLineOutcome::Banned { .. } => BuyerRefusal::Banned,
         JoinLineOutcome::Closed { .. } => BuyerRefusal::Closed,
-        JoinLineOutcome::Limited { .. } => return Err(ApiError::TooManyRequests),
+        JoinLineOutcome::Limited { .. } => return Err(ApiError::AccountLimited),
         other => return Err(ApiError::unexpected(other)),
     };
     Ok((None, reply(buyer, refusal.into())))
@@ -126,13 +133,21 @@ pub(super) async fn order(
     Ok(reply(buyer, state))
 }
 
+/// The request names its order. Otherwise a late repetition could cancel the next one.
+#[derive(Deserialize)]
+pub(super) struct CancelForm {
+    order: String,
+}
+
 pub(super) async fn cancel(
     State(gateway): GatewayState,
     buyer: ShopBuyer,
-    body: JsonBody<IgnoredAny>,
+    form: JsonBody<CancelForm>,
 ) -> BuyerResult {
-    _ = body?;
-    if let BuyerState::Held { order, .. } = gateway.state_of(&buyer).await? {
+    let form = form?;
+    if let BuyerState::Held { order, .. } = gateway.state_of(&buyer).await?
+        && order == form.order
+    {
         let id = order.parse().expect("the gateway has printed this id");
         // The payment may win the race. The state below says which has.
         _ = gateway.engine.cancel(id, BUYER_CANCELLED).await?;
@@ -174,7 +189,7 @@ impl ShopGateway {
             ClaimOutcome::LimitReached { .. } => BuyerRefusal::LimitReached.into(),
             ClaimOutcome::Banned { .. } => BuyerRefusal::Banned.into(),
             ClaimOutcome::Closed { .. } => BuyerRefusal::Closed.into(),
-            ClaimOutcome::Limited { .. } => return Err(ApiError::TooManyRequests),
+            ClaimOutcome::Limited { .. } => return Err(ApiError::AccountLimited),
             other => return Err(ApiError::unexpected(other)),
         };
         // Another tab may have used the ticket a moment ago.
@@ -191,8 +206,20 @@ impl ShopGateway {
         ticket: Ticket,
     ) -> Result<BuyerState, ApiError> {
         let (id, _) = self.order_of_place(&*self.line().await?, place).await?;
-        let request = Reserve::new(PRODUCT, buyer.user, 1).with_id(id).with_ticket(ticket);
-        let refusal = match self.engine.reserve_with(request).await? {
+        let request = Reserve::new(PRODUCT, buyer.user, 1).with_ticket(ticket);
+        let outcome = match self.engine.reserve_with(request.with_id(id)).await {
+            // Sluice no longer accepts ids as old as the place. The ticket still reserves only
+            // once, and later requests find the order in the database.
+            Err(Error::TooOld { .. }) => {
+                self.engine.reserve_with(request.with_id(new_reservation_id())).await?
+            }
+            outcome => outcome?,
+        };
+        let refusal = match outcome {
+            ReserveOutcome::Reserved { id, deadline_ms, .. } => {
+                let order = id.to_string();
+                return Ok(BuyerState::Held { order, until_ms: deadline_ms, payment: None });
+            }
             ReserveOutcome::Insufficient { held: 1.., .. } => BuyerRefusal::AllHeld,
             ReserveOutcome::Insufficient { .. } | ReserveOutcome::SoldOut { .. } => {
                 BuyerRefusal::SoldOut
@@ -200,8 +227,8 @@ impl ShopGateway {
             ReserveOutcome::LimitReached { .. } => BuyerRefusal::LimitReached,
             ReserveOutcome::NotOpen { .. } => BuyerRefusal::NotOpen,
             ReserveOutcome::Queueing { .. } => BuyerRefusal::OrderSystemBusy,
-            ReserveOutcome::Limited { .. } => return Err(ApiError::TooManyRequests),
-            // The unit is reserved, or the state shows why the ticket no longer works.
+            ReserveOutcome::Limited { .. } => return Err(ApiError::AccountLimited),
+            // The state shows an earlier order, or why the ticket no longer works.
             _ => return self.state_of(buyer).await,
         };
         Ok(refusal.into())

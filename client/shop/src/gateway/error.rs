@@ -20,6 +20,8 @@ pub(super) enum ApiError {
     WrongSignature,
     #[error("Too many requests. Wait a second, and repeat the request.")]
     TooManyRequests,
+    #[error("This account sends too many requests. Wait, and repeat the request.")]
+    AccountLimited,
     /// The cause goes to the log, and not to the buyer.
     #[error("The outcome is unknown. Repeat the same request.")]
     Unavailable(#[from] ShopError),
@@ -52,12 +54,14 @@ impl IntoResponse for ApiError {
             Self::WrongWork => (StatusCode::FORBIDDEN, "wrong_work"),
             Self::WrongSignature => (StatusCode::FORBIDDEN, "wrong_signature"),
             Self::TooManyRequests => (StatusCode::TOO_MANY_REQUESTS, "too_many_requests"),
+            Self::AccountLimited => (StatusCode::TOO_MANY_REQUESTS, "account_limited"),
             Self::Unavailable(cause) => {
                 tracing::warn!(%cause, "a request failed; the client will repeat it");
                 (StatusCode::SERVICE_UNAVAILABLE, "unavailable")
             }
         };
-        let may_repeat = matches!(self, Self::TooManyRequests | Self::Unavailable(_));
+        let may_repeat =
+            matches!(self, Self::TooManyRequests | Self::AccountLimited | Self::Unavailable(_));
         let body = Json(json!({ "error": code, "message": self.to_string() }));
         (status, may_repeat.then_some([(header::RETRY_AFTER, "1")]), body).into_response()
     }

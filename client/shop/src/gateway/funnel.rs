@@ -37,7 +37,8 @@ pub(super) async fn report_each_second(gateway: Arc<ShopGateway>) {
         let stages: Vec<_> = stages
             .map(|(name, count)| json!({ "name": name, "count": count.load(Ordering::Relaxed) }))
             .collect();
-        http.report(&gateway.settings, "funnel", &json!({ "source": "shop", "stages": stages }));
+        let report = json!({ "source": gateway.settings.name, "stages": stages });
+        http.report(&gateway.settings, "funnel", &report);
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }

@@ -5,9 +5,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{
-    Error, Line, Place, Reservation, ReservationId, ReservationState, UserId, new_reservation_id,
-};
+use sluice_client::{Error, Line, Place, Reservation, ReservationId, ReservationState, UserId};
 
 use super::ShopGateway;
 use super::buyer_state::{BuyerState, PaymentProgress};
@@ -39,9 +37,8 @@ impl ShopGateway {
             match self.engine.reservation(id).await {
                 Ok(Some(refused)) if refused.state.took_nothing() => {}
                 Ok(reservation) => return Ok((id, reservation)),
-                // The place is older than the retention time of Sluice. Its ticket still reserves
-                // only once, and the database then has the order.
-                Err(Error::TooOld { .. }) => return Ok((new_reservation_id(), None)),
+                // The place is older than the retention time of Sluice.
+                Err(Error::TooOld { .. }) => return Ok((id, None)),
                 Err(error) => return Err(error.into()),
             }
         }

@@ -11,7 +11,7 @@ use sluice_client::{CancelOutcome, Error, ReservationId, ReservationState};
 
 use super::error::{ApiError, JsonBody};
 use super::{GatewayState, ShopGateway};
-use crate::database::PaymentOutcome;
+use crate::database::{OrderStage, PaymentOutcome};
 use crate::provider::{PaymentBehaviour, PaymentCallback};
 use crate::settings::PRICE_CENTS;
 
@@ -23,8 +23,6 @@ const PAYMENT_REFUNDED: u32 = 2;
 pub(super) struct ChargeForm {
     order: String,
     behaviour: PaymentBehaviour,
-    #[serde(default)]
-    until_ms: i64,
 }
 
 /// This route belongs to the pretend provider. A real provider serves it on its own site.
@@ -34,7 +32,13 @@ pub(super) async fn charge(
 ) -> Result<Json<Value>, ApiError> {
     let form = form?;
     let order = parse_order(&form.order)?;
-    gateway.provider.charge(order, form.behaviour, form.until_ms).await?;
+    // The browser must not choose this time. A callback that never comes would keep the money.
+    let until_ms = match gateway.engine.reservation(order).await {
+        Ok(Some(reservation)) => reservation.deadline_ms,
+        Ok(None) | Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => 0,
+        Err(error) => return Err(error.into()),
+    };
+    gateway.provider.charge(order, form.behaviour, until_ms as i64).await?;
     Ok(Json(json!({ "state": gateway.provider.state(order).await? })))
 }
 
@@ -64,9 +68,13 @@ impl ShopGateway {
         let reservation = match self.engine.reservation(order).await {
             Ok(Some(reservation)) => reservation,
             Ok(None) => return Ok(PaymentOutcome::Refunded),
-            // Sluice forgets an order after its retention time. The database still knows it.
+            // Sluice forgets an order after its retention time. It forgets a sold one only after
+            // the workers have written its row.
             Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => {
-                return Ok(self.database.payment(order).await?.unwrap_or(PaymentOutcome::Refunded));
+                return Ok(match self.database.order(order).await? {
+                    Some(row) if row.state == OrderStage::Paid => PaymentOutcome::Accepted,
+                    _ => PaymentOutcome::Refunded,
+                });
             }
             Err(error) => return Err(error.into()),
         };

@@ -53,9 +53,11 @@ pub enum RowDifference {
 }
 
 impl RowComparison {
-    /// Compares the rows with the entries and the totals of the statement at `sequence`.
+    /// Compares the rows with the entries and the totals of the statement at `sequence`. The engine
+    /// has forgotten no id that was created at `remembers_from_ms` or later.
     pub(super) fn new(
         sequence: u64,
+        remembers_from_ms: u64,
         rows: &[OrderRow],
         entries: &[StatementEntry],
         totals: &StatementTotals,
@@ -77,7 +79,11 @@ impl RowComparison {
                 _ if row.sequence > sequence => {
                     result.differences.push(RowDifference::Extra(row));
                 }
-                OrderStage::Cancelled | OrderStage::Expired => result.forgotten += 1,
+                OrderStage::Cancelled | OrderStage::Expired
+                    if row.id.created_ms().is_none_or(|ms| ms < remembers_from_ms) =>
+                {
+                    result.forgotten += 1;
+                }
                 OrderStage::Paid
                     if folded.reservations > 0 && row.sequence <= folded.last_sequence =>
                 {

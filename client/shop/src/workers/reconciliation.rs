@@ -12,9 +12,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde_json::json;
-use sluice_client::Client;
 use sluice_client::statement::encoding::read_statement;
 use sluice_client::statement::{StatementEntry, StatementTotals};
+use sluice_client::{Client, Error, ReservationId};
 
 use super::comparison::RowComparison;
 use super::groups::ShopGroup;
@@ -61,7 +61,8 @@ pub async fn reconcile_once(
     let written = rows.iter().map(|row| row.sequence).filter(|sequence| *sequence <= last);
     let sequence = written.fold(acknowledged, u64::max);
     let (entries, totals) = statement_from_any_node(&settings.ops, client, sequence).await?;
-    let comparison = RowComparison::new(sequence, &rows, &entries, &totals);
+    let comparison =
+        RowComparison::new(sequence, remembers_from_ms(client).await?, &rows, &entries, &totals);
     Ok(RowComparison { later_events: last.saturating_sub(sequence), ..comparison })
 }
 
@@ -73,7 +74,7 @@ pub(super) async fn reconcile_forever(
 ) {
     let http = JsonClient::new(None);
     let interval = Duration::from_secs(settings.reconcile_seconds.max(1));
-    let mut pause = interval.min(SHORT_PAUSE);
+    let (mut pause, mut is_different) = (interval.min(SHORT_PAUSE), false);
     loop {
         tokio::time::sleep(pause).await;
         let outcome = reconcile_once(settings, client, database).await;
@@ -83,11 +84,16 @@ pub(super) async fn reconcile_forever(
                 for difference in comparison.differences.iter().take(LOGGED_MAX) {
                     tracing::error!(?difference, "the orders differ from the engine: {difference}");
                 }
-                let result = if comparison.is_equal() { "equal" } else { "different" };
+                is_different = !comparison.is_equal();
+                let result = if is_different { "different" } else { "equal" };
                 (result, comparison.differences.len(), comparison.sequence, comparison.to_string())
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot reconcile the orders; the worker tries again");
+                // The report of a failure would end the alert about the difference.
+                if is_different {
+                    continue;
+                }
                 let text = error.to_string().replace(char::is_control, " ");
                 ("failed", 0, 0, text[..text.floor_char_boundary(DETAIL_MAX)].to_owned())
             }
@@ -100,6 +106,15 @@ pub(super) async fn reconcile_forever(
             "detail": detail,
         });
         http.report(settings, "reconciliation", &report);
+    }
+}
+
+/// The creation time from which the engine remembers all ids. It says so if asked for an older id.
+async fn remembers_from_ms(client: &Client) -> Result<u64, ShopError> {
+    match client.reservation(ReservationId::with_time(1, 1)).await {
+        Ok(_) => Ok(0),
+        Err(Error::TooOld { remembers_from_ms, .. }) => Ok(remembers_from_ms),
+        Err(error) => Err(error.into()),
     }
 }
 

@@ -6,6 +6,7 @@ import { after, before, describe, it } from "node:test";
 import {
   button, charge, figure, inspect, joinLine, openShop, order, pay, reads, sees, seesOrder,
 } from "./buyer.mjs";
+import { startPostgres } from "./postgres.mjs";
 import { DEADLINE_MS, launchBrowser, startShop, waitUntil } from "./shop.mjs";
 
 const FLAGS = ["--opens-in", "1h", "--wave", "500ms", "--ticket-time", "10m", "--work", "500"];
@@ -15,11 +16,11 @@ const NETWORK_ERRORS = /net::ERR_/;
 let browser;
 let shop;
 
-/** Gives the tests of the current suite a browser and a shop. */
+/** Gives the tests of the current suite a browser and a shop. `flags` returns its flags. */
 function useShop(flags) {
   before(async () => {
     browser = await launchBrowser();
-    shop = await startShop([...FLAGS, ...flags]);
+    shop = await startShop([...FLAGS, ...flags()]);
   });
   after(() => Promise.all([browser?.close(), shop?.stop()]));
 }
@@ -64,11 +65,20 @@ function get(path) {
   });
 }
 
+/** The name of the leader's process. */
+async function findLeader() {
+  const { node } = await waitUntil("a node leads", async () => {
+    const stats = await Promise.all(shop.ops.map((ops) => get(`http://${ops}/stats`)));
+    return stats.map(({ node }) => node).find(({ role }) => role === "leader");
+  });
+  return `node${node}`;
+}
+
 const focused = (page) => page.evaluate(() => document.activeElement.textContent);
 const seconds = (clock) => clock.split(":").reduce((sum, part) => sum * 60 + Number(part), 0);
 
 describe("a shop on localhost", () => {
-  useShop(["--stock", "20", "--hold", "10m"]);
+  useShop(() => ["--stock", "20", "--hold", "10m"]);
 
   it("sells by keyboard from countdown to order, with a wrong clock", LIMIT, async (test) => {
     const start = await units();
@@ -76,6 +86,7 @@ describe("a shop on localhost", () => {
     await reads(page, "There is no hurry");
     // By the device's clock, the sale opened four hours ago.
     const { opens_ms } = await get("/api/sale");
+    assert.ok(opens_ms > 0, "the shop is ready, but its line has no start");
     await waitUntil("the countdown agrees with the server", async () => {
       const shown = seconds(await figure(page, "The sale opens in"));
       return Math.abs(shown - (opens_ms - (await get("/api/time")).now_ms) / 1000) < 5;
@@ -176,7 +187,9 @@ describe("a shop on localhost", () => {
       route.fulfill({ status, headers: { "retry-after": "1" }, json: { error, message: error } });
     fault = refuse(429, "too_many_requests");
     await page.context().setOffline(false);
-    await reads(page, "too many requests");
+    await reads(page, "Your network sends too many requests");
+    fault = refuse(429, "account_limited");
+    await reads(page, "Your account sends too many requests");
     fault = refuse(503, "unavailable");
     await reads(page, "The shop is busy");
 
@@ -226,13 +239,10 @@ describe("a shop on localhost", () => {
   it("recovers by itself after the gateway and the leader are killed", LIMIT, async (test) => {
     const start = await units();
     const page = await admit(test, "Gus", { tolerate: NETWORK_ERRORS });
-    const { node: leader } = await waitUntil("a node leads", async () => {
-      const stats = await Promise.all(shop.ops.map((ops) => get(`http://${ops}/stats`)));
-      return stats.map(({ node }) => node).find(({ role }) => role === "leader");
-    });
+    const leader = await findLeader();
     // The processes die when the order is on its way.
     await page.route("**/api/order", (route) => {
-      shop.kill(`node${leader}`);
+      shop.kill(leader);
       shop.kill("gateway");
       return route.continue();
     }, { times: 1 });
@@ -300,7 +310,7 @@ describe("a shop on localhost", () => {
 });
 
 describe("a shop in the local network, with short holds", () => {
-  useShop(["--listen", "0.0.0.0:0", "--hold", "3s"]);
+  useShop(() => ["--listen", "0.0.0.0:0", "--hold", "3s"]);
 
   it("serves HTTPS, so that the proof of work runs", LIMIT, async (test) => {
     assert.match(shop.url, /^https:\/\/(?!127\.|localhost|0\.0\.0\.0)/);
@@ -316,11 +326,54 @@ describe("a shop in the local network, with short holds", () => {
     await button(page, /^Order for/).click();
     const { order: id, until_ms = Date.now() } = await (await reply).json();
     await page.goto(`${shop.url}/pay?order=${id}&until=${until_ms}`);
+    // After a stall, Sluice could extend the hold beyond the callback.
+    await waitUntil("the hold has expired", async () => (await units()).held === start.held);
     await charge(page, "Arrive late");
     await reloadAndSee(page, "Your payment was refunded");
     await inspect(page, "12-refund");
     await assertMoved(start, {});
     await button(page, "Join the line again").click();
     await sees(page, "It is your turn");
+  });
+});
+
+describe("a shop with PostgreSQL and a crowd", () => {
+  let postgres;
+  useShop(() => {
+    postgres = startPostgres();
+    return ["--stock", "10", "--hold", "10m", "--postgres", postgres.url];
+  });
+  after(() => postgres?.remove());
+
+  it("completes a purchase and passes the audit after each part has died", LIMIT, async (test) => {
+    // The second hold lasts until the end, so the crowd cannot leave early.
+    const pages = [];
+    for (const name of ["Lu", "Mo"]) {
+      pages.push(await admit(test, name, { tolerate: NETWORK_ERRORS }));
+      await order(pages.at(-1));
+    }
+    const [payer, waiter] = pages;
+    await payer.getByRole("link", { name: "Pay now" }).click();
+    await reads(payer, "€499.00");
+    await sluice("product", "put", "1", "--keep-stock", "--hold", "6s");
+    await sluice("line", "put", "drop", "--wave", "2s", "--ticket-time", "10s");
+    const crowd = shop.crowd("--buyers", "30", "--bots", "9");
+    await waitUntil("the crowd buys", async () => (await units()).sold > 0);
+
+    const leader = await findLeader();
+    postgres.crash();
+    for (const name of [leader, "gateway", "workers"]) shop.kill(name);
+    await charge(payer, "Succeed");
+    await reads(payer, "We are recording your order");
+    await sluice("product", "restock", "1", "4");
+    await waitUntil("the crowd orders the new units", async () => (await units()).free < 4);
+    postgres.start();
+    await seesOrder(payer);
+
+    await pay(waiter);
+    await seesOrder(waiter);
+    const report = await crowd;
+    assert.equal(report.ok, true, JSON.stringify(report));
+    assert.deepEqual([report.units.sold, report.funnel.paid], [14, 12]);
   });
 });

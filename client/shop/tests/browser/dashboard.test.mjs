@@ -13,7 +13,7 @@ import { promisify } from "node:util";
 import { DEADLINE_MS, launchBrowser, startShop, waitUntil } from "./shop.mjs";
 
 const FLAGS = [
-  ...["--opens-in", "1h", "--wave", "500ms", "--ticket-time", "10m", "--hold", "10m"],
+  ...["--opens-in", "1h", "--wave", "2s", "--ticket-time", "10m", "--hold", "10m"],
   ...["--work", "1", "--requests-per-second", "10000", "--reconcile-every", "1s"],
 ];
 const LIMIT = { timeout: 3 * DEADLINE_MS };
@@ -114,9 +114,9 @@ async function buy(name, pays) {
     if (state === "passed") await send("/api/join", solved);
     return state === "admitted";
   });
-  const { order, until_ms } = await send("/api/order", {});
+  const { order } = await send("/api/order", {});
   assert.ok(order, `${name} has got no hold`);
-  if (pays) await send("/provider/charge", { order, until_ms, behaviour: "succeed" });
+  if (pays) await send("/provider/charge", { order, behaviour: "succeed" });
 }
 
 before(async () => (browser = await launchBrowser()));
@@ -163,11 +163,12 @@ describe("the dashboard of a follower", () => {
     // A rate needs two samples of one leader around a purchase. A stalled page misses some.
     let late = 0;
     await waitUntil("the chart shows granted requests", async () => {
-      if (await page.locator("#rates path.yes").evaluate((path) => path.getBBox().height))
-        return true;
+      const height = await page.locator("#rates path.yes").evaluate((path) => path.getBBox().height);
+      // The table has only the answers of the current leader.
+      const rows = await page.locator("#reasons tr", { hasText: /^reservedreserve/ }).count();
+      if (height && rows) return true;
       await buy(`late buyer ${late++}`, true);
     });
-    await sees("#reasons tr", /^reservedreserve/);
     await sees("#latency .legend", /median\d.*s/);
     await sees("#reconciliation .good", "Equal");
     await sees("#groups", /(?=.*orders)(?=.*messages)(?=.*stock-line)/);

@@ -21,6 +21,7 @@ export const DEADLINE_MS = 90_000;
  * Starts a shop with these flags on free ports, and waits until it is ready.
  * `sluice(...args)` runs the `sluice` command against its cluster and resolves to the output.
  * `kill(name)` kills node1, node2, node3, gateway or workers. The supervisor restarts the process.
+ * `crowd(...flags)` sends a crowd, and resolves to its report.
  */
 export async function startShop(flags = []) {
   const binary = process.env.SLUICE_SHOP_BINARY;
@@ -47,7 +48,10 @@ export async function startShop(flags = []) {
   }
   process.on("exit", killAll);
 
+  const stopped = new AbortController();
+
   async function stop() {
+    stopped.abort();
     child.kill("SIGTERM");
     await Promise.race([exited, deadline()]);
     killAll();
@@ -70,13 +74,21 @@ export async function startShop(flags = []) {
     return (await promisify(execFile)(binary, command, { timeout: DEADLINE_MS })).stdout;
   }
 
+  async function crowd(...flags) {
+    const limit = String((3 * DEADLINE_MS) / 1000);
+    const command = ["crowd", "--json", "--data", data, "--time-limit", limit, ...flags];
+    const options = { signal: stopped.signal };
+    const result = await promisify(execFile)(binary, command, options).catch((error) => error);
+    return result.stdout ? JSON.parse(result.stdout) : { ok: false, error: String(result) };
+  }
+
   function kill(name) {
     const pid = Number(readFileSync(join(data, `${name}.pid`), "utf8"));
     if (!(pid > 1)) throw new Error(`${name}.pid contains no process id`);
     process.kill(pid, "SIGKILL");
   }
 
-  return { url: url.replace(/\/$/, ""), ops, data, engine, sluice, kill, stop };
+  return { url: url.replace(/\/$/, ""), ops, data, engine, sluice, crowd, kill, stop };
 }
 
 /** Starts Chromium without a window. The caller closes it. */

@@ -158,6 +158,13 @@ fn a_false_answer_is_reported() {
         expect(&["answer"], |sale| _ = sale.answer(user, "/api/me", answer));
     }
     expect(&["sold out"], |sale| sale.logs[2].exchanges[1].received_ms = 4);
+    let closed = json!({"state": "refused", "reason": "closed"});
+    for (closes_ms, rules) in [(0, &["closed"][..]), (101, &["closed"]), (100, &[])] {
+        expect(rules, |sale| {
+            sale.books.closes_ms = closes_ms;
+            sale.answer(3, "/api/me", closed.clone());
+        });
+    }
     expect(&["rejected"], |sale| sale.answer(3, "/api/join", json!({})).status = Some(403));
 }
 
@@ -198,4 +205,19 @@ fn a_trick_that_works_is_reported() {
         sale.answer(4, "/api/join", json!({"state": "waiting", "position": 8}));
         sale.answer(4, "/api/join", json!({"state": "waiting", "position": 7}));
     });
+}
+
+#[test]
+fn a_flood_that_the_gateway_serves_is_reported() {
+    for (requests, rules) in [(10, &[][..]), (100, &["address"])] {
+        expect(rules, |sale| {
+            (sale.logs[3].trick, sale.books.requests_per_second) = (Some(Trick::Flood), 10);
+            (0..requests).for_each(|_| _ = sale.answer(4, "/api/order", json!({"state": "new"})));
+        });
+    }
+}
+
+#[test]
+fn a_run_in_which_the_crowd_gets_nothing_does_not_pass() {
+    expect(&["has ordered"], |sale| _ = sale.logs.drain(..2));
 }

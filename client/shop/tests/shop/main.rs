@@ -4,5 +4,6 @@
 
 mod crowd_audit;
 mod crowd_faults;
+mod gateway;
 mod orders;
 mod workers_fixture;

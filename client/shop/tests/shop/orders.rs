@@ -1,5 +1,7 @@
 //! The database and the workers of the shop, with a real server.
 
+use std::time::Duration;
+
 use axum::routing::post;
 use axum::{Json, Router};
 use serde_json::Value;
@@ -92,12 +94,11 @@ async fn late_writes_change_nothing(postgres: Option<PostgresServer>) {
     }
     assert_eq!(answer(async || database.stock_line().await).await.unwrap(), "gone");
 
-    assert_eq!(answer(async || database.payment(id).await).await, None);
+    assert_eq!(answer(async || database.all_payments().await).await, []);
     let payments = [(id, PaymentOutcome::Accepted), (ReservationId(8), PaymentOutcome::Refunded)];
     for (order, outcome) in [payments[0], payments[1], (id, PaymentOutcome::Refunded)] {
         answer(async || database.record_payment(order, outcome).await).await;
     }
-    assert_eq!(answer(async || database.payment(id).await).await, Some(PaymentOutcome::Accepted));
     assert_eq!(answer(async || database.all_payments().await).await, payments);
 
     // A transaction whose second statement fails has no effect.
@@ -223,6 +224,18 @@ async fn reconciliation_compares_folded_orders_by_their_sums() {
     assert_eq!(shop.reconcile().await.differences, [RowDifference::Folded { engine: 2, table: 1 }]);
 }
 
+/// The bug: the row counted as one that the engine has forgotten.
+#[tokio::test]
+async fn reconciliation_finds_an_invented_cancelled_row() {
+    let shop = WorkersFixture::new(None, 100).await;
+    let (id, state) = (sluice_client::new_reservation_id(), OrderStage::Cancelled);
+    let _workers = shop.start_workers();
+    shop.catch_up().await;
+    let row = OrderRow { id, user: UserId(1), quantity: 1, state, sequence: 1 };
+    answer(async || shop.database.write_orders(&[row]).await).await;
+    assert_eq!(shop.reconcile().await.differences, [RowDifference::Extra(row)]);
+}
+
 #[tokio::test]
 async fn each_result_is_reported_and_another_node_replaces_one_that_fails() {
     let mut shop = WorkersFixture::new(None, 100).await;
@@ -234,28 +247,40 @@ async fn each_result_is_reported_and_another_node_replaces_one_that_fails() {
     shop.settings.ops.insert(0, listener.local_addr().unwrap());
     tokio::spawn(async { axum::serve(listener, router).await });
     shop.settings.reconcile_seconds = 1;
+    // Returns the results before the expected one.
     let mut wait_for = async |result: &str, differences: u64| {
         let receive = async {
+            let mut others = Vec::new();
             loop {
                 let report = reports.recv().await.unwrap();
                 if report["result"] == result {
-                    return assert_eq!(report["differences"], differences, "{report}");
+                    assert_eq!(report["differences"], differences, "{report}");
+                    return others;
                 }
+                others.push(report["result"].clone());
             }
         };
-        tokio::time::timeout(TIMEOUT, receive).await.expect("the workers report in time");
+        tokio::time::timeout(TIMEOUT, receive).await.expect("the workers report in time")
     };
+    let damage =
+        || Sql::new("INSERT INTO orders VALUES ('?', 1, 1, 'paid', 1) ON CONFLICT DO NOTHING");
 
     let _workers = shop.start_workers();
     shop.pay(1).await;
     shop.catch_up().await;
     wait_for("equal", 0).await;
+    let rows = answer(async || shop.database.all_orders().await).await;
     shop.execute(Sql::new("DELETE FROM orders")).await;
     wait_for("different", 1).await;
-    shop.execute(Sql::new(
-        "INSERT INTO orders VALUES ('?', 1, 1, 'paid', 1) ON CONFLICT DO NOTHING",
-    ))
-    .await;
+
+    // A failure must not replace a difference. The pause lets a reconciliation fail.
+    shop.execute(damage()).await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    answer(async || shop.database.write_orders(&rows).await).await;
+    shop.execute(Sql::new("DELETE FROM orders WHERE id = '?'")).await;
+    assert!(wait_for("equal", 0).await.iter().all(|result| result != "failed"));
+
+    shop.execute(damage()).await;
     wait_for("failed", 0).await;
 }
 

@@ -34,6 +34,7 @@ impl WorkersFixture {
         let data = tempfile::tempdir().unwrap();
         let settings = ShopSettings {
             data: data.path().to_owned(),
+            name: "shop".to_owned(),
             engine: server.url(),
             ops: vec![server.ops_address()],
             local: SocketAddr::from(([127, 0, 0, 1], 0)),

@@ -1,0 +1,166 @@
+//! Rare sequences of requests to the gateway, which neither the crowd nor the browser tests reach.
+
+use std::collections::BTreeMap;
+
+use altcha::{Challenge, SolveChallengeOptions, solve_challenge};
+use serde_json::{Value, json};
+use sluice_client::{Error, LineChange, ReservationId, SaleChange, TermsChange};
+use sluice_shop::database::PaymentOutcome;
+use sluice_shop::gateway;
+use sluice_shop::http_client::JsonClient;
+use sluice_shop::settings::{PRODUCT, SALE, ShopError};
+use sluice_testkit::server_process::free_address;
+use sluice_testkit::{BackgroundTask, TestServer, until};
+
+use crate::workers_fixture::{WorkersFixture, answer};
+
+/// A gateway, and one buyer with cookies. The test starts the workers if it needs them.
+struct GatewayFixture {
+    _gateway: BackgroundTask<(), ShopError>,
+    shop: WorkersFixture,
+    cookies: BTreeMap<String, String>,
+}
+
+impl GatewayFixture {
+    /// Sluice forgets an order after `retention`.
+    async fn new(retention: &str) -> Self {
+        let server =
+            TestServer::start_with_config(|args| args.with("cluster.outcome_retention", retention));
+        let mut shop = WorkersFixture::with_server(server, None, 10).await;
+        (shop.settings.local, shop.settings.requests_per_second) = (free_address().unwrap(), 1000);
+        let gateway = BackgroundTask::start(|_| gateway::run(shop.settings.clone()));
+        Self { _gateway: gateway, shop, cookies: BTreeMap::new() }
+    }
+
+    async fn open_sale(&self) {
+        let client = &self.shop.client;
+        assert!(client.put_sale(SALE, SaleChange::default()).await.unwrap().is_done());
+        assert!(client.add_sale_products(SALE, &[PRODUCT]).await.remove(0).unwrap().is_done());
+        let (wave_ms, ticket_ms) = (Some(500), Some(3_600_000));
+        let line = LineChange { wave_ms, ticket_ms, ..LineChange::default() };
+        assert!(client.put_line(SALE, line).await.unwrap().is_done());
+        assert!(client.open_sale(SALE).await.unwrap().is_done());
+    }
+
+    /// Sends a request until it has an answer, as the page does.
+    async fn send(&mut self, path: &str, body: Option<Value>) -> Value {
+        let cookies = self.cookies.values().cloned().collect::<Vec<_>>().join("; ");
+        let response = answer(async || {
+            let (http, headers) = (JsonClient::new(None), [("cookie", cookies.as_str())]);
+            let response =
+                http.send(self.shop.settings.local, path, &headers, body.as_ref()).await?;
+            if response.status() == 503 { Err("unavailable".into()) } else { Ok(response) }
+        })
+        .await;
+        for header in response.headers().get_all("set-cookie") {
+            let cookie = header.to_str().unwrap().split(';').next().unwrap();
+            self.cookies.insert(cookie.split('=').next().unwrap().to_owned(), cookie.to_owned());
+        }
+        serde_json::from_slice(response.body()).unwrap()
+    }
+
+    /// Logs in, joins the line, and waits for the turn.
+    async fn get_admitted(&mut self) {
+        self.send("/api/login", Some(json!({ "name": "Ada" }))).await;
+        let challenge = self.send("/api/challenge", None).await;
+        let parsed: Challenge = serde_json::from_value(challenge.clone()).unwrap();
+        let solution = solve_challenge(SolveChallengeOptions::new(&parsed)).unwrap();
+        self.send("/api/join", Some(json!({ "challenge": challenge, "solution": solution }))).await;
+        until("the turn", async || self.send("/api/me", None).await["state"] == "admitted").await;
+    }
+
+    async fn charge(&mut self, order: ReservationId, behaviour: &str) {
+        let body =
+            json!({ "order": order.to_string(), "behaviour": behaviour, "until_ms": i64::MAX });
+        assert_ne!(self.send("/provider/charge", Some(body)).await["state"], "failed");
+    }
+
+    async fn payment(&self, order: ReservationId) -> PaymentOutcome {
+        let find = async || {
+            let payments = BTreeMap::from_iter(self.shop.database.all_payments().await?);
+            payments.get(&order).copied().ok_or("no payment".into())
+        };
+        answer(find).await
+    }
+
+    async fn wait_until_forgotten(&self, order: ReservationId) {
+        let query = async || self.shop.client.reservation(order).await;
+        until("the end of the retention", async || {
+            matches!(query().await, Err(Error::TooOld { .. }))
+        })
+        .await;
+    }
+}
+
+/// The bug: the request named no order, so it cancelled the newest one.
+#[tokio::test]
+async fn a_late_repetition_of_a_cancel_does_not_cancel_the_next_order() {
+    let mut fixture = GatewayFixture::new("1h").await;
+    fixture.open_sale().await;
+    fixture.get_admitted().await;
+    let cancel = json!({ "order": fixture.send("/api/order", Some(json!({}))).await["order"] });
+    assert_eq!(fixture.send("/api/cancel", Some(cancel.clone())).await["state"], "cancelled");
+    fixture.get_admitted().await;
+    let held = fixture.send("/api/order", Some(json!({}))).await;
+    assert_eq!(held["state"], "held");
+    assert_eq!(fixture.send("/api/cancel", Some(cancel)).await, held);
+}
+
+/// The bug: the gateway refunded a sold unit, because its payment had no row yet.
+#[tokio::test]
+async fn the_row_decides_the_payment_of_an_order_that_sluice_has_forgotten() {
+    let mut fixture = GatewayFixture::new("3s").await;
+    let _workers = fixture.shop.start_workers();
+    let (paid, cancelled) = (fixture.shop.pay(1).await, fixture.shop.cancel(2).await);
+    for order in [paid, cancelled] {
+        fixture.wait_until_forgotten(order).await;
+        fixture.charge(order, "succeed").await;
+    }
+    assert_eq!(fixture.payment(paid).await, PaymentOutcome::Accepted);
+    assert_eq!(fixture.payment(cancelled).await, PaymentOutcome::Refunded);
+}
+
+/// The bug: the successful order was answered with "your turn has passed".
+#[tokio::test]
+async fn a_place_that_is_older_than_the_retention_orders_once() {
+    let mut fixture = GatewayFixture::new("3s").await;
+    fixture.open_sale().await;
+    fixture.get_admitted().await;
+    // The record of a newer id moves the limit for old ids when Sluice forgets it.
+    let newer = sluice_client::new_reservation_id();
+    _ = fixture.shop.client.cancel(newer, 0).await.unwrap();
+    fixture.wait_until_forgotten(newer).await;
+    let order =
+        async |fixture: &mut GatewayFixture| fixture.send("/api/order", Some(json!({}))).await;
+    let first = order(&mut fixture).await;
+    let _workers = fixture.shop.start_workers();
+    fixture.shop.catch_up().await;
+    let second = order(&mut fixture).await;
+    assert_eq!((&first["state"], &first), (&json!("held"), &second));
+    assert_eq!(fixture.shop.client.product(PRODUCT).await.unwrap().unwrap().held, 1);
+}
+
+/// The bug: the browser chose the time of the callback, so the buyer could lose the money.
+#[tokio::test]
+async fn a_late_payment_gets_its_callback_at_the_end_of_the_hold() {
+    let mut fixture = GatewayFixture::new("1h").await;
+    let terms = TermsChange { hold_ms: Some(500), ..TermsChange::default() };
+    assert!(fixture.shop.client.change_terms(PRODUCT, terms).await.unwrap().is_done());
+    let order = fixture.shop.hold(1).await;
+    fixture.charge(order, "late").await;
+    // After a stall, the confirm can still arrive in time.
+    let is_accepted = fixture.payment(order).await == PaymentOutcome::Accepted;
+    let sold = fixture.shop.client.product(PRODUCT).await.unwrap().unwrap().sold;
+    assert_eq!(sold, u64::from(is_accepted));
+}
+
+#[tokio::test]
+async fn a_page_of_another_site_cannot_call_the_gateway() {
+    let fixture = GatewayFixture::new("1h").await;
+    for (site, status) in [("same-origin", 200), ("cross-site", 400)] {
+        let (http, headers) = (JsonClient::new(None), [("sec-fetch-site", site)]);
+        let send =
+            async || http.send(fixture.shop.settings.local, "/api/time", &headers, None).await;
+        assert_eq!(answer(send).await.status(), status);
+    }
+}
