@@ -121,7 +121,7 @@ fn queueing_with_estimate(
 ) -> AdapterReply {
     let mut retry_after_ms = milliseconds(retry_after);
     if stage == WaitStage::Applicant {
-        // The engine has named the end of the wave. The cached state may be older than the wave.
+        // The wave may end at the next claim. The cached state may be older than the wave.
         estimate.wait_ms_min = estimate.wait_ms_min.min(retry_after_ms.into());
     } else {
         let poll_ms = POLL_MS_MAX.min(line.state.settings.wave_ms / POLLS_PER_WAVE);
