@@ -198,6 +198,17 @@ fn a_failed_write_ends_the_process_without_another_sync() {
     }
 }
 
+/// The bug: the log thread already waited when the write failed, and sled did not wake it. This
+/// happens with about half of sled's writes, so the test lets several of them fail.
+#[test]
+#[ignore = "needs strace"]
+fn a_write_of_sled_that_fails_slowly_ends_the_process() {
+    for write in 20..26 {
+        let fault = format!("pwrite64:error=EIO:delay_exit=100000:when={write}");
+        check_log_fault(Backend::Sled, "wal/db", &fault);
+    }
+}
+
 /// Sends `frames` frames with 500 reservations each.
 async fn sell(client: &Client, frames: usize, calls: &mut ReserveCalls) {
     for user in 0..frames as u64 {

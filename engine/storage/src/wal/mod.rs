@@ -28,6 +28,7 @@ pub mod record;
 mod scan;
 pub mod segments;
 mod sled;
+mod sled_watcher;
 mod store_common;
 pub mod sync_mark;
 

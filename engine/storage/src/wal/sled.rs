@@ -8,6 +8,7 @@
 //!   one is synced.
 //! - It truncates its log silently at a damaged record.
 //! - It may panic or hang on a damaged file.
+//! - Its flush may hang after a failed write.
 //!
 //! Each rule in this module handles one of these problems. docs/STORAGE.md explains them, and how
 //! they were found. The caller must hold the lock of the data directory. Deliberately not here: the
@@ -28,6 +29,7 @@ use super::backend::{open_sync_mark, prepare_creation};
 use super::guard::{self, GuardError};
 use super::record::{self, STATE_KEY};
 use super::scan::{self, CheckedLog};
+use super::sled_watcher::SledWatcher;
 use super::store_common::{HasStoreCommon, StoreCommon};
 use super::sync_mark::SyncMark;
 use super::{AppendResult, LogOptions, LogStore, RecoveredLog, StoreError};
@@ -60,6 +62,8 @@ const _: () = assert!(SEGMENT_LEN == 8_388_608);
 /// The log store on sled. The log thread owns it. `create` runs once for each data directory, and
 /// `open` at each start.
 pub struct SledStore {
+    /// It is dropped first, so that this thread drops the last handle of the database.
+    _watcher: SledWatcher,
     db: sled::Db,
     dir: PathBuf,
     db_file: PathBuf,
@@ -127,7 +131,10 @@ impl SledStore {
         })
         .map_err(|e| guard_error(&db_file, &e))??;
         let CheckedLog { stored_keys, recovered, mark } = log;
+        let watcher = SledWatcher::start(db.clone())
+            .map_err(|e| StoreError::from_io(&db_file, "starting a thread to watch it", e))?;
         let mut store = Self {
+            _watcher: watcher,
             db,
             dir,
             db_file,
