@@ -84,6 +84,10 @@ impl World {
         let Some(leader) = self.leader() else { return };
         let Some(process) = &self.hosts[leader].process else { return };
         let members = process.replica.membership().clone();
+        // The leader may refuse to remove a working voter until the lost ones are replaced.
+        if self.lost_voter(&members).is_some() {
+            self.operator.goal.take_if(|goal| matches!(goal, OperatorGoal::Shrink { .. }));
+        }
         if self.operator.goal.is_none() {
             self.operator.goal = self.new_goal(&members);
             let goal = self.operator.goal;
@@ -105,11 +109,7 @@ impl World {
     /// Chooses the next goal: to replace a voter that can never run again or, at random times, any
     /// other change. Returns `None` if nothing has to be changed now.
     fn new_goal(&mut self, members: &Membership) -> Option<OperatorGoal> {
-        let is_lost = |node: &&u64| {
-            let mut hosts = self.hosts.iter().filter(|host| host.checker_id == **node);
-            hosts.all(|host| host.process.is_none() && host.start_blocks == 0 && !host.can_run())
-        };
-        if let Some(old) = members.voters.iter().find(is_lost).copied() {
+        if let Some(old) = self.lost_voter(members) {
             return Some(OperatorGoal::Replace { old, new: self.new_node() });
         }
         if self.is_healed || !self.plan.changes_membership || !self.operator.random.chance(1, 60) {
@@ -124,6 +124,15 @@ impl World {
             _ if voters > 1 => Some(OperatorGoal::Replace { old, new: self.new_node() }),
             _ => Some(OperatorGoal::Grow { new: self.new_node() }),
         }
+    }
+
+    /// A voter that can never run again.
+    fn lost_voter(&self, members: &Membership) -> Option<u64> {
+        let is_lost = |node: &u64| {
+            let mut hosts = self.hosts.iter().filter(|host| host.checker_id == *node);
+            hosts.all(|host| host.process.is_none() && host.start_blocks == 0 && !host.can_run())
+        };
+        members.voters.iter().copied().find(is_lost)
     }
 
     /// Adds a host and starts a process with a new node id on it. Returns the id.

@@ -78,3 +78,11 @@ fn a_request_at_the_end_of_a_run_is_no_lost_token() {
     let outcome = run(253, RunMode::Liveness, None, &RunScope::default(), false);
     assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
 }
+
+/// The bug: the simulated operator wanted to remove one of five voters, although two others had
+/// lost their disks. The leader was right to refuse, so the run never ended.
+#[test]
+fn the_operator_replaces_lost_voters_before_it_removes_a_working_one() {
+    let outcome = run(1_798_306_084_417, RunMode::Liveness, None, &RunScope::default(), false);
+    assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
+}
