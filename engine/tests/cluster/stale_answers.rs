@@ -165,7 +165,11 @@ fn nothing_is_answered_before_a_disk_has_stored_it() {
         .await;
         let client = harness.client().await;
         assert!(client.put_product(PRODUCT, 1_000, TERMS).await.unwrap().is_done());
+        // Each node must have stored the snapshot with which it has joined. With a mutant, it would
+        // otherwise refuse to start, and no checker would run.
+        harness.wait_until_caught_up().await;
         assert!(client.reserve(PRODUCT, FIRST_USER, 1).await.is_ok());
+        harness.wait_until_caught_up().await;
         let impatient = Client::builder().deadline(SHORT_DEADLINE).resolve_budget(SHORT_DEADLINE);
         let impatient = impatient.connections(1).connect(&harness.url).await.unwrap();
         File::create(&file).unwrap();

@@ -177,6 +177,11 @@ impl SimWorkload {
                     context.coverage,
                 );
             }
+            // `Queueing` does not say what an earlier attempt has done. `heal` resolves only the
+            // ids that were in doubt before it.
+            let must_resolve = self.is_healed
+                && reply.says_nothing_about_ledger()
+                && request.id().is_some_and(|id| self.ids_with_unknown_outcome.contains(&id));
             context.checkers.on_reply(*call, context.now_us, reply)?;
             if let Some(answer) = &answer {
                 let WorkloadContext { now_us, checkers, coverage, .. } = context;
@@ -194,6 +199,7 @@ impl SimWorkload {
                 next_jobs.extend(self.line_users.react((request, reply), sender, &mut self.jobs));
             }
             let delay_us = match action {
+                ClientAction::Continue if must_resolve => self.resolve_job(*job, US_PER_MS),
                 ClientAction::Continue => self.advance(*job, is_refused),
                 ClientAction::Retry(after_us) => self.retry_job(*job, after_us),
                 ClientAction::Wait(wait_us) => self.wait_for_token(*job, wait_us),
@@ -352,14 +358,19 @@ impl SimWorkload {
                 if self.frames.values().any(|frame| frame.jobs.contains(&job_index)) {
                     context.coverage.hit(Path::ResolvedInFlight);
                 }
-                let id = current.request.id().expect("these requests have an id");
-                let request = RecordedRequest::Resolve(ReservationIdItem::new(ReservationId(id)));
-                let job = &mut self.jobs[job_index];
-                job.requests[0] = JobRequest { after_us: 0, request };
-                Some(wait_us)
+                self.resolve_job(job_index, wait_us)
             }
             _ => self.retry_job(job_index, wait_us),
         }
+    }
+
+    /// Replaces the current request with one that resolves its id. Returns its delay.
+    fn resolve_job(&mut self, job_index: usize, wait_us: u64) -> Option<u64> {
+        let current = &mut self.jobs[job_index].requests[0];
+        let id = current.request.id().expect("the request has an id");
+        let request = RecordedRequest::Resolve(ReservationIdItem::new(ReservationId(id)));
+        *current = JobRequest { after_us: 0, request };
+        Some(wait_us)
     }
 
     /// The client gives up without a final answer. After all faults have ended, [`Self::heal`]

@@ -86,3 +86,11 @@ fn the_operator_replaces_lost_voters_before_it_removes_a_working_one() {
     let outcome = run(1_798_306_084_417, RunMode::Liveness, None, &RunScope::default(), false);
     assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
 }
+
+/// The bug: a request timed out after the faults had ended, and its repetition got `Queueing`. The
+/// simulated client did not resolve the id.
+#[test]
+fn a_client_resolves_an_id_that_comes_into_doubt_after_the_faults() {
+    let outcome = run(1_798_306_829_807, RunMode::Liveness, None, &RunScope::default(), false);
+    assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
+}
