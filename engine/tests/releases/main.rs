@@ -1,0 +1,16 @@
+//! Holds each build to the two promises of docs/COMPATIBILITY.md: programs that were written against
+//! a release keep working, and the data that a release stored opens whole.
+//!
+//! The recorded data and lists of a release never change. If a test here fails, change the code.
+
+#![allow(
+    clippy::unwrap_used,
+    unreachable_pub,
+    dead_code,
+    reason = "a failing helper fails the test, and this program uses only a part of the harness"
+)]
+
+#[path = "../harness/mod.rs"]
+mod harness;
+
+mod recorded;

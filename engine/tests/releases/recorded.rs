@@ -1,0 +1,78 @@
+//! Unpacks the files that a release has written, and compares its reports with those of this build.
+//!
+//! The files of a release are in `data/<commit>/`. Deliberately not here: how they are recorded.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+/// The path of a recorded file, such as `path("71fa258f", "stopped.tar.gz")`.
+pub fn path(release: &str, file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/data").join(release).join(file)
+}
+
+/// The text of a recorded file.
+pub fn read(release: &str, file: &str) -> String {
+    let path = path(release, file);
+    fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// Unpacks a recorded `.tar.gz` file into a new temporary directory.
+pub fn unpack(release: &str, file: &str) -> TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    let mut tar = Command::new("tar");
+    tar.args(["--no-same-owner", "-xzf"]).arg(path(release, file)).arg("-C").arg(dir.path());
+    let output = tar.output().expect("the program tar is installed");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    dir
+}
+
+/// Parses a text that has one JSON value in each line.
+pub fn json_lines(text: &str) -> Vec<Value> {
+    let parse = |line| serde_json::from_str(line).unwrap_or_else(|_| panic!("not JSON: {line}"));
+    text.lines().map(parse).collect()
+}
+
+/// Panics unless `found` has each field of `recorded` with the same value. At any depth, an object
+/// may have additional fields, but an array must have the same length and order.
+#[track_caller]
+pub fn assert_subset(recorded: &Value, found: &Value, what: &str) {
+    let differences = differences(recorded, found, "");
+    assert!(differences.is_empty(), "{what}:\n  {}\nfound: {found}", differences.join("\n  "));
+}
+
+/// Describes each value of `recorded` that `found` lacks. `at` is the JSON pointer of both.
+fn differences(recorded: &Value, found: &Value, at: &str) -> Vec<String> {
+    match (recorded, found) {
+        (Value::Object(recorded), Value::Object(found)) => {
+            let compare = |(name, value)| match found.get(name) {
+                Some(found) => differences(value, found, &format!("{at}/{name}")),
+                None => vec![format!("{at}/{name} is missing, and was {value}")],
+            };
+            recorded.iter().flat_map(compare).collect()
+        }
+        (Value::Array(recorded), Value::Array(found)) if recorded.len() == found.len() => {
+            let compare = |(nth, (value, found))| differences(value, found, &format!("{at}/{nth}"));
+            recorded.iter().zip(found).enumerate().flat_map(compare).collect()
+        }
+        _ if recorded == found => Vec::new(),
+        _ => vec![format!("{at} is {found}, and was {recorded}")],
+    }
+}
+
+#[test]
+fn only_additional_fields_are_no_difference() {
+    let recorded = serde_json::json!({ "a": [{ "b": 1, "c": null }] });
+    for (found, expected) in [
+        (r#"{"a":[{"b":1,"c":null,"d":2}],"e":3}"#, None),
+        (r#"{"a":[{"b":2,"c":null}]}"#, Some("/a/0/b is 2, and was 1")),
+        (r#"{"a":[{"b":1}]}"#, Some("/a/0/c is missing, and was null")),
+        (r#"{"a":[]}"#, Some(r#"/a is [], and was [{"b":1,"c":null}]"#)),
+    ] {
+        let found = serde_json::from_str(found).unwrap();
+        assert_eq!(differences(&recorded, &found, ""), Vec::from_iter(expected));
+    }
+}
