@@ -5,6 +5,7 @@
 //! chooses those of products and users.
 
 use std::fmt;
+use std::ops::Range;
 use std::str::FromStr;
 
 use thiserror::Error;
@@ -150,6 +151,12 @@ const UUID_KIND_MASK: u128 = 0xF << 76 | 0b11 << 62;
 const UUID_KIND_V7: u128 = 7 << 76 | 0b10 << 62;
 /// The position of the time in a UUID of version 7.
 const UUID_TIME_SHIFT: u32 = 80;
+/// The years 1971 to 2021, in which no program made UUIDs of version 7. The year 1970 is left out,
+/// because a clock that was never set shows it.
+const BEFORE_VERSION_7_MS: Range<u64> = 31_536_000_000..1_640_995_200_000;
+/// A time that is at most this far ahead comes from a wrong clock, and its client must be told. A
+/// larger value refuses more ids of random bits: each day, one in 200 million.
+const WRONG_CLOCK_LEAD_MS_MAX: u64 = 30 * 24 * 3600 * 1000;
 
 impl ReservationId {
     /// Builds a UUID of version 7 from a time in milliseconds since 1970, and from the lowest 74
@@ -164,6 +171,17 @@ impl ReservationId {
     #[inline]
     pub fn created_ms(self) -> Option<u64> {
         (self.0 & UUID_KIND_MASK == UUID_KIND_V7).then_some((self.0 >> UUID_TIME_SHIFT) as u64)
+    }
+
+    /// Like [`Self::created_ms`], but `None` if the time is before 2022 and not in 1970, or more
+    /// than 30 days after `now_ms`. One in 64 ids of 128 random bits looks like a UUID of version 7,
+    /// and nearly all of these have such a time. The ledger treats them as ids without a time.
+    #[inline]
+    pub fn plausible_created_ms(self, now_ms: u64) -> Option<u64> {
+        self.created_ms().filter(|ms| {
+            !BEFORE_VERSION_7_MS.contains(ms)
+                && *ms <= now_ms.saturating_add(WRONG_CLOCK_LEAD_MS_MAX)
+        })
     }
 }
 

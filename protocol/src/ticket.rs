@@ -151,8 +151,11 @@ impl Ticket {
     #[inline]
     pub fn is_well_formed(&self) -> bool {
         let claims = self.claims();
+        let has_time = |id: ReservationId| {
+            id.plausible_created_ms(claims.earliest_ms) == Some(claims.earliest_ms)
+        };
         (self.version, self.reserved) == (VERSION, [0; 2])
-            && claims.reservation.is_none_or(|id| id.created_ms() == Some(claims.earliest_ms))
+            && claims.reservation.is_none_or(has_time)
     }
 }
 

@@ -57,7 +57,8 @@ impl StatementEntry {
     /// possible if the id contains no creation time (it is not a UUID of version 7). After the
     /// ledger has folded the sale, it has no record of such an id, and treats it as new.
     pub(super) fn is_sale_with_reusable_id(&self) -> bool {
-        self.state == ReservationState::Confirmed && self.id.created_ms().is_none()
+        self.state == ReservationState::Confirmed
+            && self.id.plausible_created_ms(self.detail).is_none()
     }
 
     /// Product, user and quantity.

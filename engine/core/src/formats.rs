@@ -4,6 +4,11 @@
 //! so that nodes can be upgraded one at a time. Decision 032 in `docs/decisions` says how to add a
 //! format.
 //!
+//! | format | entries and snapshots |
+//! |---|---|
+//! | 1 | Each id that looks like a UUID of version 7 has a time. |
+//! | 2 | The same layout. An id whose time is not plausible has none, and can have a record. |
+//!
 //! Deliberately not here: the formats of files that never leave their node.
 
 /// One format number for each kind of data.
@@ -25,10 +30,13 @@ impl Formats {
     /// pretends to be a later version, for tests of upgrades. Its formats have higher numbers and
     /// the same layout.
     pub const NEWEST: Self = if cfg!(feature = "next-formats") {
-        Self { entries: 2, snapshots: 2, messages: 2 }
+        Self { entries: 3, snapshots: 3, messages: 2 }
     } else {
-        Self::OLDEST
+        Self { entries: 2, snapshots: 2, messages: 1 }
     };
+
+    /// The first format of entries in which an id whose time is not plausible has no time.
+    pub const RANDOM_IDS_FROM: u8 = 2;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

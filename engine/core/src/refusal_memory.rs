@@ -70,8 +70,7 @@ pub struct CopyKey {
     id_hash: u64,
     /// A hash of the id, the product, the user and the ticket.
     request_hash: u64,
-    /// The time in the id. `None` if the id has none.
-    created_ms: Option<u64>,
+    id: ReservationId,
     /// Whether a ticket names the id. Then the ticket's own end limits the age of the id.
     is_named_by_ticket: bool,
 }
@@ -170,7 +169,7 @@ impl RefusalMemory {
         CopyKey {
             id_hash,
             request_hash: self.hash_key.hash_one(request),
-            created_ms: id.created_ms(),
+            id,
             is_named_by_ticket: ticket.is_some_and(|t| t.claims().reservation == Some(id)),
         }
     }
@@ -206,7 +205,8 @@ impl RefusalMemory {
         }
         // A client whose clock is ahead must not make the ids of all other clients too old.
         let latest_ms = clock_ms.saturating_add(REFUSED_ID_LEAD_MS_MAX);
-        let until_ms = key.created_ms.map_or(0, |created_ms| created_ms.min(latest_ms) + 1);
+        let created_ms = key.id.plausible_created_ms(clock_ms);
+        let until_ms = created_ms.map_or(0, |created_ms| created_ms.min(latest_ms) + 1);
         table.insert(hash, status, until_ms, self.generation_len);
         Ok(())
     }
@@ -246,7 +246,7 @@ impl RefusalMemory {
 
     /// Returns the time before which ids may not take units, if this id was created before it.
     fn missed_horizon_ms(&self, shard: &RefusalShard, key: CopyKey, clock_ms: u64) -> Option<u64> {
-        let created_ms = key.created_ms?;
+        let created_ms = key.id.plausible_created_ms(clock_ms)?;
         if created_ms < shard.by_id.evicted_until_ms && !fault::is_on(Mutant::EvictedCopyAdmitted) {
             return Some(shard.by_id.evicted_until_ms);
         }

@@ -23,7 +23,7 @@ use super::call_window::{CallWindow, CallWindows};
 use super::setup::{CopyCase, violation};
 use crate::history::{CallId, RecordedCall, RecordedRequest};
 use crate::log_command::LogCommand;
-use crate::model::{ACCESS_REFUSALS, AnswerSource, OFFER_REFUSALS, Timeline};
+use crate::model::{ACCESS_REFUSALS, AnswerSource, OFFER_REFUSALS, Timeline, id_time_ms};
 
 /// Collects the clocks of the leaders during a run, and checks all unmarked calls after it.
 #[derive(Debug)]
@@ -200,7 +200,8 @@ impl CopyChecker {
         let is_young = |copy: &&CopyCall<'_>| {
             let clock_ms = timeline.at(copy.window.acknowledged).time_ms;
             let horizon_ms = self.age_horizon_ms(clock.since_ms, clock_ms);
-            copy.is_named_by_ticket() || copy.id.created_ms().is_none_or(|ms| ms >= horizon_ms)
+            copy.is_named_by_ticket()
+                || id_time_ms(copy.id.0, clock_ms).is_none_or(|ms| ms >= horizon_ms)
         };
         let is_young = takers.iter().any(is_young);
         let may_have_evicted = takers.iter().any(|copy| self.may_have_evicted(copy, unmarked));
@@ -216,7 +217,7 @@ impl CopyChecker {
             }
             let is_same_term = term_at(refused_index, timeline) == term_at(index, timeline);
             let is_unprotected = ACCESS_REFUSALS.contains(&status)
-                || first.id.created_ms().is_none()
+                || id_time_ms(first.id.0, answer.as_of().time_ms).is_none()
                 || status != Status::TooOld && first.may_be_ahead(timeline);
             self.cases.push(match is_same_term {
                 false if is_young => CopyCase::ReservedByNextLeader,

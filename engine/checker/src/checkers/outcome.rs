@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_protocol::{ReservationId, ReservationState};
+use sluice_protocol::ReservationState;
 
 use super::Violation;
 use super::claim::Claim;
 use super::setup::violation;
+use crate::model::id_time_ms;
 
 /// Compares each new claim about an id with the earlier ones.
 #[derive(Debug)]
@@ -86,7 +87,7 @@ impl OutcomeChecker {
         // After the ledger has forgotten an id, the id can get a second outcome. This is not true
         // for an id that contains its creation time: the ledger answers `TooOld`, which is no
         // claim. So all claims about such an id must agree, however late they are.
-        let has_time = ReservationId(id).created_ms().is_some();
+        let has_time = id_time_ms(id, claim.at.time_ms).is_some();
         let contradiction = |previous: &Claim, next: &Claim| {
             let is_forgotten = !has_time && self.may_be_forgotten(id, next.at.time_ms);
             previous.contradiction_with(next, is_forgotten || self.may_be_evicted(id, previous))

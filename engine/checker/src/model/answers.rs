@@ -8,7 +8,7 @@ use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, ReservationState, Status, limits};
 
 use super::access::{ACCESS_REFUSALS, ModelAccess, OFFER_REFUSALS, ProductOffer};
-use super::state::{ModelRecord, RecordKind};
+use super::state::{ModelRecord, RecordKind, id_time_ms};
 use super::timeline::{AnswerSource, Timeline};
 use crate::history::{RecordedReply, RecordedRequest};
 use crate::line_request::LineRequest;
@@ -120,7 +120,7 @@ impl Timeline {
             return false;
         };
         let (at, horizon_ms) = (answer.as_of(), answer.remembers_from_ms());
-        let is_too_old = item.id().created_ms().is_some_and(|created_ms| created_ms < horizon_ms)
+        let is_too_old = id_time_ms(item.id().0, at.time_ms).is_some_and(|ms| ms < horizon_ms)
             && *answer == Answer::status_only(at, Status::TooOld).with_id_horizon(horizon_ms);
         let mut refusals = OFFER_REFUSALS.into_iter().chain(ACCESS_REFUSALS);
         self.is_unused(item.id().0, at.index)
@@ -155,7 +155,7 @@ impl Timeline {
                 let (state, view) = record.view(id, self.cutoff_ms(at.index));
 
                 let from_ms = if state.took_nothing() {
-                    self.horizon(at.index).remembered_from_ms(id)
+                    self.horizon(at.index).remembered_from_ms(at, id)
                 } else {
                     0
                 };
@@ -211,7 +211,7 @@ impl Timeline {
         let is_same = record.kind == RecordKind::Reservation
             && (record.product, record.user, record.quantity) == payload;
         Ok(match is_same || record.kind == RecordKind::Tombstone {
-            true => record.outcome(at, self.horizon(at.index).remembered_from_ms(item.id().0)),
+            true => record.outcome(at, self.horizon(at.index).remembered_from_ms(at, item.id().0)),
             false => Answer::status_only(at, Status::IdConflict),
         })
     }

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use sluice_core::ledger::command::{EntryError, EntryPayload, TicketVerdict};
+use sluice_core::ledger::command::{EntryError, EntryPayload, FORMAT, TicketVerdict};
 use sluice_core::ledger::settings::{
     COMMAND_SWEEPS_PER_ENTRY_MAX, SWEEPS_PER_COMMAND_MIN, TIME_SWEEPS_PER_ENTRY_MAX,
 };
@@ -54,6 +54,8 @@ pub struct ModelApplier<'a> {
     sweeps_left: usize,
     /// The answer of the shadow ledger to the current command. Only the rules of lines use it.
     pub(super) decision: Option<Answer>,
+    /// The format of the entry, which selects its rules.
+    pub(super) format: u8,
 }
 
 /// The result of sweeping due holds for a request.
@@ -71,7 +73,8 @@ impl<'a> ModelApplier<'a> {
     /// Creates an applier for the entry at this index, with the current ledger time.
     pub fn new(state: &'a mut ModelState, changed: &'a mut EntryChanges, index: u64) -> Self {
         let at = LedgerPosition { index, time_ms: state.now_ms };
-        Self { state, changed, at, sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX, decision: None }
+        let sweeps_left = COMMAND_SWEEPS_PER_ENTRY_MAX;
+        Self { state, changed, at, sweeps_left, decision: None, format: FORMAT }
     }
 
     /// Creates an applier for a single call without a log entry, at any ledger time. Expires all
@@ -128,7 +131,8 @@ impl<'a> ModelApplier<'a> {
             payload.proposer_time_ms.to_native(),
             payload.grace_ms.to_native(),
         );
-        let mut applier = ModelApplier::new(state, changed, index);
+        let mut applier =
+            ModelApplier { format: data[0], ..ModelApplier::new(state, changed, index) };
         let answers = applier.apply_all(commands(payload), decisions);
         applier.finish_entry();
         Ok(Some(answers))

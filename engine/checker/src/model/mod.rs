@@ -40,6 +40,7 @@ pub(crate) use self::answers::unlogged_refusals;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
 pub use self::groups::ModelGroup;
 pub(crate) use self::lines::is_line_refusal;
+pub(crate) use self::state::id_time_ms;
 pub use self::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
 pub(crate) use self::timeline::checksum;
 pub use self::timeline::{AnswerSource, AppliedEntry, Timeline};

@@ -178,7 +178,7 @@ impl ModelApplier<'_> {
         let record = self.state.records[&id];
         if record.kind == RecordKind::Tombstone {
             return Answer::tombstone(self.at)
-                .with_id_horizon(self.state.horizon.remembered_from_ms(id));
+                .with_id_horizon(self.state.horizon.remembered_from_ms(self.at, id));
         }
         if record.kind != kind || (record.product, record.user, record.quantity) != payload {
             return Answer::status_only(self.at, Status::IdConflict);
@@ -189,7 +189,7 @@ impl ModelApplier<'_> {
     /// Returns the stored outcome of an id. If its hold is due or revoked, ends the hold first.
     fn existing_outcome(&mut self, id: u128) -> Answer {
         self.update_hold(id);
-        self.state.records[&id].outcome(self.at, self.state.horizon.remembered_from_ms(id))
+        self.state.records[&id].outcome(self.at, self.state.horizon.remembered_from_ms(self.at, id))
     }
 
     /// Confirms a reservation. If the hold has expired, takes the units again if enough units are
@@ -324,7 +324,8 @@ impl ModelApplier<'_> {
         let mut record = self.new_record(RecordKind::Tombstone, 0, 0, 0);
         record.state = ReservationState::Tombstone;
         self.store_record(id, record);
-        Answer::tombstone(self.at).with_id_horizon(self.state.horizon.remembered_from_ms(id))
+        Answer::tombstone(self.at)
+            .with_id_horizon(self.state.horizon.remembered_from_ms(self.at, id))
     }
 }
 

@@ -6,7 +6,7 @@ use sluice_protocol::limits::{RECORDS_MAX, RETENTION_MS_MAX};
 use sluice_protocol::{Answer, RefusedField, ReservationId, ReservationState, Status};
 
 use super::applier::ModelApplier;
-use super::state::ModelRecord;
+use super::state::{ModelRecord, id_time_ms};
 
 impl ModelApplier<'_> {
     /// Retires a product.
@@ -84,16 +84,31 @@ impl ModelApplier<'_> {
         self.state.records.len() - self.state.refusals.len() + totals
     }
 
+    /// The time in an id. In an entry of format 1, every time counts.
+    fn id_time_ms(&self, id: u128) -> Option<u64> {
+        match self.format {
+            1 => ReservationId(id).created_ms(),
+            _ => id_time_ms(id, self.at.time_ms),
+        }
+    }
+
+    /// The time in the id of a record that ended at `ended_ms`. An id that was too far ahead to be
+    /// accepted at that time has none.
+    fn ended_id_time_ms(&self, id: u128, ended_ms: u64) -> Option<u64> {
+        self.id_time_ms(id).filter(|ms| ms.saturating_sub(ended_ms) <= self.state.retention_ms / 2)
+    }
+
     /// Checks the creation time in an id that has no record. Returns the answer if this time is
     /// before the id horizon or too far in the future.
     pub(super) fn unusable_id(&self, id: u128) -> Option<Answer> {
         let latest_ms = self.at.time_ms.saturating_add(self.state.retention_ms / 2);
-        match ReservationId(id).created_ms()? {
+        match self.id_time_ms(id)? {
             ms if ms > latest_ms => {
                 Some(Answer::invalid(self.at, RefusedField::IdTimeMs, ms, 0, latest_ms))
             }
             ms if ms < self.state.horizon.timed_ms => {
-                Some(self.state.horizon.unknown_answer(self.at, id))
+                let too_old = Answer::status_only(self.at, Status::TooOld);
+                Some(too_old.with_id_horizon(self.state.horizon.timed_ms))
             }
             _ => None,
         }
@@ -103,7 +118,7 @@ impl ModelApplier<'_> {
     /// the ledger may have evicted a refusal of this id, and `Full` if the ledger has no space.
     pub(super) fn check_can_record(&self, id: u128) -> Option<Answer> {
         let refused_ms = self.state.horizon.refused_ms;
-        if ReservationId(id).created_ms().is_some_and(|ms| ms < refused_ms) {
+        if self.id_time_ms(id).is_some_and(|ms| ms < refused_ms) {
             return Some(Answer::status_only(self.at, Status::TooOld).with_id_horizon(refused_ms));
         }
         (self.counted_records() >= self.state.records_max).then(|| self.full_answer())
@@ -116,8 +131,10 @@ impl ModelApplier<'_> {
             // The evicted id must never take units, so `refused_ms` moves beyond its creation time.
             // The creation time counts only up to `latest_ms`. Without this limit, a client whose
             // clock is ahead would block the new ids of all other clients.
-            let latest_ms = self.remove(oldest).ended_ms.saturating_add(REFUSED_ID_LEAD_MS_MAX);
-            let after_ms = ReservationId(oldest).created_ms().map_or(0, |ms| ms.min(latest_ms) + 1);
+            let ended_ms = self.remove(oldest).ended_ms;
+            let latest_ms = ended_ms.saturating_add(REFUSED_ID_LEAD_MS_MAX);
+            let after_ms =
+                self.ended_id_time_ms(oldest, ended_ms).map_or(0, |ms| ms.min(latest_ms) + 1);
             self.state.horizon.refused_ms = self.state.horizon.refused_ms.max(after_ms);
         }
         self.state.refusals.push_back(id);
@@ -190,7 +207,7 @@ impl ModelApplier<'_> {
     /// `timed_ms` beyond that time. Any other id moves `untimed_ms` beyond the record's end time.
     fn forget(&mut self, id: u128) -> ModelRecord {
         let record = self.remove(id);
-        let (horizon_ms, time_ms) = match ReservationId(id).created_ms() {
+        let (horizon_ms, time_ms) = match self.ended_id_time_ms(id, record.ended_ms) {
             Some(created_ms) => (&mut self.state.horizon.timed_ms, created_ms),
             None => (&mut self.state.horizon.untimed_ms, record.ended_ms),
         };

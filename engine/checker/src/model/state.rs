@@ -226,20 +226,31 @@ pub(super) struct ModelHorizon {
 impl ModelHorizon {
     /// The answer about an id without a record: `TooOld` or `UnknownReservation`.
     pub(super) fn unknown_answer(self, at: LedgerPosition, id: u128) -> Answer {
-        match ReservationId(id).created_ms() {
+        match id_time_ms(id, at.time_ms) {
             Some(ms) if ms < self.timed_ms => {
                 Answer::status_only(at, Status::TooOld).with_id_horizon(self.timed_ms)
             }
             _ => Answer::status_only(at, Status::UnknownReservation)
-                .with_id_horizon(self.remembered_from_ms(id)),
+                .with_id_horizon(self.remembered_from_ms(at, id)),
         }
     }
 
     /// The time before which the ledger may have forgotten an outcome of this id. 0 for an id that
     /// contains a time, because the ledger recognises a forgotten one as `TooOld`.
-    pub(super) fn remembered_from_ms(self, id: u128) -> u64 {
-        ReservationId(id).created_ms().map_or(self.untimed_ms, |_| 0)
+    pub(super) fn remembered_from_ms(self, at: LedgerPosition, id: u128) -> u64 {
+        id_time_ms(id, at.time_ms).map_or(self.untimed_ms, |_| 0)
     }
+}
+
+/// The time in an id at this ledger time. It counts if it is in the year 1970, or from the year
+/// 2022 until 30 days from now.
+pub(crate) fn id_time_ms(id: u128, now_ms: u64) -> Option<u64> {
+    const DAY_MS: u64 = 86_400_000;
+    const DAYS_FROM_1970_TO_2022: u64 = 52 * 365 + 13;
+    let created_ms = ReservationId(id).created_ms()?;
+    let day = created_ms / DAY_MS;
+    let is_far_ahead = created_ms.saturating_sub(now_ms) > 30 * DAY_MS;
+    (!is_far_ahead && !(365..DAYS_FROM_1970_TO_2022).contains(&day)).then_some(created_ms)
 }
 
 /// The consumer groups by id.

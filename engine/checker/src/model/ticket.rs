@@ -9,11 +9,11 @@ use std::ops::RangeInclusive;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use sluice_core::ledger::command::TicketVerdict;
-use sluice_protocol::ReservationId;
 use sluice_protocol::ticket::{TicketFault, TicketReserveItem};
 
 use super::access::ModelSale;
 use super::lines::LINE_FAULTS;
+use super::state::id_time_ms;
 
 /// Whether a verdict on the ticket of a request is true at one of these ledger times. `sale` is the
 /// sale of the requested product.
@@ -42,7 +42,7 @@ pub(super) fn is_verdict_true(
         TicketFault::NotAdmitted | TicketFault::TooManyUnits => line_secret.is_some(),
         TicketFault::Malformed => {
             (bytes[0], number(2, 4)) != (1, 0)
-                || id != 0 && ReservationId(id).created_ms() != Some(earliest_ms)
+                || id != 0 && id_time_ms(id, earliest_ms) != Some(earliest_ms)
         }
         TicketFault::WrongSale => sale.is_none_or(|sale| sale.name.bytes() != bytes[8..40]),
         TicketFault::WrongUser => number(40, 48) != u128::from(item.reserve.user().0),

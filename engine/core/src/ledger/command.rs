@@ -227,7 +227,7 @@ impl EntryPayload {
     }
 
     /// Encodes the payload in a format that this build reads.
-    pub(crate) fn encode_as(&self, format: u8) -> Vec<u8> {
+    pub fn encode_as(&self, format: u8) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(PREFIX_LEN + 256);
         bytes.extend_from_slice(&[0; PREFIX_LEN]);
         let mut bytes = rkyv::api::high::to_bytes_in::<_, rancor::Failure>(self, bytes)

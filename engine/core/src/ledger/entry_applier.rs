@@ -16,6 +16,7 @@ use super::lines::SupplyMemo;
 use super::prefetch_batch::PREFETCH_BATCH;
 use super::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, FULL_RETRY_MS};
 use super::wire_bytes::read_item;
+use crate::formats::Formats;
 
 /// The state while one entry is applied. Create it with [`Self::new`] and call [`Self::apply`].
 pub(super) struct EntryApplier<'a, E> {
@@ -28,13 +29,16 @@ pub(super) struct EntryApplier<'a, E> {
     pub(super) sweeps_left: usize,
     /// The ids of the sales whose start the commands of this entry may have moved.
     pub(super) changed_sales: BTreeSet<u64>,
+    /// The format of the entry. An entry is applied under the rules of its format, on every node
+    /// and in every replay.
+    format: u8,
 }
 
 impl<'a, E: EffectSink> EntryApplier<'a, E> {
-    pub(super) fn new(ledger: &'a mut Ledger, effects: &'a mut E) -> Self {
+    pub(super) fn new(ledger: &'a mut Ledger, effects: &'a mut E, format: u8) -> Self {
         let at = ledger.position();
         let (sweeps_left, changed_sales) = (COMMAND_SWEEPS_PER_ENTRY_MAX, BTreeSet::new());
-        Self { ledger, effects, at, sweeps_left, changed_sales }
+        Self { ledger, effects, at, sweeps_left, changed_sales, format }
     }
 
     /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, and
@@ -206,11 +210,20 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         self.ledger.records.len() < self.ledger.settings.records_max
     }
 
+    /// The creation time in an id, as this entry understands it.
+    #[inline]
+    pub(super) fn id_time_ms(&self, id: u128) -> Option<u64> {
+        match self.format >= Formats::RANDOM_IDS_FROM {
+            true => ReservationId(id).plausible_created_ms(self.at.time_ms),
+            false => ReservationId(id).created_ms(),
+        }
+    }
+
     /// Checks the creation time that an id may contain, for an id that has no record yet. Returns
     /// the answer if this time is too far in the future, or before the id horizon.
     #[inline]
     pub(super) fn check_id_time(&self, id: u128) -> Option<Answer> {
-        let created_ms = ReservationId(id).created_ms()?;
+        let created_ms = self.id_time_ms(id)?;
         let latest_ms = self.at.time_ms.saturating_add(self.ledger.settings.id_lead_ms_max());
         if created_ms > latest_ms {
             return Some(Answer::invalid(
@@ -221,7 +234,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 latest_ms,
             ));
         }
-        self.ledger.horizon.too_old_answer(self.at, id)
+        self.ledger.horizon.too_old_answer(self.at, created_ms)
     }
 
     /// Returns the answer if this id cannot get a record. It is `TooOld` if the ledger may have
@@ -230,9 +243,8 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     /// full ledger still answers "sold out".
     #[inline]
     pub(super) fn check_new_record(&self, id: u128) -> Option<Answer> {
-        self.ledger
-            .horizon
-            .evicted_answer(self.at, id)
+        self.id_time_ms(id)
+            .and_then(|created_ms| self.ledger.horizon.evicted_answer(self.at, created_ms))
             .or_else(|| (!self.has_capacity()).then(|| self.full_answer()))
     }
 

@@ -3,7 +3,8 @@
 //! An id may contain its creation time (a UUID of version 7). After the ledger has forgotten such
 //! an id, it sees from this time that the id is old, and answers `TooOld`. A forgotten id without a
 //! time cannot be recognised. So an answer which says that such an id took no units also contains
-//! the time since which the ledger remembers all outcomes.
+//! the time since which the ledger remembers all outcomes. An id whose time is not plausible
+//! consists of random bits, and counts as an id without a time.
 //!
 //! Deliberately not here: when records are forgotten (`retention`).
 
@@ -31,40 +32,43 @@ pub(super) struct IdHorizon {
 }
 
 impl IdHorizon {
-    /// Moves the horizon beyond a record whose retention time has passed.
+    /// Moves the horizon beyond a record whose retention time has passed. `created_ms` is the time
+    /// in its id.
     #[inline]
-    pub(super) fn record_forgotten(&mut self, record: &OutcomeRecord) {
-        match ReservationId(record.id).created_ms() {
+    pub(super) fn record_forgotten(&mut self, record: &OutcomeRecord, created_ms: Option<u64>) {
+        match created_ms {
             _ if fault::is_on(Mutant::ForgottenIdLooksUnused) => {}
             Some(created_ms) => self.timed_ms = self.timed_ms.max(created_ms + 1),
             None => self.untimed_ms = self.untimed_ms.max(record.time_ms.saturating_add(1)),
         }
     }
 
-    /// Moves the horizon beyond an evicted refusal.
-    pub(super) fn record_evicted(&mut self, record: &OutcomeRecord) {
-        if let Some(created_ms) = ReservationId(record.id).created_ms() {
+    /// Moves the horizon beyond an evicted refusal. `created_ms` is the time in its id.
+    pub(super) fn record_evicted(&mut self, record: &OutcomeRecord, created_ms: Option<u64>) {
+        if let Some(created_ms) = created_ms {
             let latest_ms = record.time_ms.saturating_add(REFUSED_ID_LEAD_MS_MAX);
             self.refused_ms = self.refused_ms.max(created_ms.min(latest_ms) + 1);
         }
     }
 
-    /// The answer for an id without a record, if the ledger may have forgotten it.
+    /// The answer for an id with this time and without a record, if the ledger may have forgotten
+    /// it.
     #[inline]
-    pub(super) fn too_old_answer(&self, at: LedgerPosition, id: u128) -> Option<Answer> {
-        too_old_answer(at, id, self.timed_ms)
+    pub(super) fn too_old_answer(&self, at: LedgerPosition, created_ms: u64) -> Option<Answer> {
+        too_old_answer(at, created_ms, self.timed_ms)
     }
 
-    /// The answer for an id without a record, if its refusal may have been evicted.
+    /// The answer for an id with this time and without a record, if its refusal may have been
+    /// evicted.
     #[inline]
-    pub(super) fn evicted_answer(&self, at: LedgerPosition, id: u128) -> Option<Answer> {
-        too_old_answer(at, id, self.refused_ms)
+    pub(super) fn evicted_answer(&self, at: LedgerPosition, created_ms: u64) -> Option<Answer> {
+        too_old_answer(at, created_ms, self.refused_ms)
     }
 
     /// Adds the horizon to an answer which says that an id took no units, if the id contains no
     /// time. Such an id may have had an outcome before the horizon, which the ledger forgot.
     pub(super) fn add_to_answer(&self, answer: Answer, id: u128) -> Answer {
-        if ReservationId(id).created_ms().is_some() {
+        if ReservationId(id).plausible_created_ms(answer.as_of().time_ms).is_some() {
             answer
         } else {
             answer.with_id_horizon(self.untimed_ms)
@@ -74,12 +78,15 @@ impl IdHorizon {
     /// The answer to a query or a confirm for an id without a record.
     pub(super) fn unknown_answer(&self, at: LedgerPosition, id: u128) -> Answer {
         let unknown = Answer::status_only(at, Status::UnknownReservation);
-        self.too_old_answer(at, id).unwrap_or_else(|| self.add_to_answer(unknown, id))
+        ReservationId(id)
+            .plausible_created_ms(at.time_ms)
+            .and_then(|created_ms| self.too_old_answer(at, created_ms))
+            .unwrap_or_else(|| self.add_to_answer(unknown, id))
     }
 }
 
 #[inline]
-fn too_old_answer(at: LedgerPosition, id: u128, horizon_ms: u64) -> Option<Answer> {
-    (ReservationId(id).created_ms()? < horizon_ms)
+fn too_old_answer(at: LedgerPosition, created_ms: u64, horizon_ms: u64) -> Option<Answer> {
+    (created_ms < horizon_ms)
         .then(|| Answer::status_only(at, Status::TooOld).with_id_horizon(horizon_ms))
 }

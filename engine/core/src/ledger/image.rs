@@ -46,8 +46,12 @@ use super::settings::LedgerSettings;
 use super::{Ledger, LedgerSale};
 use crate::formats::Formats;
 
-/// The newest format that this build reads. Digests are computed from it.
+/// The newest format that this build reads.
 pub const IMAGE_FORMAT: u8 = Formats::NEWEST.snapshots;
+
+/// The format from which digests are computed: the oldest one with the present layout. So nodes of
+/// different versions can compare their states during an upgrade.
+pub const DIGEST_FORMAT: u8 = 1;
 
 /// The size of one record in an image.
 pub const RECORD_BYTES: usize = size_of::<OutcomeRecord>();
@@ -134,7 +138,7 @@ impl fmt::Debug for Image {
 
 impl Image {
     /// Selects the format of [`Image::sections`]. The default is the newest.
-    pub(crate) fn with_format(self, format: u8) -> Self {
+    pub fn with_format(self, format: u8) -> Self {
         Self { format, ..self }
     }
 
@@ -167,7 +171,9 @@ impl Image {
     pub fn digest(mut self) -> u64 {
         self.sales.iter_mut().for_each(|sale| Arc::make_mut(sale).hide_secrets());
         self.lines.iter_mut().for_each(LineRow::hide_secrets);
-        self.sections().fold(0, |digest, section| fold_digest(digest, &section))
+        self.with_format(DIGEST_FORMAT)
+            .sections()
+            .fold(0, |digest, section| fold_digest(digest, &section))
     }
 }
 
@@ -194,13 +200,13 @@ impl Ledger {
         sales.iter_mut().for_each(LedgerSale::hide_secrets);
         let mut lines = self.lines.freeze();
         lines.iter_mut().for_each(LineRow::hide_secrets);
-        std::iter::once(encode_section(SectionKind::Header, IMAGE_FORMAT, &self.header()))
-            .chain(sale_section(IMAGE_FORMAT, self.index, &sales))
-            .chain(line_sections(IMAGE_FORMAT, self.index, lines))
+        std::iter::once(encode_section(SectionKind::Header, DIGEST_FORMAT, &self.header()))
+            .chain(sale_section(DIGEST_FORMAT, self.index, &sales))
+            .chain(line_sections(DIGEST_FORMAT, self.index, lines))
             .chain(table_sections(SectionKind::Products, self.index, self.products.rows.slices()))
             .chain(table_sections(SectionKind::Records, self.index, self.records.rows.slices()))
             .chain(table_sections(SectionKind::Bans, self.index, self.bans.rows.slices()))
-            .chain(group_sections(IMAGE_FORMAT, self.index, self.groups.clone()))
+            .chain(group_sections(DIGEST_FORMAT, self.index, self.groups.clone()))
             .fold(0, |digest, section| fold_digest(digest, &section))
     }
 
@@ -271,7 +277,7 @@ where
     })
 }
 
-/// One section for each chunk of a table that is not frozen, in the newest format.
+/// One section for each chunk of a table that is not frozen, for a digest.
 fn table_sections<'a, T: 'a>(
     kind: SectionKind,
     index: u64,
@@ -281,7 +287,7 @@ where
     RowSection<'a, T>: SectionContent,
 {
     chunks.map(move |(first, rows)| {
-        encode_section(kind, IMAGE_FORMAT, &RowSection { index, first, rows })
+        encode_section(kind, DIGEST_FORMAT, &RowSection { index, first, rows })
     })
 }
 

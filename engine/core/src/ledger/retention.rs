@@ -68,12 +68,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     /// Stores a refusal. Evicts the oldest one if there are too many.
     pub(super) fn insert_refusal(&mut self, refusal: OutcomeRecord) {
-        let records = &mut self.ledger.records;
-        if records.list_heads.refused.len >= self.ledger.settings.refusals_max() {
-            let oldest = records.pop(|lists| &mut lists.refused);
-            self.ledger.horizon.record_evicted(&oldest);
+        if self.ledger.records.list_heads.refused.len >= self.ledger.settings.refusals_max() {
+            let oldest = self.ledger.records.pop(|lists| &mut lists.refused);
+            self.ledger.horizon.record_evicted(&oldest, self.stored_id_time_ms(&oldest));
             self.effects.on_known_id(ReservationId(oldest.id), false);
         }
+        let records = &mut self.ledger.records;
         let slot = records.insert(refusal);
         records.list_heads.refused.push(&mut records.rows, slot);
         self.effects.on_known_id(ReservationId(refusal.id), true);
@@ -113,11 +113,20 @@ impl<E: EffectSink> EntryApplier<'_, E> {
                 self.prefetch_freed(remaining.head);
             }
             let record = self.ledger.records.pop(&list);
-            self.ledger.horizon.record_forgotten(&record);
+            self.ledger.horizon.record_forgotten(&record, self.stored_id_time_ms(&record));
             self.effects.on_id_horizon(self.ledger.horizon.timed_ms);
             self.effects.on_known_id(ReservationId(record.id), false);
             on_forgotten(self, &record);
         }
+    }
+
+    /// The time in the id of a record that leaves the ledger. An id that was too far ahead for its
+    /// record was accepted as an id without a time. It stays one, whatever the format of this entry
+    /// is: its time would move the horizon beyond the ids of all other clients.
+    #[inline]
+    fn stored_id_time_ms(&self, record: &OutcomeRecord) -> Option<u64> {
+        let latest_ms = record.time_ms.saturating_add(self.ledger.settings.id_lead_ms_max());
+        self.id_time_ms(record.id).filter(|created_ms| *created_ms <= latest_ms)
     }
 
     /// Adds a confirmed reservation, whose row is already free, to the sums of its product.

@@ -203,7 +203,7 @@ impl Ledger {
 
     /// The answer for an id without an outcome, if it is older than what the ledger remembers.
     pub fn too_old_answer(&self, id: ReservationId) -> Option<Answer> {
-        self.horizon.too_old_answer(self.position(), id.0)
+        self.horizon.too_old_answer(self.position(), id.plausible_created_ms(self.now_ms)?)
     }
 
     /// An id that was created before this time gets `TooOld`, unless the ledger still has its

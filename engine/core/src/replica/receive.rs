@@ -12,7 +12,7 @@ use super::peer::{
     SnapshotFileId,
 };
 use crate::fault::{self, Mutant};
-use crate::ledger::image::IMAGE_FORMAT;
+use crate::ledger::image::DIGEST_FORMAT;
 
 /// Maximum difference between the term of a message and the term of this node. Seventy days of
 /// continuous elections would be necessary to exceed it.
@@ -143,7 +143,7 @@ impl Replica {
             }
             PeerMessage::Digest { index, digest, format } => {
                 // With another image format, the same state has other bytes.
-                if format == IMAGE_FORMAT && self.members.applied().contains(from) {
+                if format == DIGEST_FORMAT && self.members.applied().contains(from) {
                     self.digests.record_peer(index, from, digest);
                 }
             }

@@ -9,7 +9,7 @@ use super::peer::{PeerMessage, SnapshotFileId};
 use super::snapshot_transfer::{FinishedTransfer, SnapshotChunkRead};
 use super::{Replica, ReplicaActions, StopReason};
 use crate::fault::{self, Mutant};
-use crate::ledger::image::IMAGE_FORMAT;
+use crate::ledger::image::DIGEST_FORMAT;
 use crate::ledger::{Image, Ledger};
 
 /// The log: see [`ReplicaActions::log_steps`].
@@ -149,7 +149,7 @@ impl Replica {
     pub fn complete_digest(&mut self, index: u64, digest: u64) {
         self.digests.record_own(index, digest, self.members.applied());
         for node in self.members.others() {
-            self.outbox.send(node, PeerMessage::Digest { index, digest, format: IMAGE_FORMAT });
+            self.outbox.send(node, PeerMessage::Digest { index, digest, format: DIGEST_FORMAT });
         }
     }
 }

@@ -36,7 +36,9 @@ fn id() -> impl Strategy<Value = u128> {
     // These ids contain a time. As ledger time advances during a run, each is first too new, then
     // usable, and then too old.
     let timed = (0..16_u64).prop_map(|step| ReservationId::with_time(START_MS + 150 * step, 0).0);
-    prop_oneof![30 => 1..=IDS, 10 => timed, 1 => Just(0_u128)]
+    // These look like ids with a time, as one in 64 ids of random bits does.
+    let random = (40..48_u32).prop_map(|bits| ReservationId::with_time(1 << bits, 0).0);
+    prop_oneof![30 => 1..=IDS, 10 => timed, 4 => random, 1 => Just(0_u128)]
 }
 
 fn product() -> impl Strategy<Value = u64> {
@@ -225,6 +227,7 @@ fn step() -> impl Strategy<Value = ModelStep> {
         40 => (clock_change_ms, vec(batch(), 0..4)).prop_map(|(change_ms, batches)| ModelStep::Entry(change_ms, batches)),
         1 => vec(batch(), 0..3).prop_map(ModelStep::Voided),
         1 => Just(ModelStep::NoOp),
+        1 => (1..=2_u8).prop_map(ModelStep::Format),
         2 => (1..400_u32).prop_map(ModelStep::Outage),
         3 => Just(ModelStep::Reload),
         3 => (1..6_usize).prop_map(ModelStep::FreezeFor),

@@ -33,6 +33,41 @@ scripts! {
         t 5500
         time
         cancel t5500 = Tombstone"
+    an_id_whose_time_is_not_plausible_has_no_time: "
+        settings retention=500
+        t 1800000000000
+        put p1 stock=9 = Done #2
+        cancel t1799999999000 = Tombstone
+        t 1800000000500
+        time
+        cancel t1640995200000 ; cancel t31535999999 = TooOld before 1799999999001 ; TooOld before 1799999999001
+        cancel t1640995199999 ; cancel t31536000000 = Tombstone ; Tombstone
+        cancel t1802592000500 = Invalid IdTimeMs 1802592000500 in 0..1800000000750
+        reserve t1802592000501 p1 u1 1 = Reserved #3 until 1800000001500
+        reserve t1802592000501 p1 u1 1 = Already Held #3 until 1800000001500
+        cancel t1802592000501 = Cancelled #4
+        t 1800000001000
+        time
+        reload
+        confirm t1802592000501 = UnknownReservation
+        confirm t31536000000 ; confirm t9000000000000 = UnknownReservation before 1800000000501 ; UnknownReservation before 1800000000501
+        confirm t1799999999000 ; cancel t1799999999001 = TooOld before 1799999999001 ; Tombstone"
+    an_entry_of_the_first_format_believes_every_time: "
+        settings retention=500
+        t 1800000000000
+        cancel t9000000000000 = Tombstone
+        format 1
+        cancel t9000000000001 = Invalid IdTimeMs 9000000000001 in 0..1800000000250
+        cancel t900000000000 = Tombstone
+        t 1800000000500
+        time
+        cancel t900000000000 ; cancel t1800000000500 = TooOld before 900000000001 ; Tombstone"
+    an_evicted_id_of_random_bits_makes_no_id_too_old: "
+        settings records=2
+        t 1800000000000
+        put p1 stock=9 = Done #2
+        reserve t9000000000000 p9 u1 1 ; reserve r1 p9 u1 1 = UnknownProduct ; UnknownProduct
+        reserve t1800000000000 p1 u1 1 = Reserved #3 until 1800000001000"
     the_limit_for_each_user_stays_exact: "
         settings retention=500
         t 5000

@@ -14,7 +14,7 @@ mod recorded_effects;
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::hash_key::HashKey;
-use sluice_core::ledger::command::{CommandBatch, EntryPayload};
+use sluice_core::ledger::command::{CommandBatch, EntryPayload, FORMAT};
 use sluice_core::ledger::effect::LedgerEvent;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::ledger::{ApplyResult, ImageError, Ledger, ProductState};
@@ -28,6 +28,8 @@ pub(crate) struct ObservedLedger {
     pub(crate) ledger: Ledger,
     /// Log index of the last entry.
     pub(crate) index: u64,
+    /// The format of the next entries.
+    pub(crate) format: u8,
     seed: u64,
     buyers: BTreeSet<(u64, u64)>,
     known_ids: BTreeSet<u128>,
@@ -55,6 +57,7 @@ impl ObservedLedger {
             tokens: BTreeMap::new(),
             product_states: BTreeMap::new(),
             sequence: 0,
+            format: FORMAT,
             events: Vec::new(),
         }
     }
@@ -75,7 +78,10 @@ impl ObservedLedger {
             EntryPayload { proposer_term: TERM, proposer_time_ms: time_ms, grace_ms, batches };
         self.index += 1;
         let mut effects = RecordedEffects::default();
-        let applied = self.ledger.apply(self.index, TERM, &payload.encode(), &mut effects).unwrap();
+        let applied = self
+            .ledger
+            .apply(self.index, TERM, &payload.encode_as(self.format), &mut effects)
+            .unwrap();
         assert_eq!(applied, ApplyResult { voided: false, commands: effects.answers.len() as u32 });
         self.check_effects(&payload, &effects);
         self.check_ledger();

@@ -30,6 +30,8 @@ pub(crate) enum ModelStep {
     Entry(i64, Vec<CommandBatch>),
     /// An entry that was proposed in an earlier term, and has no effect.
     Voided(Vec<CommandBatch>),
+    /// The following entries have this format.
+    Format(u8),
     /// The next entry starts a grace period of this length.
     Outage(u32),
     /// The empty entry of a new leader.
@@ -78,7 +80,7 @@ impl ModelComparison {
                     grace_ms,
                     batches,
                 };
-                let data = payload.encode();
+                let data = payload.encode_as(self.observed.format);
                 let mut second_effects = RecordedEffects::default();
                 let index = self.observed.index;
                 self.second_ledger.apply(index, TERM, &data, &mut second_effects).unwrap();
@@ -98,6 +100,7 @@ impl ModelComparison {
                 self.apply_without_effect(&payload.encode(), true);
             }
             ModelStep::Outage(grace_ms) => self.next_grace_ms = *grace_ms,
+            ModelStep::Format(format) => self.observed.format = *format,
             ModelStep::NoOp => self.apply_without_effect(&[], false),
             ModelStep::Reload => self.observed.reload(),
             ModelStep::FreezeFor(steps) => {

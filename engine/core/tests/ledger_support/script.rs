@@ -5,6 +5,7 @@
 //! t 5000                                   the proposer's time of the following entries
 //! reserve r1 p1 u1 2 = Reserved #3 until 6000
 //! confirm r1 ; confirm r1 = Confirmed #4 ; Already Confirmed #4        two commands in one entry
+//! format 1                                 the format of the following entries
 //! time                                     an entry without commands
 //! time grace=500                           the same after an outage: it starts a grace period
 //! product p1 = stock 10 free 8 held 0 sold 2
@@ -70,6 +71,10 @@ pub(crate) fn run(name: &str, script: &str) {
         let got = match words[0] {
             "t" => {
                 time_ms = words[1].parse().unwrap();
+                String::new()
+            }
+            "format" => {
+                observed.format = words[1].parse().unwrap();
                 String::new()
             }
             "reload" => {

@@ -1,7 +1,7 @@
 //! Tests that replicas compare digests of their states. All replicas take them at the same log
 //! indexes, and compare each digest once with every other replica, including slow ones.
 
-use sluice_core::ledger::image::IMAGE_FORMAT;
+use sluice_core::ledger::image::DIGEST_FORMAT;
 use sluice_core::replica::peer::{Envelope, PeerMessage};
 use sluice_core::replica::{DIGEST_EVERY_MS, DigestCounts, Divergence, TICK_MS};
 use sluice_protocol::Status;
@@ -73,7 +73,7 @@ fn each_replica_reports_a_divergence_once() {
     others.sort_unstable();
     assert_eq!((others, counts(cluster.node(2)).diverged), (vec![1, 3], 2));
     // A repeated message is not reported again.
-    let body = PeerMessage::Digest { index, digest: own ^ 1, format: IMAGE_FORMAT };
+    let body = PeerMessage::Digest { index, digest: own ^ 1, format: DIGEST_FORMAT };
     let from = cluster.node(2).identity;
     cluster.node(1).replica.receive(Envelope { format: 1, from, to: 1, body }).unwrap();
     cluster.run_until_idle();
@@ -140,7 +140,7 @@ fn digests_of_another_format_are_not_compared() {
         cluster.run_until_idle();
         divergences(&mut cluster, 1).len()
     };
-    assert_eq!((receive_digest(IMAGE_FORMAT + 1), receive_digest(IMAGE_FORMAT)), (0, 1));
+    assert_eq!((receive_digest(DIGEST_FORMAT + 1), receive_digest(DIGEST_FORMAT)), (0, 1));
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn digests_for_distant_indexes_are_dropped() {
     let mut cluster = new_cluster();
     let (from, last) = (cluster.node(2).identity, cluster.node(1).last_index());
     for index in last + 1..last + 10_000 {
-        let body = PeerMessage::Digest { index, digest: 7, format: IMAGE_FORMAT };
+        let body = PeerMessage::Digest { index, digest: 7, format: DIGEST_FORMAT };
         cluster.node(1).replica.receive(Envelope { format: 1, from, to: 1, body }).unwrap();
     }
     run_minutes(&mut cluster, 1..2);

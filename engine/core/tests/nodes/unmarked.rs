@@ -245,3 +245,17 @@ fn an_evicted_id_from_the_future_blocks_new_ids_for_only_two_seconds() {
     assert_eq!(status(node.reserve_unmarked(id_at(2000, 4))), Status::TooOld);
     assert_eq!(status(node.reserve_unmarked(id_at(2001, 5))), Status::Reserved);
 }
+
+#[test]
+fn an_id_of_random_bits_is_never_too_old_and_makes_no_other_id_too_old() {
+    let random = |year: u64| ReservationId::with_time((year - 1970) * 31_557_600_000, 1).0;
+    let mut node = TestNode::remembering(1);
+    node.put(1, 0, TERMS);
+    for id in [random(5000), 2, 3] {
+        assert_eq!(status(node.reserve_unmarked(id)), Status::Insufficient);
+    }
+    node.restock(100, 1, 5);
+    for id in [id_at(0, 4), random(1998), random(9000)] {
+        assert_eq!(status(node.reserve_unmarked(id)), Status::Reserved);
+    }
+}
