@@ -17,5 +17,9 @@ jobs:
     timeout-minutes: ${{ github.event_name == 'schedule' && 240 || 90 }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          # Some checks build the last release.
+          fetch-depth: 0
       - run: rustup toolchain install 1.95 --profile minimal --component rustfmt,clippy && rustup default 1.95
       - run: .ci/run ${{ github.event_name == 'schedule' && 'thorough' || '' }}
+      - run: .ci/run only advisories
