@@ -4,8 +4,8 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use sluice_launcher::LaunchError;
 use sluice_protocol::DecodeError;
-use sluice_testkit::server_process::LaunchError;
 use thiserror::Error;
 
 /// The error of all benchmark commands. Its text goes to standard error.

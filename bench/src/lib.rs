@@ -18,6 +18,8 @@
 //! Benchmarks of single stages (codec, ticket, gate, ledger, log) are in `benches/`. Deliberately
 //! not here: the correctness of the answers, which other tests check. The rates of a system that
 //! gives wrong answers have no value.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod args;
 pub mod bots;

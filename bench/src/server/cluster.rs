@@ -6,9 +6,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use sluice_testkit::server_process::LaunchError;
-use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster};
-use sluice_testkit::server_process::cluster_view::{ClusterView, PeerPorts};
+use sluice_launcher::LaunchError;
+use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
+use sluice_launcher::cluster_view::{ClusterView, PeerPorts};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 

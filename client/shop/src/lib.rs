@@ -12,6 +12,8 @@
 //! - `sale`: creates the product, the sale and its line.
 //! - `provider`: a pretend payment provider.
 //! - [`crowd`]: buyers and bots, and an audit of their answers.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod crowd;
 pub mod database;

@@ -16,8 +16,8 @@ use serde_json::json;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_client::{Bytes32, new_key_secret};
 use sluice_engine::command::time::parse_duration;
-use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster, log_tail};
-use sluice_testkit::server_process::free_address;
+use sluice_launcher::cluster::{ClusterLaunch, LocalCluster, log_tail};
+use sluice_launcher::free_address;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::database::Database;

@@ -10,6 +10,8 @@
 //! An *account* is a program or a person that connects to a node. A *user* is always a buyer.
 //!
 //! Deliberately not here: sockets, and the rules for buyers, such as tickets and bans.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 mod access;
 pub mod accounts;

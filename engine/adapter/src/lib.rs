@@ -13,6 +13,8 @@
 //! - `node_connector`: connections to this node and to the leader
 //!
 //! Deliberately not here: the native protocol, and the configuration (`sluice-server`).
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod command;
 mod context;

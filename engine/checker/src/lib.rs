@@ -16,6 +16,8 @@
 //!
 //! Deliberately not here: the runs themselves. The simulator and the engine's tests with real
 //! clusters produce them.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod access_operation;
 pub mod audit;

@@ -29,6 +29,10 @@ macro_rules! mutants {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Mutant { $($(#[doc = $doc])+ $mutant,)* }
 
+        /// Without the feature `failpoints`, there are no mutants.
+        #[cfg(not(feature = "failpoints"))]
+        pub const MUTANTS: &[(Mutant, &str, &str)] = &[];
+
         /// Each mutant with its name and its description.
         #[cfg(feature = "failpoints")]
         pub const MUTANTS: &[(Mutant, &str, &str)] =
@@ -302,17 +306,18 @@ pub fn set_stage_hook(hook: fn(ApplyStage)) {
 }
 
 /// Switches a mutant on. Returns whether one with this name exists.
-#[cfg(feature = "failpoints")]
 pub fn switch_on(name: &str) -> bool {
     switch(name, true)
 }
 
 /// Switches a mutant on or off, for all threads. Returns whether one with this name exists.
-#[cfg(feature = "failpoints")]
 pub fn switch(name: &str, on: bool) -> bool {
     let mutant = MUTANTS.iter().find(|(_, mutant_name, _)| *mutant_name == name);
     mutant.is_some_and(|(mutant, ..)| {
+        #[cfg(feature = "failpoints")]
         ENABLED[*mutant as usize].store(on, Ordering::Relaxed);
+        #[cfg(not(feature = "failpoints"))]
+        let _ = (mutant, on);
         true
     })
 }

@@ -19,6 +19,8 @@
 //! Deliberately not here: sockets, files, clocks, threads and random numbers. The caller passes the
 //! [`time`], seeds and bytes as arguments, so tests and the simulator can control them. The file
 //! `clippy.toml` of this package enforces this.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 #![allow(
     clippy::vec_box,

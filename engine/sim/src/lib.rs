@@ -9,6 +9,8 @@
 //! - [`world`]: executes a run, event by event
 //! - [`coverage`], [`trace`]: records what occurred in a run
 //! - [`campaign`], [`shrink`]: executes many runs, and reduces a failing one
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod campaign;
 pub mod clock;

@@ -1,8 +1,8 @@
-//! Starts servers for tests, benchmarks and the demo, and contains the helpers that the tests of
+//! Starts servers for tests and benchmarks, and contains the helpers that the tests of
 //! several packages share.
 //!
 //! - [`TestServer`]: a Sluice server inside the test process
-//! - [`server_process`]: Sluice servers as processes, alone or as a cluster
+//! - [`cluster_security`]: certificates and accounts for a cluster
 //! - [`PostgresServer`], [`NatsServer`]: other servers as processes. They end when they are dropped
 //! - [`BackgroundTask`], [`until`]: run a program in the background, and wait for its effects
 //! - [`raw_client`]: a client that can violate the protocol; [`resp_client`]: one for Redis
@@ -11,9 +11,13 @@
 //! - [`copy_dir()`]: copies a data directory
 //! - [`memory_dir()`]: a temporary directory in which syncs are fast
 //!
-//! Deliberately not here: assertions, and helpers that only one package needs.
+//! Deliberately not here: assertions, helpers that only one package needs, and nodes as processes
+//! (`sluice-launcher`). No binary for users may depend on this package.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 mod background_task;
+pub mod cluster_security;
 mod copy_dir;
 mod drivers;
 pub mod event_reader;
@@ -24,7 +28,6 @@ mod postgres;
 pub mod raw_client;
 pub mod resp_client;
 pub mod sample_events;
-pub mod server_process;
 mod test_server;
 mod until;
 

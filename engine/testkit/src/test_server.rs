@@ -5,7 +5,7 @@
 //! The tests, examples and documentation of this repository use it.
 //!
 //! Deliberately not here: killing the server. A test that needs this starts the binary `sluice`
-//! ([`crate::server_process`]).
+//! (`sluice-launcher`).
 
 use std::net::SocketAddr;
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use sluice_checker::audit::InitialTerms;
 use sluice_client::{Client, UserId};
-use sluice_testkit::server_process::ServerProcess;
+use sluice_launcher::ServerProcess;
 
 use crate::harness::isolation::{IsolatedResource, run_isolated};
 use crate::harness::{ClusterHarness, RunningSale, TIMEOUT, seed};

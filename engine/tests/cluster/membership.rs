@@ -8,9 +8,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_server::peers::operator::OperatorRequest;
 use sluice_testkit::event_reader;
-use sluice_testkit::server_process::{ServerLaunch, ServerProcess, free_address};
 
 use crate::harness::cluster::EXIT_REFUSED;
 use crate::harness::command::{CommandResult, run_sluice, run_sluice_text};

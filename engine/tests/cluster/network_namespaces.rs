@@ -8,8 +8,8 @@
 use std::time::Duration;
 
 use sluice_client::{ProductId, ProductTerms};
+use sluice_launcher::cluster::NodeEndpoints;
 use sluice_server::peers::operator::ClusterStatus;
-use sluice_testkit::server_process::cluster::NodeEndpoints;
 
 use crate::harness::ClusterHarness;
 use crate::harness::isolation::{IsolatedResource, run_isolated};

@@ -10,10 +10,10 @@ use std::time::Instant;
 use sluice_access::role::Role;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_client::ClientTls;
+use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
+use sluice_launcher::free_address;
 use sluice_server::peers::operator::{OperatorRequest, OperatorResponse};
 use sluice_server::peers::operator_client::OperatorClient;
-use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster};
-use sluice_testkit::server_process::free_address;
 
 use crate::harness::command::{CommandResult, run_sluice, run_sluice_text};
 use crate::harness::{ClusterHarness, TIMEOUT, run, seed};

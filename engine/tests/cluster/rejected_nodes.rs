@@ -7,7 +7,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use sluice_testkit::server_process::cluster::LocalCluster;
+use sluice_launcher::cluster::LocalCluster;
 
 use crate::harness::cluster::EXIT_REFUSED;
 use crate::harness::data_dir_copy::DataDirCopy;

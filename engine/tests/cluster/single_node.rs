@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use sluice_checker::audit::InitialTerms;
-use sluice_testkit::server_process::{ServerLaunch, ServerProcess};
+use sluice_launcher::{ServerLaunch, ServerProcess};
 
 use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed};
 

@@ -14,7 +14,7 @@ use std::thread;
 use sluice_access::token::AccessToken;
 use sluice_testkit::TestServer;
 
-use self::client::{HttpClient, connect};
+use self::client::{HttpClient, connect, forbid_additions};
 
 const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -67,11 +67,14 @@ fn schemathesis_finds_nothing() {
     http.done("PUT /v1/sales/queue/products/2");
     http.done("PUT /v1/sales/queue/line");
     http.done("PUT /v1/groups/orders");
+    // The published document would accept any field and any status.
+    let openapi = forbid_additions(http.send_unchecked("GET /openapi.json").json);
+    std::fs::write(directory.path().join("openapi.json"), openapi.to_string()).unwrap();
     let report = output_of(
         limited(environment.join("bin/schemathesis"))
             .current_dir(directory.path())
             .args(["--config-file", &format!("{PACKAGE}/tests/schemathesis/schemathesis.toml")])
-            .args(["run", &format!("http://{}/openapi.json", server.http_address())])
+            .args(["run", "openapi.json", "--url", &format!("http://{}", server.http_address())])
             .args(["--seed", "1"])
             .args(["--header", &format!("Authorization: Bearer {}", token.reveal())]),
     );

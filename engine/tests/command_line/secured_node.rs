@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use sluice_testkit::server_process::free_address;
+use sluice_launcher::free_address;
 use sluice_testkit::{NatsServer, PostgresServer, until};
 
 use crate::accounts::{account, new_token};

@@ -8,8 +8,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::Signal;
+use sluice_launcher::free_address;
 use sluice_storage::wal::Backend;
-use sluice_testkit::server_process::free_address;
 
 use crate::process::{FREE_PORTS, ServingProcess, spawn_server, spawn_server_with, wait_for_exit};
 

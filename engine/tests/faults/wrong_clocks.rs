@@ -4,8 +4,8 @@ use std::path::Path;
 use std::process::Command;
 
 use sluice_client::{Client, ConfirmOutcome, ProductTerms, ReservationId, ReserveOutcome};
+use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_server::peers::operator::OperatorRequest;
-use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster};
 use sluice_testkit::{TIMEOUT, until};
 
 /// Starts a cluster with two products. The only unit of product 1 is held for five minutes, and the

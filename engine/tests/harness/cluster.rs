@@ -16,10 +16,10 @@ use sluice_access::role::Role;
 use sluice_checker::audit::AuditLog;
 use sluice_checker::recorded_run::RunEvidence;
 use sluice_client::Client;
+use sluice_launcher::cluster::{ClusterLaunch, LocalCluster, NodeEndpoints};
 use sluice_server::peers::operator::{ClusterStatus, OperatorRequest};
 use sluice_server::peers::operator_client::OperatorClient;
-use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster, NodeEndpoints};
-use sluice_testkit::server_process::cluster_security::ClusterSecurity;
+use sluice_testkit::cluster_security::ClusterSecurity;
 
 use super::evidence::{EvidenceCollector, check_all_used};
 use super::{SaleHarness, TIMEOUT, snapshots_in, with_common};

@@ -3,8 +3,8 @@
 
 use std::fs;
 
+use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_testkit::copy_dir;
-use sluice_testkit::server_process::{ServerLaunch, ServerProcess, free_address};
 
 use super::{ClusterHarness, TIMEOUT};
 

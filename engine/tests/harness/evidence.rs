@@ -12,11 +12,11 @@ use std::path::Path;
 
 use bytes::Bytes;
 use sluice_checker::recorded_run::{RunEvidence, RunVerdict, SnapshotImage, StoppedNodeLog};
+use sluice_launcher::cluster::{LocalCluster, NodeEndpoints};
+use sluice_launcher::free_address;
 use sluice_storage::snapshot::Snapshot;
 use sluice_storage::wal::{Backend, LogOptions};
 use sluice_testkit::copy_dir;
-use sluice_testkit::server_process::cluster::{LocalCluster, NodeEndpoints};
-use sluice_testkit::server_process::free_address;
 
 use super::recorder::TrafficRecorder;
 use super::snapshots_in;

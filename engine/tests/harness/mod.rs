@@ -26,8 +26,8 @@ use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use sluice_launcher::{ServerLaunch, ServerProcess};
 use sluice_storage::wal::Backend;
-use sluice_testkit::server_process::{ServerLaunch, ServerProcess};
 use tokio::task::LocalSet;
 
 pub use self::cluster::ClusterHarness;

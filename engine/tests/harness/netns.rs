@@ -15,7 +15,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use sluice_testkit::server_process::cluster::NodeEndpoints;
+use sluice_launcher::cluster::NodeEndpoints;
 
 /// The number that stands for the hub in place of a node id. It is also the last byte of the hub's
 /// IP address.

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use sluice_checker::audit::InitialTerms;
 use sluice_client::{Client, ProductId, ProductTerms, ReservationId, ReserveOutcome, UserId};
-use sluice_testkit::server_process::ServerProcess;
-use sluice_testkit::server_process::cluster::NodeEndpoints;
+use sluice_launcher::ServerProcess;
+use sluice_launcher::cluster::NodeEndpoints;
 use tokio::task::spawn_local;
 
 use super::{ClusterHarness, RunningSale, seed};

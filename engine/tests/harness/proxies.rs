@@ -13,8 +13,8 @@ use std::thread;
 use std::time::Duration;
 
 use serde_json::Value;
-use sluice_testkit::server_process::cluster::NodeEndpoints;
-use sluice_testkit::server_process::free_address;
+use sluice_launcher::cluster::NodeEndpoints;
+use sluice_launcher::free_address;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};

@@ -12,7 +12,7 @@ use sluice_checker::audit::{
     AuditLog, FinalState, Findings, InitialTerms, RecordingClient, read_final_state,
 };
 use sluice_client::{Builder, Client, Product, ProductId, ProductTerms, ReadFrom, Reserve};
-use sluice_testkit::server_process::cluster::log_tail;
+use sluice_launcher::cluster::log_tail;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 

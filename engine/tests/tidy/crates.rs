@@ -15,7 +15,7 @@ const USED_UNNAMED: &[(&str, &str)] = &[];
 const UNSAFE_FILES: &[(&str, &str)] = &[
     ("engine/server/src/net/driver/ring.rs", "the memory that io_uring shares with the kernel"),
     (
-        "engine/testkit/src/server_process/mod.rs",
+        "engine/launcher/src/lib.rs",
         "between fork and exec, a child requests a signal for the death of its parent",
     ),
     ("fuzz/src/allocations.rs", "an allocator that counts allocations, only for the fuzz targets"),

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+mod builds;
 mod commands;
 mod crates;
 mod modules;
@@ -57,6 +58,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("sluice-storage", &["sluice-protocol", "sluice-core"]),
     ("sluice-client", &["sluice-protocol"]),
     ("sluice-postgres", &["sluice-protocol", "sluice-client"]),
+    ("tryhard", &[]),
     ("sluice-relay", &["sluice-protocol", "sluice-client"]),
     ("sluice-access", &["sluice-protocol"]),
     ("sluice-adapter", &["sluice-protocol", "sluice-client", "sluice-access"]),
@@ -71,6 +73,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-adapter",
         ],
     ),
+    ("sluice-launcher", &["sluice-server"]),
     ("sluice-checker", &["sluice-protocol", "sluice-core", "sluice-client"]),
     ("sluice-sim", &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-checker"]),
     (
@@ -94,8 +97,8 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-relay",
             "sluice-access",
             "sluice-server",
+            "sluice-launcher",
             "sluice-checker",
-            "sluice-testkit",
         ],
     ),
     (
@@ -105,7 +108,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-client",
             "sluice-postgres",
             "sluice-access",
-            "sluice-testkit",
+            "sluice-launcher",
             "sluice-engine",
         ],
     ),
@@ -117,6 +120,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-client",
             "sluice-postgres",
             "sluice-relay",
+            "sluice-launcher",
             "sluice-checker",
             "sluice-testkit",
         ],

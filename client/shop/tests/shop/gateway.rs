@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use altcha::{Challenge, SolveChallengeOptions, solve_challenge};
 use serde_json::{Value, json};
 use sluice_client::{Error, LineChange, ReservationId, SaleChange, TermsChange};
+use sluice_launcher::free_address;
 use sluice_shop::database::PaymentOutcome;
 use sluice_shop::gateway;
 use sluice_shop::http_client::JsonClient;
 use sluice_shop::settings::{PRODUCT, SALE, ShopError};
-use sluice_testkit::server_process::free_address;
 use sluice_testkit::{BackgroundTask, TestServer, until};
 
 use crate::workers_fixture::{WorkersFixture, answer};

@@ -8,10 +8,9 @@ use std::time::Instant;
 
 use clap::Args;
 use serde_json::Value;
-use sluice_core::fault::MUTANTS;
 use sluice_sim::plan::RunMode;
 
-use super::RunOptions;
+use super::{RunOptions, mutant_names};
 
 /// Bugs that no simulated run can detect, with the reasons.
 const UNDETECTABLE: &[(&str, &str)] = &[
@@ -61,7 +60,7 @@ pub(crate) fn bugs(args: &BugsArgs) -> Result<bool, String> {
         Some(only) => only == name,
         None => UNDETECTABLE.iter().all(|(other, _)| *other != name),
     };
-    let names = MUTANTS.iter().map(|(_, name, _)| *name).filter(|name| is_selected(name));
+    let names = mutant_names()?.filter(|name| is_selected(name));
     let (mut times, mut missed) = (Vec::new(), Vec::new());
     // The kinds of runs, each with the highest number of runs that a bug has needed.
     let mut searches = [(args.run_options.mode, 1), (RunMode::Small, 1)];

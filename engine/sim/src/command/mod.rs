@@ -61,9 +61,18 @@ impl RunOptions {
     }
 }
 
+/// The names of the known bugs, or an error if this build has none.
+fn mutant_names() -> Result<impl Iterator<Item = &'static str>, String> {
+    if fault::MUTANTS.is_empty() {
+        return Err(
+            "this build has no known bugs: build it with `--features failpoints`".to_owned()
+        );
+    }
+    Ok(fault::MUTANTS.iter().map(|(_, name, _)| *name))
+}
+
 fn parse_mutant(text: &str) -> Result<&'static str, String> {
-    let mut names = fault::MUTANTS.iter().map(|(_, name, _)| *name);
-    names.find(|name| *name == text).ok_or_else(|| format!("there is no mutant {text:?}"))
+    mutant_names()?.find(|name| *name == text).ok_or_else(|| format!("there is no mutant {text:?}"))
 }
 
 /// Options that omit parts of a run.

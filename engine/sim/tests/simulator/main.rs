@@ -4,5 +4,6 @@
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
 mod disk;
+mod first_release;
 mod network;
 mod runs;

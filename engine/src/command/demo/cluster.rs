@@ -5,9 +5,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use sluice_testkit::server_process::LaunchError;
-use sluice_testkit::server_process::cluster::{ClusterLaunch, LocalCluster, log_tail};
-use sluice_testkit::server_process::cluster_view::ClusterView;
+use sluice_launcher::LaunchError;
+use sluice_launcher::cluster::{ClusterLaunch, LocalCluster, log_tail};
+use sluice_launcher::cluster_view::ClusterView;
 
 use super::DemoError;
 

@@ -34,7 +34,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use sluice_checker::audit::{AuditLog, FinalState, RecordingClient, read_final_state};
 use sluice_client::{Client, Error};
-use sluice_testkit::server_process::LaunchError;
+use sluice_launcher::LaunchError;
 use tempfile::TempDir;
 use thiserror::Error as ThisError;
 use tokio::signal::unix::{SignalKind, signal};

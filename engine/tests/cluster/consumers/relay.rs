@@ -268,7 +268,7 @@ fn an_unsupported_destination_is_reported_without_its_password() {
 fn a_relay_waits_for_an_unreachable_broker_and_can_be_stopped() {
     run(async {
         let harness = ServerHarness::start(seed(), &[]).await;
-        let closed_address = sluice_testkit::server_process::free_address().unwrap();
+        let closed_address = sluice_launcher::free_address().unwrap();
         let log = harness.dir.path().join("relay");
         let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
         command.args([

@@ -1,17 +1,17 @@
-//! Starts `sluice serve` as a child process with its own data directory. Tests and the demo use
-//! this to kill and restart a server.
+//! Starts `sluice serve` as a child process with its own data directory. The demo, the reference
+//! shop, benchmarks and tests use this to kill and restart a server.
 //!
 //! The child process is killed when its [`ServerProcess`] is dropped. The kernel also kills it when
 //! the thread that started it ends. Therefore start it from a thread that runs for as long as the
 //! server is needed.
 //!
 //! [`cluster`] starts several servers as one cluster. [`cluster_view`] reads their status.
-//! [`cluster_security`] creates certificates and accounts for them.
 //!
-//! Deliberately not here: a server inside this process ([`crate::TestServer`]).
+//! Deliberately not here: a server inside this process (`sluice-testkit`).
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod cluster;
-pub mod cluster_security;
 pub mod cluster_view;
 
 use std::fs::{File, OpenOptions};

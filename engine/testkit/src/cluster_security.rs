@@ -12,7 +12,7 @@ use sluice_client::ClientTls;
 use sluice_server::peers::operator_client::OperatorClient;
 
 /// The files of a secured cluster. Pass [`ClusterSecurity::flags`] to each node, and
-/// [`ClusterSecurity::operator`] to [`start_as`](super::cluster::LocalCluster::start_as).
+/// [`ClusterSecurity::operator`] to `LocalCluster::start_as`.
 #[derive(Debug)]
 pub struct ClusterSecurity {
     /// The certificates that all nodes use.

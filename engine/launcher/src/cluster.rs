@@ -128,7 +128,7 @@ impl LocalCluster {
     }
 
     /// Like [`LocalCluster::start_with_endpoints`], for a cluster whose flags require TLS or a
-    /// token. See [`ClusterSecurity`](super::cluster_security::ClusterSecurity).
+    /// token.
     ///
     /// # Errors
     /// [`LaunchError`].

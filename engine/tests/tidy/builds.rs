@@ -1,0 +1,49 @@
+//! Asks cargo what a build contains: nothing for tests in a binary for users, and the same features
+//! for both commands of the README.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use super::{root, tidy};
+
+/// Each package that a build of this selection compiles, as `name version features`.
+fn packages(selection: &[&str]) -> BTreeSet<String> {
+    let output = Command::new(env!("CARGO"))
+        .args(["tree", "--frozen", "--edges", "normal,build", "--prefix", "none"])
+        .args(["--format", "{p} {f}", "--color", "never"])
+        .args(selection)
+        .current_dir(root())
+        .output()
+        .expect("cargo runs this test");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let text = String::from_utf8(output.stdout).expect("cargo prints UTF-8");
+    let lines = text.lines().filter(|line| !line.is_empty());
+    lines.map(|line| line.trim_end_matches(" (*)").trim_end().to_owned()).collect()
+}
+
+/// The packages that have one of the features for tests.
+fn with_test_features(selection: &[&str]) -> Vec<String> {
+    let is_for_tests = |word: &str| ["failpoints", "next-formats", "test-util"].contains(&word);
+    let mut packages = packages(selection);
+    packages.retain(|package| package.split([' ', ',']).any(is_for_tests));
+    packages.into_iter().collect()
+}
+
+#[test]
+fn features_for_tests_are_on_only_if_a_build_names_them() {
+    tidy(&with_test_features(&["--workspace"]));
+    assert!(!with_test_features(&["--workspace", "--features", "failpoints"]).is_empty());
+}
+
+#[test]
+fn the_product_does_not_contain_the_test_kit() {
+    let is_test_kit = |package: &String| package.starts_with("sluice-testkit ");
+    assert!(!packages(&[]).iter().any(is_test_kit));
+    assert!(packages(&["--workspace"]).iter().any(is_test_kit));
+}
+
+#[test]
+fn the_demo_and_the_shop_are_built_with_the_same_features() {
+    let (demo, shop) = (packages(&[]), packages(&["--package", "sluice-shop"]));
+    tidy(&demo.symmetric_difference(&shop).cloned().collect::<Vec<_>>());
+}
