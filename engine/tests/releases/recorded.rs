@@ -44,6 +44,11 @@ pub fn assert_subset(recorded: &Value, found: &Value, what: &str) {
     assert!(differences.is_empty(), "{what}:\n  {}\nfound: {found}", differences.join("\n  "));
 }
 
+/// Whether [`assert_subset`] would pass.
+pub fn is_subset(recorded: &Value, found: &Value) -> bool {
+    differences(recorded, found, "").is_empty()
+}
+
 /// Describes each value of `recorded` that `found` lacks. `at` is the JSON pointer of both.
 fn differences(recorded: &Value, found: &Value, at: &str) -> Vec<String> {
     match (recorded, found) {

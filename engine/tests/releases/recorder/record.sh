@@ -1,0 +1,167 @@
+#!/usr/bin/env bash
+# Records the data directories, the sink's tables and the NATS stream of a release:
+#
+#     engine/tests/releases/recorder/record.sh BINARY engine/tests/releases/data/COMMIT
+#
+# It needs curl, faketime, jq, nats-server and postgresql, and never replaces a recording.
+#
+# The clock of the binary is in the year 2200. Ledger time never goes back, so a node that opens the
+# data on an earlier date continues at the recorded time: no hold, ticket or ban has ended. Only the
+# directory `aged` is from the past, so that everything in it has ended when a node opens it.
+#
+# NAME.jsonl has the commands that the release has answered on a copy of NAME.tar.gz.
+set -euo pipefail
+here=$(dirname "$(realpath "$0")")
+# shellcheck source-path=SCRIPTDIR source=common.sh
+source "$here/common.sh"
+# shellcheck source-path=SCRIPTDIR source=scenario.sh
+source "$here/scenario.sh"
+
+export SLUICE_TOKEN_FILE=admin.token SLUICE_SERVER SLUICE_OPS SLUICE_CLUSTER
+
+# The node with id N has the data directory nN, and in a cluster the address $network.N.
+network=127.$((RANDOM % 200 + 20)).$((RANDOM % 200 + 20))
+
+# node_flags NODE: sets `flags`.
+node_flags() {
+    flags=(--data "$1" --accounts accounts.toml --log-backend "$backend" --listen 127.0.0.1:0
+        --ops-listen 127.0.0.1:0 --disk-free-min 0 --records-expected 1000 --stream-retention 365d
+        --outage-grace 0s --clock-sync-wait 0s --time-jump-max 36500d)
+    [ "$kind" != cluster ] || flags+=(--peer-listen "$network.${1#n}:14401")
+}
+
+start_node() {
+    node_flags "$1"
+    start "$1" env "${clock[@]}" "$binary" serve --json "${flags[@]}"
+}
+
+# Starts a node for each data directory, and lets the commands use these nodes.
+start_nodes() {
+    local node
+    for node in n?; do start_node "$node"; done
+    use_nodes
+}
+
+use_nodes() {
+    local node urls=()
+    for node in n?; do urls+=("$(ready "$node" 'url[9:]')"); done
+    SLUICE_SERVER=$(IFS=,; echo "${urls[*]}") SLUICE_OPS=$(ready n1 ops) http=$(ready n1 http)
+    SLUICE_CLUSTER=$network.1:14401
+}
+
+stop_nodes() {
+    local node
+    for node in n?; do [ -z "${pids[$node]:-}" ] || stop "$node" "$1"; done
+}
+
+# add_node ID: lets a node join the cluster as a learner.
+add_node() {
+    change node invite
+    node_flags "n$1"
+    SLUICE_JOIN_TOKEN=$(field token) change join "${flags[@]}"
+    start_node "n$1"
+    use_nodes
+}
+
+create() {
+    change account add admin --role operate --file accounts.toml
+    field token >admin.token
+    change account add shop --role buy,issue --file accounts.toml
+    field token >shop.token
+    change account add mail --role consume,observe --group mail --file accounts.toml
+    node_flags n1
+    if [ "$kind" = cluster ]; then change init "${flags[@]}"; else mkdir n1; fi
+    start_nodes
+    [ "$kind" = cluster ] || return 0
+    add_node 2
+    change node promote 2
+    add_node 3
+    change node promote 3
+}
+
+last_event() { sluice tail --from beginning --no-follow | jq -s '.[-1].sequence'; }
+
+replace_node() {
+    change node transfer 1
+    add_node 4
+    change node replace 3 --by 4
+    wait_until shows '.ok' digest --ops "$(ready n4 ops)" --at "$(last_event)"
+    wait_until compgen -G 'n4/events/*.events'
+    stop n3 KILL
+    rm -r n3
+    use_nodes
+}
+
+# Removes the fields that depend on the moment of a command, and the texts for people.
+steady='if has("kind") then . else del(.index, .time, .time_ms) end
+    | if .repeated == false then del(.deadline, .deadline_ms) else . end
+    | del(.ledger_time_ms, .retry_after_ms, .wait_ms_min, .wait_ms_likely, .wait_ms_max, .message,
+        .problems, .acknowledged_per_second, .oldest_unacknowledged_ms)'
+
+# step OUTCOME ARGUMENTS…: runs a command and records its answer. The outcome - stands for any.
+# The variable `only` is a further filter of jq. With `wait=true`, the test repeats the command
+# until it gives this answer.
+step() {
+    local code=0
+    answer=$(sluice "${@:2}") || code=$?
+    [ "$1" = - ] || [ "$(field 'outcome // .error')" = "$1" ] || fail "${*:2}: not $1: $answer"
+    [ "$code" -ne 2 ] || [ "$(field error)" != usage ] || fail "${*:2}: $answer"
+    jq -cs --arg command "${*:2}" --argjson code "$code" --argjson wait "${wait:-false}" \
+        "{\$command, \$wait, \$code, lines: map($steady | ${only:-.})}" <<<"$answer" >>"$out/$kind.jsonl"
+}
+
+restart() {
+    stop_nodes "$1"
+    start_nodes
+    jq -cn --arg restart "$1" '{$restart}' >>"$out/$kind.jsonl"
+}
+
+# record KIND BACKEND YEAR SIGNAL: the log after the last snapshot has all commands of `write_state`
+# if the signal is KILL.
+record() {
+    kind=$1 backend=$2
+    mkdir "$scratch/$kind"
+    cd "$scratch/$kind"
+    set_clock "$3-01-01"
+    create
+    write_history
+    stop_nodes TERM
+    set_clock "$3-01-03"
+    start_nodes
+    write_state
+    case $kind in
+        stopped)
+            change group create postgres-sink --max-attempts 1
+            record_sink postgres-sink postgres-sink
+            record_relay --nats ;;
+        cluster)
+            replace_node
+            stop n2 TERM ;;
+    esac
+    last_sequence=$(last_event)
+    stop_nodes "$4"
+    pack "$kind"
+    clock=()
+    start_nodes
+    case $kind in
+        aged)
+            wait_until shows 'all(.products[]; .held == 0)' product list
+            wait=true step - product list
+            only='del(.id)' step reserved reserve 1 --user 50 ;;
+        cluster)
+            wait_until sluice node transfer 4
+            only='{ok}' wait=true step - node transfer 4
+            wait_until shows '.leader == 4' node list
+            only='{cluster, members: [.members[] | {node, role}]}' wait=true step - node list
+            report ;;
+        *) report ;;
+    esac
+    stop_nodes KILL
+}
+
+record stopped segments 2200 TERM
+record killed segments 2200 KILL
+record sled sled 2200 KILL
+record cluster segments 2200 KILL
+record aged segments 2020 TERM
+finish
