@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::connection::PostgresConnection;
 use crate::consistency::{ConsistencyCheck, ConsistencyError, Cursors};
 use crate::error::PostgresSinkError;
+use crate::first_release_tables;
 use crate::handler::{EventHandler, EventHandlerError};
 use crate::notice::{SinkCounts, SinkNotice};
 use crate::open_deliveries::OpenDeliveries;
@@ -339,10 +340,12 @@ impl<E: EventHandler> SinkRunner<E> {
     }
 
     async fn connect(&mut self) -> Result<(PostgresConnection, PreparedStatements), SinkFailure> {
-        let PostgresSink { target, tables, handler, transaction_timeout, .. } = &mut self.sink;
-        let connection = PostgresConnection::open(target, *transaction_timeout)
+        let PostgresSink { target, tables, handler, transaction_timeout, consumer, .. } =
+            &mut self.sink;
+        let mut connection = PostgresConnection::open(target, *transaction_timeout)
             .await
             .map_err(|error| SinkFailure::from_connect_error(error, self.counts.connections > 0))?;
+        first_release_tables::convert(&mut connection.client, tables, consumer).await?;
         let client = &connection.client;
         tables.create_missing(client).await.map_err(SinkFailure::from)?;
         handler.prepare(client).await.map_err(SinkFailure::from_handler_error)?;

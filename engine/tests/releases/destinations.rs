@@ -1,0 +1,157 @@
+//! Continues the PostgreSQL tables and the NATS streams that the releases have written, each with
+//! the data directory that belongs to them.
+//!
+//! In each recording, the sink has refused one event. It has stored two later events that its group
+//! has not acknowledged. The relay was killed while it had its lease. Neither has stored the last
+//! three events. Deliberately not here: the conversion of tables (`first_destinations`).
+
+use std::process::{Child, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+use sluice_postgres::PostgresTarget;
+use sluice_postgres::tokio_postgres::{Client, SimpleQueryMessage};
+use sluice_testkit::{NatsServer, PostgresServer, until};
+
+use crate::recorded::{assert_subset, json_lines, read, unpack};
+use crate::recorded_nodes::RecordedNodes;
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+async fn the_sink_continues_the_tables_of_the_second_release() {
+    RecordedSink::open("71fa258f", "stopped", "postgres-sink").await.assert_continues().await;
+}
+
+#[tokio::test]
+#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+async fn the_relay_continues_the_stream_of_the_second_release() {
+    assert_relay_continues("71fa258f", "stopped").await;
+}
+
+/// A recorded node, and a PostgreSQL server with the tables that its sink has written.
+pub struct RecordedSink {
+    pub nodes: RecordedNodes,
+    pub postgres: PostgresServer,
+    pub db: Client,
+    group: &'static str,
+}
+
+impl RecordedSink {
+    pub async fn open(release: &str, name: &str, group: &'static str) -> Self {
+        let postgres = PostgresServer::start();
+        let db = postgres.url().parse::<PostgresTarget>().unwrap().connect().await.unwrap();
+        db.batch_execute(&(read(release, "sink.sql") + "RESET search_path")).await.unwrap();
+        Self { nodes: RecordedNodes::open(release, name).await, postgres, db, group }
+    }
+
+    /// A command line with the flags for the database and the group.
+    pub fn line(&self, command: &str) -> String {
+        format!("{command} --postgres {} --group {}", self.postgres.url(), self.group)
+    }
+
+    /// The first column of each row of a query, as text.
+    pub async fn column(&self, query: &str) -> Vec<String> {
+        let text = |message| match message {
+            SimpleQueryMessage::Row(row) => Some(row.get(0).unwrap().to_owned()),
+            _ => None,
+        };
+        self.db.simple_query(query).await.unwrap().into_iter().filter_map(text).collect()
+    }
+
+    /// Runs the sink until its group has nothing left. Returns its last counts.
+    pub async fn catch_up(&self, dead_letters: u64) -> Value {
+        consume(&self.nodes, &self.line("postgres-sink"), self.group, dead_letters).await
+    }
+
+    /// Checks that the sink applies exactly the events that the tables lack, and that the orders
+    /// then equal those of the node.
+    pub async fn assert_continues(&self) {
+        // `xmin` changes if a row is written again, even with the same values.
+        let versions = "SELECT o::text || xmin FROM sluice_orders o WHERE user_id < 668 \
+                        ORDER BY reservation";
+        let recorded = self.column(versions).await;
+        sell(&self.nodes);
+        let counts = self.catch_up(1).await;
+        assert_subset(&json!({ "events": 5, "duplicates": 2, "gaps": 0 }), &counts, "new events");
+        assert_eq!(self.column(versions).await, recorded);
+
+        self.nodes.answer(&format!("dead redrive {} --all", self.group));
+        let counts = self.catch_up(0).await;
+        assert_subset(&json!({ "events": 1, "duplicates": 0 }), &counts, "the dead letter");
+        let new =
+            "SELECT user_id || ' ' || state FROM sluice_orders WHERE user_id >= 666 ORDER BY 1";
+        let expected = ["666 held", "667 sold", "668 held", "669 held", "670 held", "671 sold"];
+        assert_eq!(self.column(new).await, expected);
+        let equal = json!({
+            "ok": true, "missing": 0, "extra": 0, "different": 0, "before_start": 0, "skipped": [],
+            "gaps": [], "folded_not_compared": [],
+        });
+        assert_subset(&equal, &self.nodes.answer(&self.line("reconcile")), "reconcile");
+    }
+}
+
+/// Checks that the relay takes over the lease, and that the stream then has each event once.
+pub async fn assert_relay_continues(release: &str, name: &str) {
+    let store = unpack(release, "nats.tar.gz");
+    let nats = NatsServer::start_with(&format!("jetstream {{ store_dir: {:?} }}", store.path()));
+    let nodes = RecordedNodes::open(release, name).await;
+    sell(&nodes);
+    let relay = format!("relay --nats {} --group relay", nats.url());
+    let counts = consume(&nodes, &relay, "relay", 0).await;
+    assert_subset(&json!({ "events": 5, "gaps": 0 }), &counts, "new events");
+
+    let jetstream = async_nats::jetstream::new(async_nats::connect(nats.url()).await.unwrap());
+    let stream = jetstream.get_stream("SLUICE").await.unwrap();
+    let mut stored = Vec::new();
+    for position in 1..=stream.cached_info().state.last_sequence {
+        let message = stream.get_raw_message(position).await.unwrap();
+        stored.push(serde_json::from_slice::<Value>(&message.payload).unwrap());
+    }
+    let events = nodes.run("tail --from beginning --no-follow");
+    assert_subset(&stored.into(), &events["lines"], "the events of the node");
+}
+
+/// Creates two more events: user 671 reserves a unit and confirms it.
+fn sell(nodes: &RecordedNodes) {
+    let id = format!("{:032x}", 671);
+    nodes.answer(&format!("reserve 1 --user 671 --id {id}"));
+    nodes.answer(&format!("confirm {id}"));
+}
+
+/// Runs a sink or a relay until its group has no lag and this number of dead letters. Then stops
+/// it, and returns its last line.
+async fn consume(nodes: &RecordedNodes, line: &str, group: &str, dead_letters: u64) -> Value {
+    let mut command = nodes.command(line);
+    let mut consumer = ConsumerProcess(command.stdout(Stdio::piped()).spawn().unwrap());
+    until("the group to catch up", async || {
+        let state = nodes.answer(&format!("group show {group}"));
+        let has_caught_up = state["lag"] == 0 && state["dead_letters"] == dead_letters;
+        if consumer.0.try_wait().unwrap().is_some() {
+            panic!("{line} has ended: {}", consumer.output());
+        }
+        has_caught_up
+    })
+    .await;
+    kill_process(Pid::from_child(&consumer.0), Signal::TERM).unwrap();
+    let output = consumer.output();
+    assert!(consumer.0.wait().unwrap().success(), "{output}");
+    json_lines(&output).pop().unwrap()
+}
+
+/// A running sink or relay. Dropping it kills the process.
+struct ConsumerProcess(Child);
+
+impl ConsumerProcess {
+    /// Reads the standard output to its end.
+    fn output(&mut self) -> String {
+        std::io::read_to_string(self.0.stdout.take().unwrap()).unwrap()
+    }
+}
+
+impl Drop for ConsumerProcess {
+    fn drop(&mut self) {
+        // Both calls fail if the process has already ended.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
