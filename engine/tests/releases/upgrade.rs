@@ -1,0 +1,151 @@
+//! Upgrades a cluster from a released binary to this build, node by node, while callers buy and a
+//! consumer reads. `.ci/run thorough` passes the path of this binary in SLUICE_RELEASED_BINARY.
+//!
+//! No call may fail, and the audit must hold on each node. Deliberately not here: a return to the
+//! release after the last node is upgraded, which the formats may forbid.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+use sluice_client::{Product, ProductTerms};
+
+use crate::harness::consumer::{
+    RecordingConsumer, assert_events_match_stock, consume_with_new_group,
+};
+use crate::harness::{ClusterHarness, RunningCallers, run, seed, snapshots_in};
+
+/// Answers after each step.
+const ANSWERS: usize = 300;
+
+const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1MiB"];
+
+/// The product that the command line of the release buys. The callers use smaller ids.
+const PRODUCT: u64 = 1_000;
+
+#[test]
+#[ignore = "needs the binary of a release: run `.ci/run thorough`"]
+fn a_selling_cluster_upgrades_node_by_node() {
+    let old = std::env::var_os("SLUICE_RELEASED_BINARY");
+    let old =
+        PathBuf::from(old.expect("SLUICE_RELEASED_BINARY is the path of a released `sluice`"));
+    let new = Path::new(env!("CARGO_BIN_EXE_sluice"));
+    assert!(std::fs::read(&old).unwrap() != std::fs::read(new).unwrap(), "both are one build");
+    run(async {
+        let harness = ClusterHarness::start_with_binary(old.clone(), seed(), &FLAGS, &[]).await;
+        let client = harness.client().await;
+        let consumer = RecordingConsumer::start(client.consume("orders")).await;
+        let callers = RunningCallers::start(&harness).await;
+        let mut upgrade = Upgrade { harness, callers };
+
+        // An old leader with a new follower, and then a new leader with old followers.
+        upgrade.lead(2).await;
+        upgrade.replace_binary(1, new).await;
+        upgrade.lead(1).await;
+        // Until the last node is upgraded, a node can return to the release, even a leader.
+        upgrade.replace_binary(1, &old).await;
+        // Each version installs a snapshot of the other one.
+        upgrade.lead(2).await;
+        upgrade.catch_up_by_snapshot(1, new).await;
+        upgrade.lead(1).await;
+        upgrade.catch_up_by_snapshot(3, &old).await;
+        // An old leader with two new followers is upgraded last.
+        upgrade.replace_binary(2, new).await;
+        upgrade.lead(3).await;
+        upgrade.replace_binary(3, new).await;
+
+        let Upgrade { mut harness, callers } = upgrade;
+        let audit_log = callers.finish(&harness).await;
+        let bought = buy_with_command_line(&old, &harness).await;
+        let (mut stock, last) = harness.stock_after_short_holds(&client, &audit_log).await;
+        stock.push(bought);
+        let events = harness.wait("all events", consume_with_new_group(&client, "new", last)).await;
+        assert_events_match_stock(&events, last, &stock);
+        harness.wait_until("the consumer", || has_received(&consumer, last)).await;
+        assert_eq!(consumer.gaps(), []);
+        assert!(consumer.stop().await == events, "the consumer has received other events");
+        harness.audit_on_every_node(&[audit_log]).await;
+        let ops = |id| harness.cluster.node(id).process().unwrap().ops_address();
+        let nodes = [1, 2, 3].map(|id| format!("--ops {}", ops(id))).join(" ");
+        answer(&old, format!("digest {nodes} --at {last}")).await;
+        harness.stop_and_compare().await;
+    });
+}
+
+/// A cluster whose callers get answers after each step of the upgrade.
+struct Upgrade {
+    harness: ClusterHarness,
+    callers: RunningCallers,
+}
+
+impl Upgrade {
+    async fn sell(&self) {
+        self.harness.wait("answers", self.callers.wait_for_answers(ANSWERS)).await;
+    }
+
+    async fn lead(&self, id: u64) {
+        self.harness.transfer_leadership(id).await;
+        self.sell().await;
+    }
+
+    async fn replace_binary(&mut self, id: u64, binary: &Path) {
+        self.stop(id).await;
+        self.start(id, binary).await;
+    }
+
+    /// Stops a follower until the leader has truncated its log, and starts it with this binary.
+    async fn catch_up_by_snapshot(&mut self, id: u64, binary: &Path) {
+        self.stop(id).await;
+        let leader = self.harness.leader().await;
+        let commit = self.harness.cluster.cluster_status(leader).unwrap().commit;
+        let data = self.harness.cluster.node(leader).launch().data.clone();
+        // The leader keeps its log back to the older of its two snapshots.
+        let is_truncated = || snapshots_in(&data).into_iter().min().unwrap() > commit;
+        self.harness.fill_log_until(is_truncated).await;
+        let offset = self.harness.node_log(id).len();
+        self.start(id, binary).await;
+        let log = || self.harness.node_log(id).split_off(offset);
+        let is_installed = || log().contains("a snapshot from a peer is in use").then_some(());
+        self.harness.wait_until("a snapshot to arrive", is_installed).await;
+        assert_eq!(self.harness.leader().await, leader, "another node may have sent the snapshot");
+    }
+
+    async fn stop(&mut self, id: u64) {
+        let status = self.harness.cluster.stop(id).await.unwrap().unwrap();
+        assert_eq!(status.code(), Some(0), "node {id}\n{}", self.harness.log_output());
+        self.sell().await;
+    }
+
+    async fn start(&mut self, id: u64, binary: &Path) {
+        self.harness.cluster.node_mut(id).launch_mut().binary = binary.to_owned();
+        self.harness.restart(id).await;
+        self.harness.wait_until_caught_up().await;
+        self.sell().await;
+    }
+}
+
+/// Whether the consumer has every event up to `last`.
+fn has_received(consumer: &RecordingConsumer, last: u64) -> Option<()> {
+    (consumer.last() >= last && consumer.has_no_missing_events()).then_some(())
+}
+
+/// Runs `binary LINE --json`, which must succeed. Other tasks of this thread continue.
+async fn answer(binary: &Path, line: String) -> Value {
+    let mut command = Command::new(binary);
+    command.args(line.split(' ')).arg("--json");
+    let output = tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap();
+    assert!(output.status.success(), "{line}: {output:?}");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+/// Buys two units of a new product with this binary, and returns the product.
+async fn buy_with_command_line(binary: &Path, harness: &ClusterHarness) -> Product {
+    let (client, url) = (harness.client().await, &harness.url);
+    assert!(client.put_product(PRODUCT, 5, ProductTerms::default()).await.unwrap().is_done());
+    let reserve = format!("reserve {PRODUCT} --user 7 --quantity 2 --server {url}");
+    let id = answer(binary, reserve).await["id"].take();
+    answer(binary, format!("confirm {} --server {url}", id.as_str().unwrap())).await;
+    let product = client.product(PRODUCT).await.unwrap().unwrap();
+    assert_eq!((product.free, product.held, product.sold), (3, 0, 2));
+    product
+}
