@@ -10,15 +10,19 @@
 //! - `descriptors`: how many connections the operating system allows
 //! - [`config`]: the configuration
 //! - [`metrics`]: what a node reports about itself
+//! - [`first_release`]: the old names of settings, metrics and JSON fields
 //! - [`clock`], `listener`, `thread_waker`, [`http_client`], [`tls_mismatch`]: small tools
 //!
 //! Deliberately not here: decisions about requests (`sluice-core`), files (`sluice-storage`), and
 //! the command line (`sluice-engine`).
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod clock;
 pub mod config;
 mod descriptors;
 pub mod events;
+pub mod first_release;
 pub mod http_client;
 mod listener;
 pub mod metrics;

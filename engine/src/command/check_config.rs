@@ -34,11 +34,11 @@ impl CheckConfigArgs {
         let resolved = resolve_config(&self.config);
         match resolved.and_then(|resolved| resolved.check_files().map(|()| resolved)) {
             Ok(resolved) if self.json => {
-                printer::print(&format!("{}\n", to_json(&resolved)), Exit::Done)
+                printer::print(&printer::json_line(to_json(&resolved)), Exit::Done)
             }
             Ok(resolved) => printer::print(&to_toml(&resolved), Exit::Done),
             Err(errors) if self.json => {
-                printer::print(&format!("{}\n", errors_to_json(&errors)), Exit::Usage)
+                printer::print(&printer::json_line(errors_to_json(&errors)), Exit::Usage)
             }
             Err(errors) => printer::print_error(&errors.to_string(), Exit::Usage),
         }

@@ -92,7 +92,7 @@ impl DigestArgs {
                 digests.iter().filter(|d| agrees(first, d)).map(|d| d.node).collect::<Vec<_>>()
             );
             object["differing_digests"] = json!(differing);
-            return printer::print(&format!("{object}\n"), exit);
+            return printer::print(&printer::json_line(object), exit);
         }
         let mut text = digest_output(first).text();
         for other in others {

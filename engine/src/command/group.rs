@@ -124,6 +124,9 @@ pub struct GroupCreateArgs {
     /// Change an existing group. Its position, and all settings that are not given, stay unchanged
     #[arg(long)]
     update: bool,
+    /// Whether an existing group gets exactly these settings. Only `first_release` sets it.
+    #[arg(skip)]
+    pub(super) replaces: bool,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -145,7 +148,7 @@ impl GroupCreateArgs {
                 settings_fields(&change.settings(&before.settings)),
             ));
         }
-        if let Some(group) = before {
+        if let Some(group) = before.as_ref().filter(|_| !self.replaces) {
             return Ok(CommandOutput::refusal("exists").prepend(name_field).at(group.at));
         }
         let settings = change.settings(&GroupSettings::default());
@@ -155,6 +158,11 @@ impl GroupCreateArgs {
             .retry_delay_ms_max
             .unwrap_or(settings.retry_delay_ms_max.max(settings.retry_delay_ms));
         let settings = GroupSettings { retry_delay_ms_max, ..settings };
+        if self.replaces {
+            let outcome = client.put_group(&self.name, self.from, &settings).await?;
+            let word = if before.is_some() { "changed" } else { "created" };
+            return Ok(outcome_output(word, &outcome).prepend(name_field));
+        }
         let outcome = client.create_group(&self.name, self.from, &settings).await?;
         // Another client may have created a group of this name since the check above. Then
         // `create_group` has not changed that group. If its settings differ from the requested

@@ -16,6 +16,7 @@
 //! - `database`: the arguments for the shop's database
 //! - `signals`: waits for the signal to stop
 //! - [`time`]: parses and formats times
+//! - `first_release`: the old names of commands, flags and JSON fields
 //!
 //! `diagnosis` is a part of `sluice status`, `promotion` of `sluice node`, and `tier` of
 //! `sluice product`.
@@ -38,6 +39,7 @@ pub mod demo;
 mod diagnosis;
 mod digest;
 pub mod exit;
+mod first_release;
 mod group;
 mod input_file;
 mod layout;
@@ -65,7 +67,7 @@ mod tier;
 pub mod time;
 mod usage;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 pub use account::AccountCommand;
 pub use ban::BanSubcommand;
@@ -178,7 +180,7 @@ impl SluiceCli {
     /// Parses the command line of this process, and runs its subcommand. Returns the exit code of
     /// the process.
     pub fn main() -> Exit {
-        match Self::try_parse() {
+        match Self::parse_with_old_names() {
             Ok(cli) => cli.run(),
             Err(error) => usage::print_clap_error(&error),
         }
@@ -219,13 +221,20 @@ impl SluiceCli {
             SluiceCommand::Man(args) => args.run(),
         }
     }
+
+    fn parse_with_old_names() -> Result<Self, clap::Error> {
+        let matches = first_release::accept_old_names(Self::command()).try_get_matches()?;
+        let mut cli = Self::from_arg_matches(&matches)?;
+        first_release::read_old_flags(&mut cli.command, &matches);
+        Ok(cli)
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
-    use clap::{Command, CommandFactory};
+    use clap::Command;
 
     use super::*;
 

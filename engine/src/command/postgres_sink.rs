@@ -68,7 +68,7 @@ impl PostgresSinkArgs {
             .map_err(|error| CommandError::new(Exit::Internal, "internal", error.to_string()))?;
         let counts = sink.run(stop).await?;
         let line = match as_json {
-            true => format!("{}\n", progress_json("stopped", &counts)),
+            true => printer::json_line(progress_json("stopped", &counts)),
             false => format!("stopped: {}\n", progress_text(&counts)),
         };
         Ok(printer::print(&line, Exit::Done))
@@ -129,7 +129,7 @@ impl SinkProgressPrinter {
         };
         if self.as_json {
             // A closed standard output does not stop the sink.
-            let _ = printer::try_print(&format!("{object}\n"));
+            let _ = printer::try_print(&printer::json_line(object));
         } else {
             printer::print_error(&text, Exit::Done);
         }

@@ -9,6 +9,7 @@ use serde_json::{Value as Json, json};
 
 use super::command_output::CommandOutput;
 use super::exit::Exit;
+use super::first_release;
 use super::layout::wrap;
 use super::shell_command::ShellCommand;
 
@@ -108,14 +109,20 @@ impl CommandError {
 /// Prints the result or the error of a command, and returns the exit code.
 pub(super) fn print_result(result: Result<CommandOutput, CommandError>, as_json: bool) -> Exit {
     match result {
-        Ok(output) if as_json => print(&format!("{}\n", output.json()), output.exit()),
+        Ok(output) if as_json => print(&json_line(output.json()), output.exit()),
         Ok(output) => print(&output.text(), output.exit()),
-        Err(error) if as_json => print(&format!("{}\n", error.json()), error.exit),
+        Err(error) if as_json => print(&json_line(error.json()), error.exit),
         Err(error) => {
             write_to_stderr(&error.text());
             error.exit
         }
     }
+}
+
+/// Formats an object as one line. It also gets the field names of the first release.
+pub(super) fn json_line(mut object: Json) -> String {
+    first_release::add_old_fields(&mut object);
+    format!("{object}\n")
 }
 
 /// Writes to standard output while a command is running. Returns `false` if the reader has closed

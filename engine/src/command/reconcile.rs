@@ -198,7 +198,7 @@ impl ReconcileArgs {
 
     fn finding_line(&self, finding: &Finding) -> String {
         if self.remote.is_json() {
-            format!("{}\n", finding_json(finding))
+            printer::json_line(finding_json(finding))
         } else {
             format!("{}\n", wrap(&finding.to_string()))
         }
@@ -206,7 +206,7 @@ impl ReconcileArgs {
 
     fn summary(&self, sequence: u64, report: &ReconcileReport, finding_count: u64) -> String {
         if self.remote.is_json() {
-            return format!("{}\n", report_json(sequence, report));
+            return printer::json_line(report_json(sequence, report));
         }
         let mut text = String::new();
         if finding_count > self.limit {

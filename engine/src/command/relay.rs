@@ -122,7 +122,7 @@ impl RelayArgs {
             .map_err(|error| CommandError::new(Exit::Internal, "internal", error.to_string()))?;
         let counts = relay.run(stop, |notice| print_notice(&notice, as_json)).await?;
         let line = if as_json {
-            json_line(&progress_json("stopped", &counts))
+            printer::json_line(progress_json("stopped", &counts))
         } else {
             wrap(&format!("stopped: {counts}\n"))
         };
@@ -181,7 +181,7 @@ fn print_notice(notice: &RelayNotice<'_>, as_json: bool) {
         other => json!({ "relay": "note", "message": other.to_string() }),
     };
     // Standard output may be closed. The relay continues to publish.
-    let _ = printer::try_print(&json_line(&object));
+    let _ = printer::try_print(&printer::json_line(object));
 }
 
 fn progress_json(state: &str, counts: &RelayCounts) -> Json {
@@ -189,10 +189,6 @@ fn progress_json(state: &str, counts: &RelayCounts) -> Json {
         "relay": state, "events": counts.events, "duplicates": counts.duplicates, "gaps": counts.gaps,
         "restarts": counts.restarts, "stored_upto": counts.stored_upto,
     })
-}
-
-fn json_line(object: &Json) -> String {
-    format!("{object}\n")
 }
 
 impl From<NatsTargetError> for CommandError {

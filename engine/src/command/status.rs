@@ -81,7 +81,7 @@ impl StatusArgs {
         let mut object = json!(stats);
         object["ok"] = json!(exit == Exit::Done);
         object["problems"] = problems.iter().map(|problem| problem.text.as_str()).collect();
-        printer::print(&format!("{object}\n"), exit)
+        printer::print(&printer::json_line(object), exit)
     }
 
     fn fetch(&self) -> Result<Stats, CommandError> {

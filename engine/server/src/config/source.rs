@@ -13,6 +13,7 @@ use toml::de::{DeTable, DeValue};
 use super::error::{ConfigError, SettingOrigin, SettingProblem};
 use super::value::{OFF, SettingKind};
 use super::{SETTINGS, SettingDeclaration};
+use crate::first_release;
 
 /// Maximum edit distance between an unknown key and a suggested one.
 const SUGGESTION_DISTANCE_MAX: usize = 3;
@@ -201,8 +202,19 @@ impl ConfigFile<'_> {
     ) {
         for (name, value) in table {
             let key = format!("{prefix}{}", name.get_ref());
-            let setting = SETTINGS.iter().find(|setting| setting.key == key);
+            let current_key = first_release::current_key(&key);
+            let setting = SETTINGS.iter().find(|setting| setting.key == current_key);
+            let has_both_names = current_key != key
+                && table
+                    .iter()
+                    .any(|(name, _)| format!("{prefix}{}", name.get_ref()) == current_key);
             match (setting, value.get_ref()) {
+                (Some(_), _) if has_both_names => {
+                    let why = format!("is the old name of {current_key}: remove one of the two");
+                    let problem = SettingProblem::Conflict { why };
+                    let origin = self.origin(name.span().start);
+                    errors.push(ConfigError::new(&key, &self.plain_text(value), origin, problem));
+                }
                 (Some(setting), _) => configured.push(ConfiguredValue {
                     key: setting.key,
                     text: self.plain_text(value),

@@ -17,8 +17,9 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Json, Response};
 use axum::routing::get;
+use prometheus_client::encoding::text::{encode_eof, encode_registry};
 use prometheus_client::registry::Registry;
-use serde_json::json;
+use serde_json::{Value, json};
 use sluice_access::Access;
 use sluice_access::role::{ALL_GROUPS, Permission};
 use sluice_adapter::AdapterHandle;
@@ -31,6 +32,7 @@ use super::guard::{self, OpsGuard};
 use super::statement;
 use super::stream::OpsListener;
 use crate::config::OpsConfig;
+use crate::first_release;
 use crate::metrics::Metrics;
 use crate::metrics::health::{NodeCondition, NodeHealth};
 use crate::metrics::stats::Stats;
@@ -221,14 +223,18 @@ fn health_response(
 
 async fn metrics_text(State(state): State<OpsState>) -> Response {
     let mut text = String::with_capacity(64 * 1024);
-    match prometheus_client::encoding::text::encode(&mut text, &state.registry) {
+    let encoded = encode_registry(&mut text, &state.registry);
+    first_release::add_old_metrics(&mut text);
+    match encoded.and_then(|()| encode_eof(&mut text)) {
         Ok(()) => ([(header::CONTENT_TYPE, OPENMETRICS)], text).into_response(),
         Err(error) => error_response(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
     }
 }
 
-async fn stats(State(state): State<OpsState>) -> Json<Stats> {
-    Json(Stats::read(&state.metrics, &state.health))
+async fn stats(State(state): State<OpsState>) -> Json<Value> {
+    let mut stats = json!(Stats::read(&state.metrics, &state.health));
+    first_release::add_old_fields(&mut stats, first_release::STATS_FIELDS);
+    Json(stats)
 }
 
 async fn unknown_path(uri: Uri) -> Response {

@@ -24,6 +24,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use super::bounded::TimeExtension;
 use super::server::{OpsState, error_response};
+use crate::first_release;
 use crate::statement::digest::StatementDigest;
 use crate::statement::{
     ReaderDisconnected, StatementBuilder, StatementError, StatementRequest, StatementSource,
@@ -256,6 +257,7 @@ fn statement_error_response(error: &StatementError) -> Response {
         }
         _ => {}
     }
+    first_release::add_old_fields(&mut body, first_release::DIGEST_ERROR_FIELDS);
     (status, Json(body)).into_response()
 }
 
