@@ -5,6 +5,7 @@
 //! - [`events`]: every committed event, for order systems
 //! - [`data_dir`]: the directory, its lock and the identity of the node
 //! - [`recovery`]: creates and opens all of these together
+//! - [`first_release`]: converts a data directory of the first release
 //! - [`file_system`]: the interface to a real or a simulated disk
 //! - [`files`]: file system operations that all of them use; [`names`]: names of files that several
 //!   modules use
@@ -12,12 +13,15 @@
 //!
 //! docs/STORAGE.md specifies all formats. Deliberately not here: sockets, and the threads that call
 //! the stores.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod data_dir;
 pub mod events;
 pub mod failpoint;
 pub mod file_system;
 pub mod files;
+pub mod first_release;
 pub mod names;
 pub mod recovery;
 pub mod snapshot;

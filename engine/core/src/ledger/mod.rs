@@ -29,6 +29,7 @@
 //! - `chunked_table`: rows that can be frozen without copying them
 //! - [`image`]: the state as bytes; `image_loader` decodes it, and [`image_reader`] reads it for
 //!   audits; `image_section` checks one section, and `image_access_rules` loads sales and bans
+//! - [`first_release`]: converts an image of the first release
 //! - `wire_bytes`: items of the protocol in entries and images
 //! - `sharded_table`: hash tables that grow in small steps
 //! - `view`: read access for queries
@@ -43,6 +44,7 @@ pub mod command;
 pub mod effect;
 mod entry_applier;
 mod expiry;
+pub mod first_release;
 mod grace;
 pub mod groups;
 mod hold_ages;
@@ -212,7 +214,7 @@ impl Ledger {
             return Ok(ApplyResult { voided: true, commands: 0 });
         }
         self.advance_time(payload.proposer_time_ms.to_native(), payload.grace_ms.to_native());
-        let commands = EntryApplier::new(self, effects).apply(payload);
+        let commands = EntryApplier::new(self, effects, data[0]).apply(payload);
         Ok(ApplyResult { voided: false, commands })
     }
 

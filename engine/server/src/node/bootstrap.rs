@@ -126,6 +126,7 @@ fn load_tls(config: &Config) -> Result<Option<ClientTls>, BootstrapError> {
 }
 
 fn open_empty_dir(config: &Config) -> Result<DataDir, BootstrapError> {
+    sluice_storage::first_release::remove_unfinished_creation(&config.node.data)?;
     let data_dir = DataDir::open(&config.node.data).map_err(StorageError::from)?;
     match data_dir.identity() {
         Some(DataDirIdentity { cluster, node, .. }) => {

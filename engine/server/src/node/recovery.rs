@@ -12,6 +12,7 @@ use sluice_core::replica::RecoveredState;
 use sluice_storage::data_dir::{DataDir, DataDirIdentity};
 use sluice_storage::events::{EventRetention, EventStore};
 use sluice_storage::failpoint::{self, Point};
+use sluice_storage::first_release::{self, ConversionError};
 use sluice_storage::recovery::{self, RecoveredStores, RecoveryOptions, StorageError};
 use sluice_storage::snapshot::SnapshotStore;
 use sluice_storage::wal::{LogOptions, LogStore};
@@ -26,6 +27,9 @@ pub enum RecoveryError {
     /// The files cannot be used.
     #[error(transparent)]
     Storage(#[from] StorageError),
+    /// The first release has written the data directory, and it cannot be converted.
+    #[error(transparent)]
+    Conversion(#[from] ConversionError),
     /// The data directory cannot be created.
     #[error(transparent)]
     Bootstrap(#[from] BootstrapError),
@@ -50,9 +54,9 @@ impl RecoveryError {
     /// next start may succeed when disk space is free again.
     pub fn is_disk_full(&self) -> bool {
         match self {
-            Self::Storage(error) | Self::Bootstrap(BootstrapError::Storage(error)) => {
-                error.is_disk_full()
-            }
+            Self::Storage(error)
+            | Self::Conversion(ConversionError::Storage(error))
+            | Self::Bootstrap(BootstrapError::Storage(error)) => error.is_disk_full(),
             _ => false,
         }
     }
@@ -78,6 +82,9 @@ pub(super) struct RecoveredNode {
 /// Opens the data directory. If it does not contain a node yet, creates a new cluster in it, but
 /// only if the node has no peer port.
 pub(super) fn open(config: &Config) -> Result<RecoveredNode, RecoveryError> {
+    let log_options =
+        || LogOptions { open_timeout: config.log.open_timeout, ..LogOptions::default() };
+    first_release::convert(&config.node.data, log_options())?;
     let mut data_dir = DataDir::open(&config.node.data).map_err(StorageError::from)?;
     let (nonce, hash_key) = (bootstrap::random_u64()?, HashKey::new(bootstrap::random_u128()?));
     let identity = match data_dir.identity() {
@@ -91,7 +98,7 @@ pub(super) fn open(config: &Config) -> Result<RecoveredNode, RecoveryError> {
         None => bootstrap::create_cluster(&mut data_dir, config)?,
     };
     let options = RecoveryOptions {
-        log: LogOptions { open_timeout: config.log.open_timeout, ..LogOptions::default() },
+        log: log_options(),
         retention: EventRetention {
             max_age: config.stream.retention,
             max_bytes: config.stream.retention_bytes,

@@ -230,7 +230,7 @@ impl DataDir {
 
 /// Locks the directory. The kernel releases the lock when the process ends, also after a crash. The
 /// process id in the file is only used in error messages.
-fn lock_dir(dir: &DiskPath) -> Result<FileHandle, DataDirError> {
+pub(crate) fn lock_dir(dir: &DiskPath) -> Result<FileHandle, DataDirError> {
     let path = dir.join(LOCK_FILE);
     let to_error = |e: io::Error| io_error(&path, "locking", e);
     let file = path.open(OpenMode::Create).map_err(to_error)?;
@@ -249,7 +249,7 @@ fn lock_dir(dir: &DiskPath) -> Result<FileHandle, DataDirError> {
 }
 
 /// Reads the identity of the directory. Returns `None` if the directory has none.
-fn read_identity(dir: &DiskPath) -> Result<Option<DataDirIdentity>, DataDirError> {
+pub(crate) fn read_identity(dir: &DiskPath) -> Result<Option<DataDirIdentity>, DataDirError> {
     let file = dir.join(IDENTITY_FILE);
     match file.read() {
         Ok(bytes) => parse(&bytes, &file, dir).map(Some),
