@@ -84,7 +84,10 @@ async fn a_sink_with_the_address_of_a_new_cluster_changes_nothing() {
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
 async fn deleted_events_that_the_group_has_acknowledged_are_no_gap() {
     let mut sink = open().await;
-    let cursor = sink.nodes.answer("group show orders")["cursor"].as_u64().unwrap();
+    // The group acknowledges all stored events. Most partitions have no events, so their rows lag.
+    let stored = sink.column("SELECT max(sequence) FROM sluice_cursors").await;
+    let next = stored[0].parse::<u64>().unwrap() + 1;
+    sink.nodes.answer(&format!("group seek orders --to {next} --yes"));
     let last = sink.nodes.answer("tail --from beginning --no-follow")["sequence"].clone();
     sink.nodes.stop();
     // Retention deletes only files of several MiB, so the test does it.
@@ -96,5 +99,5 @@ async fn deleted_events_that_the_group_has_acknowledged_are_no_gap() {
     sink.nodes.start().await;
     sink.catch_up(1).await;
     let gaps = sink.column("SELECT (from_sequence, to_sequence) FROM sluice_gaps").await;
-    assert_eq!(gaps, [format!("({},{last})", cursor + 1)]);
+    assert_eq!(gaps, [format!("({next},{last})")]);
 }

@@ -1,8 +1,8 @@
 //! Opens the data directories of the second release (71fa258f), and repeats the commands that this
 //! release has answered on them. Each answer must have the recorded exit code and fields.
 //!
-//! `recorder/scenario.sh` lists the data and the commands. `recorder/record.sh` says why the answers
-//! do not depend on the date. Deliberately not here: PostgreSQL and NATS (`destinations`).
+//! `recorder/scenario.sh` lists the data and the commands. `recorder/record.sh` says why the
+//! answers do not depend on the date. Deliberately not here: PostgreSQL and NATS (`destinations`).
 
 use serde_json::json;
 use sluice_testkit::until;
@@ -37,8 +37,8 @@ async fn the_holds_of_a_node_that_was_down_for_years_expire() {
     replay(RELEASE, "aged").await;
 }
 
-/// Opens `NAME.tar.gz`, and performs the steps in `NAME.jsonl`. A step is a restart with its signal,
-/// or a command with its answer.
+/// Opens `NAME.tar.gz`, and performs the steps in `NAME.jsonl`. A step is a restart with its
+/// signal, or a command with its answer.
 async fn replay(release: &str, name: &str) {
     let mut nodes = RecordedNodes::open(release, name).await;
     let steps = json_lines(&read(release, &format!("{name}.jsonl")));
