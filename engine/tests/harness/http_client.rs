@@ -1,5 +1,6 @@
 //! A blocking client for the HTTP port. It opens a connection for each request, and compares each
-//! JSON response with the schema in `/openapi.json`. Only the state of a line may be cacheable.
+//! JSON response with the schema in `/openapi.json`. Unlike this schema, it allows no unknown field
+//! or name. Only the state of a line may be cacheable.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -51,7 +52,7 @@ impl HttpClient {
         static OPENAPI: OnceLock<Value> = OnceLock::new();
         let openapi = OPENAPI.get_or_init(|| {
             let plain = Self { tls: self.tls.clone(), ..Self::new(self.address) };
-            plain.send_unchecked("GET /openapi.json").json
+            forbid_additions(plain.send_unchecked("GET /openapi.json").json)
         });
         let answer = self.send_unchecked(request);
         let (media_type, schema) = match answer.status {
@@ -64,7 +65,7 @@ impl HttpClient {
             answer.status == 200 && request.starts_with("GET ") && answer.json["tiers"].is_array();
         let caching = if is_line_state { "public, max-age=1" } else { "no-store" };
         assert!(answer.head.contains(&format!("cache-control: {caching}\r\n")), "{answer:?}");
-        check_schema(schema, &answer.json);
+        check_schema(openapi, schema, &answer.json);
         answer
     }
 
@@ -164,6 +165,26 @@ pub fn ack_request(batch: &Value) -> String {
     format!(r#"POST /v1/groups/orders/ack {{"receipt":{}}}"#, batch["receipt"])
 }
 
+/// Converts an OpenAPI document to one whose responses have only the documented fields and names.
+/// The server that has sent the document must match it.
+pub fn forbid_additions(mut document: Value) -> Value {
+    match &mut document {
+        Value::Array(values) => values.iter_mut().for_each(|v| *v = forbid_additions(v.take())),
+        Value::Object(object) => {
+            object.values_mut().for_each(|value| *value = forbid_additions(value.take()));
+            if object.contains_key("properties") && object.contains_key("required") {
+                object.insert("additionalProperties".to_owned(), false.into());
+            }
+            if let Some(known) = object.get("anyOf").and_then(|any| any[0].get("enum")).cloned() {
+                object.remove("anyOf");
+                object.insert("enum".to_owned(), known);
+            }
+        }
+        _ => {}
+    }
+    document
+}
+
 fn success_schema<'a>(openapi: &'a Value, request: &str) -> &'a Value {
     let words: Vec<_> = request.split([' ', '?']).collect();
     let matches = |pattern: &str| {
@@ -176,22 +197,22 @@ fn success_schema<'a>(openapi: &'a Value, request: &str) -> &'a Value {
     &path[words[0].to_ascii_lowercase()]["responses"]["200"]["content"]["application/json"]["schema"]
 }
 
-/// Checks the names and the types of all fields.
-fn check_schema(schema: &Value, value: &Value) {
-    // The only reference is the one to the status, which is a string.
-    let expected =
-        if schema["$ref"].is_string() { Some("string") } else { schema["type"].as_str() };
-    match (expected, value) {
+/// Checks the names and the types of all fields, and the statuses and kinds of events.
+fn check_schema(openapi: &Value, schema: &Value, value: &Value) {
+    let schema = schema["$ref"].as_str().map_or(schema, |to| openapi.pointer(&to[1..]).unwrap());
+    let is_known = schema["enum"].as_array().is_none_or(|known| known.contains(value));
+    assert!(is_known, "{value} is not documented in {schema}");
+    match (schema["type"].as_str(), value) {
         (Some("object"), Value::Object(fields)) => {
             for name in schema["required"].as_array().unwrap() {
                 assert!(fields.contains_key(name.as_str().unwrap()), "{value} lacks {name}");
             }
-            fields
-                .iter()
-                .for_each(|(name, value)| check_schema(&schema["properties"][name], value));
+            fields.iter().for_each(|(name, value)| {
+                check_schema(openapi, &schema["properties"][name], value)
+            });
         }
         (Some("array"), Value::Array(values)) => {
-            values.iter().for_each(|value| check_schema(&schema["items"], value));
+            values.iter().for_each(|value| check_schema(openapi, &schema["items"], value));
         }
         (Some("string"), Value::String(_))
         | (Some("integer"), Value::Number(_))

@@ -1,4 +1,7 @@
 //! Generates the OpenAPI document from the routes and their fields.
+//!
+//! The schema of a request is as strict as the port. The schema of a response also allows what a
+//! later version may add: fields, statuses and kinds of events.
 
 use std::sync::LazyLock;
 
@@ -36,7 +39,8 @@ fn document() -> Json {
             "title": "Sluice",
             "version": env!("CARGO_PKG_VERSION"),
             "description": "The stock engine of flash sales. Numbers of 64 bits are strings. \
-                Times are in milliseconds since 1970. A node without accounts needs no token.",
+                Times are in milliseconds since 1970. A node without accounts needs no token. \
+                Later versions may add fields, statuses and kinds of events to responses.",
         },
         "security": [{ "token": [] }],
         "components": {
@@ -101,7 +105,7 @@ fn success_response(route: &HttpRoute) -> Json {
     let message = json!({
         "type": "object",
         "properties": {
-            "event": { "type": "string", "enum": ["batch", "problem"] },
+            "event": allow_additions(json!({ "type": "string", "enum": ["batch", "problem"] })),
             "data": { "type": "string", "contentMediaType": JSON, "contentSchema": data },
         },
     });
@@ -113,7 +117,7 @@ fn success_response(route: &HttpRoute) -> Json {
 
 /// The schema of an object with these fields, and with a status in the field `name`.
 fn schema_with_status(fields: &[HttpField], name: &str) -> Json {
-    let mut schema = object_schema(fields);
+    let mut schema = allow_additions(object_schema(fields));
     schema["properties"][name] = json!({ "$ref": "#/components/schemas/Status" });
     schema["required"].as_array_mut().expect("the schema has this list").push(name.into());
     schema
@@ -122,9 +126,27 @@ fn schema_with_status(fields: &[HttpField], name: &str) -> Json {
 fn status_schema() -> Json {
     let statuses = ReplyStatus::ALL.iter();
     let help = statuses.clone().map(|s| format!("- `{}`: {}\n", s.name(), s.description()));
-    json!({
+    allow_additions(json!({
         "type": "string",
         "enum": statuses.map(|status| status.name()).collect::<Json>(),
         "description": help.collect::<String>(),
-    })
+    }))
+}
+
+/// Converts a strict schema to one that allows unknown fields and unknown names, at every depth.
+/// The known names become the first of two alternatives.
+fn allow_additions(mut schema: Json) -> Json {
+    let keywords = schema.as_object_mut().expect("a schema is an object");
+    keywords.remove("additionalProperties");
+    if let Some(known) = keywords.remove("enum") {
+        let choices = json!([{ "type": "string", "enum": known }, { "type": "string" }]);
+        keywords.insert("anyOf".to_owned(), choices);
+    }
+    if let Some(items) = keywords.get_mut("items") {
+        *items = allow_additions(items.take());
+    }
+    if let Some(Json::Object(fields)) = keywords.get_mut("properties") {
+        fields.values_mut().for_each(|field| *field = allow_additions(field.take()));
+    }
+    schema
 }

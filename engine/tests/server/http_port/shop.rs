@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::client::forbid_additions;
 use super::{reserve, start, with_new_key};
 
 #[test]
@@ -174,7 +175,7 @@ fn a_malformed_request_names_its_field() {
 fn the_documentation_lists_each_route_and_status() {
     let (_server, http) = start();
     let page = include_str!("../../../../docs/HTTP.md");
-    let openapi = http.send_unchecked("GET /openapi.json").json;
+    let openapi = forbid_additions(http.send_unchecked("GET /openapi.json").json);
     for (path, methods) in openapi["paths"].as_object().unwrap() {
         for method in methods.as_object().unwrap().keys() {
             let route = format!("`{} {path}`", method.to_uppercase());
