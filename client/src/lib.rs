@@ -43,6 +43,13 @@
 //!
 //! The client works on the current-thread and the multi-thread runtime of tokio.
 //!
+//! # Compatibility
+//! A program that compiles with a release of this crate also compiles with each later one. An enum
+//! without `#[non_exhaustive]` and a struct with only public fields are *frozen*: they never get
+//! another variant or field. Examples are [`EventKind`], [`Status`] and [`ProductTerms`].
+//! Additions go into new `#[non_exhaustive]` types beside them. Items that this documentation does
+//! not show are internal, except the deprecated names of the first release.
+//!
 //! # Overview
 //! - [`Client`], [`Builder`], [`ClientTls`]: the requests, and the settings
 //! - [`Reserve`], [`StockChange`]: requests with an id
@@ -88,6 +95,7 @@
 //!    - `member_requests`: single requests of a group's member, for the HTTP port
 //!    - `node_events`: the events of one particular node, for the other nodes of its cluster
 //!    - `builder`: the settings of a client, and its creation
+//!    - `first_release`: deprecated aliases for the names of the first release
 
 mod bans;
 mod batch;
@@ -105,6 +113,7 @@ mod connection_loop;
 pub mod connector;
 pub mod consume;
 mod error;
+mod first_release;
 mod handshake;
 mod ids;
 mod leader_search;
@@ -149,6 +158,8 @@ pub use consume::{
     ConsumeError, Consumer, ConsumerBuilder, ConsumerMessage, Delivery, RevokedDelivery, Start,
 };
 pub use error::Error;
+#[doc(hidden)]
+pub use first_release::in_root::*;
 pub use ids::{IdGenerator, new_reservation_id};
 pub use line_cache::LineCache;
 pub use outcome::{

@@ -30,6 +30,9 @@ pub use invalid_field::InvalidField;
 pub use line::{ClaimOutcome, JoinLineOutcome, LineOutcome};
 pub use reserve::ReserveOutcome;
 
+#[doc(hidden)]
+pub use crate::first_release::in_outcome::*;
+
 /// How a hold ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HoldOutcome {

@@ -17,6 +17,9 @@ pub use access::{Ban, Sale, Tier};
 pub use groups::{DeadLetter, Group, Member, QueuePosition, StreamBounds};
 pub use line::Line;
 
+#[doc(hidden)]
+pub use crate::first_release::in_view::*;
+
 /// A product as of `at`. For a limited product `stock = free + held + sold`. For an unlimited
 /// product, `stock` and `free` are 0, and only `held` and `sold` contain units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,6 +12,9 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 use crate::ids::{ProductId, ReservationId, UserId};
 use crate::status::byte_enum;
 
+#[doc(hidden)]
+pub use crate::first_release::in_event::*;
+
 /// The length of an event in bytes.
 pub const EVENT_LEN: usize = size_of::<EventRecord>();
 
@@ -21,6 +24,9 @@ pub const PARTITIONS: u32 = u64::BITS;
 
 byte_enum! {
     /// What an event reports. The arrows show how the state of the units changes.
+    ///
+    /// This enum is frozen, so a `match` needs no wildcard. Later kinds of events go into a new
+    /// `#[non_exhaustive]` type.
     EventKind {
         /// free → held.
         Reserved = 1,

@@ -29,6 +29,9 @@ use crate::error::DecodeError;
 use crate::frame_kind::FrameKind;
 use crate::limits::BUDGET_MS_MAX;
 
+#[doc(hidden)]
+pub use crate::first_release::in_header::*;
+
 /// The size of a frame header in bytes.
 pub const HEADER_LEN: usize = 32;
 

@@ -1,6 +1,9 @@
 //! The limits of the protocol. In its welcome frame, a server may announce lower limits, but never
 //! higher ones.
 
+#[doc(hidden)]
+pub use crate::first_release::in_limits::*;
+
 /// The largest number of items in one frame. Some kinds of frames have a lower limit. With these
 /// limits, the items of any frame fit into one log entry, which has at most 64 KiB.
 pub const ITEMS_MAX: usize = 1024;

@@ -11,6 +11,9 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 use crate::error::DecodeError;
 use crate::ids::{ProductId, ReservationId, UserId};
 
+#[doc(hidden)]
+pub use crate::first_release::in_request::*;
+
 /// An item of a request frame.
 pub trait RequestItem: FromBytes + IntoBytes + KnownLayout + Immutable + Unaligned + Copy {
     /// Checks that the reserved bytes are zero. The layout of the type cannot express this.
@@ -185,6 +188,9 @@ impl RequestItem for ProductIdItem {
 
 /// The terms of a product: when it is open, how many units a user may have, and how long a hold
 /// lasts.
+///
+/// This struct is frozen, so a literal may name all fields. Later terms go into a new
+/// `#[non_exhaustive]` type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProductTerms {
     /// When the product opens, in ledger time, in milliseconds since 1970. Earlier reservations are

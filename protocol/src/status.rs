@@ -32,6 +32,9 @@ pub(crate) use byte_enum;
 byte_enum! {
     /// The result of one item. In the descriptions, `state`, aux, a, b and c are fields of the
     /// [`Answer`](crate::response::Answer).
+    ///
+    /// This enum is frozen, so a `match` needs no wildcard. Later statuses go into a new
+    /// `#[non_exhaustive]` type.
     Status {
         /// The units are reserved, and this is durable. a = sequence of the event, b = deadline of
         /// the hold (ms).

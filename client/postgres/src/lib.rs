@@ -30,6 +30,13 @@
 //! The sink needs a database with durable commits. If there is a connection pool in front of
 //! PostgreSQL, it must use session pooling and not transaction pooling.
 //!
+//! # Compatibility
+//! A program that compiles with a release of this crate also compiles with each later one. An enum
+//! without `#[non_exhaustive]` and a struct with only public fields are *frozen*: they never get
+//! another variant or field. Examples are [`SinkTables`] and [`orders::Order`].
+//! Additions go into new `#[non_exhaustive]` types beside them. Items that this documentation does
+//! not show are internal, except the deprecated names of the first release.
+//!
 //! # Overview
 //! - [`PostgresSink`]: the settings, and [`PostgresSink::run`]
 //! - [`PostgresTarget`]: the address of the database, the login and TLS
@@ -62,12 +69,16 @@
 //! - `consistency`: checks that the database has stored everything that the group has acknowledged
 //! - [`reconcile`]: compares the table of orders with the server
 //! - `sink`: the settings
+//! - `first_release_tables`: converts the tables of the first release
 //! - `runner`: the main loop, which collects, retries and acknowledges events
+//! - `first_release`: deprecated aliases for the names of the first release
 
 mod connection;
 mod connection_string;
 mod consistency;
 mod error;
+mod first_release;
+mod first_release_tables;
 mod handler;
 mod notice;
 mod open_deliveries;
@@ -87,6 +98,8 @@ mod transaction;
 mod values;
 
 pub use error::{PostgresSinkError, UnstoredEvents};
+#[doc(hidden)]
+pub use first_release::in_root::*;
 pub use handler::{EventHandler, EventHandlerError};
 pub use notice::{SinkCounts, SinkNotice};
 pub use postgres_error::{error_text, sqlstate_from_cause};

@@ -30,8 +30,8 @@ use crate::tls::{PostgresTls, PostgresTlsError, PostgresTlsMode, TrustedAuthorit
 /// password.
 #[derive(Clone, Debug)]
 pub struct PostgresTarget {
-    config: Config,
-    tls: PostgresTls,
+    pub(crate) config: Config,
+    pub(crate) tls: PostgresTls,
 }
 
 /// Why a connection string is invalid. No message contains the password.

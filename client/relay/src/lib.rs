@@ -28,6 +28,14 @@
 //!   resume after another one has taken over. Then the destination refuses its messages, because it
 //!   stores each message only directly after its predecessor.
 //!
+//! # Compatibility
+//!
+//! A program that compiles with a release of this crate also compiles with each later one. An enum
+//! without `#[non_exhaustive]` and a struct with only public fields are *frozen*: they never get
+//! another variant or field. Examples are [`Message`] and [`DestinationError`].
+//! Additions go into new `#[non_exhaustive]` types beside them. Items that this documentation does
+//! not show are internal, except the deprecated names of the first release.
+//!
 //! # Modules
 //!
 //! - [`Relay`]: the relay and its settings. `lease` ensures that one relay is active. `session`
@@ -41,6 +49,7 @@
 
 mod destination;
 mod error;
+mod first_release;
 mod json;
 mod lease;
 mod message;
@@ -53,6 +62,8 @@ mod session;
 
 pub use destination::{Destination, DestinationError};
 pub use error::RelayError;
+#[doc(hidden)]
+pub use first_release::in_root::*;
 pub use json::{event_json, kind_name};
 pub use message::{Message, PayloadFormat};
 pub use notice::{RelayCounts, RelayNotice};

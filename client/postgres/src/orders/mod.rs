@@ -20,6 +20,9 @@ pub(crate) use row::COLUMNS;
 use row::ORDERS_SCHEMA;
 pub use row::{Order, OrderState};
 
+#[doc(hidden)]
+pub use crate::first_release::in_orders::*;
+
 /// The default name of the table.
 pub const TABLE_DEFAULT: &str = "sluice_orders";
 

@@ -38,3 +38,6 @@ pub use finding::{Difference, Finding, FoldedComparison, ProductComparison, Reco
 pub use reconciliation::Reconciliation;
 pub use repair::{RepairCounts, TableRepair};
 pub use server_side::StockStatement;
+
+#[doc(hidden)]
+pub use crate::first_release::in_reconcile::*;

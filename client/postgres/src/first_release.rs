@@ -1,0 +1,202 @@
+//! Deprecated aliases for the names that this crate had in the first release, commit cfa2960.
+//!
+//! Each module `in_…` contains the old names of one public module, which re-exports them. `HandOff`
+//! and `News` are adapters, because a released example uses their old parameters and fields.
+//! Deliberately not here: the other renamed fields and variants. Rust has no aliases for them, so
+//! `docs/COMPATIBILITY.md` lists them.
+
+use sluice_protocol::renamed;
+
+use crate::SinkTables;
+use crate::orders::OrdersTable;
+use crate::reconcile::{Finding, TableRepair};
+
+#[allow(deprecated, reason = "the old types use each other")]
+pub(crate) mod in_root {
+    use std::time::Duration;
+
+    use sluice_client::{Client, ConsumeError, EventView, GroupSettings, Start};
+    use sluice_protocol::renamed;
+    use tokio_postgres::Config;
+    use tokio_postgres::config::SslMode;
+
+    // A trait has no alias, and the compiler ignores `deprecated` on a re-export.
+    #[doc(hidden)]
+    pub use crate::EventHandler as Effect;
+    use crate::tls::{PostgresTls, PostgresTlsMode};
+    use crate::{
+        EventHandlerError, PostgresSink, PostgresSinkError, PostgresTarget, SchemaError,
+        SinkCounts, SinkNotice, SinkTables, TRANSACTION_TIMEOUT_DEFAULT,
+    };
+
+    renamed! {
+        type Counts = SinkCounts;
+        type EffectError = EventHandlerError;
+        type HandOffError = PostgresSinkError;
+        type LedgerTables = SinkTables;
+        type ShapeError = SchemaError;
+    }
+    renamed! { const PATIENCE_DEFAULT: Duration = TRANSACTION_TIMEOUT_DEFAULT; }
+
+    /// A [`PostgresSink`] with the methods of the first release.
+    #[doc(hidden)]
+    #[deprecated = "use `PostgresSink`"]
+    #[must_use = "a PostgreSQL sink does nothing until it runs"]
+    pub struct HandOff<E>(PostgresSink<E>);
+
+    impl<E: Effect> HandOff<E> {
+        pub fn new(
+            client: &Client,
+            mut config: Config,
+            group: impl Into<String>,
+            effect: E,
+        ) -> Self {
+            // The first release does not use TLS for `prefer`.
+            let mode = if config.get_ssl_mode() == SslMode::Require {
+                PostgresTlsMode::Require
+            } else {
+                config.ssl_mode(SslMode::Disable);
+                PostgresTlsMode::Disable
+            };
+            let tls = PostgresTls { mode, authorities: None, client: None };
+            Self(PostgresSink::new(client.consume(group), PostgresTarget { config, tls }, effect))
+        }
+
+        pub fn start(self, start: Start) -> Self {
+            Self(PostgresSink { consumer: self.0.consumer.start(start), ..self.0 })
+        }
+
+        pub fn terms(self, terms: GroupSettings) -> Self {
+            Self(PostgresSink { consumer: self.0.consumer.settings(terms), ..self.0 })
+        }
+
+        pub fn ack_every(self, pause: Duration) -> Self {
+            Self(PostgresSink { consumer: self.0.consumer.ack_interval(pause), ..self.0 })
+        }
+
+        pub fn tables(self, tables: SinkTables) -> Self {
+            Self(self.0.tables(tables))
+        }
+
+        pub fn batch_max(self, events: usize) -> Self {
+            Self(self.0.batch_max(events))
+        }
+
+        pub fn patience(self, time: Duration) -> Self {
+            Self(self.0.transaction_timeout(time))
+        }
+
+        pub fn observe(self, mut observe: impl FnMut(&News) + Send + 'static) -> Self {
+            Self(self.0.observe(move |notice| observe(&News::from_notice(notice.clone()))))
+        }
+
+        pub fn accept_skipped(self) -> Self {
+            Self(self.0.accept_skipped())
+        }
+
+        pub async fn run(
+            self,
+            stop: impl Future<Output = ()>,
+        ) -> Result<SinkCounts, PostgresSinkError> {
+            self.0.run(stop).await
+        }
+    }
+
+    /// A [`SinkNotice`] with the variants and fields of the first release.
+    #[doc(hidden)]
+    #[deprecated = "use `SinkNotice`"]
+    #[derive(Clone, Debug)]
+    #[non_exhaustive]
+    pub enum News {
+        Connected,
+        Committed { done: usize, repeated: usize },
+        Lost { why: String },
+        Troubled(ConsumeError),
+        Failed { event: EventView, cause: u32, why: String },
+        Parked { event: EventView, attempts: u64 },
+        Gap { from: u64, to: u64 },
+    }
+
+    impl News {
+        fn from_notice(notice: SinkNotice) -> Self {
+            match notice {
+                SinkNotice::Connected => Self::Connected,
+                SinkNotice::Committed { applied, repeated } => {
+                    Self::Committed { done: applied, repeated }
+                }
+                SinkNotice::ConnectionLost { reason } => Self::Lost { why: reason },
+                SinkNotice::ConsumerError(error) => Self::Troubled(error),
+                SinkNotice::EventRefused { event, cause, reason } => {
+                    Self::Failed { event, cause, why: reason }
+                }
+                SinkNotice::Parked { event, attempts } => Self::Parked { event, attempts },
+                SinkNotice::Skipped { from, to } | SinkNotice::Gap { from, to } => {
+                    Self::Gap { from, to }
+                }
+            }
+        }
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "use `snapshot`"]
+    pub mod books {
+        use sluice_protocol::renamed;
+        use tokio_postgres::Client;
+
+        use crate::snapshot::{self, DatabaseReadError, DatabaseSnapshot};
+        use crate::{SinkTables, TableName};
+
+        renamed! {
+            type Missing = snapshot::MissingEvents;
+            type Orders = snapshot::OrderStream;
+            type ReadError = DatabaseReadError;
+            type Snapshot<'a> = DatabaseSnapshot<'a>;
+            type Undone = snapshot::SkippedEvent;
+        }
+
+        #[deprecated = "use `snapshot::read_snapshot`"]
+        pub async fn snapshot<'a>(
+            client: &'a mut Client,
+            tables: &SinkTables,
+            orders: &TableName,
+            group: &str,
+        ) -> Result<DatabaseSnapshot<'a>, DatabaseReadError> {
+            snapshot::read_snapshot(client, tables, orders, group).await
+        }
+    }
+}
+
+pub(crate) mod in_orders {
+    use sluice_protocol::renamed;
+
+    use crate::orders::OrdersTable;
+
+    renamed! { type Orders = OrdersTable; }
+}
+
+pub(crate) mod in_reconcile {
+    use sluice_protocol::renamed;
+
+    use crate::reconcile;
+
+    renamed! {
+        type ProductReport = reconcile::ProductComparison;
+        type Reconcile = reconcile::Reconciliation;
+        type Repair = reconcile::TableRepair;
+        type Repaired = reconcile::RepairCounts;
+        type Report = reconcile::ReconcileReport;
+        type ServerBooks = reconcile::StockStatement;
+    }
+}
+
+impl SinkTables {
+    renamed! { fn sql(self: &Self) -> String = Self::create_sql; }
+}
+
+impl OrdersTable {
+    renamed! { fn sql(self: &Self) -> String = Self::create_sql; }
+}
+
+impl TableRepair {
+    renamed! { fn take(self: &mut Self, finding: &Finding) = Self::add; }
+}
