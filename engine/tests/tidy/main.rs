@@ -163,7 +163,8 @@ fn files(extensions: &[&str]) -> BTreeMap<String, String> {
         for entry in fs::read_dir(&folder).expect("the source tree is readable") {
             let path = entry.expect("the source tree is readable").path();
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            if name == ".git" || LEFTOVERS.contains(&name.as_str()) {
+            let is_released = path.ends_with("tests/releases/data");
+            if name == ".git" || is_released || LEFTOVERS.contains(&name.as_str()) {
                 continue;
             }
             if path.is_dir() {

@@ -1,0 +1,302 @@
+//! Converts rustdoc's JSON description of a crate to lines. Each line is one fact on which a
+//! program may rely, so a compatible change only adds lines.
+//!
+//! The line of a frozen type, variant or trait names all of its members, so a new member changes
+//! this line. Deliberately not here: the names of parameters, the values of constants, and the
+//! private modules in which items are defined.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value as Json;
+
+/// Marks the line of an enum or a struct that cannot grow.
+pub const FROZEN: &str = " is frozen: ";
+
+/// The version of the format in Rust 1.95.
+const FORMAT_VERSION: u64 = 57;
+
+/// The automatic traits that are listed.
+const AUTO_TRAITS: &[&str] = &["Send", "Sync"];
+
+/// Traits that derive macros implement for their own use.
+const INTERNAL_TRAITS: &[&str] = &["StructuralPartialEq", "TrivialClone", "zerocopy::HasTag"];
+
+/// Returns the lines of one crate.
+pub fn lines(description: &Json) -> BTreeSet<String> {
+    let version = &description["format_version"];
+    assert_eq!(*version, FORMAT_VERSION, "run this test with Rust 1.95, or adapt it to the format");
+    let root = &description["index"][description["root"].to_string()];
+    let mut listing = Listing { description, crate_name: name(root), lines: BTreeSet::new() };
+    listing.add_module(name(root), root);
+    listing.lines
+}
+
+/// The lines that were collected so far.
+struct Listing<'a> {
+    description: &'a Json,
+    crate_name: &'a str,
+    lines: BTreeSet<String>,
+}
+
+impl<'a> Listing<'a> {
+    /// Returns the items with these ids. A private field of a tuple is `Null`.
+    fn items(&self, ids: &Json) -> Vec<&'a Json> {
+        list(ids).iter().map(|id| &self.description["index"][id.to_string()]).collect()
+    }
+
+    fn add_module(&mut self, path: &str, module: &Json) {
+        for item in self.items(&module["inner"]["module"]["items"]) {
+            let ("use", import) = variant(&item["inner"]) else {
+                self.add_item(&format!("{path}::{}", name(item)), item);
+                continue;
+            };
+            let target = &self.description["index"][import["id"].to_string()];
+            if import["is_glob"] == true {
+                self.add_module(path, target);
+            } else if target.is_null() {
+                let line = format!("{path}::{} = {}", name(import), self.type_name(import));
+                self.lines.insert(line);
+            } else {
+                self.add_item(&format!("{path}::{}", name(import)), target);
+            }
+        }
+    }
+
+    fn add_item(&mut self, path: &str, item: &Json) {
+        // Hidden items are internal, except the deprecated aliases.
+        let is_hidden = list(&item["attrs"]).iter().any(|at| at["other"] == "#[doc(hidden)]");
+        if is_hidden && item["deprecation"].is_null() {
+            return;
+        }
+        let (kind, inner) = variant(&item["inner"]);
+        let line = match kind {
+            "module" => return self.add_module(path, item),
+            "struct" | "enum" | "trait" => {
+                self.add_type(item);
+                format!("{path} = {kind} {}{}", name(item), self.generics(&inner["generics"]))
+            }
+            "function" => {
+                if inner["header"]["is_const"] == true {
+                    self.lines.insert(format!("{path} is const"));
+                }
+                format!("{path}: {}", self.signature(inner))
+            }
+            "constant" | "assoc_const" | "static" => {
+                format!("{path}: {}", self.text(&inner["type"]))
+            }
+            "type_alias" | "assoc_type" => format!("{path} = {}", self.text(&inner["type"])),
+            _ => format!("{path} = {kind}"),
+        };
+        self.lines.insert(line);
+    }
+
+    /// Adds the members of a type under its own name, which is the same for all of its paths.
+    fn add_type(&mut self, item: &Json) {
+        let path = format!("{}::{}", self.crate_name, name(item));
+        match variant(&item["inner"]) {
+            ("struct", inner) => {
+                let is_layout = |at: &Json| at["repr"]["kind"] == "c";
+                let is_layout = list(&item["attrs"]).iter().any(is_layout);
+                self.add_fields(&path, item, if is_layout { " is a layout: " } else { FROZEN });
+                self.add_impls(&path, inner);
+            }
+            ("enum", inner) => {
+                let variants = self.items(&inner["variants"]);
+                if !is_non_exhaustive(item) {
+                    let names: Vec<_> = variants.iter().map(|variant| name(variant)).collect();
+                    self.lines.insert(format!("{path}{FROZEN}{}", names.join(", ")));
+                }
+                for variant in variants {
+                    self.add_fields(&format!("{path}::{}", name(variant)), variant, " is ");
+                }
+                self.add_impls(&path, inner);
+            }
+            (_, inner) => {
+                let members = self.items(&inner["items"]);
+                let has_default = |member: &&&Json| member["inner"]["function"]["has_body"] == true;
+                let required = members.iter().filter(|member| !has_default(member));
+                let names: Vec<_> = required.map(|member| name(member)).collect();
+                let bounds = self.join(&inner["bounds"], " + ");
+                self.lines.insert(format!("{path} requires [{bounds}] {}", names.join(", ")));
+                for member in members {
+                    self.add_item(&format!("{path}::{}", name(member)), member);
+                }
+            }
+        }
+    }
+
+    /// Adds the fields of a struct or a variant: in one line if a program can name all of them,
+    /// and otherwise in a line for each.
+    fn add_fields(&mut self, path: &str, item: &Json, separator: &str) {
+        let (_, inner) = variant(&item["inner"]);
+        let (shape, detail) = variant(&inner["kind"]);
+        let fields = self.items(if shape == "tuple" { detail } else { &detail["fields"] });
+        let can_grow = is_non_exhaustive(item)
+            || detail["has_stripped_fields"] == true
+            || fields.iter().any(|field| field.is_null());
+        let text = |field: &&Json| {
+            format!("{}: {}", name(field), self.text(&field["inner"]["struct_field"]))
+        };
+        let fields: Vec<_> = fields.iter().filter(|field| !field.is_null()).map(text).collect();
+        if can_grow {
+            self.lines.insert(format!("{path} has {{ .. }}"));
+            self.lines.extend(fields.iter().map(|field| format!("{path} has {field}")));
+        } else if detail.is_null() {
+            let number = inner["discriminant"]["value"].as_str().unwrap_or("a unit");
+            self.lines.insert(format!("{path}{separator}{number}"));
+        } else {
+            self.lines.insert(format!("{path}{separator}{{ {} }}", fields.join(", ")));
+        }
+    }
+
+    fn add_impls(&mut self, path: &str, inner: &Json) {
+        for block in self.items(&inner["impls"]) {
+            let block = &block["inner"]["impl"];
+            let (generics, members) = (self.generics(&block["generics"]), &block["items"]);
+            if block["trait"].is_null() {
+                for member in self.items(members) {
+                    self.add_item(&format!("{path}{generics}::{}", name(member)), member);
+                }
+                continue;
+            }
+            let name = self.path(&block["trait"]);
+            let is_listed = block["blanket_impl"].is_null()
+                && block["is_negative"] == false
+                && !INTERNAL_TRAITS.contains(&name.as_str())
+                && (block["is_synthetic"] == false || AUTO_TRAITS.contains(&name.as_str()));
+            if !is_listed {
+                continue;
+            }
+            let line = format!("{path}: impl{generics} {name} for {}", self.text(&block["for"]));
+            for member in self.items(members) {
+                // The associated types that zerocopy derives are internal.
+                if variant(&member["inner"]).0 == "assoc_type" && !name.starts_with("zerocopy::") {
+                    self.add_item(&format!("{line}, {}", self::name(member)), member);
+                }
+            }
+            self.lines.insert(line);
+        }
+    }
+
+    fn signature(&self, function: &Json) -> String {
+        let input = |input: &Json| {
+            let receiver = if input[0] == "self" { "self: " } else { "" };
+            format!("{receiver}{}", self.text(&input[1]))
+        };
+        let inputs: Vec<_> = list(&function["sig"]["inputs"]).iter().map(input).collect();
+        let is_set = |word: &&str| function["header"][format!("is_{word}")] == true;
+        let words: Vec<_> = ["async", "unsafe"].into_iter().filter(is_set).chain(["fn"]).collect();
+        let (generics, output) = (self.generics(&function["generics"]), &function["sig"]["output"]);
+        format!("{}{generics}({}) -> {}", words.join(" "), inputs.join(", "), self.text(output))
+    }
+
+    /// Returns the parameters and the `where` clauses, without the parameters for `impl Trait`.
+    fn generics(&self, generics: &Json) -> String {
+        let parameter = |parameter: &Json| {
+            let kind = &parameter["kind"]["type"];
+            let bounds = self.join(&kind["bounds"], " + ");
+            let colon = if bounds.is_empty() { "" } else { ": " };
+            (kind["is_synthetic"] != true).then(|| format!("{}{colon}{bounds}", name(parameter)))
+        };
+        let clauses = list(&generics["where_predicates"]).iter().map(|clause| self.text(clause));
+        let parts: Vec<_> =
+            list(&generics["params"]).iter().filter_map(parameter).chain(clauses).collect();
+        if parts.is_empty() { String::new() } else { format!("<{}>", parts.join(", ")) }
+    }
+
+    /// Returns a type, a bound or a generic argument as it is written in Rust.
+    fn text(&self, node: &Json) -> String {
+        if node.is_null() {
+            return "()".to_owned();
+        }
+        let (kind, inner) = variant(node);
+        match kind {
+            "generic" | "primitive" | "lifetime" | "outlives" => inner.as_str().unwrap().to_owned(),
+            "type" | "equality" => self.text(inner),
+            "const" => inner["expr"].as_str().unwrap().to_owned(),
+            "resolved_path" => self.path(inner),
+            "tuple" => format!("({})", self.join(inner, ", ")),
+            "slice" => format!("[{}]", self.text(inner)),
+            "array" => {
+                format!("[{}; {}]", self.text(&inner["type"]), inner["len"].as_str().unwrap())
+            }
+            "borrowed_ref" => {
+                let lifetime = inner["lifetime"].as_str().map(|name| format!("{name} "));
+                let access = if inner["is_mutable"] == true { "mut " } else { "" };
+                format!("&{}{access}{}", lifetime.unwrap_or_default(), self.text(&inner["type"]))
+            }
+            "impl_trait" => format!("impl {}", self.join(inner, " + ")),
+            "dyn_trait" => {
+                let traits = list(&inner["traits"]).iter().map(|bound| self.path(&bound["trait"]));
+                format!("dyn {}", traits.collect::<Vec<_>>().join(" + "))
+            }
+            "qualified_path" => format!("{}::{}", self.text(&inner["self_type"]), name(inner)),
+            "trait_bound" => {
+                let modifier = if inner["modifier"] == "maybe" { "?" } else { "" };
+                format!("{modifier}{}", self.path(&inner["trait"]))
+            }
+            "bound_predicate" => {
+                format!("{}: {}", self.text(&inner["type"]), self.join(&inner["bounds"], " + "))
+            }
+            "angle_bracketed" => {
+                let constraint =
+                    |at: &Json| format!("{} = {}", name(at), self.text(&at["binding"]));
+                let arguments = list(&inner["args"]).iter().map(|argument| self.text(argument));
+                let constraints = list(&inner["constraints"]).iter().map(constraint);
+                format!("<{}>", arguments.chain(constraints).collect::<Vec<_>>().join(", "))
+            }
+            "parenthesized" => {
+                let inputs = self.join(&inner["inputs"], ", ");
+                format!("({inputs}) -> {}", self.text(&inner["output"]))
+            }
+            _ => panic!("add a text for {node}"),
+        }
+    }
+
+    fn join(&self, nodes: &Json, separator: &str) -> String {
+        list(nodes).iter().map(|node| self.text(node)).collect::<Vec<_>>().join(separator)
+    }
+
+    /// Returns the name of a type or a trait, with its arguments.
+    fn path(&self, path: &Json) -> String {
+        let arguments = (!path["args"].is_null()).then(|| self.text(&path["args"]));
+        self.type_name(path) + &arguments.unwrap_or_default()
+    }
+
+    /// Returns the name of the item to which a node refers. Items of other crates start with the
+    /// name of their crate, except those of `core` and `alloc`.
+    fn type_name(&self, node: &Json) -> String {
+        let path = &self.description["paths"][node["id"].to_string()]["path"];
+        let path: Vec<_> = list(path).iter().filter_map(Json::as_str).collect();
+        match path[..] {
+            [first, .., last] if [self.crate_name, "core", "alloc"].contains(&first) => last.into(),
+            [first, .., last] => format!("{first}::{last}"),
+            [only] => only.to_owned(),
+            [] => panic!("no path for {node}"),
+        }
+    }
+}
+
+fn name(item: &Json) -> &str {
+    item["name"].as_str().unwrap_or_else(|| panic!("no name in {item}"))
+}
+
+/// The elements of an array. Any other value has none.
+fn list(node: &Json) -> &[Json] {
+    node.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The name and the data of a variant. It is a string, or an object with one field.
+fn variant(node: &Json) -> (&str, &Json) {
+    match node {
+        Json::String(name) => (name, &Json::Null),
+        _ => {
+            let field = node.as_object().and_then(|fields| fields.iter().next());
+            field.map(|(name, data)| (name.as_str(), data)).unwrap()
+        }
+    }
+}
+
+fn is_non_exhaustive(item: &Json) -> bool {
+    list(&item["attrs"]).iter().any(|attribute| attribute == "non_exhaustive")
+}

@@ -1,0 +1,91 @@
+//! Checks the native protocol with the frames of the released example session, which has at least
+//! one request of every kind.
+//!
+//! Deliberately not here: the meaning of each byte. The tests of `sluice-protocol` compare the
+//! current `docs/PROTOCOL.md` with the code, so it is enough that the page still has these frames.
+
+use std::collections::BTreeSet;
+
+use sluice_client::Client;
+use sluice_protocol::{FrameHeader, FrameKind};
+use sluice_testkit::TestServer;
+use sluice_testkit::raw_client::RawClient;
+
+use crate::harness::{TIMEOUT, run};
+
+const SESSION: &str = include_str!("data/71fa258f/session.txt");
+const PAGE: &str = include_str!("../../../docs/PROTOCOL.md");
+
+/// One line of the recorded session. The file explains the fields.
+struct Exchange {
+    name: &'static str,
+    result: &'static str,
+    request: Vec<u8>,
+    documented_reply: Vec<u8>,
+}
+
+/// Starts a server, and waits until it commits requests. Before that it answers `Busy`, and a
+/// client without retries would see this.
+pub fn serving_server() -> TestServer {
+    let server = TestServer::start();
+    run(async {
+        let client = Client::builder().deadline(TIMEOUT).connect(&server.url()).await.unwrap();
+        assert!(!client.remove_group("none").await.unwrap().is_done());
+    });
+    server
+}
+
+#[test]
+fn the_specification_still_has_each_released_frame() {
+    let frame = |block: &str| {
+        let lines = block.lines().skip(1).take_while(|line| !line.starts_with("```"));
+        bytes_of(&lines.map(|line| line.split('#').next().unwrap()).collect::<String>())
+    };
+    let frames: BTreeSet<Vec<u8>> = PAGE.split("\n```hex ").skip(1).map(frame).collect();
+    for Exchange { name, request, documented_reply, .. } in session() {
+        assert!(frames.contains(&request), "the request {name} has changed");
+        assert!(frames.contains(&documented_reply), "the reply to {name} has changed");
+    }
+}
+
+#[test]
+fn a_server_answers_the_released_requests_like_the_released_servers() {
+    let server = serving_server();
+    let mut client = RawClient::connect(server.address());
+    for Exchange { name, result, request, documented_reply } in session() {
+        client.send(&request);
+        let (header, body) = client.receive();
+        let documented = FrameHeader::parse(&documented_reply).unwrap().unwrap();
+        let identity = |header: &FrameHeader| (header.kind, header.version, header.correlation);
+        assert_eq!(identity(&header), identity(&documented), "{name}");
+        if result == "clock" {
+            continue;
+        }
+        // Each item starts with its status. The items after the head of a delivery are events.
+        let count = usize::from(header.count);
+        let answers = if header.kind == FrameKind::FetchReply { 1 } else { count };
+        let statuses: Vec<String> =
+            (0..answers).map(|item| body[item * body.len() / count].to_string()).collect();
+        assert_eq!(format!("{}:{}", body.len(), statuses.join(",")), result, "{name}");
+    }
+}
+
+fn session() -> Vec<Exchange> {
+    let exchange = |line: &'static str| {
+        let [name, result, request, reply] = line.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("not four words: {line}");
+        };
+        Exchange { name, result, request: bytes_of(request), documented_reply: bytes_of(reply) }
+    };
+    let session: Vec<_> =
+        SESSION.lines().filter(|line| !line.starts_with('#')).map(exchange).collect();
+    assert_eq!(session.len(), 59, "the number of released requests");
+    session
+}
+
+/// Converts hexadecimal digits to bytes. White space is ignored.
+fn bytes_of(text: &str) -> Vec<u8> {
+    let digits: String = text.split_whitespace().collect();
+    let byte = |at: usize| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
+    (0..digits.len()).step_by(2).map(byte).collect()
+}
