@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 
 use sluice_client::Client;
-use sluice_protocol::{FrameHeader, FrameKind};
-use sluice_testkit::TestServer;
+use sluice_protocol::{FrameHeader, FrameKind, Status};
 use sluice_testkit::raw_client::RawClient;
+use sluice_testkit::{TestServer, until};
 
 use crate::harness::{TIMEOUT, run};
 
@@ -53,8 +53,7 @@ fn a_server_answers_the_released_requests_like_the_released_servers() {
     let server = serving_server();
     let mut client = RawClient::connect(server.address());
     for Exchange { name, result, request, documented_reply } in session() {
-        client.send(&request);
-        let (header, body) = client.receive();
+        let (header, body) = ask(&mut client, &request);
         let documented = FrameHeader::parse(&documented_reply).unwrap().unwrap();
         let identity = |header: &FrameHeader| (header.kind, header.version, header.correlation);
         assert_eq!(identity(&header), identity(&documented), "{name}");
@@ -68,6 +67,17 @@ fn a_server_answers_the_released_requests_like_the_released_servers() {
             (0..answers).map(|item| body[item * body.len() / count].to_string()).collect();
         assert_eq!(format!("{}:{}", body.len(), statuses.join(",")), result, "{name}");
     }
+}
+
+/// Sends a request, and repeats it while the answer is `Busy`, which says that nothing was done.
+fn ask(client: &mut RawClient, request: &[u8]) -> (FrameHeader, Vec<u8>) {
+    let mut reply = None;
+    run(until("another answer than Busy", async || {
+        client.send(request);
+        let (_, body) = reply.insert(client.receive());
+        body.first() != Some(&(Status::Busy as u8))
+    }));
+    reply.unwrap()
 }
 
 fn session() -> Vec<Exchange> {
