@@ -174,8 +174,8 @@ impl ReservationId {
     }
 
     /// Like [`Self::created_ms`], but `None` if the time is before 2022 and not in 1970, or more
-    /// than 30 days after `now_ms`. One in 64 ids of 128 random bits looks like a UUID of version 7,
-    /// and nearly all of these have such a time. The ledger treats them as ids without a time.
+    /// than 30 days after `now_ms`. One in 64 ids of 128 random bits looks like a UUID of version
+    /// 7, and nearly all of these have such a time. The ledger treats them as ids without a time.
     #[inline]
     pub fn plausible_created_ms(self, now_ms: u64) -> Option<u64> {
         self.created_ms().filter(|ms| {

@@ -1,4 +1,4 @@
-//! Holds each build to the two promises of docs/COMPATIBILITY.md: programs that were written against
+//! Holds each build to the two promises of docs/COMPATIBILITY.md: programs written against
 //! a release keep working, and the data that a release stored opens whole.
 //!
 //! The recorded data and lists of a release never change. If a test here fails, change the code.
@@ -13,4 +13,16 @@
 #[path = "../harness/mod.rs"]
 mod harness;
 
+mod destinations;
+mod examples;
+mod first_data;
+mod first_data_files;
+mod first_destinations;
+mod old_names;
 mod recorded;
+mod recorded_nodes;
+mod rust_api;
+mod second_data;
+mod surface;
+mod upgrade;
+mod wire;

@@ -28,8 +28,8 @@ const CARGO_FLAGS: &[&str] = &[
 
 /// Subcommands that the documents may use: those of cargo itself, and some that must be installed.
 const CARGO_COMMANDS: &[&str] = &[
-    "add", "bench", "build", "clippy", "deny", "doc", "fmt", "fuzz", "install", "miri", "run",
-    "test",
+    "add", "bench", "build", "clippy", "deny", "doc", "fmt", "fuzz", "install", "miri", "package",
+    "run", "test",
 ];
 
 /// The names against which commands are checked.
@@ -199,7 +199,9 @@ fn cargo(words: &[&str], known: &KnownCommands) -> Option<String> {
                     return Some(format!("no {} below {of}", files[0]));
                 }
             }
-            "--config" | "--manifest-path" | "--features" => drop(rest.next()),
+            "--config" | "--manifest-path" | "--features" | "--profile" | "--path" | "--git" => {
+                drop(rest.next())
+            }
             flag if flag.starts_with("--") && !CARGO_FLAGS.contains(&flag) => {
                 return Some(format!("the documents may not use cargo {verb} with {flag}"));
             }

@@ -257,8 +257,10 @@ fn the_stores_use_the_disk_only_through_the_file_system_trait() {
     let mut complaints = Vec::new();
     for (path, text) in files(&["rs"]) {
         let Some(file) = path.strip_prefix("engine/storage/src/") else { continue };
-        let is_exception =
-            matches!(file, "file_system/os.rs" | "wal/sled.rs" | "failpoint/plan.rs");
+        let is_exception = matches!(
+            file,
+            "file_system/os.rs" | "wal/sled.rs" | "failpoint/plan.rs" | "first_release/old_log.rs"
+        );
         if !is_exception && contains_word(&without_test_modules(&code_only(&text)), "fs") {
             complaints.push(format!("{path}: use `DiskPath`, so that the simulator can run this"));
         }

@@ -4,6 +4,9 @@
 //! Deliberately not here: a parser. All sources are formatted by rustfmt, so braces are balanced
 //! and `fn` is always a keyword.
 
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
 /// Attributes that mark code as test-only start with one of these strings.
 const TEST_ONLY: [&str; 2] = ["#[cfg(test)]", "#[cfg(all(test,"];
 
@@ -17,6 +20,13 @@ pub(crate) struct Function {
 
 /// Replaces comments, strings and character literals by spaces. Line breaks stay in place.
 pub(crate) fn code_only(text: &str) -> String {
+    // A dozen tests ask for each source file, and scanning is most of their work.
+    static SCANNED: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
+    let mut scanned = SCANNED.lock().expect("the scanner does not panic");
+    scanned.entry(text.to_owned()).or_insert_with(|| scan_code(text)).clone()
+}
+
+fn scan_code(text: &str) -> String {
     let mut code = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(first) = rest.chars().next() {

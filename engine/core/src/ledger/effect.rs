@@ -42,10 +42,49 @@ pub trait EffectSink {
 
     /// A hint that [`EffectSink::on_buyer`] may follow soon for these users. An implementation with
     /// a large table can prefetch the memory.
-    fn prefetch_buyers(&mut self, _: impl Iterator<Item = (ProductId, UserId)>) {}
+    fn prefetch_buyers(&mut self, _: impl Iterator<Item = (ProductId, UserId)>)
+    where
+        Self: Sized,
+    {
+    }
 
     /// The same hint for [`EffectSink::on_known_id`].
-    fn prefetch_known_ids(&mut self, _: impl Iterator<Item = ReservationId>) {}
+    fn prefetch_known_ids(&mut self, _: impl Iterator<Item = ReservationId>)
+    where
+        Self: Sized,
+    {
+    }
+}
+
+/// Passes all effects on, but no hints.
+impl EffectSink for &mut dyn EffectSink {
+    fn on_answer(&mut self, answer: Answer) {
+        (**self).on_answer(answer);
+    }
+
+    fn on_event(&mut self, event: LedgerEvent) {
+        (**self).on_event(event);
+    }
+
+    fn on_available_change(&mut self, product: ProductId, units: i64) {
+        (**self).on_available_change(product, units);
+    }
+
+    fn on_buyer(&mut self, product: ProductId, user: UserId, has_units: bool) {
+        (**self).on_buyer(product, user, has_units);
+    }
+
+    fn on_known_id(&mut self, id: ReservationId, is_known: bool) {
+        (**self).on_known_id(id, is_known);
+    }
+
+    fn on_id_horizon(&mut self, time_ms: u64) {
+        (**self).on_id_horizon(time_ms);
+    }
+
+    fn on_ban_change(&mut self, user: UserId) {
+        (**self).on_ban_change(user);
+    }
 }
 
 /// Ignores all effects. Used by checkers and tests that only need the state.

@@ -101,7 +101,7 @@ impl AppliedLedger {
         let (previous_ms, previous_sequence) = (self.ledger.now_ms(), self.ledger.sequence());
         let applied = self
             .ledger
-            .apply(entry.index, entry.term, data, &mut collector)
+            .apply_inlined(entry.index, entry.term, data, &mut collector)
             .expect("entries from peers and from the disk were checked before");
         if let Some(gate) = gate {
             self.publisher.credit(gate, &mut self.credits);

@@ -10,6 +10,8 @@ mod hostile;
 #[path = "../../harness/line_port.rs"]
 mod line_port;
 mod lines;
+mod openapi;
+mod random_ids;
 mod shop;
 
 use sluice_client::new_reservation_id;
