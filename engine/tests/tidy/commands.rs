@@ -200,7 +200,7 @@ fn cargo(words: &[&str], known: &KnownCommands) -> Option<String> {
                 }
             }
             "--config" | "--manifest-path" | "--features" | "--profile" | "--path" | "--git" => {
-                drop(rest.next())
+                _ = rest.next();
             }
             flag if flag.starts_with("--") && !CARGO_FLAGS.contains(&flag) => {
                 return Some(format!("the documents may not use cargo {verb} with {flag}"));

@@ -57,11 +57,14 @@ impl Ledger {
         hash_key: HashKey,
         join: Join,
     ) -> Result<Self, ImageError> {
+        let mut sections = sections.peekable();
+        let format = sections.peek().and_then(|section| section.first().copied());
         let mut sections = sections.map(open_section);
         let header = read_header(sections.next().ok_or(Damaged("it is empty"))??)?;
         // The tables are not allocated with the sizes in the header. They grow as rows are loaded,
         // so a damaged header cannot cause a huge allocation.
         let mut ledger = Self::with_capacity(header.settings, hash_key, capacity);
+        ledger.require_format(format.expect("the header was read from this section"));
         ledger.index = header.index;
         ledger.now_ms = header.now_ms;
         ledger.grace = header.grace;

@@ -97,6 +97,7 @@ use sales::SaleTable;
 use settings::LedgerSettings;
 
 use crate::fault::{self, Mutant};
+use crate::formats::Formats;
 use crate::hash_key::HashKey;
 
 pub use hold_ages::{HOLD_AGE_BOUNDS_MS, HoldAges};
@@ -118,6 +119,8 @@ pub struct Ledger {
     now_ms: u64,
     grace: GracePeriod,
     horizon: IdHorizon,
+    /// The oldest format whose rules can continue from this state. An image keeps it as its format.
+    format_min: u8,
     sequence: u64,
     records: OutcomeRecords,
     products: ProductTable,
@@ -163,6 +166,7 @@ impl Ledger {
             now_ms: 0,
             grace: GracePeriod::default(),
             horizon: IdHorizon::default(),
+            format_min: Formats::OLDEST.entries,
             sequence: 0,
             records: OutcomeRecords::with_capacity(records, hash_key),
             products: ProductTable::new(hash_key),
@@ -222,12 +226,23 @@ impl Ledger {
         }
         let payload = EntryPayload::decode(data)?;
         self.index = index;
+        self.require_format(data[0]);
         if payload.proposer_term.to_native() != term && !fault::is_on(Mutant::EntryTermIgnored) {
             return Ok(ApplyResult { voided: true, commands: 0 });
         }
         self.advance_time(payload.proposer_time_ms.to_native(), payload.grace_ms.to_native());
         let commands = EntryApplier::new(self, effects, data[0]).apply(payload);
         Ok(ApplyResult { voided: false, commands })
+    }
+
+    /// Records that an entry or an image of this format has contributed to the state.
+    fn require_format(&mut self, format: u8) {
+        self.format_min = self.format_min.max(format.min(Formats::RANDOM_IDS_FROM));
+    }
+
+    /// The oldest format of entries and snapshots that a node with this state may write.
+    pub(crate) fn format_min(&self) -> u8 {
+        self.format_min
     }
 
     /// Moves ledger time forward to the proposer's time, and starts a grace period unless

@@ -246,8 +246,14 @@ impl Replica {
     }
 
     /// The formats of the log entries and snapshots that this node writes. All members read them.
+    ///
+    /// They never fall below what the state needs. So a member that has sent no hello yet does not
+    /// bring back the rules of an older format.
     pub fn shared_formats(&self) -> Formats {
-        self.outbox.formats().shared_with(self.members.others())
+        let shared = self.outbox.formats().shared_with(self.members.others());
+        let format_min = self.applied.ledger().format_min();
+        let [entries, snapshots] = [shared.entries, shared.snapshots].map(|f| f.max(format_min));
+        Formats { entries, snapshots, ..shared }
     }
 
     /// Time between two ticks, in milliseconds.

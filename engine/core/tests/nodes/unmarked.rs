@@ -259,3 +259,17 @@ fn an_id_of_random_bits_is_never_too_old_and_makes_no_other_id_too_old() {
         assert_eq!(status(node.reserve_unmarked(id)), Status::Reserved);
     }
 }
+
+#[test]
+fn ids_of_random_bits_still_buy_after_a_restart_while_a_member_is_down() {
+    let mut cluster = TestCluster::new(3, u64::MAX);
+    cluster.put(1, 5);
+    cluster.pass_ticks(5);
+    let disks = [1, 2, 3].map(|node| cluster.kill(node));
+    for (node, disk) in (1..=2).zip(disks) {
+        cluster.start(node, node, disk);
+    }
+    let leader = cluster.leader();
+    let answer = cluster.reserve(leader, ReservationId::with_time(1 << 47, 1).0);
+    assert_eq!(status(answer), Status::Reserved);
+}
