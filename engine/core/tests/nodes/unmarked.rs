@@ -267,7 +267,7 @@ fn ids_of_random_bits_still_buy_after_a_restart_while_a_member_is_down() {
     cluster.pass_ticks(5);
     let disks = [1, 2, 3].map(|node| cluster.kill(node));
     for (node, disk) in (1..=2).zip(disks) {
-        cluster.start(node, node, disk);
+        cluster.start(node, node + 100, disk);
     }
     let leader = cluster.leader();
     let answer = cluster.reserve(leader, ReservationId::with_time(1 << 47, 1).0);
