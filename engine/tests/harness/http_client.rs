@@ -208,7 +208,7 @@ fn check_schema(openapi: &Value, schema: &Value, value: &Value) {
                 assert!(fields.contains_key(name.as_str().unwrap()), "{value} lacks {name}");
             }
             fields.iter().for_each(|(name, value)| {
-                check_schema(openapi, &schema["properties"][name], value)
+                check_schema(openapi, &schema["properties"][name], value);
             });
         }
         (Some("array"), Value::Array(values)) => {
