@@ -60,6 +60,8 @@ pub(crate) struct Attempts {
     busy_pauses: u32,
     /// The number of pauses after the answer `NotLeader`, and after attempts without an answer.
     leader_pauses: u32,
+    /// Whether the last answer was `NotLeader`. It remains the cause while no attempt is sent.
+    found_follower: bool,
 }
 
 /// What to do after an attempt.
@@ -91,7 +93,14 @@ impl Attempts {
     /// Creates the record of an item that was not sent yet. `number` is that of its first
     /// attempt.
     pub(crate) fn new(idempotency: Idempotency, number: u8) -> Self {
-        Self { idempotency, number, in_doubt: false, busy_pauses: 0, leader_pauses: 0 }
+        Self {
+            idempotency,
+            number,
+            in_doubt: false,
+            busy_pauses: 0,
+            leader_pauses: 0,
+            found_follower: false,
+        }
     }
 
     /// Creates the record of an item that is sent again after a resolve has found an outcome of its
@@ -115,6 +124,9 @@ impl Attempts {
         match result {
             Ok(reply) if reply.is_forbidden() => self.stop(NotDoneReason::Forbidden),
             Ok(reply) => self.next_step_after_reply(reply, time_left, jitter),
+            Err(CallFailure::NotSent) if self.found_follower => {
+                self.pause_for_leader(NotDoneReason::NotLeader, time_left, jitter)
+            }
             Err(CallFailure::NotSent) => {
                 self.pause_for_leader(NotDoneReason::NotSent, time_left, jitter)
             }
@@ -137,6 +149,7 @@ impl Attempts {
     ) -> RetryDecision {
         let Some(answer) = reply.answer() else { return RetryDecision::Done(reply) };
         self.count_attempt();
+        self.found_follower = answer.status() == Some(Status::NotLeader);
         let retry_after_ms = answer.retry_after_ms();
         match answer.status() {
             Some(Status::Busy) => self.pause_for_server(
@@ -310,6 +323,14 @@ mod tests {
             next_step(&mut attempts, Err(CallFailure::RuntimeStopped), TIME_LEFT),
             RetryDecision::InDoubt
         ));
+    }
+
+    #[test]
+    fn an_attempt_that_misses_the_deadline_does_not_hide_that_there_was_no_leader() {
+        let mut attempts = Attempts::new(Idempotency::ById, 0);
+        next_step(&mut attempts, Ok(Answer::not_leader(0)), TIME_LEFT);
+        let decision = next_step(&mut attempts, Err(CallFailure::NotSent), Duration::ZERO);
+        assert!(matches!(decision, RetryDecision::NotDone(NotDoneReason::NotLeader)));
     }
 
     #[test]

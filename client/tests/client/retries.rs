@@ -19,7 +19,7 @@ const TERMS: ProductTerms =
     ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms: 1_000, unlimited: false };
 
 /// A deadline that is expected to pass.
-const SHORT: Duration = Duration::from_millis(150);
+const SHORT: Duration = Duration::from_millis(500);
 
 /// Settings with a short deadline, in which the client soon closes a stalled connection. Only the
 /// budget for resolving an unknown outcome is long.
@@ -65,14 +65,16 @@ async fn busy_full_and_not_leader_are_retried_with_the_same_id_and_the_next_atte
 
 #[tokio::test]
 async fn a_request_that_was_certainly_not_executed_is_not_resolved() {
+    // The pause would outlast the call, so the call ends at once, with no attempt in flight.
+    let retry_after_ms = 3_600_000;
     let rows = [
-        (Answer::busy(60_000), Error::Busy { retry_after_ms: 60_000 }),
-        (Answer::full(AT, 60_000), Error::Full { retry_after_ms: 60_000 }),
-        (Answer::not_leader(0), Error::NotLeader),
+        (vec![Answer::busy(retry_after_ms)], Error::Busy { retry_after_ms }),
+        (vec![Answer::full(AT, retry_after_ms)], Error::Full { retry_after_ms }),
+        (vec![Answer::not_leader(0), Answer::busy(retry_after_ms)], Error::Busy { retry_after_ms }),
     ];
-    for (answer, error) in rows {
-        let server = FakeServer::start(script(vec![answer])).await;
-        let client = short_deadlines().reply_grace(LONG).connect(&server.url()).await.unwrap();
+    for (answers, error) in rows {
+        let server = FakeServer::start(script(answers)).await;
+        let client = long_deadlines().connect(&server.url()).await.unwrap();
         assert_eq!(client.reserve(7, 1, 1).await, Err(error.clone()));
         assert!(error.is_retryable());
         assert!(
