@@ -53,6 +53,7 @@ mod postgres_sink;
 mod printer;
 mod product;
 mod promotion;
+mod question;
 mod reconcile;
 mod relay;
 mod reservation;

@@ -24,6 +24,7 @@ use super::command_output::{CommandOutput, OutputFields};
 use super::credentials::{CredentialArgs, tls_mismatch, token_refused};
 use super::exit::Exit;
 use super::printer::{self, CommandError};
+use super::question::QuestionArgs;
 use super::shell_command::ShellCommand;
 use super::time::parse_duration;
 
@@ -45,7 +46,7 @@ pub enum NodeCommand {
     /// Make a learner a voter. Wait until it has caught up, unless it stops making progress
     Promote(NodeIdArgs),
     /// Remove a node permanently. Its id is never used again
-    Remove(NodeIdArgs),
+    Remove(NodeRemoveArgs),
     /// Replace a voter by a learner. Wait until the learner has caught up, as `promote` does
     Replace(NodeReplaceArgs),
     /// Transfer the leadership to another voter, and wait until it leads
@@ -99,6 +100,15 @@ pub struct NodeIdArgs {
     cluster_args: ClusterArgs,
 }
 
+/// Arguments of `sluice node remove`.
+#[derive(Debug, Args)]
+pub struct NodeRemoveArgs {
+    #[command(flatten)]
+    question: QuestionArgs,
+    #[command(flatten)]
+    id: NodeIdArgs,
+}
+
 /// Arguments of `sluice node replace`.
 #[derive(Debug, Args)]
 pub struct NodeReplaceArgs {
@@ -108,6 +118,8 @@ pub struct NodeReplaceArgs {
     /// Id of the learner that replaces it, such as 4
     #[arg(long, value_name = "NODE", value_parser = parse_node)]
     by: u64,
+    #[command(flatten)]
+    question: QuestionArgs,
     #[command(flatten)]
     cluster_args: ClusterArgs,
 }
@@ -134,11 +146,17 @@ impl NodeCommand {
                     cluster_args.json,
                 )
             }
-            Self::Remove(NodeIdArgs { node, cluster_args }) => {
-                cluster_args.change_membership(&OperatorRequest::Remove { node }, "removed", node)
+            Self::Remove(NodeRemoveArgs { question, id: NodeIdArgs { node, cluster_args } }) => {
+                let index = ask_to_remove(&question, node).and_then(|()| cluster_args.remove(node));
+                printer::print_result(
+                    index.map(|index| changed("removed", node, index)),
+                    cluster_args.json,
+                )
             }
-            Self::Replace(NodeReplaceArgs { node, by, cluster_args }) => {
-                let index = cluster_args.make_voter(by, &OperatorRequest::Replace { node, by });
+            Self::Replace(NodeReplaceArgs { node, by, question, cluster_args }) => {
+                let index = ask_to_remove(&question, node).and_then(|()| {
+                    cluster_args.make_voter(by, &OperatorRequest::Replace { node, by })
+                });
                 printer::print_result(
                     index.map(|index| changed("replaced", node, index)),
                     cluster_args.json,
@@ -155,9 +173,8 @@ impl NodeCommand {
             Self::Add(_) => None,
             Self::Invite(args) => Some(&mut args.cluster_args),
             Self::List(cluster_args) => Some(cluster_args),
-            Self::Promote(args) | Self::Remove(args) | Self::Transfer(args) => {
-                Some(&mut args.cluster_args)
-            }
+            Self::Promote(args) | Self::Transfer(args) => Some(&mut args.cluster_args),
+            Self::Remove(args) => Some(&mut args.id.cluster_args),
             Self::Replace(args) => Some(&mut args.cluster_args),
         }
     }
@@ -202,18 +219,24 @@ impl ClusterArgs {
         }))
     }
 
-    fn change_membership(
-        &self,
-        request: &OperatorRequest,
-        outcome: &'static str,
-        node: u64,
-    ) -> Exit {
-        let output = match self.send_to_leader(request, self.deadline_at()) {
-            Ok(OperatorResponse::MembershipChanged { index }) => Ok(changed(outcome, node, index)),
-            Ok(_) => Err(unexpected_answer()),
-            Err(error) => Err(error),
-        };
-        printer::print_result(output, self.json)
+    /// Removes a node. Returns a log index at which it is no longer a member.
+    fn remove(&self, node: u64) -> Result<u64, CommandError> {
+        let request = OperatorRequest::Remove { node };
+        let deadline = self.deadline_at();
+        match self.operator.send_to_leader(&self.cluster, &request, deadline, RETRY_INTERVAL) {
+            Ok(OperatorResponse::MembershipChanged { index }) => Ok(index),
+            // An earlier command or attempt has done it.
+            Ok(OperatorResponse::Refused { code, .. }) if code == "removed" => loop {
+                match self.fetch_status(deadline) {
+                    Ok(cluster) if cluster.members.iter().all(|member| member.node != node) => {
+                        break Ok(cluster.commit);
+                    }
+                    _ if Instant::now() >= deadline => break Err(unexpected_answer()),
+                    _ => std::thread::sleep(RETRY_INTERVAL),
+                }
+            },
+            answer => Err(failed_change(answer)),
+        }
     }
 
     /// Transfers the leadership to `node`. Repeats the request until this node leads, because Raft
@@ -317,6 +340,8 @@ pub(super) fn check_response(
             Err(CommandError::new(Exit::Usage, "forbidden", message).field("retryable", false))
         }
         Ok(OperatorResponse::Refused { code, message, retryable }) => {
+            // Released nodes call an undecided change a final refusal.
+            let retryable = retryable || code == "unresolved";
             let exit = if retryable { Exit::Unavailable } else { Exit::Refused };
             Err(CommandError::new(exit, "refused", message)
                 .field("reason", code)
@@ -326,6 +351,22 @@ pub(super) fn check_response(
         Err(error) if TlsMismatch::is_cause_of(&error) => Err(tls_mismatch(error)),
         Err(error) => Err(unavailable(&error.to_string())),
     }
+}
+
+/// The error for a change of the membership that has got no success.
+pub(super) fn failed_change(answer: io::Result<OperatorResponse>) -> CommandError {
+    match check_response(answer) {
+        Ok(_) => unexpected_answer(),
+        Err(error) if error.exit() == Exit::Unavailable => error.with_advice(
+            "The change may have been made. Repeat the command: it succeeds if the cluster is as asked",
+        ),
+        Err(error) => error,
+    }
+}
+
+fn ask_to_remove(question: &QuestionArgs, node: u64) -> Result<(), CommandError> {
+    question
+        .ask(&format!("Node {node} leaves the cluster, and its data directory becomes useless."))
 }
 
 /// Checks the answer to a transfer. An earlier request may complete between the last status and

@@ -13,11 +13,12 @@ use super::arguments::{
 };
 use super::command_output::FieldValue::{Flag, Limit, Number, Span, Text, Time, Units};
 use super::command_output::{
-    CommandOutput, OutputFields, insufficient_output, invalid_output, snake_case_name,
+    CommandOutput, OutputFields, grouped, insufficient_output, invalid_output, snake_case_name,
     unknown_outcome,
 };
 use super::exit::Exit;
 use super::printer::CommandError;
+use super::question::QuestionArgs;
 use super::server_client::ServerArgs;
 use super::tier::{TierSubcommand, with_tiers};
 use super::time::{TimeArg, millis_saturating, now_ms, parse_duration, parse_time};
@@ -50,9 +51,9 @@ pub enum ProductCommand {
     /// Remove free units from the stock, for example because they are damaged
     WriteOff(ProductStockArgs),
     /// Promise that no stock will ever be added, so that "sold out" is final
-    Seal(ProductIdArgs),
+    Seal(ProductEndArgs),
     /// Stop selling a product permanently and free its memory. The id and the final sums stay
-    Retire(ProductIdArgs),
+    Retire(ProductEndArgs),
     /// Give a tier of users an earlier opening, its own limit, or units that are set aside
     #[command(subcommand)]
     Tier(TierSubcommand),
@@ -71,11 +72,15 @@ impl ProductCommand {
             Self::WriteOff(args) => args.remote.run(async |client| {
                 Ok(args.stock_output(&client.write_off_with(args.change()).await?))
             }),
-            Self::Retire(args) => {
-                args.remote.run(async |client| retire(&client, args.product).await)
-            }
-            Self::Seal(args) => args.remote.run(async |client| {
-                Ok(seal_output(args.product, &client.seal(args.product).await?))
+            Self::Retire(args) => args.id.remote.run(async |client| {
+                let effect = "After it is retired, it sells nothing, and its id stays taken.";
+                args.ask(&client, effect, |product| product.retired).await?;
+                retire(&client, args.id.product).await
+            }),
+            Self::Seal(args) => args.id.remote.run(async |client| {
+                let effect = "After it is sealed, it can never be restocked.";
+                args.ask(&client, effect, |product| product.sealed).await?;
+                Ok(seal_output(args.id.product, &client.seal(args.id.product).await?))
             }),
         }
     }
@@ -89,6 +94,37 @@ pub struct ProductIdArgs {
     product: ProductId,
     #[command(flatten)]
     remote: ServerArgs,
+}
+
+/// Arguments of commands that change a product for good.
+#[derive(Debug, Args)]
+pub struct ProductEndArgs {
+    #[command(flatten)]
+    question: QuestionArgs,
+    #[command(flatten)]
+    id: ProductIdArgs,
+}
+
+impl ProductEndArgs {
+    /// Shows the free units, and asks. There is no question if the change would have no effect.
+    async fn ask(
+        &self,
+        client: &Client,
+        effect: &str,
+        is_done: fn(&Product) -> bool,
+    ) -> Result<(), CommandError> {
+        let id = self.id.product;
+        if self.question.must_ask()
+            && let Some(product) = client.product(id).await?.filter(|product| !is_done(product))
+        {
+            let units = match product.terms.unlimited {
+                true => "unlimited stock".to_owned(),
+                false => format!("{} free units", grouped(product.free)),
+            };
+            self.question.ask(&format!("Product {id} has {units}. {effect}"))?;
+        }
+        Ok(())
+    }
 }
 
 /// Create a product, or change the terms of an existing one. Terms that are not given stay

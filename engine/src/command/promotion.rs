@@ -5,8 +5,8 @@
 //! learner may still lack the last entries. The command reports success only when the learner has
 //! stored the log up to its own promotion.
 
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use sluice_server::peers::operator::{
     ClusterStatus, MemberStatus, OperatorRequest, OperatorResponse,
@@ -14,7 +14,7 @@ use sluice_server::peers::operator::{
 use sluice_server::tls_mismatch::TlsMismatch;
 
 use super::exit::Exit;
-use super::node::{ClusterArgs, RETRY_INTERVAL, check_response, unexpected_answer};
+use super::node::{ClusterArgs, RETRY_INTERVAL, failed_change};
 use super::printer::{self, CommandError};
 
 /// Maximum time for one request to the leader. After each request, the command checks the progress
@@ -109,15 +109,13 @@ impl ClusterArgs {
     }
 
     /// Repeats the request until the leader has made the change. Returns the log index of the
-    /// change. If the leader's answer was lost, returns the commit index instead.
+    /// change. If it was made earlier, returns the commit index instead.
     fn request_promotion(
         &self,
         learner: u64,
         request: &OperatorRequest,
         deadline: &mut ProgressDeadline,
     ) -> Result<u64, CommandError> {
-        // Whether an earlier request may have made the change.
-        let mut may_be_done = false;
         loop {
             let request_deadline = deadline.ends_at.min(Instant::now() + REQUEST_TIMEOUT);
             let answer = self.operator.send_to_leader(
@@ -129,29 +127,41 @@ impl ClusterArgs {
             if let Ok(OperatorResponse::MembershipChanged { index }) = answer {
                 return Ok(index);
             }
-            let is_final = matches!(answer, Ok(OperatorResponse::Refused { retryable: false, .. }))
-                || answer.as_ref().is_err_and(TlsMismatch::is_cause_of);
-            let cluster = self.fetch_status(deadline.ends_at).ok();
-            let status = cluster
-                .as_ref()
-                .and_then(|cluster| Some((cluster.commit, member(cluster, learner)?)));
-            match status {
-                // An earlier request has made the change, but its answer with the index was lost.
-                // The commit index is at least as high as the lost index, so it is returned
-                // instead.
-                Some((commit, learner)) if may_be_done && learner.role == VOTER => {
-                    return Ok(commit);
+            let (is_final, may_be_done) = match &answer {
+                Ok(OperatorResponse::Refused { code, retryable, .. }) => {
+                    (!retryable && code != "unresolved", code == done_code(request))
                 }
-                Some((_, learner)) => deadline.check_progress(learner),
-                None => {}
-            }
-            if is_final || deadline.is_over() {
-                return Err(check_response(answer).err().unwrap_or_else(unexpected_answer));
-            }
-            may_be_done |= match answer {
-                Ok(OperatorResponse::Refused { code, .. }) => code == "timeout",
-                answer => answer.is_err(),
+                answer => (answer.as_ref().is_err_and(TlsMismatch::is_cause_of), false),
             };
+            let cluster = self.fetch_status(deadline.ends_at).ok();
+            // A follower may not know the latest members.
+            let cluster = cluster.filter(|cluster| cluster.leader == cluster.node);
+            if let Some(cluster) = &cluster {
+                // The commit index is at least the index of the earlier change.
+                if may_be_done && is_done(cluster, learner, request) {
+                    return Ok(cluster.commit);
+                }
+                member(cluster, learner).inspect(|learner| deadline.check_progress(learner));
+            }
+            if may_be_done && cluster.is_none() {
+                if deadline.is_over() {
+                    return Err(failed_change(Err(io::Error::other("no leader is known"))));
+                }
+                thread::sleep(RETRY_INTERVAL);
+            } else if is_final || deadline.is_over() {
+                return Err(failed_change(answer));
+            }
         }
     }
+}
+
+/// The refusal that the leader gives if an earlier command or attempt has made the change.
+fn done_code(request: &OperatorRequest) -> &'static str {
+    if matches!(request, OperatorRequest::Replace { .. }) { "removed" } else { "already_voter" }
+}
+
+/// Whether the members are as the request asks.
+fn is_done(cluster: &ClusterStatus, learner: u64, request: &OperatorRequest) -> bool {
+    let has_old_voter = matches!(request, OperatorRequest::Replace { node, .. } if member(cluster, *node).is_some());
+    !has_old_voter && member(cluster, learner).is_some_and(|learner| learner.role == VOTER)
 }

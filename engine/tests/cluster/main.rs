@@ -18,6 +18,7 @@ mod documented_setup;
 mod full_disk;
 mod http_port;
 mod membership;
+mod membership_doubt;
 mod monitoring;
 mod network_namespaces;
 mod node_faults;

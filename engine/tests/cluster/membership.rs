@@ -175,6 +175,7 @@ fn commands_create_extend_and_reduce_a_cluster() {
         assert_eq!(third.join(&cluster).json["node"], 3);
         let third_process = third.start_and_wait().await;
         assert_eq!(cluster.run_node_command("promote 3").code_and_outcome(), (0, "promoted"));
+        assert_eq!(cluster.run_node_command("promote 3").code_and_outcome(), (0, "promoted"));
         check_list(&cluster);
         check_refusals(&cluster);
         let result = cluster.run_node_command("transfer 2");
@@ -223,10 +224,8 @@ async fn join_after_a_lost_answer(
         ((0, "joined"), &json!(2)),
         "{result:?}"
     );
-    assert_eq!(
-        second.join_with(&token, &cluster.peer_address, "10s").code_and_outcome(),
-        (1, "exists")
-    );
+    assert_eq!(second.join_with(&token, &cluster.peer_address, "10s").json, result.json);
+    assert_eq!(second.join(cluster).code_and_outcome(), (1, "exists"), "another token");
     // The repeated command did not add another member.
     cluster.wait_for_roles(&roles).await;
     let early_promotion = cluster.run_node_command("promote 2 --deadline 500ms");
@@ -292,7 +291,6 @@ fn check_refusals(cluster: &ManualCluster) {
         (remove_leader.as_str(), "is_leader", "transfer the leadership first"),
         ("remove 77", "unknown_node", "there is no node 77"),
         ("promote 77", "unknown_node", "there is no node 77"),
-        ("promote 2", "already_voter", "node 2 already votes"),
         ("replace 3 --by 2", "already_voter", "node 2 already votes"),
         ("transfer 77", "unknown_node", "there is no node 77"),
     ] {
@@ -331,8 +329,11 @@ async fn check_replace(cluster: &ManualCluster, third: &ManualNode, process: Ser
     );
     assert!(third.log_output()[log_offset..].contains("removed"), "{}", third.log_output());
     assert_eq!(cluster.run_node_command("promote 3").code_and_outcome(), (1, "refused"));
+    assert_eq!(cluster.run_node_command("replace 3 --by 4").code_and_outcome(), (0, "replaced"));
+    assert_eq!(cluster.run_node_command("remove 3").code_and_outcome(), (0, "removed"));
     let fifth = cluster.node("n5");
     assert_eq!(fifth.join(cluster).json["node"], 5);
+    assert_eq!(cluster.run_node_command("replace 3 --by 5").code_and_outcome(), (1, "refused"));
     assert_eq!(cluster.run_node_command("remove 5").code_and_outcome(), (0, "removed"));
     // Node 5 has never run, so it must ask the others to learn that it was removed.
     let status = fifth.start().wait_for_exit(TIMEOUT).await.unwrap();

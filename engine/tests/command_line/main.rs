@@ -34,6 +34,7 @@ mod secured_node;
 mod serve;
 mod shop;
 mod stream;
+mod terminal;
 
 /// Runs asynchronous code to its end.
 fn run<T>(test: impl Future<Output = T>) -> T {

@@ -79,7 +79,11 @@ pub enum BootstrapError {
 ///
 /// [`BootstrapError`]. A partly created directory is completed by the next attempt.
 pub fn bootstrap_cluster(config: &Config) -> Result<DataDirIdentity, BootstrapError> {
-    create_cluster(&mut open_empty_dir(config)?, config)
+    let mut data_dir = open_dir(config)?;
+    match data_dir.identity() {
+        Some(node) => Err(exists(node)),
+        None => create_cluster(&mut data_dir, config),
+    }
 }
 
 /// Creates a new node in an existing cluster. `addresses` are the peer addresses of one or more of
@@ -87,7 +91,7 @@ pub fn bootstrap_cluster(config: &Config) -> Result<DataDirIdentity, BootstrapEr
 ///
 /// # Errors
 ///
-/// [`BootstrapError`]. The call can be repeated, and does not create a second node.
+/// [`BootstrapError`]. A repetition with the same token returns the same node.
 pub fn join_cluster(
     config: &Config,
     addresses: &[String],
@@ -95,7 +99,14 @@ pub fn join_cluster(
     deadline: Instant,
 ) -> Result<DataDirIdentity, BootstrapError> {
     let tls = load_tls(config)?;
-    let mut data_dir = open_empty_dir(config)?;
+    let mut data_dir = open_dir(config)?;
+    match data_dir.identity() {
+        Some(node) if token.invitation.incarnation(node.incarnation) == node.incarnation => {
+            return Ok(node);
+        }
+        Some(other) => return Err(exists(other)),
+        None => {}
+    }
     // If an earlier attempt has stored a random number, it is used instead of the new one. So the
     // leader recognises the node, and does not add a second one.
     let random = data_dir.join_incarnation(random_u64()?).map_err(StorageError::from)?;
@@ -125,15 +136,13 @@ fn load_tls(config: &Config) -> Result<Option<ClientTls>, BootstrapError> {
     Ok(tls.map(ClientTls::from_config))
 }
 
-fn open_empty_dir(config: &Config) -> Result<DataDir, BootstrapError> {
+fn open_dir(config: &Config) -> Result<DataDir, BootstrapError> {
     sluice_storage::first_release::remove_unfinished_creation(&config.node.data)?;
-    let data_dir = DataDir::open(&config.node.data).map_err(StorageError::from)?;
-    match data_dir.identity() {
-        Some(DataDirIdentity { cluster, node, .. }) => {
-            Err(BootstrapError::Exists { cluster, node })
-        }
-        None => Ok(data_dir),
-    }
+    Ok(DataDir::open(&config.node.data).map_err(StorageError::from)?)
+}
+
+fn exists(DataDirIdentity { cluster, node, .. }: DataDirIdentity) -> BootstrapError {
+    BootstrapError::Exists { cluster, node }
 }
 
 /// Returns an unpredictable random number.

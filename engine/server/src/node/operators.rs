@@ -196,6 +196,7 @@ fn refusal_response(error: MembershipChangeError, inbox: &PeerInbox) -> Operator
             | MembershipChangeError::Unreachable { .. }
             | MembershipChangeError::NoQuorum
             | MembershipChangeError::Dropped
+            | MembershipChangeError::Unresolved
     );
     let name = format!("{error:?}");
     let name = name.split([' ', '{']).next().unwrap_or_default();

@@ -116,7 +116,7 @@ fn outcome_to_log(response: &OperatorResponse) -> Option<String> {
         | OperatorResponse::Figures(_)
         | OperatorResponse::NotLeader { .. } => None,
         OperatorResponse::Refused { code, retryable, .. } => {
-            (!retryable || code == "timeout").then(|| code.clone())
+            (!retryable || code == "timeout" || code == "unresolved").then(|| code.clone())
         }
         OperatorResponse::Joined(response) => Some(format!("joined as node {}", response.node)),
         OperatorResponse::Invited { .. } => Some("invited".to_owned()),

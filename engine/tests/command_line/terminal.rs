@@ -1,0 +1,70 @@
+//! Commands that cannot be undone ask a person in a terminal, and never a script.
+
+use std::fs::File;
+use std::io::{Read, Write};
+use std::process::Command;
+
+use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
+
+use crate::shop::TestShop;
+
+const SLUICE: &str = env!("CARGO_BIN_EXE_sluice");
+const QUESTION: &str = "Continue? [y/N]";
+
+/// Runs a program in a terminal of its own, and types `keys`. Returns its exit code and the screen.
+fn in_terminal(shop: &TestShop, words: &[&str], keys: &str) -> (i32, String) {
+    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+    let mut screen = File::from(openpt(flags).unwrap());
+    unlockpt(&screen).unwrap();
+    let terminal = ioctl_tiocgptpeer(&screen, flags).unwrap();
+    let mut child = Command::new("setsid")
+        .args(["--ctty", "--wait"])
+        .args(words)
+        .env("SLUICE_SERVER", &shop.server.url)
+        .stdin(terminal.try_clone().unwrap())
+        .stdout(terminal.try_clone().unwrap())
+        .stderr(terminal)
+        .spawn()
+        .unwrap();
+    screen.write_all(keys.as_bytes()).unwrap();
+    let mut shown = Vec::new();
+    // A terminal ends with an error when its last program has closed it.
+    let _ = screen.read_to_end(&mut shown);
+    (child.wait().unwrap().code().unwrap(), String::from_utf8(shown).unwrap())
+}
+
+#[test]
+fn seal_and_retire_ask_in_a_terminal() {
+    let shop = TestShop::start();
+    shop.run("sluice product put 42 --stock 1000");
+    for (command, field) in [("seal", "sealed"), ("retire", "retired")] {
+        let words = [SLUICE, "product", command, "42"];
+        let state = || shop.expect("sluice product show 42", 0, "product")[field].clone();
+        // The last one is the end of the input.
+        for refusal in ["\n", "no\n", "\u{4}"] {
+            let (exit, screen) = in_terminal(&shop, &words, refusal);
+            assert!(screen.contains("1,000 free units") && screen.contains(QUESTION), "{screen}");
+            assert_eq!((exit, state()), (1, false.into()), "{screen}");
+        }
+        assert_eq!((in_terminal(&shop, &words, "Y\n").0, state()), (0, true.into()));
+        let (exit, screen) = in_terminal(&shop, &words, "n\n");
+        assert!(exit == 0 && !screen.contains(QUESTION), "nothing is left to ask: {screen}");
+    }
+    for words in [&["remove", "2"][..], &["replace", "2", "--by", "3"]] {
+        let cluster = sluice_launcher::free_address().unwrap().to_string();
+        let words = [&[SLUICE, "node"], words, &["--cluster", &cluster]].concat();
+        let (exit, screen) = in_terminal(&shop, &words, "n\n");
+        assert!(exit == 1 && screen.contains(QUESTION), "{screen}");
+    }
+}
+
+#[test]
+fn a_script_in_a_terminal_is_not_asked() {
+    let shop = TestShop::start();
+    shop.run("sluice product put 1 --stock 5; sluice product put 2 --stock 5");
+    let script = ["sh", "-ec", "\"$0\" product seal 1; \"$0\" product retire 1; true", SLUICE];
+    for words in [&script[..], &[SLUICE, "product", "retire", "2", "--yes"]] {
+        let (exit, screen) = in_terminal(&shop, words, "n\nn\n");
+        assert!(exit == 0 && screen.contains("retired") && !screen.contains(QUESTION), "{screen}");
+    }
+}
