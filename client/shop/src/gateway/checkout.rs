@@ -103,7 +103,9 @@ pub(super) async fn join(
         }
         JoinLineOutcome::Banned { .. } => BuyerRefusal::Banned,
         JoinLineOutcome::Closed { .. } => BuyerRefusal::Closed,
-        JoinLineOutcome::Limited { .. } => return Err(ApiError::AccountLimited),
+        JoinLineOutcome::Limited { retry_after, .. } => {
+            return Err(ApiError::AccountLimited(retry_after));
+        }
         other => return Err(ApiError::unexpected(other)),
     };
     Ok((None, reply(buyer, refusal.into())))
@@ -189,7 +191,9 @@ impl ShopGateway {
             ClaimOutcome::LimitReached { .. } => BuyerRefusal::LimitReached.into(),
             ClaimOutcome::Banned { .. } => BuyerRefusal::Banned.into(),
             ClaimOutcome::Closed { .. } => BuyerRefusal::Closed.into(),
-            ClaimOutcome::Limited { .. } => return Err(ApiError::AccountLimited),
+            ClaimOutcome::Limited { retry_after, .. } => {
+                return Err(ApiError::AccountLimited(retry_after));
+            }
             other => return Err(ApiError::unexpected(other)),
         };
         // Another tab may have used the ticket a moment ago.
@@ -227,7 +231,9 @@ impl ShopGateway {
             ReserveOutcome::LimitReached { .. } => BuyerRefusal::LimitReached,
             ReserveOutcome::NotOpen { .. } => BuyerRefusal::NotOpen,
             ReserveOutcome::Queueing { .. } => BuyerRefusal::OrderSystemBusy,
-            ReserveOutcome::Limited { .. } => return Err(ApiError::AccountLimited),
+            ReserveOutcome::Limited { retry_after, .. } => {
+                return Err(ApiError::AccountLimited(retry_after));
+            }
             // The state shows an earlier order, or why the ticket no longer works.
             _ => return self.state_of(buyer).await,
         };

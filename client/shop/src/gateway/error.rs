@@ -1,5 +1,7 @@
 //! The errors of the API. A refusal of Sluice is no error, but a state of the buyer.
 
+use std::time::Duration;
+
 use axum::extract::rejection::JsonRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Json, Response};
@@ -21,7 +23,7 @@ pub(super) enum ApiError {
     #[error("Too many requests. Wait a second, and repeat the request.")]
     TooManyRequests,
     #[error("This account sends too many requests. Wait, and repeat the request.")]
-    AccountLimited,
+    AccountLimited(Duration),
     /// The cause goes to the log, and not to the buyer.
     #[error("The outcome is unknown. Repeat the same request.")]
     Unavailable(#[from] ShopError),
@@ -54,16 +56,20 @@ impl IntoResponse for ApiError {
             Self::WrongWork => (StatusCode::FORBIDDEN, "wrong_work"),
             Self::WrongSignature => (StatusCode::FORBIDDEN, "wrong_signature"),
             Self::TooManyRequests => (StatusCode::TOO_MANY_REQUESTS, "too_many_requests"),
-            Self::AccountLimited => (StatusCode::TOO_MANY_REQUESTS, "account_limited"),
+            Self::AccountLimited(_) => (StatusCode::TOO_MANY_REQUESTS, "account_limited"),
             Self::Unavailable(cause) => {
                 tracing::warn!(%cause, "a request failed; the client will repeat it");
                 (StatusCode::SERVICE_UNAVAILABLE, "unavailable")
             }
         };
-        let may_repeat =
-            matches!(self, Self::TooManyRequests | Self::AccountLimited | Self::Unavailable(_));
+        let retry_after_s = match self {
+            Self::AccountLimited(wait) => Some(wait.as_millis().div_ceil(1000).max(1)),
+            Self::TooManyRequests | Self::Unavailable(_) => Some(1),
+            _ => None,
+        };
+        let retry_after = retry_after_s.map(|wait| [(header::RETRY_AFTER, wait.to_string())]);
         let body = Json(json!({ "error": code, "message": self.to_string() }));
-        (status, may_repeat.then_some([(header::RETRY_AFTER, "1")]), body).into_response()
+        (status, retry_after, body).into_response()
     }
 }
 

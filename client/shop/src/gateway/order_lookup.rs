@@ -14,9 +14,6 @@ use crate::database::OrderStage;
 use crate::settings::ShopError;
 use crate::workers::EXPIRED_MESSAGE;
 
-/// The number of order ids of one place. The next id is used only if Sluice has refused the last.
-const IDS_PER_PLACE: u8 = 16;
-
 /// How long an answer waits for the database.
 const DATABASE_WAIT: Duration = Duration::from_secs(1);
 
@@ -30,19 +27,27 @@ impl ShopGateway {
         let (claims, line) = (place.claims(), &line.state);
         // All early places of a user have the same position, so they must have the same ids.
         let number = if claims.is_late { claims.number } else { 0 };
-        for attempt in 0..IDS_PER_PLACE {
+        // A place uses its next id only after Sluice has refused the last. So the refused ids come
+        // first, and the search doubles and then halves its steps to find the next one.
+        let (mut refused, mut first_unused) = (0_u64, None);
+        let mut attempt = 0;
+        loop {
             let unique =
                 self.order_ids.number(&format!("{} {} {number} {attempt}", line.id, claims.user));
             let id = ReservationId::with_time(line.start_ms.max(claims.joined_ms), unique);
             match self.engine.reservation(id).await {
-                Ok(Some(refused)) if refused.state.took_nothing() => {}
-                Ok(reservation) => return Ok((id, reservation)),
-                // The place is older than the retention time of Sluice.
-                Err(Error::TooOld { .. }) => return Ok((id, None)),
+                Ok(Some(order)) if order.state.took_nothing() => refused = attempt + 1,
+                Ok(Some(order)) => return Ok((id, Some(order))),
+                // With `TooOld`, the place is older than the retention time of Sluice.
+                Ok(None) | Err(Error::TooOld { .. }) => first_unused = Some((attempt, id)),
                 Err(error) => return Err(error.into()),
             }
+            attempt = match first_unused {
+                Some((unused, id)) if unused == refused => return Ok((id, None)),
+                Some((unused, _)) => refused.midpoint(unused),
+                None => 2 * refused,
+            };
         }
-        Err(ApiError::Unavailable("Sluice has refused all order ids of a place".into()))
     }
 
     /// The state of this reservation. If it has ended, the buyer may have ordered again on another

@@ -9,7 +9,7 @@ use sluice_launcher::free_address;
 use sluice_shop::database::PaymentOutcome;
 use sluice_shop::gateway;
 use sluice_shop::http_client::JsonClient;
-use sluice_shop::settings::{PRODUCT, SALE, ShopError};
+use sluice_shop::settings::{PRODUCT, SALE, ShopError, now_ms};
 use sluice_testkit::{BackgroundTask, TestServer, until};
 
 use crate::workers_fixture::{WorkersFixture, answer};
@@ -104,6 +104,23 @@ async fn a_late_repetition_of_a_cancel_does_not_cancel_the_next_order() {
     let held = fixture.send("/api/order", Some(json!({}))).await;
     assert_eq!(held["state"], "held");
     assert_eq!(fixture.send("/api/cancel", Some(cancel)).await, held);
+}
+
+/// The bug: each refusal used up one of the 16 order ids of a place.
+#[tokio::test]
+async fn a_buyer_who_clicks_during_a_postponement_buys_after_the_opening() {
+    let mut fixture = GatewayFixture::new("1h").await;
+    fixture.open_sale().await;
+    fixture.get_admitted().await;
+    let later = SaleChange { opens_ms: Some(now_ms() + 3_600_000), ..SaleChange::default() };
+    assert!(fixture.shop.client.put_sale(SALE, later).await.unwrap().is_done());
+    for _ in 0..21 {
+        assert_eq!(fixture.send("/api/order", Some(json!({}))).await["reason"], "not_open");
+    }
+    assert!(fixture.shop.client.open_sale(SALE).await.unwrap().is_done());
+    let held = fixture.send("/api/order", Some(json!({}))).await;
+    assert_eq!(held["state"], "held");
+    assert_eq!(fixture.send("/api/order", Some(json!({}))).await, held);
 }
 
 /// The bug: the gateway refunded a sold unit, because its payment had no row yet.

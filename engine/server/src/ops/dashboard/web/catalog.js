@@ -109,13 +109,14 @@ function progress(line) {
 function productRow(product, nowMs, action) {
   const { product: id, unlimited, per_user_limit: limit } = product;
   const [level, window] = schedule(product, nowMs);
+  const hasSold = product.sold !== "0";
   const state = product.retired
     ? badge("quiet", "retired")
     : level !== "good"
       ? badge(level, window)
       : unlimited || product.free !== "0"
         ? badge("good", "in stock")
-        : badge("quiet", product.held === "0" ? "sold out" : "all held");
+        : badge("quiet", product.held !== "0" ? "all held" : hasSold ? "sold out" : "no stock");
   const facts = [
     unlimited ? "unlimited stock" : `stock ${count(product.stock)}`,
     limit > 0 ? `${count(limit)} for each user` : "no limit for each user",
