@@ -259,6 +259,17 @@ mutants! {
     LineIgnoresLag = "line_ignores_lag";
     /// Waves and tickets run out during an outage, and while a consumer group lags.
     LineTimeNeverPauses = "line_time_never_pauses";
+    /// If the rate of a line is the bottleneck, users with set-aside units wait for all others.
+    LineRateIgnoresSetAside = "line_rate_ignores_set_aside";
+    /// The threshold of a new tier starts at the end of the line, so its first user sees no one
+    /// ahead.
+    NewTierStartsAtEnd = "new_tier_starts_at_end";
+    /// A late confirm takes units that a line has promised to another user.
+    LateConfirmTakesPromisedUnits = "late_confirm_takes_promised_units";
+    /// Waves and tickets run out while the disk of the leader is nearly full.
+    LineIgnoresFullDisk = "line_ignores_full_disk";
+    /// A sale that is closed while only a tier may buy loses the time of its public opening.
+    CloseForgetsOpening = "close_forgets_opening";
     /// A place that the line has passed can apply again.
     PassedPlaceAdmitted = "passed_place_admitted";
     /// After a change of its sale, a line announces the old start until its next step.

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | 1 | Each id that looks like a UUID of version 7 has a time. |
 //! | 2 | The same layout. An id whose time is not plausible has none, and can have a record. |
+//! | 2 | A batch can pause the lines. Lines and sales have the rules that protect honest buyers. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -37,6 +38,10 @@ impl Formats {
 
     /// The first format of entries in which an id whose time is not plausible has no time.
     pub const RANDOM_IDS_FROM: u8 = 2;
+
+    /// The first format of entries with the rules that protect waiting users and tiers: see
+    /// "Honest buyers" in `docs/WAITING-ROOM.md`.
+    pub const BUYER_PROTECTION_FROM: u8 = 2;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

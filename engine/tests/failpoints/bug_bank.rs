@@ -298,6 +298,32 @@ const BANK: &[(&str, BugCheck)] = &[
     ("line_ticket_reused", Simulator),
     ("line_ignores_lag", Simulator),
     ("line_time_never_pauses", Simulator),
+    (
+        "line_rate_ignores_set_aside",
+        Test(
+            "ledger",
+            "honest_buyers::the_rate_of_a_line_goes_first_to_users_with_set_aside_units",
+        ),
+    ),
+    (
+        "new_tier_starts_at_end",
+        Test("ledger", "honest_buyers::the_first_user_of_a_tier_sees_the_others_ahead"),
+    ),
+    (
+        "late_confirm_takes_promised_units",
+        Test("ledger", "honest_buyers::a_late_confirm_takes_no_promised_unit"),
+    ),
+    (
+        "line_ignores_full_disk",
+        Test("ledger", "honest_buyers::no_wave_or_ticket_runs_out_while_the_disk_is_full"),
+    ),
+    (
+        "close_forgets_opening",
+        Test(
+            "ledger",
+            "honest_buyers::a_sale_that_opens_again_during_early_access_admits_only_the_tier",
+        ),
+    ),
     ("passed_place_admitted", Simulator),
     ("line_keeps_old_start", Simulator),
     ("early_list_never_closes", Simulator),

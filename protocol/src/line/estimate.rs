@@ -47,7 +47,11 @@ impl LineView {
         // A view from a cache may be older than the first join of a tier.
         let unknown = TierProgress { tier, passed_below: self.slowest(), ..Default::default() };
         let progress = self.tier(tier).unwrap_or(&unknown);
-        let (ahead, ahead_min, ahead_max) = self.places_ahead(progress.passed_below, position);
+        let front = if position < progress.passed_below { position } else { self.front(progress) };
+        let (ahead, _, ahead_max) = self.places_ahead(front, position);
+        // All places before the threshold of this tier may be its own, and so be passed.
+        let (_, ahead_min, _) = self.places_ahead(progress.passed_below, position);
+        let ahead_min = ahead_min.min(ahead);
         let should_claim = position < progress.called_below;
         let wave_ms = u64::from(self.settings.wave_ms);
         let rest_of_wave_ms = self.wave_ends_ms.saturating_sub(now_ms);
@@ -66,7 +70,14 @@ impl LineView {
             (self.phase == LinePhase::Admitting && users < units)
                 .then(|| wait_ms_min.saturating_add(waves.saturating_mul(wave_ms)))
         };
-        let advancing = self.tiers.iter().filter(|t| t.passed_below >= progress.passed_below);
+        // The users of a slower tier come first, unless this tier has units that they cannot get.
+        let rivals = self.tiers.iter().filter(|other| {
+            other.spare_units >= progress.spare_units
+                && (other.spare_units > 0 || other.called_below > other.passed_below)
+        });
+        let from = rivals.map(|other| other.passed_below).fold(progress.passed_below, u64::min);
+        let (rival_places, ..) = self.places_ahead(from.max(front), position);
+        let advancing = self.tiers.iter().filter(|other| other.passed_below >= from);
         let turnout: u64 = advancing.map(|progress| u64::from(progress.turnout_ppm)).sum();
         let full = u64::from(FULL_TURNOUT_PPM);
         let (_, _, users_max) = self.places_ahead(self.slowest(), position);
@@ -83,7 +94,7 @@ impl LineView {
             ahead_max,
             wait_ms_min,
             wait_ms_likely: wait_ms(
-                ahead.saturating_mul(turnout.min(full)) / full,
+                rival_places.saturating_mul(turnout.min(full)) / full,
                 likely_applicants,
                 0,
             ),

@@ -25,8 +25,8 @@ byte_enum! {
         AwaitingDraw = 2,
         /// The line issues tickets.
         Admitting = 3,
-        /// A consumer group lags too much, or the sale was postponed after its start. No user loses
-        /// a place or a ticket during the pause.
+        /// A consumer group lags too much, the disk or the ledger is full, or the sale was
+        /// postponed after its start. No user loses a place or a ticket during the pause.
         Paused = 4,
         /// All remaining units are held, promised to tickets, or not open yet. They can return.
         AllTaken = 5,
@@ -109,6 +109,14 @@ impl LineView {
             self.root.as_ref()?,
             self.beacon_value.as_ref(),
         ))
+    }
+
+    /// The position from which the places ahead of a user of this tier are counted. Set-aside units
+    /// let a tier run ahead of the others, whose users still wait. So it is the lowest threshold of
+    /// this tier and of all that the line has begun to call.
+    pub fn front(&self, progress: &TierProgress) -> u64 {
+        let called = self.tiers.iter().filter(|other| other.called_below > 0);
+        called.map(|other| other.passed_below).fold(progress.passed_below, u64::min)
     }
 
     /// The progress of one tier. `None` if no user of this tier has joined.

@@ -113,6 +113,26 @@ fn a_wait_is_given_only_while_the_units_can_last() {
 }
 
 #[test]
+fn the_users_of_a_slower_tier_are_ahead_once_the_line_calls_them() {
+    let mut line = drawn_line();
+    let (passed_below, position) = (EARLY_END / 4, EARLY_END / 4 + 1);
+    line.tiers.push(TierProgress {
+        tier: 1,
+        turnout_ppm: 1,
+        passed_below,
+        called_below: passed_below,
+        spare_units: 5000,
+    });
+    let (member, other) =
+        (line.estimate_position(position, 1, NOW_MS), line.estimate_position(position, 0, NOW_MS));
+    assert_eq!((member.ahead, member.ahead_max), (Some(2500), other.ahead_max));
+    assert_eq!(member.wait_ms_likely, other.wait_ms_likely);
+    // The sale is not open for the other users yet.
+    line.tiers[0] = TierProgress::default();
+    assert_eq!(line.estimate_position(position, 1, NOW_MS).ahead, Some(0));
+}
+
+#[test]
 fn a_wave_that_ends_at_the_largest_time_causes_no_overflow() {
     let line = LineView { wave_ends_ms: u64::MAX, ..drawn_line() };
     assert_eq!(line.estimate_position(EARLY_END, 0, 0).wait_ms_min, u64::MAX);

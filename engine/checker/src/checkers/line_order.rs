@@ -1,16 +1,16 @@
-//! The part of invariant 19 about the order of a line: joins get consecutive numbers, the root is
-//! that of the early list, published values never change, the line announces the start of its sale,
-//! the key is secret until this start, and no threshold falls.
+//! The part of invariant 19 about the order of a line: joins get consecutive numbers, published
+//! values never change, the line announces the start of its sale, the key is secret until this
+//! start, and no threshold falls.
 //!
 //! This file computes all hashes itself, so it shares no code with the server.
 
 use hmac::{Hmac, KeyInit, Mac};
-use sha2::{Digest, Sha256};
+use sha2::Sha256;
 use sluice_protocol::Answer;
 use sluice_protocol::line::{LineView, PlaceClaims};
 use sluice_protocol::sale::NOT_SCHEDULED;
 
-use crate::model::Timeline;
+use crate::model::{Timeline, sha256};
 
 /// Positions in the early crowd have this many bits.
 const POSITION_BITS: u32 = 52;
@@ -18,7 +18,7 @@ const POSITION_BITS: u32 = 52;
 /// The joins of one line. Report the joins of an entry first, and then the state after the entry.
 #[derive(Debug, Default)]
 pub(super) struct LineOrder {
-    early_users: Vec<u64>,
+    early_joins: u64,
     late_joins: u64,
 }
 
@@ -37,8 +37,8 @@ impl LineOrder {
         } else if before.is_some_and(|view| view.root.is_some()) {
             return Err(format!("user {user} has entered the early list after its end"));
         } else {
-            self.early_users.push(user);
-            self.early_users.len() as u64
+            self.early_joins += 1;
+            self.early_joins
         };
         if number != expected {
             return Err(format!("user {user} got the number {number}, expected {expected}"));
@@ -53,13 +53,8 @@ impl LineOrder {
         view: &LineView,
         timeline: &Timeline,
     ) -> Result<(), String> {
-        if (view.early_joins, view.late_joins) != (self.early_users.len() as u64, self.late_joins) {
+        if (view.early_joins, view.late_joins) != (self.early_joins, self.late_joins) {
             return Err(format!("the line has other joins than the log: {self:?}"));
-        }
-        if let (None, Some(root)) = (before.and_then(|before| before.root), view.root)
-            && root.0 != merkle_root(&self.early_users)
-        {
-            return Err(format!("the root is not that of the users {:?}", self.early_users));
         }
         if let (None, Some(key)) = (before.and_then(|view| view.ordering_key), view.ordering_key) {
             let index = timeline.last_index();
@@ -130,20 +125,4 @@ fn start_ms(view: &LineView, index: u64, timeline: &Timeline) -> u64 {
     };
     let tiers = sale.products.iter().flat_map(|product| timeline.tiers(*product, index));
     sale.settings.opens_ms.saturating_sub(tiers.map(|tier| tier.terms.early_ms).max().unwrap_or(0))
-}
-
-/// The Merkle tree hash in the recursive form of RFC 6962, section 2.1.
-fn merkle_root(users: &[u64]) -> [u8; 32] {
-    match users {
-        [] => sha256(&[]),
-        [user] => sha256(&[&[0], &user.to_be_bytes()]),
-        _ => {
-            let (left, right) = users.split_at(users.len().next_power_of_two() / 2);
-            sha256(&[&[1], &merkle_root(left), &merkle_root(right)])
-        }
-    }
-}
-
-fn sha256(parts: &[&[u8]]) -> [u8; 32] {
-    Sha256::digest(parts.concat()).into()
 }

@@ -23,6 +23,7 @@
 //! - 17, `rates`: rate limits hold, and `Limited` is true.
 //! - 18, `copies`: all copies of an unmarked request agree.
 //! - 19, `lines`, `line_order` and `line_tickets`: lines are fair, and keep their promises.
+//! - 20, [`honest_buyers`]: a buyer who does everything in time loses no place and no ticket.
 //! - [`groups`]: each member of a consumer group receives the correct events.
 //!
 //! The other modules:
@@ -51,6 +52,7 @@ pub mod existence;
 pub mod finality;
 pub mod gate;
 pub mod groups;
+pub mod honest_buyers;
 pub mod limits;
 mod line_order;
 mod line_tickets;
@@ -108,6 +110,7 @@ pub struct Checkers {
     rates: rates::RateChecker,
     copies: copies::CopyChecker,
     lines: lines::LineChecker,
+    honest_buyers: honest_buyers::HonestBuyerChecker,
 }
 
 impl Checkers {
@@ -127,6 +130,7 @@ impl Checkers {
             rates: rates::RateChecker::new(setup.drift_ppm_max),
             copies: copies::CopyChecker::new(setup.refusal_limits),
             lines: lines::LineChecker::default(),
+            honest_buyers: honest_buyers::HonestBuyerChecker::default(),
             setup,
         }
     }
@@ -272,6 +276,7 @@ impl Checkers {
             let RunCheckers { history, timeline, .. } = &self.run_checkers;
             self.tickets.check_entry(history, &self.windows, timeline)?;
             self.lines.check_entry(timeline)?;
+            self.honest_buyers.check_entry(timeline)?;
         }
         self.run_checkers.raft.check_applied(node, entry, &self.run_checkers.timeline)?;
         self.quorum.check_applied(node, entry, is_first, &self.disks)?;
@@ -433,6 +438,7 @@ impl Checkers {
             ("rates", self.rates.checks),
             ("copies", self.copies.checks),
             ("lines", self.lines.checks),
+            ("honest buyers", self.honest_buyers.checks),
         ]);
         counts.copy_cases = self.copies.cases;
         Ok(counts)

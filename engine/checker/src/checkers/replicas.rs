@@ -176,6 +176,11 @@ impl ReplicaChecker {
         {
             return violation!("groups", "node {node}: {difference}");
         }
+        if index == timeline.last_index()
+            && let Err(difference) = timeline.compare_lines(ledger)
+        {
+            return violation!("replicas", "node {node}: {difference}");
+        }
         if self.digest_every != 0 && index.is_multiple_of(self.digest_every) {
             self.check_digest(node, ledger)
         } else {

@@ -19,6 +19,9 @@ pub struct ModelSale {
     pub name: SaleName,
     /// The schedule, the need for tickets, and the rate limits.
     pub settings: SaleSettings,
+    /// Whether the sale was closed during the early access of a tier, and its opening time has not
+    /// changed since.
+    pub keeps_opening: bool,
     /// The secret of each key, by the id of the key.
     pub keys: BTreeMap<u32, [u8; 32]>,
     /// The secret that signs the tickets of its line. `None` if it has no line.
@@ -47,6 +50,11 @@ impl ModelAccess {
     /// The sale with this name.
     pub fn sale(&self, name: SaleName) -> Option<&ModelSale> {
         self.sales.get(&name)
+    }
+
+    /// All sales.
+    pub(crate) fn all_sales(&self) -> impl Iterator<Item = &ModelSale> {
+        self.sales.values()
     }
 
     /// The sale to which a product belongs.
@@ -94,7 +102,7 @@ pub struct ProductOffer {
     /// The free units that the tier must leave for other tiers.
     pub set_aside: u64,
     /// The free units that the tier may take.
-    free: u64,
+    pub(super) free: u64,
     /// The earliest time at which held or set-aside units can become available. 0 = never.
     returns_ms: u64,
     product: ProductView,

@@ -5,12 +5,15 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use sluice_core::ledger::command::{EntryError, EntryPayload, FORMAT, TicketVerdict};
+use sluice_core::ledger::command::{
+    ArchivedCommandBatch, EntryError, EntryPayload, FORMAT, TicketVerdict,
+};
 use sluice_core::ledger::settings::{
     COMMAND_SWEEPS_PER_ENTRY_MAX, SWEEPS_PER_COMMAND_MIN, TIME_SWEEPS_PER_ENTRY_MAX,
 };
 use sluice_protocol::event::{EventKind, EventView};
 use sluice_protocol::response::{LedgerPosition, RefusedField};
+use sluice_protocol::sale::SaleName;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId, limits};
 
 use super::access::ProductOffer;
@@ -36,6 +39,10 @@ pub struct EntryChanges {
     pub verdicts: Vec<(usize, TicketVerdict)>,
     /// The commands about lines with their answers, in order.
     pub line_commands: Vec<(LoggedLineCommand, Answer)>,
+    /// Sales whose settings, products or terms have changed.
+    pub sales: BTreeSet<SaleName>,
+    /// Whether the proposer has refused claims and reservations because of its disk.
+    pub pauses_lines: bool,
 }
 
 /// A command and its answer.
@@ -52,8 +59,6 @@ pub struct ModelApplier<'a> {
     /// The number of due holds that the commands may still expire, in addition to the
     /// `SWEEPS_PER_COMMAND_MIN` holds that each command may always expire.
     sweeps_left: usize,
-    /// The answer of the shadow ledger to the current command. Only the rules of lines use it.
-    pub(super) decision: Option<Answer>,
     /// The format of the entry, which selects its rules.
     pub(super) format: u8,
 }
@@ -74,7 +79,7 @@ impl<'a> ModelApplier<'a> {
     pub fn new(state: &'a mut ModelState, changed: &'a mut EntryChanges, index: u64) -> Self {
         let at = LedgerPosition { index, time_ms: state.now_ms };
         let sweeps_left = COMMAND_SWEEPS_PER_ENTRY_MAX;
-        Self { state, changed, at, sweeps_left, decision: None, format: FORMAT }
+        Self { state, changed, at, sweeps_left, format: FORMAT }
     }
 
     /// Creates an applier for a single call without a log entry, at any ledger time. Expires all
@@ -106,7 +111,6 @@ impl<'a> ModelApplier<'a> {
     /// Applies an entry. Returns the commands with their answers, or `None` if the Raft term of the
     /// entry differs from the term in which it was proposed. Such an entry has no effect, because
     /// the node that proposed it may have told the clients that their commands were not executed.
-    /// `decisions` contains the answers of a real ledger. It may be empty if there are no lines.
     ///
     /// # Errors
     /// [`EntryError`] if the data cannot be decoded.
@@ -116,7 +120,6 @@ impl<'a> ModelApplier<'a> {
         index: u64,
         term: u64,
         data: &[u8],
-        decisions: &[Answer],
     ) -> Result<Option<Vec<CommandAnswer>>, EntryError> {
         if data.is_empty() {
             return Ok(Some(Vec::new()));
@@ -133,9 +136,18 @@ impl<'a> ModelApplier<'a> {
         );
         let mut applier =
             ModelApplier { format: data[0], ..ModelApplier::new(state, changed, index) };
-        let answers = applier.apply_all(commands(payload), decisions);
+        applier.changed.pauses_lines = applier.protects_buyers()
+            && payload.batches.iter().any(|it| matches!(it, ArchivedCommandBatch::PauseLines));
+        applier.step_lines();
+        let answers = applier.apply_all(commands(payload));
+        applier.announce_starts();
         applier.finish_entry();
         Ok(Some(answers))
+    }
+
+    /// Whether the entry has a format with the rules that protect waiting users and tiers.
+    pub(super) fn protects_buyers(&self) -> bool {
+        self.format > 1
     }
 
     /// Expires due holds, cancels revoked holds, and forgets ended bans and old outcomes.
@@ -190,6 +202,7 @@ impl<'a> ModelApplier<'a> {
     /// Records the event `TermsChanged`, and returns the answer with its sequence.
     pub(super) fn record_terms_change(&mut self, product: u64) -> Answer {
         self.changed.products.insert(product);
+        self.changed.sales.extend(self.state.access.sale_of(product).map(|sale| sale.name));
         Answer::done(self.at, self.record_event(EventKind::TermsChanged, product, (0, 0), (0, 0)))
     }
 

@@ -30,6 +30,7 @@ impl ModelApplier<'_> {
         }
         let ban = ModelBan { terms, since_index: self.at.index, since_ms: now_ms };
         Arc::make_mut(&mut self.state.access).bans.insert(user, ban);
+        self.state.lines.values_mut().for_each(|line| line.withdraw(user));
         Ok(Answer::done_without_event(self.at, true))
     }
 

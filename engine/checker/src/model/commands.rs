@@ -111,6 +111,7 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
             each(items, |bytes| Line(Join(transmute!(*bytes))))
         }
         ArchivedCommandBatch::Claim(items) => each(items, |item| Line(Claim(item.into()))),
+        ArchivedCommandBatch::PauseLines => Vec::new(),
         ArchivedCommandBatch::ConsumerGroups(items) => {
             each(items, |item| Group(GroupOperation::from(item)))
         }
@@ -132,17 +133,9 @@ fn product_id(command: &LogCommand) -> u64 {
 }
 
 impl ModelApplier<'_> {
-    /// Executes the commands in order, and returns them with their answers. `decisions` contains
-    /// the answers of the shadow ledger.
-    pub(super) fn apply_all(
-        &mut self,
-        commands: Vec<ModelCommand>,
-        decisions: &[Answer],
-    ) -> Vec<CommandAnswer> {
-        let apply = |(position, command)| {
-            self.decision = decisions.get(position).copied();
-            self.apply_at(position, &command)
-        };
+    /// Executes the commands in order, and returns them with their answers.
+    pub(super) fn apply_all(&mut self, commands: Vec<ModelCommand>) -> Vec<CommandAnswer> {
+        let apply = |(position, command)| self.apply_at(position, &command);
         commands.into_iter().enumerate().map(apply).collect()
     }
 

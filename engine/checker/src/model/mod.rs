@@ -9,7 +9,8 @@
 //!   execute them.
 //! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
 //!   and `tier_commands` change them. `ticket` verifies tickets.
-//! - `lines`: takes the decisions about lines from a real ledger, and applies their effects
+//! - `lines`: the commands about lines. `line_state` is one line, `line_waves` chooses its users,
+//!   and `line_stock` counts its units.
 //! - `groups`: consumer groups; `retention`: deletes old records, and retires products
 //! - `timeline`: the state at each index. `answers` decides whether a reply is correct at its
 //!   index. `access_history` does the same for sales, tiers and bans.
@@ -24,6 +25,9 @@ mod ban_commands;
 mod commands;
 mod group_commands;
 mod groups;
+mod line_state;
+mod line_stock;
+mod line_waves;
 mod lines;
 mod reservation;
 mod retention;
@@ -39,6 +43,7 @@ pub use self::access::{ModelAccess, ModelSale, ProductOffer};
 pub(crate) use self::answers::unlogged_refusals;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
 pub use self::groups::ModelGroup;
+pub(crate) use self::line_state::{ModelPromise, sha256};
 pub(crate) use self::lines::is_line_refusal;
 pub(crate) use self::state::id_time_ms;
 pub use self::state::{ModelProduct, ModelRecord, ModelState, RecordKind};

@@ -57,6 +57,7 @@ impl ModelApplier<'_> {
             (item.id, item.user),
             quantity_and_deadline,
         );
+        self.use_line_ticket(item.product, item.user);
         record.tier = tier_of(item.ticket);
         record.set_aside_units =
             self.take_set_aside(item.product, record.tier, u64::from(item.quantity));
@@ -78,7 +79,7 @@ impl ModelApplier<'_> {
         };
         let refusal = self.access_refusal(item).or(offer.closed_answer(at));
         if let Some(refusal) =
-            refusal.or(offer.not_open_answer(at)).or(self.line_refusal(item.product))
+            refusal.or(offer.not_open_answer(at)).or(self.line_refusal(item, tier))
         {
             return Ok(Some(refusal));
         }
@@ -225,6 +226,12 @@ impl ModelApplier<'_> {
         let (product, user) = (record.product, record.user);
         let is_refused = self.revoking_ban(user).is_some()
             || match self.find_shortage(product, user, record.tier, units) {
+                Ok(None) if self.are_units_promised(product, record.tier, units) => {
+                    if self.sweep(product, |_| false) == SweepResult::Exhausted {
+                        return Answer::busy(SWEEP_RETRY_MS);
+                    }
+                    self.are_units_promised(product, record.tier, units)
+                }
                 Ok(shortage) => shortage.is_some(),
                 Err(busy) => return busy,
             };

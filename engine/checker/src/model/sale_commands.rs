@@ -34,19 +34,33 @@ impl ModelApplier<'_> {
             (Some(sale), _) => sale.clone(),
             (None, SaleCommand::Put(_)) => {
                 let (keys, products) = (BTreeMap::new(), BTreeSet::new());
-                ModelSale { name, settings: NEW_SALE, keys, line_secret: None, products }
+                ModelSale {
+                    name,
+                    settings: NEW_SALE,
+                    keeps_opening: false,
+                    keys,
+                    line_secret: None,
+                    products,
+                }
             }
             (None, _) => return Err(Answer::status_only(self.at, Status::UnknownSale)),
         };
+        let (has_early_access, old_opens_ms) =
+            (self.has_early_access(&sale), sale.settings.opens_ms);
         let settings = &mut sale.settings;
         let is_closed = (1..=now_ms).contains(&settings.closes_ms);
         match command {
             SaleCommand::Put(item) => change_settings(settings, item.change()),
             SaleCommand::Open(_) => {
-                settings.opens_ms = settings.opens_ms.min(now_ms);
+                if !sale.keeps_opening {
+                    settings.opens_ms = settings.opens_ms.min(now_ms);
+                }
                 settings.closes_ms = if is_closed { 0 } else { settings.closes_ms };
             }
             SaleCommand::Close(_) if is_closed => {}
+            SaleCommand::Close(_) if has_early_access => {
+                (settings.closes_ms, sale.keeps_opening) = (now_ms, true);
+            }
             SaleCommand::Close(_) => {
                 if settings.opens_ms >= now_ms {
                     settings.opens_ms = NOT_SCHEDULED;
@@ -59,7 +73,8 @@ impl ModelApplier<'_> {
             SaleCommand::AddProduct(item) => return self.join_sale(sale, item.product().0),
             SaleCommand::RemoveProduct(item) => return self.leave_sale(sale, item.product().0),
         }
-        self.check_settings(&sale.settings)?;
+        sale.keeps_opening &= sale.settings.opens_ms == old_opens_ms;
+        self.check_settings(&sale)?;
         if sale.line_secret.is_some() {
             self.check_range(
                 RefusedField::RequiresTicket,
@@ -69,6 +84,7 @@ impl ModelApplier<'_> {
         }
         if !self.state.access.sales.contains_key(&name) {
             self.check_count(RefusedField::Sales, self.state.access.sales.len() + 1, SALES_MAX)?;
+            self.state.sales_and_lines_made += u64::from(self.state.assigns_numbers);
         }
         let has_changed = self.store_sale(sale);
         Ok(Answer::done_without_event(self.at, has_changed))
@@ -77,11 +93,27 @@ impl ModelApplier<'_> {
     /// Returns whether the sale is new or has changed.
     fn store_sale(&mut self, sale: ModelSale) -> bool {
         let sales = &mut Arc::make_mut(&mut self.state.access).sales;
-        sales.insert(sale.name, sale.clone()) != Some(sale)
+        let has_changed = sales.insert(sale.name, sale.clone()).as_ref() != Some(&sale);
+        self.changed.sales.extend(has_changed.then_some(sale.name));
+        has_changed
     }
 
-    fn check_settings(&self, settings: &SaleSettings) -> Result<(), Answer> {
-        if settings.opens_ms != NOT_SCHEDULED && settings.closes_ms != 0 {
+    /// Whether the time of a tier has come, and that of the other users has not passed.
+    fn has_early_access(&self, sale: &ModelSale) -> bool {
+        let (opens_ms, now_ms) = (sale.settings.opens_ms, self.at.time_ms);
+        let products = sale.products.iter().filter(|id| !self.state.products[*id].retired);
+        let tiers = products.flat_map(|id| self.state.tiers(*id));
+        let early_ms = tiers.map(|tier| tier.terms.early_ms).max().unwrap_or(0);
+        self.protects_buyers()
+            && early_ms > 0
+            && opens_ms != NOT_SCHEDULED
+            && (opens_ms.saturating_sub(early_ms)..=opens_ms).contains(&now_ms)
+    }
+
+    fn check_settings(&self, sale: &ModelSale) -> Result<(), Answer> {
+        let settings = &sale.settings;
+        let is_suspended = sale.keeps_opening && settings.closes_ms <= self.at.time_ms;
+        if settings.opens_ms != NOT_SCHEDULED && settings.closes_ms != 0 && !is_suspended {
             let after_opening = settings.opens_ms + 1..=u64::MAX;
             self.check_range(RefusedField::ClosesMs, settings.closes_ms, after_opening)?;
         }
@@ -115,6 +147,7 @@ impl ModelApplier<'_> {
             return Err(Answer::sale_in_use(self.at, in_use as u64));
         }
         Arc::make_mut(&mut self.state.access).sales.remove(&sale.name);
+        self.state.lines.remove(&sale.name);
         Ok(Answer::done_without_event(self.at, true))
     }
 

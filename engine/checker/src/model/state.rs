@@ -8,12 +8,13 @@ use std::sync::Arc;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::{LedgerPosition, ProductView, ReservationView};
-use sluice_protocol::sale::NOT_SCHEDULED;
+use sluice_protocol::sale::{NOT_SCHEDULED, SaleName};
 use sluice_protocol::tier::TierView;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
 use super::access::{ModelAccess, ProductOffer};
 use super::groups::ModelGroup;
+use super::line_state::ModelLine;
 
 /// A product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -204,6 +205,10 @@ pub struct ModelState {
     pub(super) access: Arc<ModelAccess>,
     /// The tiers of each product that has any, sorted by number.
     pub(super) tiers: BTreeMap<u64, Vec<TierView>>,
+    /// The line of each sale that has one.
+    pub(super) lines: BTreeMap<SaleName, ModelLine>,
+    /// The number of sales and lines that were ever created. It is the id of the newest one.
+    pub(super) sales_and_lines_made: u64,
     /// The consumer groups.
     pub(super) groups: ModelGroups,
     /// The last group id that was assigned.
@@ -305,6 +310,8 @@ impl ModelState {
             last_retention_position: 0,
             access: Arc::default(),
             tiers: BTreeMap::new(),
+            lines: BTreeMap::new(),
+            sales_and_lines_made: 0,
             groups: ModelGroups::default(),
             last_group: 0,
         }
@@ -391,7 +398,8 @@ impl ModelState {
     }
 
     /// The next time at which the ledger needs an entry, even if there are no commands: when a hold
-    /// expires, a product or a sale opens or closes, or set-aside units go to all users.
+    /// expires, a product or a sale opens or closes, set-aside units go to all users, or a line has
+    /// a deadline.
     pub fn next_time_entry_ms(&self) -> Option<u64> {
         let next_deadline_ms =
             self.holds_by_deadline.first().map(|(deadline_ms, ..)| self.expiry_ms(*deadline_ms));
@@ -404,7 +412,12 @@ impl ModelState {
             tiers.flat_map(|(_, tiers)| tiers).map(|tier| tier.terms.set_aside_until_ms);
         let times = sale_times.filter(|time_ms| *time_ms != NOT_SCHEDULED);
         let times = times.chain(product_times).chain(tier_times);
-        times.filter(|time_ms| *time_ms > self.now_ms).chain(next_deadline_ms).min()
+        let deadlines = self.lines.values().filter_map(ModelLine::deadline_ms);
+        times
+            .filter(|time_ms| *time_ms > self.now_ms)
+            .chain(next_deadline_ms)
+            .chain(deadlines)
+            .min()
     }
 
     /// The result of reading a product.

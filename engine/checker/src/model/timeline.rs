@@ -10,7 +10,7 @@ use std::sync::Arc;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::command::TicketVerdict;
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_core::replica::disk::LogEntry;
+use sluice_core::replica::disk::{EntryKind, LogEntry};
 use sluice_protocol::event::EventView;
 use sluice_protocol::line::LineView;
 use sluice_protocol::response::{LedgerPosition, ProductView};
@@ -20,7 +20,7 @@ use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 use super::access::ModelAccess;
 use super::applier::{CommandAnswer, EntryChanges, ModelApplier};
 use super::groups::ModelGroup;
-use super::lines::{ShadowLedger, entry_data};
+use super::line_state::ModelLine;
 use super::state::{ModelHorizon, ModelRecord, ModelState};
 use crate::line_request::LoggedLineCommand;
 use crate::log_command::LogCommand;
@@ -32,6 +32,10 @@ pub struct AppliedEntry {
     pub term: u64,
     /// A checksum of its kind and data.
     pub checksum: u32,
+    /// Its format. `None` if it has no data for the ledger.
+    pub format: Option<u8>,
+    /// Whether its proposer has refused claims and reservations because of its disk.
+    pub pauses_lines: bool,
     /// The ledger time after the entry.
     pub time_ms: u64,
     /// The latest deadline that counts as passed after the entry. It equals `time_ms`, except in a
@@ -88,7 +92,6 @@ type ValueHistory<T> = Vec<(u64, T)>;
 #[derive(Debug)]
 pub struct Timeline {
     state: ModelState,
-    shadow: ShadowLedger,
     /// The results of all entries. The first element belongs to index 1.
     entries: Vec<AppliedEntry>,
     products: BTreeMap<u64, ValueHistory<ProductView>>,
@@ -125,7 +128,6 @@ impl Timeline {
         Self {
             initial_access: Arc::clone(&state.access),
             state,
-            shadow: ShadowLedger::new(settings),
             entries: Vec::new(),
             products: BTreeMap::new(),
             tiers: BTreeMap::new(),
@@ -151,18 +153,11 @@ impl Timeline {
             ));
         }
         let undecodable = |error| format!("cannot decode entry {index}: {error}");
-        let (data, decisions) =
-            (entry_data(entry), self.shadow.decide(entry).map_err(undecodable)?);
+        let data: &[u8] = if entry.kind == EntryKind::Membership { &[] } else { &entry.data };
         let mut changed = EntryChanges::default();
-        let answers = ModelApplier::apply_entry(
-            &mut self.state,
-            &mut changed,
-            index,
-            entry.term,
-            data,
-            &decisions,
-        )
-        .map_err(undecodable)?;
+        let answers =
+            ModelApplier::apply_entry(&mut self.state, &mut changed, index, entry.term, data)
+                .map_err(undecodable)?;
         self.record_changes(index, &changed);
         self.events.append(&mut changed.events);
         let is_void = answers.is_none();
@@ -170,29 +165,22 @@ impl Timeline {
         for (command, answer) in &answers {
             self.commands.entry(*command).or_default().push((index, *answer));
         }
-        let shadow = self.shadow.ledger();
-        let lines: Vec<_> =
-            self.state.access.sales.keys().filter_map(|name| shadow.line(*name)).collect();
-        let line_step_ms = if lines.is_empty() { None } else { shadow.next_time_entry_ms() };
         self.entries.push(AppliedEntry {
             term: entry.term,
             checksum: checksum(entry),
+            format: data.first().copied(),
+            pauses_lines: changed.pauses_lines,
             time_ms: self.state.now_ms(),
             cutoff_ms: self.state.cutoff_ms,
             horizon: self.state.horizon,
             access: Arc::clone(&self.state.access),
-            next_time_entry_ms: self
-                .state
-                .next_time_entry_ms()
-                .into_iter()
-                .chain(line_step_ms)
-                .min(),
+            next_time_entry_ms: self.state.next_time_entry_ms(),
             sequence: self.state.sequence(),
             is_void,
             answers,
             verdicts: changed.verdicts,
             line_commands: changed.line_commands,
-            lines,
+            lines: self.state.lines.values().map(ModelLine::view).collect(),
             products: changed.products.into_iter().collect(),
             ids: changed.ids.into_iter().collect(),
             touches_groups: !changed.groups.is_empty(),
@@ -377,6 +365,7 @@ impl Timeline {
         }
         actual.iter().try_for_each(|view| self.compare_tiers(view.product.0, ledger))?;
         self.compare_access(ledger)?;
+        self.compare_lines(ledger)?;
         self.compare_records(ledger)?;
         self.compare_groups(ledger)?;
         self.compare_users(ledger)

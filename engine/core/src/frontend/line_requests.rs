@@ -194,7 +194,7 @@ fn called_position(line: &PublishedLine, claims: &PlaceClaims) -> Result<u64, An
     let position = claims.position(draw);
     match line.view.tier(claims.tier) {
         Some(progress) if position >= progress.called_below => {
-            let ahead = places_between(progress.passed_below, position, line.view.crowd);
+            let ahead = places_between(line.view.front(progress), position, line.view.crowd);
             Err(Answer::waiting_in_line(WaitStage::NotCalled, ahead, poll_ms))
         }
         _ => Ok(position),

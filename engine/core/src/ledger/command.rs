@@ -104,6 +104,10 @@ pub enum CommandBatch {
     JoinLine(#[rkyv(with = Map<WireBytes<48>>)] Vec<JoinLineItem>),
     /// Present places.
     Claim(Vec<ClaimCommand>),
+    /// The disk of the proposer is nearly full or too slow, so it refuses claims and reservations.
+    /// The lines pause until an entry comes without this batch. It has no commands, and is the
+    /// last batch of its entry. No entry before [`Formats::BUYER_PROTECTION_FROM`] contains it.
+    PauseLines,
 }
 
 /// Raises the limits of the ledger. A value of 0 keeps the current limit.
@@ -282,6 +286,7 @@ impl CommandBatch {
             Self::JoinLine(items) => items.len(),
             Self::Claim(items) => items.len(),
             Self::ConsumerGroups(items) => items.len(),
+            Self::PauseLines => 0,
         }
     }
 
@@ -306,6 +311,7 @@ impl CommandBatch {
             Self::Lines(_) => size_of::<ArchivedLineCommand>(),
             Self::JoinLine(_) => size_of::<JoinLineItem>(),
             Self::Claim(_) => size_of::<ArchivedClaimCommand>(),
+            Self::PauseLines => 0,
             Self::ConsumerGroups(items) => {
                 let lengths = items.iter().map(ConsumerGroupCommand::encoded_len);
                 return size_of::<ArchivedCommandBatch>() + lengths.sum::<usize>();

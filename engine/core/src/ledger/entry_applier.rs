@@ -31,7 +31,7 @@ pub(super) struct EntryApplier<'a, E> {
     pub(super) changed_sales: BTreeSet<u64>,
     /// The format of the entry. An entry is applied under the rules of its format, on every node
     /// and in every replay.
-    format: u8,
+    pub(super) format: u8,
 }
 
 impl<'a, E: EffectSink> EntryApplier<'a, E> {
@@ -44,7 +44,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, and
     /// forgets old outcomes. Returns the number of commands.
     pub(super) fn apply(mut self, payload: &ArchivedEntryPayload) -> u32 {
-        self.ledger.step_lines();
+        self.ledger.step_lines(payload, self.format);
         let commands = payload.batches.iter().map(|batch| self.apply_batch(batch)).sum();
         self.changed_sales.iter().for_each(|sale| self.ledger.reschedule_line(*sale));
         self.expire_due();
@@ -139,6 +139,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                     |applier, item| applier.claim(&item.into(), &mut memo),
                 )
             }
+            ArchivedCommandBatch::PauseLines => 0,
             _ => unreachable!("`apply_batch` executes the other commands"),
         }
     }

@@ -23,7 +23,7 @@ impl Ledger {
         let (index, first) = (section.index.to_native(), section.first.to_native());
         check_section_position(self.index, self.sales.len() as u32, index, first)?;
         let mut sales = section.rows.iter().map(deserialize::<LedgerSale, rancor::Failure>);
-        match sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale))) {
+        match sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale, self.now_ms))) {
             true => Ok(()),
             false => Err(Damaged("a sale is invalid")),
         }

@@ -213,7 +213,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             self.forbid_confirm(slot);
             return Answer::expired(self.at, record.sequence);
         }
-        let added = match self.ensure_available(record.product, user, tier, record.quantity) {
+        let available = self.ensure_available(record.product, user, tier, record.quantity);
+        let added = match available.and_then(|()| self.ensure_unpromised(record)) {
             Ok(()) if is_retired && !fault::is_on(Mutant::RetiredProductSells) => None,
             Ok(()) => {
                 self.ledger.quotas.add(record.user, record.product, record.quantity.into()).ok()

@@ -15,6 +15,7 @@ use super::effect::EffectSink;
 use super::entry_applier::EntryApplier;
 use super::sales::{LedgerSale, NO_SALE, SaleKey, first_out_of_range};
 use crate::fault::{self, Mutant};
+use crate::formats::Formats;
 
 impl<E: EffectSink> EntryApplier<'_, E> {
     pub(super) fn apply_sale_command(&mut self, command: &SaleCommand) -> Answer {
@@ -31,7 +32,16 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let (settings, now_ms) = (sale.settings(), self.at.time_ms);
         match command {
             SaleCommand::Put(item) => self.set_settings(sale, item.change().settings(&settings)),
-            SaleCommand::Open(_) => self.set_settings(sale, opened(settings, now_ms)),
+            SaleCommand::Open(_) => {
+                let latest_ms = if sale.keeps_opening() { settings.opens_ms } else { now_ms };
+                let opens_ms = settings.opens_ms.min(latest_ms);
+                self.set_settings(sale, SaleSettings { opens_ms, ..unclosed(settings, now_ms) })
+            }
+            SaleCommand::Close(_) if self.is_open_only_for_tiers(&sale) => {
+                let mut sale = sale;
+                sale.set_settings(SaleSettings { closes_ms: now_ms, ..settings }, true);
+                self.store_sale(sale)
+            }
             SaleCommand::Close(_) => self.set_settings(sale, closed(settings, now_ms)),
             SaleCommand::Remove(_) => self.remove_sale(sale.id),
             SaleCommand::AddProduct(item) => self.add_product(sale.id, item.product().0),
@@ -60,14 +70,31 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         })
     }
 
-    fn set_settings(&mut self, sale: LedgerSale, settings: SaleSettings) -> Answer {
-        if let Some((field, value, low, high)) = first_out_of_range(&settings) {
+    /// Whether the early access of a tier has begun, and the sale has neither opened for the other
+    /// users nor closed. In an entry of an older format, this makes no difference.
+    fn is_open_only_for_tiers(&self, sale: &LedgerSale) -> bool {
+        let (SaleSettings { opens_ms, closes_ms, .. }, now_ms) = (sale.settings(), self.at.time_ms);
+        let slots = self.ledger.sales.products(sale.id).values();
+        let products = slots.map(|slot| self.ledger.products.get(*slot));
+        let mut tiers =
+            products.filter(|product| !product.retired).flat_map(|product| product.tiers.views());
+        self.format >= Formats::BUYER_PROTECTION_FROM
+            && !fault::is_on(Mutant::CloseForgetsOpening)
+            && (now_ms..NOT_SCHEDULED).contains(&opens_ms)
+            && !(1..=now_ms).contains(&closes_ms)
+            && tiers.any(|view| view.terms.early_ms >= (opens_ms - now_ms).max(1))
+    }
+
+    fn set_settings(&mut self, mut sale: LedgerSale, settings: SaleSettings) -> Answer {
+        let keeps_opening = sale.keeps_opening() && settings.opens_ms == sale.settings().opens_ms;
+        sale.set_settings(settings, keeps_opening);
+        if let Some((field, value, low, high)) = sale.first_invalid_setting(self.at.time_ms) {
             return Answer::invalid(self.at, field, value, low, high);
         }
         if sale.line_key.is_some() && !settings.requires_ticket {
             return Answer::invalid(self.at, RefusedField::RequiresTicket, 0, 1, 1);
         }
-        self.store_sale(LedgerSale { settings: settings.into(), ..sale })
+        self.store_sale(sale)
     }
 
     fn add_key(&mut self, mut sale: LedgerSale, item: &SaleKeyItem) -> Answer {
@@ -166,10 +193,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 }
 
-/// The settings of a sale that is open at `now_ms`. A closing time in the future stays.
-fn opened(settings: SaleSettings, now_ms: u64) -> SaleSettings {
+/// The settings of a sale that is not closed at `now_ms`. A closing time in the future stays.
+fn unclosed(settings: SaleSettings, now_ms: u64) -> SaleSettings {
     let closes_ms = if settings.closes_ms > now_ms { settings.closes_ms } else { 0 };
-    SaleSettings { opens_ms: settings.opens_ms.min(now_ms), closes_ms, ..settings }
+    SaleSettings { closes_ms, ..settings }
 }
 
 /// The settings of a sale that is closed at `now_ms`. An earlier closing time stays.

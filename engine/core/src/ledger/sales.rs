@@ -17,11 +17,16 @@ use sluice_protocol::sale::{
     KeyView, NOT_SCHEDULED, RateLimit, SaleName, SaleSettings, SaleSettingsRecord, SaleView,
 };
 use sluice_protocol::ticket::{KeySecret, SECRET_LEN, TicketKey};
+use zerocopy::IntoBytes;
 
 use super::wire_bytes::WireBytes;
 
 /// The sale id of a product that belongs to no sale.
 pub(super) const NO_SALE: u64 = 0;
+
+/// The byte of the stored settings for [`LedgerSale::keeps_opening`]. It is reserved on the wire,
+/// and 0 in format 1, so both formats have the same layout.
+const KEEPS_OPENING_BYTE: usize = 44;
 
 /// A ticket key, as the ledger stores it.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +65,30 @@ impl LedgerSale {
         self.settings.into()
     }
 
+    /// Whether the sale was closed while only a tier could buy, and still has the opening time of
+    /// that moment. No command to open it then moves this time, not even a repeated one.
+    pub(super) fn keeps_opening(&self) -> bool {
+        self.settings.as_bytes()[KEEPS_OPENING_BYTE] != 0
+    }
+
+    pub(super) fn set_settings(&mut self, settings: SaleSettings, keeps_opening: bool) {
+        self.settings = settings.into();
+        self.settings.as_mut_bytes()[KEEPS_OPENING_BYTE] = keeps_opening.into();
+    }
+
+    /// Like [`first_out_of_range`]. But a sale that keeps its opening time can have closed before
+    /// this time.
+    pub(super) fn first_invalid_setting(
+        &self,
+        now_ms: u64,
+    ) -> Option<(RefusedField, u64, u64, u64)> {
+        let mut settings = self.settings();
+        if self.keeps_opening() && settings.closes_ms <= now_ms {
+            settings.closes_ms = 0;
+        }
+        first_out_of_range(&settings)
+    }
+
     /// The key with this id, if this is the sale with this name. A sale with a line has none,
     /// because only the line issues its tickets.
     pub(crate) fn issuing_key(&self, name: SaleName, id: u32) -> Option<TicketKey> {
@@ -89,10 +118,12 @@ impl LedgerSale {
         }
     }
 
-    fn is_valid(&self) -> bool {
+    fn is_valid(&self, now_ms: u64) -> bool {
+        let mut canonical = self.clone();
+        canonical.set_settings(self.settings(), self.keeps_opening());
         self.name.is_valid()
-            && self.settings == self.settings().into()
-            && first_out_of_range(&self.settings()).is_none()
+            && *self == canonical
+            && self.first_invalid_setting(now_ms).is_none()
             && (self.line_key.is_none() || self.settings().requires_ticket)
             && self.keys.len() <= SALE_KEYS_MAX
             && self.keys.is_sorted_by(|key, next| key.id < next.id)
@@ -165,9 +196,9 @@ impl SaleTable {
     }
 
     /// Adds the next sale of an image. Returns `false` if it is invalid or not in order.
-    pub(super) fn load(&mut self, sale: LedgerSale) -> bool {
+    pub(super) fn load(&mut self, sale: LedgerSale, now_ms: u64) -> bool {
         let previous_id = self.entries.last_key_value().map_or(NO_SALE, |(id, _)| *id);
-        let is_valid = sale.is_valid()
+        let is_valid = sale.is_valid(now_ms)
             && (previous_id + 1..=self.last_id).contains(&sale.id)
             && !self.ids.contains_key(&sale.name)
             && self.len() < SALES_MAX;

@@ -7,6 +7,7 @@ use sluice_protocol::Answer;
 use super::ledger_clock::{TIME_ENTRY_EVERY_MS, TIME_ENTRY_RARELY_EVERY_MS};
 use super::ticks::ticks_for_ms;
 use super::{ENTRY_BYTES_MAX, Replica, ReplicaActions};
+use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
 use crate::ledger::command::{CommandBatch, EntryPayload};
 use crate::published::WriteLevel;
@@ -72,10 +73,11 @@ impl Replica {
     fn propose_entry(
         &mut self,
         clock_ms: u64,
-        batches: Vec<CommandBatch>,
+        mut batches: Vec<CommandBatch>,
         requests: Vec<Box<ReplicaRequest>>,
         actions: &mut ReplicaActions,
     ) {
+        batches.extend(self.pauses_lines().then_some(CommandBatch::PauseLines));
         let payload = EntryPayload {
             proposer_term: self.node.raft.term,
             proposer_time_ms: clock_ms,
@@ -105,6 +107,13 @@ impl Replica {
         }
     }
 
+    /// Whether the next entry must pause the lines, because this node refuses their users.
+    fn pauses_lines(&self) -> bool {
+        self.applied.published().write_level() < WriteLevel::AllRequests
+            && self.applied.ledger().has_lines()
+            && self.shared_formats().entries >= Formats::BUYER_PROTECTION_FROM
+    }
+
     /// Whether a time entry is necessary: a hold has reached its deadline, old records can be
     /// deleted, a sale must open or close, or ledger time lags the ledger clock too much.
     fn needs_time_entry(&self, clock_ms: u64) -> bool {
@@ -129,6 +138,12 @@ impl Replica {
     fn lag_ms_max(&self) -> Option<u64> {
         match self.applied.published().write_level() {
             WriteLevel::AllRequests => Some(TIME_ENTRY_EVERY_MS),
+            // One more entry shows the pause to the users who wait.
+            WriteLevel::ExistingReservations
+                if self.pauses_lines() && self.applied.ledger().has_running_line() =>
+            {
+                Some(TIME_ENTRY_EVERY_MS)
+            }
             WriteLevel::ExistingReservations => Some(TIME_ENTRY_RARELY_EVERY_MS),
             WriteLevel::GroupCommands | WriteLevel::ReadOnly => None,
         }

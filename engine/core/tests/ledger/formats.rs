@@ -220,7 +220,11 @@ fn the_largest_frames_of_each_kind_fit_into_an_entry() {
             empty + predicted_len,
             "the predicted length of the entry is wrong"
         );
-        assert!(entry.len() <= 64 * 1024, "{}", entry.len());
+        assert!(
+            entry.len() + CommandBatch::PauseLines.encoded_len() <= 64 * 1024,
+            "{}",
+            entry.len()
+        );
     }
 }
 

@@ -1,23 +1,28 @@
 //! A sale with a line, and its users, for the tests of lines.
 
+use sluice_checker::checkers::Violation;
+use sluice_checker::checkers::honest_buyers::HonestBuyerChecker;
+use sluice_checker::model::Timeline;
 use sluice_core::ledger::command::{
-    CancelCommand, ClaimCommand, CommandBatch, LineCommand, PutProductCommand, ReserveCommand,
-    SaleCommand, TicketVerdict,
+    CancelCommand, ClaimCommand, CommandBatch, EntryPayload, LineCommand, PutProductCommand,
+    ReserveCommand, SaleCommand, TicketVerdict,
 };
 use sluice_core::ledger::settings::LedgerSettings;
+use sluice_core::replica::disk::{EntryKind, LogEntry};
 use sluice_protocol::line::{JoinLineItem, LineChange, LineView, PlaceClaims, PutLineItem};
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{Answer, ProductId, Status, UserId};
 
-use crate::ledger_support::ObservedLedger;
+use crate::ledger_support::{ObservedLedger, TERM};
 
 pub(crate) const START_MS: u64 = 20_000;
 pub(crate) const WAVE_MS: u64 = 2000;
 pub(crate) const TICKET_MS: u64 = 6000;
 pub(crate) const HOLD_MS: u64 = 30_000;
 pub(crate) const ORDERING_KEY: KeySecret = KeySecret([2; 32]);
+pub(crate) const WATCHED_RECORDS_MAX: u32 = 60;
 
 pub(crate) fn sale_name() -> SaleName {
     SaleName::new("drop").unwrap()
@@ -29,13 +34,60 @@ pub(crate) struct SaleWithLine {
     pub(crate) now_ms: u64,
     /// The id of the last reserve request.
     pub(crate) last_id: u128,
+    pub(crate) watcher: Option<SaleWatcher>,
+}
+
+/// The model, which must agree with the ledger, and the first loss of an honest buyer.
+pub(crate) struct SaleWatcher {
+    model: Timeline,
+    checker: HonestBuyerChecker,
+    violation: Option<Violation>,
+}
+
+impl SaleWatcher {
+    pub(crate) fn excuse_format_1(&mut self) {
+        self.checker = HonestBuyerChecker::default();
+    }
+
+    fn check(&mut self, observed: &ObservedLedger, payload: &EntryPayload, answers: &[Answer]) {
+        let (index, data) = (observed.index, payload.encode_as(observed.format).into());
+        self.model.replay(&LogEntry { index, term: TERM, kind: EntryKind::Normal, data }).unwrap();
+        let expected = &self.model.applied_entry(index).unwrap().answers;
+        assert_eq!(answers, expected.iter().map(|(_, answer)| *answer).collect::<Vec<_>>());
+        self.model.compare_ledger(&observed.ledger).unwrap();
+        let violation = self.checker.check_entry(&self.model).err();
+        self.violation = self.violation.take().or(violation);
+    }
 }
 
 impl SaleWithLine {
     pub(crate) fn new(stock: u64, per_user_limit: u32) -> Self {
         let settings = LedgerSettings { records_max: 10_000, retention_ms: 10_000_000 };
-        let mut sale =
-            Self { observed: ObservedLedger::new(settings, 1), now_ms: 1000, last_id: 0 };
+        Self::prepare(ObservedLedger::new(settings, 1), None, stock, per_user_limit)
+    }
+
+    /// A sale whose entries have this format, and go to the model too.
+    pub(crate) fn watched(stock: u64, per_user_limit: u32, format: u8) -> Self {
+        let settings =
+            LedgerSettings { records_max: WATCHED_RECORDS_MAX, retention_ms: 10_000_000 };
+        let (mut observed, model) = (ObservedLedger::new(settings, 1), Timeline::new(settings));
+        observed.format = format;
+        let checker = HonestBuyerChecker::from_format(1);
+        Self::prepare(
+            observed,
+            Some(SaleWatcher { model, checker, violation: None }),
+            stock,
+            per_user_limit,
+        )
+    }
+
+    fn prepare(
+        observed: ObservedLedger,
+        watcher: Option<SaleWatcher>,
+        stock: u64,
+        per_user_limit: u32,
+    ) -> Self {
+        let mut sale = Self { observed, now_ms: 1000, last_id: 0, watcher };
         let (stock, hold_ms) = (Some(stock), HOLD_MS as u32);
         let product = PutProductCommand {
             product: 1,
@@ -57,7 +109,26 @@ impl SaleWithLine {
     }
 
     pub(crate) fn apply(&mut self, batch: CommandBatch) -> Answer {
-        self.observed.apply(self.now_ms, vec![batch]).answers[0]
+        self.apply_entry(vec![batch])[0]
+    }
+
+    pub(crate) fn apply_entry(&mut self, batches: Vec<CommandBatch>) -> Vec<Answer> {
+        let Some(watcher) = &mut self.watcher else {
+            return self.observed.apply(self.now_ms, batches).answers;
+        };
+        let answers = self.observed.apply(self.now_ms, batches.clone()).answers;
+        let payload = EntryPayload {
+            proposer_term: TERM,
+            proposer_time_ms: self.now_ms,
+            grace_ms: 0,
+            batches,
+        };
+        watcher.check(&self.observed, &payload, &answers);
+        answers
+    }
+
+    pub(crate) fn violation(&self) -> Option<&Violation> {
+        self.watcher.as_ref().unwrap().violation.as_ref()
     }
 
     pub(crate) fn expect_done(&mut self, batch: CommandBatch) {
@@ -84,7 +155,7 @@ impl SaleWithLine {
     pub(crate) fn wait(&mut self, duration_ms: u64) {
         for _ in 0..duration_ms.div_ceil(250) {
             self.now_ms += 250;
-            self.observed.apply(self.now_ms, Vec::new());
+            self.apply_entry(Vec::new());
         }
     }
 
@@ -103,6 +174,11 @@ impl SaleWithLine {
     pub(crate) fn join(&mut self, user: u64, tier: u8) -> PlaceClaims {
         let answer = self.try_join(user, tier);
         assert_eq!(answer.status(), Some(Status::Done));
+        self.place(user, tier, answer)
+    }
+
+    /// The place that the answer to a join gives.
+    pub(crate) fn place(&self, user: u64, tier: u8, answer: Answer) -> PlaceClaims {
         let [number, is_late, line_id] = answer.numbers();
         let (sale, user, joined_ms) = (sale_name(), UserId(user), self.now_ms);
         PlaceClaims { sale, line_id, user, tier, is_late: is_late != 0, number, joined_ms }

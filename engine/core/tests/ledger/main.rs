@@ -16,6 +16,7 @@ mod formats;
 mod group_limits;
 mod group_model;
 mod group_scripts;
+mod honest_buyers;
 mod image;
 mod image_reader;
 mod known_bugs;

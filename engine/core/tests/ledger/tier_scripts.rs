@@ -18,6 +18,27 @@ scripts! {
         sale put a opens=9000 ; reserve r2 p1 u1 1 tier=2 = Changed ; NotOpen 8000 in 3000
         sale put a opens=5500 ; reserve r3 p1 u1 1 tier=2 = Changed ; Reserved #5 until 6000
         sale close a ; reserve r4 p1 u1 1 tier=2 = Changed ; Closed 5000"
+    the_public_opening_keeps_its_time_if_the_sale_closes_during_early_access: "
+        t 5000
+        put p1 stock=5 ; tier p1 2 early=5000 = Done #2 ; Done #3
+        sale put a opens=9000 ; sale add a p1 = Changed ; Done #4
+        sale close a ; reserve r1 p1 u1 1 tier=2 = Changed ; Closed 5000
+        sale close a ; sale put a tickets=1 = Unchanged ; Changed
+        sale put a closes=8000 = Invalid ClosesMs 8000 in 9001..max
+        reload
+        sale open a ; sale open a = Changed ; Unchanged
+        reserve r2 p1 u1 1 tier=2 ; reserve r3 p1 u2 1 tier=0 = Reserved #5 until 6000 ; NotOpen 9000 in 4000
+        sale close a ; sale put a closes=0 = Changed ; Changed
+        sales = a 9000..0 tickets keys [] products [1]
+        sale put a opens=8000 ; sale open a = Changed ; Changed
+        sales = a 5000..0 tickets keys [] products [1]"
+    an_entry_of_format_1_forgets_the_public_opening: "
+        format 1
+        t 5000
+        put p1 stock=5 ; tier p1 2 early=5000 = Done #2 ; Done #3
+        sale put a opens=9000 ; sale add a p1 = Changed ; Done #4
+        sale close a ; sale open a = Changed ; Changed
+        sales = a 5000..0 keys [] products [1]"
     all_units_of_a_user_count_towards_each_limit: "
         t 5000
         put p1 stock=9 limit=1 ; tier p1 2 limit=3 ; tier p1 3 early=1 = Done #2 ; Done #3 ; Done #4

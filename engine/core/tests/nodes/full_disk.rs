@@ -2,14 +2,20 @@
 //! that end a reservation, and commands with which operators free space, work for much longer.
 
 use sluice_core::published::WriteLevel;
+use sluice_core::request::ReplyItems;
 use sluice_core::session::RequestItems;
 use sluice_protocol::group::{
     GroupName, GroupNameItem, GroupSettings, JoinOrSeekItem, PutGroupItem,
 };
+use sluice_protocol::line::{
+    ClaimItem, JoinLineItem, LineChange, LinePhase, PutLineItem, SignedReply,
+};
 use sluice_protocol::request::ProductTerms;
-use sluice_protocol::{FrameKind, ReservationState, Status};
+use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
+use sluice_protocol::ticket::{KeySecret, TicketReserveItem};
+use sluice_protocol::{FrameKind, ProductId, ReservationState, Status, UserId};
 
-use crate::support::{START_MS, TERMS, TestNode, status};
+use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
 
 fn request_status(node: &mut TestNode, kind: FrameKind, items: RequestItems<'_>) -> Status {
     let frame = node.send(kind, items);
@@ -91,6 +97,55 @@ fn a_nearly_full_disk_gets_few_time_entries() {
     }
     let written = node.last_index() - before;
     assert!((5..=11).contains(&written), "{written} entries were written in ten minutes");
+}
+
+fn signed_reply(node: &mut TestNode, kind: FrameKind, items: RequestItems<'_>) -> SignedReply {
+    let frame = node.send(kind, items);
+    node.run_until_idle();
+    match node.reply(frame) {
+        Some(ReplyItems::Signed(replies)) => replies[0],
+        other => panic!("expected a signed reply, got {other:?}"),
+    }
+}
+
+#[test]
+fn a_line_pauses_while_its_users_cannot_reserve() {
+    let (mut node, name, user) = (TestNode::new(), SaleName::new("drop").unwrap(), UserId(7));
+    node.put(1, 10, TERMS);
+    let sale = PutSaleItem::new(name, SaleChange { opens_ms: Some(0), ..SaleChange::default() });
+    let product = [SaleProductItem::new(name, ProductId(1))];
+    let change = LineChange { wave_ms: Some(500), ticket_ms: Some(5000), ..LineChange::default() };
+    let line = PutLineItem::new(name, change, KeySecret([1; 32]), KeySecret([2; 32]));
+    node.request(FrameKind::PutSale, RequestItems::PutSale(&sale));
+    node.request(FrameKind::AddSaleProduct, RequestItems::AddSaleProduct(&product));
+    node.request(FrameKind::PutLine, RequestItems::PutLine(&line));
+    let join = [JoinLineItem::new(name, user, 0)];
+    let place = signed_reply(&mut node, FrameKind::JoinLine, RequestItems::JoinLine(&join)).place();
+    let claim = |node: &mut TestNode| {
+        node.run_for_ms(1100);
+        let items = [ClaimItem::new(name, user, 1, place)];
+        signed_reply(node, FrameKind::ClaimTicket, RequestItems::ClaimTicket(&items))
+    };
+    claim(&mut node);
+    assert_eq!(status(claim(&mut node).answer), Status::Done);
+
+    node.published.set_write_level(WriteLevel::ExistingReservations);
+    node.run_for_ms(1100);
+    assert_eq!(node.replica.ledger().line(name).unwrap().phase, LinePhase::Paused);
+    let paused_at = node.last_index();
+    node.run_for_ms(5000);
+    assert_eq!(node.last_index(), paused_at, "a paused line needs no time entries");
+    // Other requests move ledger time on.
+    for id in 100..120 {
+        node.run_for_ms(500);
+        node.cancel(id);
+    }
+
+    node.published.set_write_level(WriteLevel::AllRequests);
+    let ticket = claim(&mut node).ticket();
+    let items = [TicketReserveItem { reserve: reserve_item(1, 1, user.0, 1), ticket }];
+    let request = RequestItems::ReserveWithTicket(&items);
+    assert_eq!(request_status(&mut node, FrameKind::ReserveWithTicket, request), Status::Reserved);
 }
 
 #[test]

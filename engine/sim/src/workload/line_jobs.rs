@@ -68,6 +68,10 @@ pub(super) fn draw_jobs(plan: &RunPlan, users: usize, fault_times_us: &[u64]) ->
         let at_us = at_us + random.below(4 * SECOND_US);
         jobs.push(ClientJob::with_steps(0, at_us, draw_change(plan, &mut random, at_us, users)));
     }
+    // The operator interrupts the sale when only tier 1 may have access.
+    let commands = [SaleCommand::Close(line_sale()), SaleCommand::Open(line_sale())];
+    let steps = commands.map(|command| (0, sale_request(command))).to_vec();
+    jobs.push(ClientJob::with_steps(0, start_us - SECOND_US / 4, steps));
     jobs
 }
 

@@ -79,7 +79,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         Answer::done_without_event(self.at, is_new || new != old)
     }
 
-    fn create_line(&mut self, sale: LedgerSale, item: &PutLineItem) -> Result<(), Answer> {
+    fn create_line(&mut self, mut sale: LedgerSale, item: &PutLineItem) -> Result<(), Answer> {
         let keys = [item.signing_key.0, item.ordering_key.0];
         if keys[0] == keys[1] || keys.contains(&[0; SECRET_LEN]) {
             return Err(Answer::invalid(self.at, RefusedField::KeySecret, 0, 1, u64::MAX));
@@ -93,9 +93,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             item.ordering_key,
             self.at.time_ms,
         ));
-        let settings = SaleSettings { requires_ticket: true, ..sale.settings() }.into();
+        let settings = SaleSettings { requires_ticket: true, ..sale.settings() };
+        sale.set_settings(settings, sale.keeps_opening());
         let line_key = Some(LineKey { line_id, secret: item.signing_key });
-        self.store_sale(LedgerSale { settings, line_key, ..sale });
+        self.store_sale(LedgerSale { line_key, ..sale });
         Ok(())
     }
 
@@ -134,13 +135,19 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return Answer::closed(at, 0);
         };
         // A join changes no time of the line, and the next step publishes its new length.
+        let protects_buyers = self.ledger.lines.entry.protects_buyers;
         let line = self.ledger.lines.lines.get_mut(&sale).expect("the sale has a line");
+        let tiers_before = line.state.tiers.len();
         let is_late = line.state.listed_ms.is_some() && !fault::is_on(Mutant::EarlyListNeverCloses);
         let Some(index) = line.add_tier(item.tier, if is_late { line.end() } else { 0 }) else {
             let high = LINE_TIERS_MAX as u64;
             return Answer::invalid(at, RefusedField::LineTiers, high + 1, 0, high);
         };
         if is_late {
+            let is_new_tier = line.state.tiers.len() > tiers_before;
+            if is_new_tier && protects_buyers && !fault::is_on(Mutant::NewTierStartsAtEnd) {
+                line.move_to_front(index);
+            }
             line.state.late_joins += 1;
             return Answer::joined_line(at, key.line_id, line.state.late_joins, true);
         }
@@ -188,11 +195,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             let (_, supply) = memo.0.get_or_insert_with(|| (sale, ledger.supply_of(line)));
             line.apply(applicant, supply, at.time_ms);
             let answer = ledger.answer_without_applying(line, claim);
-            answer.unwrap_or(Answer::waiting_in_line(
-                WaitStage::NotCalled,
-                0,
-                line_poll_ms(&line.settings()),
-            ))
+            answer.unwrap_or_else(|| {
+                // The sale was postponed, and the line has not noticed it yet.
+                let is_counted = ledger.lines.entry.protects_buyers;
+                let ahead = if is_counted { ledger.places_ahead(line, claim) } else { 0 };
+                Answer::waiting_in_line(WaitStage::NotCalled, ahead, line_poll_ms(&line.settings()))
+            })
         })
     }
 
@@ -215,6 +223,15 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 }
 
 impl Ledger {
+    /// The estimated number of places before that of a claim. It counts like `LineView::front`.
+    fn places_ahead(&self, line: &LedgerLine, claim: &ClaimCommand) -> u64 {
+        let counted = line.state.tiers.iter().filter(|cursor| {
+            cursor.tier == claim.tier || cursor.called_below > 0 && self.lines.entry.protects_buyers
+        });
+        let front = counted.map(|cursor| cursor.passed_below).min().unwrap_or(0);
+        places_between(front, claim.position, line.state.early_list.crowd())
+    }
+
     /// The answer to a claim that changes nothing. `None` if the position is called, and its user
     /// has neither applied nor a ticket.
     fn answer_without_applying(&self, line: &LedgerLine, claim: &ClaimCommand) -> Option<Answer> {
@@ -224,7 +241,7 @@ impl Ledger {
         let Some(cursor) = cursor.filter(|_| state.is_drawn) else {
             return Some(Answer::waiting_in_line(WaitStage::BeforeDraw, 0, poll_ms));
         };
-        let ahead = places_between(cursor.passed_below, claim.position, state.early_list.crowd());
+        let ahead = self.places_ahead(line, claim);
         let is_passed =
             claim.position < cursor.passed_below && !fault::is_on(Mutant::PassedPlaceAdmitted);
         match line.admissions.get(claim.user) {

@@ -1,8 +1,8 @@
 //! The state of one line, its public view, and its form in an image.
 //!
 //! Waves and tickets run on *line time*. It is ledger time without the pauses of the line. So no
-//! user loses a place or a ticket while the cluster is down, the sale is closed, or an order
-//! system lags.
+//! user loses a place or a ticket while the cluster is down, the sale is closed, an order system
+//! lags, or the disk or the ledger is full.
 //!
 //! Deliberately not here: how a line advances (`waves`).
 

@@ -10,6 +10,7 @@
 //! - `admissions`: the applicants and the tickets of a line
 //! - `supply`: the units that the tiers of a line may buy
 //! - `waves`: calls positions, chooses applicants, and issues tickets
+//! - `late_confirm`: keeps late confirms away from promised units
 //! - `commands`: put, remove, beacon value, join and claim
 //!
 //! Deliberately not here: signatures, which the net threads compute and check (`frontend`).
@@ -17,6 +18,7 @@
 mod admissions;
 mod commands;
 mod early_list;
+mod late_confirm;
 mod line;
 mod supply;
 mod waves;
@@ -29,10 +31,11 @@ use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketFault;
 
 use super::Ledger;
-use super::command::ReserveCommand;
+use super::command::{ArchivedCommandBatch, ArchivedEntryPayload, ReserveCommand};
 use super::image::{ArchivedRowSection, ImageError};
 use super::image_section::check_section_position;
 use crate::fault::{self, Mutant};
+use crate::formats::Formats;
 pub(super) use commands::SupplyMemo;
 use line::LedgerLine;
 pub(super) use line::LineRow;
@@ -51,6 +54,17 @@ pub(super) struct LineTable {
     deadlines: BTreeSet<(u64, u64)>,
     /// The sales whose lines must be published again. It is not part of an image.
     changed: BTreeSet<u64>,
+    /// The conditions of the entry that is being applied. They are not part of an image.
+    entry: EntryConditions,
+}
+
+/// What a log entry tells all lines.
+#[derive(Clone, Copy, Debug, Default)]
+struct EntryConditions {
+    /// Whether the rules of [`Formats::BUYER_PROTECTION_FROM`] apply.
+    protects_buyers: bool,
+    /// Whether the proposer refuses claims and reservations because of its disk.
+    is_disk_full: bool,
 }
 
 impl LineTable {
@@ -140,6 +154,16 @@ impl Ledger {
         self.lines.ticket_fault(sale, command.user, command.ticket.tier(), command.quantity)
     }
 
+    /// Whether any sale has a line.
+    pub(crate) fn has_lines(&self) -> bool {
+        !self.lines.lines.is_empty()
+    }
+
+    /// Whether any line has started, and is not paused.
+    pub(crate) fn has_running_line(&self) -> bool {
+        self.lines.lines.values().any(|line| line.state.is_drawn && !line.state.is_paused)
+    }
+
     /// The ids of the sales whose lines have changed since the last call.
     pub(crate) fn take_changed_lines(&mut self) -> BTreeSet<u64> {
         std::mem::take(&mut self.lines.changed)
@@ -147,7 +171,12 @@ impl Ledger {
 
     /// Advances the lines whose step is due. It runs before the commands of an entry, so that no
     /// join enters an early list after its end.
-    pub(super) fn step_lines(&mut self) {
+    pub(super) fn step_lines(&mut self, payload: &ArchivedEntryPayload, format: u8) {
+        let protects_buyers = format >= Formats::BUYER_PROTECTION_FROM;
+        let is_disk_full = protects_buyers
+            && matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines))
+            && !fault::is_on(Mutant::LineIgnoresFullDisk);
+        self.lines.entry = EntryConditions { protects_buyers, is_disk_full };
         let due = self.lines.steps.range(..=(self.now_ms, u64::MAX));
         for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
             self.change_line(sale, |line, ledger| {

@@ -8,6 +8,7 @@
 use sluice_protocol::ProductId;
 use sluice_protocol::sale::{NOT_SCHEDULED, SaleSettings};
 
+use super::EntryConditions;
 use super::line::LedgerLine;
 use crate::ledger::Ledger;
 use crate::ledger::product::LedgerProduct;
@@ -27,14 +28,16 @@ pub(super) struct TierSupply {
 /// The parts of the state of a sale on which its line depends.
 #[derive(Debug, Default)]
 pub(super) struct SaleSupply {
+    pub(super) entry: EntryConditions,
     /// The earliest time at which the sale opens for any tier.
     pub(super) start_ms: u64,
     pub(super) is_closed: bool,
     /// Whether the sale is closed, is not open for any tier, or was postponed for a tier that has
     /// tickets or applicants.
     pub(super) is_shut: bool,
-    /// Whether a consumer group of any product lags too much.
-    pub(super) is_lagging: bool,
+    /// Whether reservations must wait, because a consumer group of any product lags too much, or
+    /// the ledger has no space for their records.
+    pub(super) must_wait: bool,
     /// Whether any product that has not closed has free or held units.
     pub(super) has_stock: bool,
     /// One element for each tier of the line, in the same order.
@@ -51,21 +54,27 @@ impl SaleSupply {
 impl Ledger {
     /// Reads the supply of a line. Its time grows with the number of products in the sale.
     pub(super) fn supply_of(&self, line: &LedgerLine) -> SaleSupply {
-        let (sale, now_ms) = (line.state.sale, self.now_ms);
-        let settings = self.settings_of_sale(sale);
+        self.supply_under(line, self.settings_of_sale(line.state.sale))
+    }
+
+    /// The supply that a line would have if its sale had these settings.
+    pub(super) fn supply_under(&self, line: &LedgerLine, settings: SaleSettings) -> SaleSupply {
+        let (sale, now_ms, entry) = (line.state.sale, self.now_ms, self.lines.entry);
         let mut supply = SaleSupply {
+            entry,
+            must_wait: entry.protects_buyers && self.records.len() >= self.settings.records_max,
             start_ms: settings.opens_ms,
             is_closed: (1..=now_ms).contains(&settings.closes_ms),
             tiers: vec![TierSupply::default(); line.state.tiers.len()],
             ..SaleSupply::default()
         };
-        for product in self.unclosed_products(sale) {
+        for product in self.unclosed_products(sale, settings) {
             for view in product.tiers.views().iter().filter(|_| settings.opens_ms != NOT_SCHEDULED)
             {
                 let opens_ms = settings.opens_ms.saturating_sub(view.terms.early_ms);
                 supply.start_ms = supply.start_ms.min(opens_ms);
             }
-            supply.is_lagging |=
+            supply.must_wait |=
                 self.groups.any_exceeds_lag_limit(ProductId(product.id), self.sequence);
             supply.has_stock |= product.is_unlimited() || product.free() + product.held() > 0;
             for (units, cursor) in supply.tiers.iter_mut().zip(&line.state.tiers) {
@@ -101,7 +110,7 @@ impl Ledger {
     ) -> Result<u32, (u32, u64)> {
         let settings = self.settings_of_sale(sale);
         let (mut most, mut reached_limit) = (0, None);
-        for product in self.unclosed_products(sale) {
+        for product in self.unclosed_products(sale, settings) {
             let free = self.free_for(product, tier);
             if free == 0 || !self.is_open_for(product, settings, tier) {
                 continue;
@@ -122,17 +131,22 @@ impl Ledger {
         }
     }
 
-    fn settings_of_sale(&self, sale: u64) -> SaleSettings {
+    pub(super) fn settings_of_sale(&self, sale: u64) -> SaleSettings {
         self.sales.get(sale).expect("each line has a sale").settings()
     }
 
     /// The products of a sale that are open, or will open.
-    fn unclosed_products(&self, sale: u64) -> impl Iterator<Item = &LedgerProduct> {
-        let settings = self.settings_of_sale(sale);
+    fn unclosed_products(
+        &self,
+        sale: u64,
+        settings: SaleSettings,
+    ) -> impl Iterator<Item = &LedgerProduct> {
         let products = self.sales.products(sale).values().map(|slot| self.products.get(*slot));
-        products.filter(move |product| {
-            !product.retired && !(1..=self.now_ms).contains(&product.window(Some(settings)).1)
-        })
+        products.filter(move |product| !self.has_closed(product, settings))
+    }
+
+    pub(super) fn has_closed(&self, product: &LedgerProduct, sale: SaleSettings) -> bool {
+        product.retired || (1..=self.now_ms).contains(&product.window(Some(sale)).1)
     }
 
     /// Whether the schedule of a sale lets a tier buy now. The times of its products do not count.
@@ -140,14 +154,19 @@ impl Ledger {
         let is_early = |product: &LedgerProduct| {
             product.tiers.opens_ms(tier, settings.opens_ms) <= self.now_ms
         };
-        settings.opens_ms <= self.now_ms || self.unclosed_products(sale).any(is_early)
+        settings.opens_ms <= self.now_ms || self.unclosed_products(sale, settings).any(is_early)
     }
 
-    fn is_open_for(&self, product: &LedgerProduct, sale: SaleSettings, tier: u8) -> bool {
+    pub(super) fn is_open_for(
+        &self,
+        product: &LedgerProduct,
+        sale: SaleSettings,
+        tier: u8,
+    ) -> bool {
         product.tiers.opens_ms(tier, product.window(Some(sale)).0) <= self.now_ms
     }
 
-    fn free_for(&self, product: &LedgerProduct, tier: u8) -> u64 {
+    pub(super) fn free_for(&self, product: &LedgerProduct, tier: u8) -> u64 {
         match product.is_unlimited() {
             true => UNLIMITED_UNITS,
             false => {

@@ -7,7 +7,8 @@
 //!    no place is skipped, because the shop may be down.
 //! 2. The first applicant starts the time of the wave. A range that has grown gets more time.
 //! 3. If there are too many applicants, the last one is removed, and the range then ends before
-//!    this applicant. So the order decides, and not the speed of a user's connection.
+//!    this applicant. So the order decides, and not the speed of a user's connection. Applicants
+//!    with set-aside units are removed last, because these units are theirs only for some time.
 //! 4. At the end, all applicants get tickets, and the threshold rises beyond the last of them. A
 //!    place below the threshold never gets a ticket again.
 //!
@@ -42,7 +43,9 @@ impl LedgerLine {
     /// Does everything that depends on time and on the stock.
     pub(super) fn step(&mut self, supply: &SaleSupply, now_ms: u64) {
         let gap_ms = now_ms.saturating_sub(self.state.stepped_ms);
-        let is_outage = gap_ms > STEP_GAP_MS_MAX && !fault::is_on(Mutant::LineTimeNeverPauses);
+        // The disk can have filled up at any time since the last step.
+        let is_outage = (gap_ms > STEP_GAP_MS_MAX || supply.entry.is_disk_full)
+            && !fault::is_on(Mutant::LineTimeNeverPauses);
         self.state.stepped_ms += gap_ms;
         if is_outage || self.state.is_paused && !fault::is_on(Mutant::LineTimeNeverPauses) {
             self.state.paused_ms += gap_ms;
@@ -58,13 +61,17 @@ impl LedgerLine {
             let ends_ms = line_ms.saturating_add(self.settings().wave_ms.min(limit_ms).into());
             self.state.wave.ends_ms = self.state.wave.ends_ms.max(ends_ms);
         }
+        if (is_outage || supply.is_shut) && supply.entry.protects_buyers {
+            self.extend_tickets(line_ms);
+        }
         self.expire_tickets(line_ms);
         if !supply.is_shut {
             self.trim(supply);
         }
-        let is_lagging =
-            supply.is_lagging && supply.has_stock && !fault::is_on(Mutant::LineIgnoresLag);
-        let is_paused = self.state.is_drawn && (supply.is_shut || is_lagging);
+        let must_wait =
+            supply.must_wait && supply.has_stock && !fault::is_on(Mutant::LineIgnoresLag);
+        let is_paused =
+            self.state.is_drawn && (supply.is_shut || must_wait || supply.entry.is_disk_full);
         self.state.is_paused = is_paused;
         if !is_paused && (1..=line_ms).contains(&self.state.wave.ends_ms) {
             self.end_wave(line_ms);
@@ -111,6 +118,27 @@ impl LedgerLine {
         self.state.settings = new.into();
     }
 
+    /// Puts a tier that has just got its first user, who has joined late, at the front of the line.
+    /// The places of the other tiers then count as ahead of this user. The tier expects one user up
+    /// to the end of the line, so its first call reaches the user if units are set aside.
+    pub(super) fn move_to_front(&mut self, index: usize) {
+        let (end, crowd) = (self.end(), self.state.early_list.crowd());
+        let front = self.state.tiers.iter().map(|cursor| cursor.passed_below).fold(end, u64::min);
+        let cursor = &mut self.state.tiers[index];
+        cursor.passed_below = front;
+        cursor.turnout_ppm = share_ppm(1, places_between(front, end, crowd) + 1).max(1);
+    }
+
+    /// The number of promised units that this supply does not cover.
+    pub(super) fn lacking_units(&self, supply: &SaleSupply) -> u64 {
+        let tiers = self.state.tiers.iter().zip(&supply.tiers);
+        let of_tiers = tiers.map(|(cursor, units)| {
+            let promised = self.admissions.units_of(cursor.tier);
+            promised.saturating_sub(units.own).saturating_sub(units.common)
+        });
+        of_tiers.fold(self.promised_common_units(supply).saturating_sub(supply.common()), u64::max)
+    }
+
     /// The line time of the last step.
     fn line_ms(&self) -> u64 {
         self.state.stepped_ms - self.state.paused_ms
@@ -130,6 +158,19 @@ impl LedgerLine {
         let joins = self.state.early_list.len;
         for cursor in self.state.tiers.iter_mut().filter(|cursor| cursor.early_joins > 0) {
             cursor.turnout_ppm = share_ppm(cursor.early_joins, joins).max(1);
+        }
+    }
+
+    /// Leaves each ticket enough time for a user who was turned away to claim and reserve again.
+    fn extend_tickets(&mut self, line_ms: u64) {
+        let left_ms = self.settings().ticket_ms.min(LINE_REACTION_MS);
+        let expires_ms = line_ms.saturating_add(left_ms.into()).min(u64::MAX - 1);
+        for cursor in &self.state.tiers {
+            while let Some(first) = self.admissions.first_of(cursor.tier)
+                && first.expires_ms < expires_ms
+            {
+                self.admissions.put(LineAdmission { expires_ms, ..first });
+            }
         }
     }
 
@@ -166,13 +207,17 @@ impl LedgerLine {
     /// Finds an admission that must lose units, and the number of these units.
     fn find_excess(&self, supply: &SaleSupply) -> Option<(LineAdmission, u64)> {
         let order = |admission: &LineAdmission| (admission.expires_ms, admission.position);
-        let (mut last_of_all, mut last_with_common) = (None, None);
+        let keeps_set_aside =
+            supply.entry.protects_buyers && !fault::is_on(Mutant::LineRateIgnoresSetAside);
+        let (mut last_for_rate, mut last_with_common) = (None, None);
         for (cursor, units) in self.state.tiers.iter().zip(&supply.tiers) {
             let Some(last) = self.admissions.last_of(cursor.tier) else { continue };
-            if last_of_all.is_none_or(|other| order(&last) > order(&other)) {
-                last_of_all = Some(last);
-            }
             let common = self.admissions.units_of(cursor.tier).saturating_sub(units.own);
+            let has_set_aside = keeps_set_aside && common < u64::from(last.units);
+            let rank = (last.expires_ms, !has_set_aside, last.position);
+            if last_for_rate.is_none_or(|(_, other)| rank > other) {
+                last_for_rate = Some((last, rank));
+            }
             let is_too_far = last.is_applicant() && last.position >= self.state.wave.common_below;
             let allowed = if is_too_far { 0 } else { units.common };
             if common > allowed && !fault::is_on(Mutant::LineAdmitsTooMany) {
@@ -184,7 +229,7 @@ impl LedgerLine {
             }
         }
         if self.admissions.applicants() > self.applicants_max() {
-            return last_of_all.map(|last| (last, u64::MAX));
+            return last_for_rate.map(|(last, _)| (last, u64::MAX));
         }
         let excess = self.promised_common_units(supply).saturating_sub(supply.common());
         let (last, common) =
@@ -275,7 +320,18 @@ impl LedgerLine {
 
         self.state.wave.common_below = common_below;
         for (cursor, (own, common)) in self.state.tiers.iter_mut().zip(spare) {
-            let own_below = range_end(cursor.passed_below, own, cursor.turnout_ppm.into());
+            let own_below = match range_end(cursor.passed_below, own, cursor.turnout_ppm.into()) {
+                // The range cannot grow any more. The users of other tiers keep the waves busy, so
+                // `calls_all` would never reach a user who is millions of places away.
+                below
+                    if below > cursor.passed_below
+                        && cursor.turnout_ppm == 1
+                        && supply.entry.protects_buyers =>
+                {
+                    end
+                }
+                below => below,
+            };
             cursor.called_below = own_below.max(if common > 0 { common_below } else { 0 });
         }
     }

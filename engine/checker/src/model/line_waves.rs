@@ -1,0 +1,220 @@
+//! The waves of a line in the model: which positions they call, and which applicants they keep.
+//!
+//! How far a wave calls is a heuristic. The model must use the same numbers as the ledger, because
+//! the answers depend on them. Whether the result is fair to buyers is decided by the checkers
+//! `lines` and `honest buyers`.
+
+use sluice_protocol::limits::LINE_TICKETS_MAX;
+use sluice_protocol::line::order::{EARLY_END, places_between, position_after};
+use sluice_protocol::line::{LineSettings, TierProgress};
+
+use super::line_state::{ModelLine, ModelPromise, REACTION_MS};
+use super::line_stock::LineStock;
+
+const MILLION: u64 = 1_000_000;
+
+/// After this many periods without an applicant, a wave calls all users.
+const IDLE_PERIODS_MAX: u64 = 7;
+
+/// The current wave. Its times are ledger time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct ModelWave {
+    /// The rate allows no call before this time.
+    pub(super) opens_ms: u64,
+    /// When the present period without an applicant ends.
+    pub(super) widens_ms: u64,
+    /// `None` until the first applicant comes.
+    pub(super) ends_ms: Option<u64>,
+    idle_periods: u64,
+    /// Applicants from this position on get only set-aside units.
+    common_below: u64,
+}
+
+impl ModelLine {
+    /// The position after that of the last user.
+    pub(super) fn end(&self) -> u64 {
+        EARLY_END + self.public.late_joins
+    }
+
+    /// Adds the tier of a user who is about to join.
+    pub(super) fn add_tier(&mut self, tier: u8, protects_buyers: bool) {
+        let first = if self.public.root.is_some() { self.end() } else { 0 };
+        let thresholds = self.public.tiers.iter().map(|progress| progress.passed_below);
+        let passed_below = thresholds.min().filter(|_| protects_buyers).unwrap_or(first);
+        let places = 1 + places_between(passed_below, first, self.public.crowd);
+        self.public.tiers.push(TierProgress {
+            tier,
+            turnout_ppm: millionths(1, places).max(1),
+            passed_below,
+            called_below: first,
+            spare_units: 0,
+        });
+        self.public.tiers.sort_by_key(|progress| progress.tier);
+    }
+
+    pub(super) fn change_settings(&mut self, new: LineSettings) {
+        let (old, wave, from_ms) = (self.public.settings, &mut self.wave, self.stepped_ms);
+        if new.wave_ms < old.wave_ms {
+            let wave_ms = u64::from(new.wave_ms);
+            wave.widens_ms = wave.widens_ms.min(from_ms + wave_ms);
+            wave.ends_ms = wave.ends_ms.map(|ms| ms.min(from_ms + wave_ms.max(REACTION_MS)));
+        }
+        if new.rate_per_minute > old.rate_per_minute {
+            wave.opens_ms = wave.opens_ms.min(from_ms + new.duration_ms(1));
+        }
+        self.public.settings = new;
+    }
+
+    pub(super) fn add_applicant(
+        &mut self,
+        applicant: ModelPromise,
+        stock: &LineStock,
+        now_ms: u64,
+    ) {
+        self.promises.push(applicant);
+        self.keep_within_limits(stock);
+        if self.applicants().next().is_some() {
+            let wave_ms = u64::from(self.public.settings.wave_ms) * (self.wave.idle_periods + 1);
+            self.wave.ends_ms.get_or_insert(now_ms + wave_ms);
+        }
+    }
+
+    /// Takes units from the weakest promises until the stock and the rate allow the others. An
+    /// applicant who loses all units keeps the place, and the wave no longer calls it.
+    pub(super) fn keep_within_limits(&mut self, stock: &LineStock) {
+        while let Some((loser, units)) = self.next_loser(stock) {
+            self.withdraw(loser.user);
+            if units < loser.units {
+                self.promises.push(ModelPromise { units: loser.units - units, ..loser });
+            } else if loser.latest_ms.is_none() {
+                let progress = self.progress_mut(loser.tier);
+                progress.called_below =
+                    progress.called_below.min(loser.position).max(progress.passed_below);
+                self.wave.common_below = self.wave.common_below.min(loser.position);
+            }
+        }
+    }
+
+    /// The promise that must shrink next, and by how many units.
+    fn next_loser(&self, stock: &LineStock) -> Option<(ModelPromise, u64)> {
+        // Tickets are stronger than applications, and older tickets stronger than newer ones.
+        let weakness = |it: &ModelPromise| (it.latest_ms.unwrap_or(u64::MAX), it.position);
+        let weakest_of = |tier: &u8| {
+            let weakest = self.promises.iter().copied().filter(|it| it.tier == *tier);
+            Some((weakest.max_by_key(weakness)?, stock.common_need(self, *tier)))
+        };
+        let weakest: Vec<_> = stock.common.keys().filter_map(weakest_of).collect();
+        for &(promise, need) in &weakest {
+            let may_share =
+                promise.latest_ms.is_some() || promise.position < self.wave.common_below;
+            let free = if may_share { stock.common[&promise.tier] } else { 0 };
+            if need > free {
+                return Some((promise, need - free));
+            }
+        }
+        if self.applicants().count() as u64 > self.capacity() {
+            let applicants = weakest.into_iter().filter(|(it, _)| it.latest_ms.is_none());
+            let (last, _) = applicants.max_by_key(|(promise, need)| {
+                let has_set_aside_units = stock.protects_buyers && *need < promise.units;
+                (!has_set_aside_units, promise.position)
+            })?;
+            return Some((last, last.units));
+        }
+        let (needed, free) = stock.common_totals(self);
+        let sharing = weakest.into_iter().filter(|(_, need)| *need > 0 && needed > free);
+        let (last, need) = sharing.max_by_key(|(promise, _)| weakness(promise))?;
+        Some((last, need.min(needed - free)))
+    }
+
+    /// The number of tickets that the wave may issue.
+    fn capacity(&self) -> u64 {
+        let tickets = self.promises.len() - self.applicants().count();
+        self.public.settings.tickets_per_wave().min((LINE_TICKETS_MAX - tickets) as u64)
+    }
+
+    /// Ends the wave. It passes the called places up to its last applicant.
+    pub(super) fn issue_tickets(&mut self, now_ms: u64) {
+        let winners: Vec<_> = self.applicants().copied().collect();
+        let after_last = winners.iter().map(|winner| winner.position + 1).max().unwrap_or(0);
+        let (settings, crowd) = (self.public.settings, self.public.crowd);
+        for progress in &mut self.public.tiers {
+            let came = winners.iter().filter(|winner| winner.tier == progress.tier).count();
+            let called = places_between(progress.passed_below, progress.called_below, crowd);
+            if called > 0 {
+                learn(progress, millionths(came as u64, called));
+            }
+            progress.passed_below =
+                progress.passed_below.max(after_last.min(progress.called_below));
+            progress.called_below = progress.passed_below;
+        }
+        for promise in &mut self.promises {
+            promise.latest_ms.get_or_insert(now_ms + u64::from(settings.ticket_ms));
+        }
+        self.public.issued += winners.len() as u64;
+        let next_tickets_ms = now_ms + settings.duration_ms(winners.len() as u64);
+        let opens_ms = next_tickets_ms.saturating_sub(settings.wave_ms.into());
+        self.wave = ModelWave { opens_ms, ..ModelWave::default() };
+    }
+
+    /// Sets the ranges of a wave that has no applicant.
+    pub(super) fn call_users(&mut self, stock: &LineStock, is_running: bool, now_ms: u64) {
+        self.count_idle_period(now_ms);
+        let capacity = if is_running && self.wave.opens_ms <= now_ms { self.capacity() } else { 0 };
+        let tiers = self.public.tiers.clone();
+        let spare = |progress: &TierProgress| stock.spare(self, progress.tier);
+        let sharing: Vec<_> = tiers.iter().filter(|progress| spare(progress).1 > 0).collect();
+        let from = sharing.iter().map(|progress| progress.passed_below).min().unwrap_or(0);
+        let units = sharing.iter().map(|progress| spare(progress).1).max().unwrap_or(0);
+        let first = sharing.iter().filter(|progress| progress.passed_below == from);
+        let turnout_ppm = first.map(|progress| u64::from(progress.turnout_ppm)).sum();
+        self.wave.common_below = self.reach(from, units.min(capacity), turnout_ppm);
+        for progress in tiers {
+            let (own, common) = stock.spare(self, progress.tier);
+            let users = own.min(capacity);
+            let own_below = match stock.protects_buyers && users > 0 && progress.turnout_ppm == 1 {
+                true => self.end(),
+                false => self.reach(progress.passed_below, users, progress.turnout_ppm.into()),
+            };
+            let common_below = if common == 0 { 0 } else { self.wave.common_below };
+            self.progress_mut(progress.tier).called_below = own_below.max(common_below);
+        }
+    }
+
+    /// The end of a range that should bring this many users: twice the expected places, and 16.
+    fn reach(&self, from: u64, users: u64, turnout_ppm: u64) -> u64 {
+        if users == 0 {
+            return from;
+        }
+        if self.wave.idle_periods == IDLE_PERIODS_MAX {
+            return self.end();
+        }
+        let places = 2 * (users * MILLION / turnout_ppm) + 16;
+        position_after(from, places, self.public.crowd).min(self.end())
+    }
+
+    /// If a part of the line was called for a whole period and no user came, expects fewer users.
+    fn count_idle_period(&mut self, now_ms: u64) {
+        let end = self.end();
+        let is_partly_called =
+            |it: &&mut TierProgress| it.passed_below < it.called_below && it.called_below < end;
+        let tiers: Vec<_> = self.public.tiers.iter_mut().filter(is_partly_called).collect();
+        if !tiers.is_empty() {
+            if now_ms < self.wave.widens_ms {
+                return;
+            }
+            tiers.into_iter().for_each(|progress| learn(progress, 0));
+            self.wave.idle_periods = IDLE_PERIODS_MAX.min(self.wave.idle_periods + 1);
+        }
+        self.wave.widens_ms = now_ms + u64::from(self.public.settings.wave_ms);
+    }
+}
+
+/// The share of `part` in `whole`. It is at most a million.
+pub(super) fn millionths(part: u64, whole: u64) -> u32 {
+    (part * MILLION / whole).min(MILLION) as u32
+}
+
+/// The new turnout is one eighth of the old one, and seven eighths of the observed one.
+fn learn(progress: &mut TierProgress, observed_ppm: u32) {
+    progress.turnout_ppm = ((progress.turnout_ppm + 7 * observed_ppm) / 8).max(1);
+}
