@@ -4,6 +4,7 @@
 //! - [`TestServer`]: a Sluice server inside the test process
 //! - [`cluster_security`]: certificates and accounts for a cluster
 //! - [`PostgresServer`], [`NatsServer`]: other servers as processes. They end when they are dropped
+//! - [`PgBouncer`], [`psql`]: a pooler, and the reference client of PostgreSQL
 //! - [`BackgroundTask`], [`until`]: run a program in the background, and wait for its effects
 //! - [`raw_client`]: a client that can violate the protocol; [`resp_client`]: one for Redis
 //! - [`sample_events`], [`event_reader`]: write event files, and read them independently
@@ -24,6 +25,7 @@ pub mod event_reader;
 mod fixed_port;
 mod memory_dir;
 mod nats;
+mod pgbouncer;
 mod postgres;
 pub mod raw_client;
 pub mod resp_client;
@@ -35,6 +37,7 @@ pub use background_task::{BackgroundTask, Shutdown};
 pub use copy_dir::copy_dir;
 pub use memory_dir::memory_dir;
 pub use nats::NatsServer;
-pub use postgres::PostgresServer;
+pub use pgbouncer::PgBouncer;
+pub use postgres::{PostgresServer, psql};
 pub use test_server::TestServer;
 pub use until::{TIMEOUT, until};

@@ -4,10 +4,13 @@
 //! Servers share nothing, so each test can have its own at the same time. A server ends when its
 //! [`PostgresServer`] is dropped. The kernel also kills it when the thread that started it ends, so
 //! start it from a thread that lives as long as the test. PostgreSQL refuses to run as root. If the
-//! test runs as root, the server runs as the user `postgres`. Deliberately not here: a PostgreSQL
-//! client.
+//! test runs as root, the server runs as the user `postgres`.
+//!
+//! The variable `SLUICE_TEST_POSTGRES_BIN` chooses the version by the folder of its programs.
+//! Deliberately not here: a PostgreSQL client other than `psql`.
 
 use std::env;
+use std::ffi::OsStr;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, chown};
@@ -28,21 +31,24 @@ const INSTALL: &str = "apt-get install --no-install-recommends postgresql";
 /// The folder in which Debian installs the programs of each version.
 const VERSIONS: &str = "/usr/lib/postgresql";
 
+/// The variable that names another folder of programs. The user `postgres` must be able to read it.
+const PROGRAMS_VARIABLE: &str = "SLUICE_TEST_POSTGRES_BIN";
+
 /// The user that runs the server if the test runs as root.
-const USER: &str = "postgres";
+pub(crate) const USER: &str = "postgres";
 
 /// The port number in the name of the socket, if the server does not listen on TCP.
-const PORT: u16 = 5432;
+pub(crate) const PORT: u16 = 5432;
 
 /// Maximum time until the server answers, including recovery after a kill.
-const READY_TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Maximum time until the processes of the server have ended after a signal. A server that does not
 /// end in this time after SIGQUIT is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Interval between two checks whether the server answers, or whether its processes have ended.
-const POLL: Duration = Duration::from_millis(20);
+pub(crate) const POLL: Duration = Duration::from_millis(20);
 
 /// A running PostgreSQL server. Dropping it stops the server and removes its data.
 #[derive(Debug)]
@@ -106,21 +112,83 @@ impl PostgresServer {
         self.restart();
     }
 
+    /// Starts a standby that replicates this server asynchronously.
+    ///
+    /// # Panics
+    /// If the copy fails, or if the standby does not answer in time.
+    pub fn start_standby(&self) -> Self {
+        let mut standby = Self::without_data(self.settings.clone());
+        if self.port != PORT {
+            standby.port = fixed_address().port();
+        }
+        let status = standby
+            .command("pg_basebackup")
+            .args(["--no-sync", "--checkpoint=fast", "--write-recovery-conf", "--dbname"])
+            .arg(self.url())
+            .arg("--pgdata")
+            .arg(standby.data())
+            .status()
+            .expect("pg_basebackup can be run");
+        assert!(status.success(), "pg_basebackup failed: {}", standby.log_text());
+        standby.restart();
+        standby
+    }
+
+    /// Waits until this standby has all commits of `primary`, and then cuts it off, so that it
+    /// lags.
+    ///
+    /// # Panics
+    /// If this does not happen in time.
+    pub fn stop_replication(&self, primary: &Self) {
+        let position = primary.sql("SELECT pg_current_wal_flush_lsn()");
+        self.wait_for(&format!("pg_last_wal_replay_lsn() >= '{position}'"));
+        self.set_primary("");
+        self.wait_for("NOT EXISTS (SELECT FROM pg_stat_wal_receiver)");
+    }
+
+    /// Lets this standby replicate `primary` again. It does not wait for any data.
+    pub fn resume_replication(&self, primary: &Self) {
+        self.set_primary(&primary.url());
+    }
+
+    /// Turns this standby into a primary.
+    ///
+    /// # Panics
+    /// If this does not happen in time.
+    pub fn promote(&self) {
+        self.sql("SELECT pg_promote(false)");
+        self.wait_for("NOT pg_is_in_recovery()");
+    }
+
+    /// Runs SQL as the superuser, and returns the rows as text.
+    ///
+    /// # Panics
+    /// If it fails.
+    pub fn sql(&self, sql: &str) -> String {
+        psql(&self.url(), sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
+    }
+
+    fn set_primary(&self, url: &str) {
+        self.sql(&format!("ALTER SYSTEM SET primary_conninfo = '{url}'"));
+        self.sql("SELECT pg_reload_conf()");
+    }
+
+    fn wait_for(&self, condition: &str) {
+        let deadline = Instant::now() + READY_TIMEOUT;
+        while self.sql(&format!("SELECT {condition}")) != "t" {
+            assert!(Instant::now() < deadline, "never true: {condition}: {}", self.log_text());
+            thread::sleep(POLL);
+        }
+    }
+
+    fn without_data(settings: Vec<String>) -> Self {
+        Self { folder: server_folder(), programs: programs(), settings, port: PORT, server: None }
+    }
+
     /// Creates the data directory, but does not start the server.
     fn create(settings: &[&str]) -> Self {
-        let programs = programs()
-            .unwrap_or_else(|| panic!("PostgreSQL is not installed. Install it with `{INSTALL}`"));
-        let folder = tempfile::Builder::new().prefix("sluice-postgres-").tempdir();
-        let folder = folder.expect("a temporary folder can be created");
-        if geteuid().is_root() {
-            let (user, group) = user_ids().unwrap_or_else(|| {
-                panic!("the user {USER} does not exist. `{INSTALL}` creates it")
-            });
-            chown(folder.path(), Some(user), Some(group))
-                .expect("root can change the owner of the folder");
-        }
-        let settings = settings.iter().map(|setting| (*setting).to_owned()).collect();
-        let postgres = Self { folder, programs, settings, port: PORT, server: None };
+        let postgres =
+            Self::without_data(settings.iter().map(|setting| (*setting).to_owned()).collect());
         let status = postgres
             .command("initdb")
             .args([
@@ -149,6 +217,11 @@ impl PostgresServer {
     /// The port of the server. Only a server with TLS listens on it.
     pub fn port(&self) -> u16 {
         self.port
+    }
+
+    /// The folder of the server's socket, which is its `host` in a connection string.
+    pub fn host(&self) -> String {
+        self.folder.path().display().to_string()
     }
 
     /// The path of the server's socket.
@@ -223,18 +296,9 @@ impl PostgresServer {
         command.status().is_ok_and(|status| status.success())
     }
 
-    /// Builds the command for a PostgreSQL program. It runs as the user `postgres` if the test runs
-    /// as root, and ends with the thread that starts it.
+    /// Builds the command for a PostgreSQL program.
     fn command(&self, program: &str) -> Command {
-        let mut command = Command::new("setpriv");
-        if geteuid().is_root() {
-            command.args([
-                &format!("--reuid={USER}"),
-                &format!("--regid={USER}"),
-                "--clear-groups",
-            ]);
-        }
-        command.args(["--pdeathsig", "KILL"]).arg(self.programs.join(program));
+        let mut command = server_command(self.programs.join(program));
         command.current_dir(self.folder.path()).stdin(Stdio::null()).stderr(self.open_log());
         command
     }
@@ -279,12 +343,57 @@ impl Drop for PostgresServer {
     }
 }
 
-/// Returns the program folder of the newest installed version. If there is none, returns the first
-/// folder on `PATH` that contains all programs.
-fn programs() -> Option<PathBuf> {
+/// Runs `psql` with this connection string and no other settings. Returns the rows as text.
+///
+/// # Errors
+/// The message of `psql`.
+///
+/// # Panics
+/// If PostgreSQL is not installed.
+pub fn psql(connection_string: &str, sql: &str) -> Result<String, String> {
+    let mut command = Command::new(programs().join("psql"));
+    command.env_clear().env("HOME", "/nonexistent").stdin(Stdio::null());
+    command.args(["--no-psqlrc", "--no-password", "--no-align", "--tuples-only"]);
+    let output = command.args(["--dbname", connection_string, "--command", sql]).output();
+    let output = output.expect("psql can be run");
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
+    if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
+}
+
+/// Creates a temporary folder in which a [`server_command`] can write.
+pub(crate) fn server_folder() -> TempDir {
+    let folder = tempfile::Builder::new().prefix("sluice-postgres-").tempdir();
+    let folder = folder.expect("a temporary folder can be created");
+    if geteuid().is_root() {
+        let (user, group) = user_ids()
+            .unwrap_or_else(|| panic!("the user {USER} does not exist. `{INSTALL}` creates it"));
+        chown(folder.path(), Some(user), Some(group))
+            .expect("root can change the owner of the folder");
+    }
+    folder
+}
+
+/// Builds a command that runs as the user `postgres` if the test runs as root, and that ends with
+/// the thread that starts it.
+pub(crate) fn server_command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new("setpriv");
+    if geteuid().is_root() {
+        command.args([&format!("--reuid={USER}"), &format!("--regid={USER}"), "--clear-groups"]);
+    }
+    command.args(["--pdeathsig", "KILL"]).arg(program);
+    command
+}
+
+/// Returns the folder that the variable names, or else the program folder of the newest installed
+/// version, or else the first folder on `PATH` that contains all programs.
+fn programs() -> PathBuf {
     let is_complete = |folder: &Path| {
         ["initdb", "postgres", "pg_isready"].iter().all(|name| folder.join(name).is_file())
     };
+    if let Some(folder) = env::var_os(PROGRAMS_VARIABLE).map(PathBuf::from) {
+        assert!(is_complete(&folder), "{PROGRAMS_VARIABLE} names no folder with PostgreSQL");
+        return folder;
+    }
     let versions = fs::read_dir(VERSIONS).into_iter().flatten().flatten();
     let number =
         |path: &PathBuf| path.file_name().and_then(|name| name.to_str()?.parse::<u32>().ok());
@@ -292,7 +401,9 @@ fn programs() -> Option<PathBuf> {
     versions.sort_by_key(|path| std::cmp::Reverse(number(path)));
     let folders = versions.into_iter().map(|version| version.join("bin"));
     let path_folders = env::var_os("PATH").map(|path| env::split_paths(&path).collect::<Vec<_>>());
-    folders.chain(path_folders.into_iter().flatten()).find(|folder| is_complete(folder))
+    let found =
+        folders.chain(path_folders.into_iter().flatten()).find(|folder| is_complete(folder));
+    found.unwrap_or_else(|| panic!("PostgreSQL is not installed. Install it with `{INSTALL}`"))
 }
 
 /// Returns the user id and the group id of the user `postgres`.
