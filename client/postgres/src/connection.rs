@@ -1,56 +1,64 @@
-//! A connection to PostgreSQL with the session settings that the sink needs.
+//! The sink's connection to PostgreSQL, and the start of its transactions.
 //!
-//! The sink discards a connection after any error. A new connection costs only milliseconds, and
-//! its state is known. Deliberately not here: when to retry ([`crate::runner`]).
+//! A pooler can run each transaction in another session, and even on another server. So nothing
+//! here relies on a session: each transaction applies its own settings, and no statement has a
+//! name. The sink discards a connection after any error. Deliberately not here: when to retry
+//! ([`crate::runner`]).
 
 use std::time::Duration;
 
 use tokio::task::JoinHandle;
-use tokio_postgres::Client;
+use tokio_postgres::error::SqlState;
+use tokio_postgres::{Client, IsolationLevel, Transaction};
 
-use crate::target::{PostgresConnectError, PostgresTarget};
+use crate::postgres_error::error_text;
+use crate::sink_failure::SinkFailure;
 
 /// A client and the task that drives its connection.
 pub(crate) struct PostgresConnection {
     pub(crate) client: Client,
-    driver: JoinHandle<()>,
+    pub(crate) driver: JoinHandle<()>,
+    /// Whether the last consistency check on this connection has passed. Only then may the sink
+    /// write events and positions.
+    pub(crate) is_checked: bool,
 }
 
-impl PostgresConnection {
-    /// Connects and applies the session settings. `idle_timeout` limits how long a transaction may
-    /// wait for its next statement.
-    ///
-    /// # Errors
-    /// See [`PostgresConnectError`].
-    pub(crate) async fn open(
-        target: &PostgresTarget,
-        idle_timeout: Duration,
-    ) -> Result<Self, PostgresConnectError> {
-        let (client, driver) = target.connect_with_task().await?;
-        let connection = Self { client, driver };
-        connection.client.batch_execute(&session_settings_sql(idle_timeout)).await?;
-        Ok(connection)
-    }
-
-    /// Closes the connection at once, even in the middle of a statement.
-    pub(crate) fn abort(&self) {
-        self.driver.abort();
-    }
+/// Starts a transaction that can write. It fails on a standby, whose data may lag.
+///
+/// With `ReadCommitted`, each statement sees everything that was committed before it started. So
+/// the statements after a lock see the changes of the transaction that held the lock before.
+pub(crate) async fn begin(client: &mut Client) -> Result<Transaction<'_>, SinkFailure> {
+    let builder = client.build_transaction().isolation_level(IsolationLevel::ReadCommitted);
+    builder.read_only(false).start().await.map_err(|error| {
+        if error.code() == Some(&SqlState::FEATURE_NOT_SUPPORTED) {
+            SinkFailure::Transient(format!("the server is a standby: {}", error_text(&error)))
+        } else {
+            error.into()
+        }
+    })
 }
 
-/// Returns the SQL that applies the settings on which the sink relies, so that the defaults of the
-/// server do not matter.
-fn session_settings_sql(idle_timeout: Duration) -> String {
+/// Returns the SQL that applies the settings on which a writing transaction relies, so that the
+/// defaults of the server do not matter. `idle_timeout` limits how long the transaction may wait
+/// for its next statement.
+pub(crate) fn transaction_settings_sql(idle_timeout: Duration) -> String {
     // A member that hangs inside a transaction keeps its row locks. PostgreSQL ends such a session,
     // so that the next owner of the partitions can continue.
-    let idle_ms = idle_timeout.as_millis();
+    let idle_ms = setting_ms(idle_timeout);
     // A commit must be on disk before its events are acknowledged. So if `synchronous_commit` is
     // `off`, it is set to `on`. All its other values already wait for the disk, and do not change.
     // Where the server supports it, PostgreSQL also checks that the client is still connected while
     // a statement waits for a lock.
     format!(
-        "SET idle_in_transaction_session_timeout = {idle_ms}; \
-         SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'; \
-         SELECT set_config(name, '2s', false) FROM pg_settings WHERE name = 'client_connection_check_interval';"
+        "SELECT set_config('idle_in_transaction_session_timeout', '{idle_ms}', true), \
+         CASE WHEN current_setting('synchronous_commit') = 'off' \
+         THEN set_config('synchronous_commit', 'on', true) END, \
+         CASE WHEN current_setting('client_connection_check_interval', true) IS NOT NULL \
+         THEN set_config('client_connection_check_interval', '2s', true) END"
     )
+}
+
+/// Converts a time to the milliseconds of a setting of PostgreSQL, for which 0 would mean no limit.
+pub(crate) fn setting_ms(time: Duration) -> i32 {
+    i32::try_from(time.as_millis()).unwrap_or(i32::MAX).max(1)
 }

@@ -1,82 +1,128 @@
-//! Splits a connection string of libpq into its TLS parameters and the rest.
+//! Splits a connection string of libpq into its parameters.
 //!
-//! tokio-postgres parses the rest. It rejects `sslrootcert`, `sslcert`, `sslkey` and two values of
-//! `sslmode`, so it must not see them. Text that this module cannot parse stays in the rest, so
-//! that tokio-postgres reports it. Deliberately not here: the meaning of the parameters.
+//! No error quotes a value, because a misplaced password could be that value. Deliberately not
+//! here: the meaning of the parameters ([`crate::parameters`]).
 
+use std::collections::BTreeMap;
 use std::str::Chars;
 
 use percent_encoding::percent_decode_str;
 
-/// The parts of a connection string. A parameter is empty if the string does not set it. If the
-/// string repeats a parameter, the last value counts.
+/// The parameters of a connection string. If the string repeats a parameter, the last value counts.
+/// The values are bytes, because a password need not be UTF-8.
 #[derive(Default)]
 pub(crate) struct ConnectionString {
-    pub(crate) sslmode: String,
-    pub(crate) sslrootcert: String,
-    pub(crate) sslcert: String,
-    pub(crate) sslkey: String,
-    /// The connection string without these parameters. It may contain a password.
-    pub(crate) rest: String,
+    pub(crate) parameters: BTreeMap<String, Vec<u8>>,
 }
 
 impl ConnectionString {
     /// Splits a URL, or a list of `key=value` pairs.
-    pub(crate) fn split(text: &str) -> Self {
-        let is_url = text.starts_with("postgres://") || text.starts_with("postgresql://");
-        if is_url { Self::split_url(text) } else { Self::split_pairs(text) }
+    ///
+    /// # Errors
+    /// A message that says what is wrong with the syntax.
+    pub(crate) fn split(text: &str) -> Result<Self, String> {
+        let mut string = Self::default();
+        let schemes = ["postgres://", "postgresql://"];
+        match schemes.iter().find_map(|scheme| text.trim().strip_prefix(scheme)) {
+            Some(url) => string.read_url(url)?,
+            None => string.read_pairs(text)?,
+        }
+        Ok(string)
     }
 
-    fn split_url(text: &str) -> Self {
-        let mut parts = Self::default();
-        // The password may contain a question mark.
-        let host_at = text.find('@').unwrap_or(0);
-        let query_at = text[host_at..].find('?').map_or(text.len(), |at| host_at + at + 1);
-        let (address, query) = text.split_at(query_at);
-        parts.rest.push_str(address);
-        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
-        for pair in query.split_inclusive('&') {
-            let key_and_value = pair.trim_end_matches('&').split_once('=');
-            if !key_and_value.is_some_and(|(key, value)| parts.set(&decode(key), decode(value))) {
-                parts.rest.push_str(pair);
+    /// Reads `[user[:password]@][host[:port][,…]][/dbname][?key=value[&…]]`.
+    fn read_url(&mut self, mut url: &str) -> Result<(), String> {
+        if let Some((login, rest)) = url.split_once('@').filter(|(login, _)| is_login(login)) {
+            let (user, password) = login.split_once(':').unwrap_or((login, ""));
+            self.set_url_part("user", user);
+            self.set_url_part("password", password);
+            url = rest;
+        }
+        let (address, query) = url.split_once('?').unwrap_or((url, ""));
+        let (hosts, dbname) = address.split_once('/').unwrap_or((address, ""));
+        let (hosts, ports) = split_hosts(hosts).ok_or(
+            "a host of the URL must be NAME, NAME:PORT or [IPV6]:PORT. In a password, write @ as %40",
+        )?;
+        self.set_url_part("host", &hosts.join(","));
+        self.set_url_part("port", &ports.join(","));
+        self.set_url_part("dbname", dbname);
+        for pair in query.split_terminator('&') {
+            let (key, value) =
+                pair.split_once('=').ok_or("each parameter of the URL must be key=value")?;
+            let key = percent_decode_str(key).decode_utf8_lossy();
+            match (&*key, value) {
+                // This is how JDBC asks for TLS.
+                ("ssl", "true") => self.set("sslmode", b"require".to_vec()),
+                _ => self.set(&key, percent_decode_str(value).collect()),
             }
         }
-        parts
+        Ok(())
     }
 
-    fn split_pairs(mut text: &str) -> Self {
-        let mut parts = Self::default();
-        while let Some((key, after_key)) = text.split_once('=') {
+    fn read_pairs(&mut self, mut text: &str) -> Result<(), String> {
+        let is_key =
+            |key: &str| key.chars().all(|char| char.is_ascii_alphanumeric() || char == '_');
+        while !text.trim().is_empty() {
+            let pair = text.split_once('=').filter(|(key, _)| is_key(key.trim()));
+            let (key, after_key) = pair.ok_or(
+                "write a URL that starts with postgres://, or key=value pairs. Put a value with \
+                 spaces into single quotes",
+            )?;
             let mut chars = after_key.trim_start().chars();
-            let Some(value) = read_value(&mut chars) else { break };
-            let (pair, after_pair) = text.split_at(text.len() - chars.as_str().len());
-            if !parts.set(key.trim(), value) {
-                parts.rest.push_str(pair);
-            }
-            text = after_pair;
+            let value = read_value(&mut chars).ok_or("a value lacks its closing quote")?;
+            self.set(key.trim(), value.into_bytes());
+            text = chars.as_str();
         }
-        parts.rest.push_str(text);
-        parts
+        Ok(())
     }
 
-    /// Stores a TLS parameter. Returns `false` if `key` is another parameter.
-    fn set(&mut self, key: &str, value: String) -> bool {
-        let parameter = match key {
-            "sslmode" => &mut self.sslmode,
-            "sslrootcert" => &mut self.sslrootcert,
-            "sslcert" => &mut self.sslcert,
-            "sslkey" => &mut self.sslkey,
-            _ => return false,
+    /// Sets a part of a URL's address. An empty part sets nothing.
+    fn set_url_part(&mut self, key: &str, encoded: &str) {
+        if !encoded.is_empty() {
+            self.set(key, percent_decode_str(encoded).collect());
+        }
+    }
+
+    /// Sets a parameter under its present name.
+    fn set(&mut self, key: &str, value: Vec<u8>) {
+        let (key, value) = match key {
+            "requiressl" if value.starts_with(b"1") => ("sslmode", b"require".to_vec()),
+            "requiressl" => ("sslmode", b"prefer".to_vec()),
+            // The name of tokio-postgres, which the releases accept.
+            "keepalives_retries" => ("keepalives_count", value),
+            _ => (key, value),
         };
-        *parameter = value;
-        true
+        self.parameters.insert(key.to_owned(), value);
     }
 }
 
+/// Returns whether the text before the first `@` of a URL is the login. After a slash, the `@`
+/// belongs to the path or the query, unless this slash can only be part of a password.
+fn is_login(text: &str) -> bool {
+    text.split_once('/').is_none_or(|(before_slash, _)| {
+        let hosts = before_slash.split_once('?').map_or(before_slash, |(hosts, _)| hosts);
+        split_hosts(hosts).is_none()
+    })
+}
+
+/// Splits `host[:port][,…]` into the hosts and their ports. Returns `None` if it has another form.
+fn split_hosts(text: &str) -> Option<(Vec<&str>, Vec<&str>)> {
+    let hosts = text.split(',').map(|item| {
+        let (host, after_host) = match item.strip_prefix('[') {
+            Some(address) => address.split_once(']')?,
+            None => item.split_at(item.find(':').unwrap_or(item.len())),
+        };
+        let port = if after_host.is_empty() { "" } else { after_host.strip_prefix(':')? };
+        let is_valid = !host.contains('@') && port.bytes().all(|byte| byte.is_ascii_digit());
+        is_valid.then_some((host, port))
+    });
+    hosts.collect()
+}
+
 /// Reads a value, and the space or the quote that ends it. A backslash escapes the next character.
-/// Returns `None` if the value or its closing quote is missing.
+/// Returns `None` if the closing quote is missing.
 fn read_value(chars: &mut Chars<'_>) -> Option<String> {
-    let is_quoted = chars.clone().next()? == '\'';
+    let is_quoted = chars.as_str().starts_with('\'');
     if is_quoted {
         chars.next();
     }

@@ -2,8 +2,8 @@
 //!
 //! All members of a group share its cursors. So the group can acknowledge events that this database
 //! has never stored, and these are not delivered again. There are three possible causes: another
-//! consumer uses the same group; the database was replaced or restored from a backup; or an
-//! operator has moved the group forward.
+//! consumer uses the same group; the database was restored from a backup, or replaced by a standby
+//! that lagged; or an operator has moved the group forward.
 //!
 //! The check compares the group's cursors in the cluster with those in the database, and reads the
 //! events in between. It fails if one of these events should be in the database: the group's filter
@@ -15,7 +15,10 @@
 //! Processing them could move the database's cursor beyond the missing events, and a later check
 //! would not find the missing events.
 //!
-//! Deliberately not here: how events are processed ([`crate::transaction`]).
+//! The cluster learns of acknowledgements with a delay. So the check also covers the events that
+//! this member has committed, whether the cluster knows of them or not.
+//!
+//! Deliberately not here: writing to the database ([`crate::transaction`]).
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -23,17 +26,17 @@ use std::time::Duration;
 
 use sluice_client::view::DeadLetter;
 use sluice_client::{
-    Client as Sluice, ConsumeError, ConsumerBuilder, EventView, Group, GroupSettings, Start,
-    TailBatch,
+    Client as Sluice, ClusterId, ConsumeError, ConsumerBuilder, EventView, Group, GroupSettings,
+    Start, TailBatch,
 };
-use sluice_protocol::event::PARTITIONS;
 use tokio::time::timeout;
 use tokio_postgres::Client;
 
+use crate::connection::begin;
 use crate::error::{PostgresSinkError, UnstoredEvents};
-use crate::tables::{PartitionProgress, SinkTables};
-use crate::transaction::partition_index;
-use crate::values::{Uuid, bigint};
+use crate::sink_failure::SinkFailure;
+use crate::tables::{Cursors, PartitionProgress, SinkTables, greatest};
+use crate::transaction::{CursorAdvance, partition_index};
 
 /// The maximum number of missing events that an error lists. The search stops there, because there
 /// may be millions.
@@ -43,46 +46,13 @@ const LISTED_MAX: usize = 20;
 /// answer normally arrives at once.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Why the check failed.
-#[derive(Debug)]
-pub(crate) enum ConsistencyError {
-    /// A statement failed.
-    Postgres(tokio_postgres::Error),
-    /// A request to the servers failed.
-    Sluice(ConsumeError),
-    /// PostgreSQL did not answer within the timeout.
-    TimedOut,
-    /// The database does not have what the group has acknowledged, or it belongs to another
-    /// cluster.
-    Inconsistent(PostgresSinkError),
-}
-
-impl From<tokio_postgres::Error> for ConsistencyError {
-    fn from(error: tokio_postgres::Error) -> Self {
-        Self::Postgres(error)
-    }
-}
-
-impl From<sluice_client::Error> for ConsistencyError {
-    fn from(error: sluice_client::Error) -> Self {
-        Self::Sluice(error.into())
-    }
-}
-
-impl From<PostgresSinkError> for ConsistencyError {
-    fn from(error: PostgresSinkError) -> Self {
-        Self::Inconsistent(error)
-    }
-}
-
-/// The cursors of a group in the cluster, one for each partition.
-pub(crate) type Cursors = [u64; PARTITIONS as usize];
-
 /// The result of a successful check.
 #[derive(Debug, Default)]
 pub(crate) struct ConsistencyReport {
     /// The cursors of the group in the cluster, or `None` if there is no group.
-    pub(crate) acknowledged: Option<Cursors>,
+    pub(crate) cluster_cursors: Option<Cursors>,
+    /// What the caller must commit before the check counts as passed.
+    pub(crate) advance: Option<CursorAdvance>,
     /// Ranges of acknowledged events that retention has deleted. It is unknown whether this
     /// database has stored them, so they are recorded as gaps. Each range is the first and the last
     /// sequence.
@@ -95,9 +65,10 @@ pub(crate) struct ConsistencyReport {
 /// The parameters of a check.
 pub(crate) struct ConsistencyCheck<'a> {
     pub(crate) sluice: &'a Sluice,
-    pub(crate) db: &'a Client,
     pub(crate) tables: &'a SinkTables,
     pub(crate) group: &'a str,
+    /// What this member knows to be acknowledged.
+    pub(crate) acknowledged: &'a Cursors,
     /// The timeout of one SQL statement.
     pub(crate) statement_timeout: Duration,
     /// Whether missing events are skipped. Otherwise they are an error.
@@ -107,69 +78,90 @@ pub(crate) struct ConsistencyCheck<'a> {
 }
 
 impl ConsistencyCheck<'_> {
-    /// Runs the check. If the database does not know the group yet, the check records the group
-    /// there.
+    /// Runs the check. If the database does not know the group yet, the report says how to record
+    /// the group there.
     ///
     /// `upto` contains the cursors that the cluster had at an earlier check. The check then covers
-    /// only the events up to these cursors. With `None`, it covers all events that are acknowledged
-    /// now.
+    /// only the events up to these cursors, and those of this member. With `None`, it covers all
+    /// events that are acknowledged now.
     ///
     /// # Errors
-    /// [`ConsistencyError`].
+    /// [`SinkFailure::Fatal`] if the database does not have what the group has acknowledged, or if
+    /// it belongs to another cluster.
     pub(crate) async fn run(
         &self,
+        db: &mut Client,
         upto: Option<&Cursors>,
-    ) -> Result<ConsistencyReport, ConsistencyError> {
-        let progress = self.stored_progress().await?;
-        self.check_cluster(progress.is_some()).await?;
-        let Some(group) = self.group(progress.as_ref()).await? else {
-            return Ok(ConsistencyReport::default());
+    ) -> Result<ConsistencyReport, SinkFailure> {
+        let before = self.stored_progress(db).await?;
+        let Some(group) = self.group(before.as_ref()).await? else {
+            return self.without_group(before.as_ref());
         };
-        let stored = progress.as_ref().map_or(0, PartitionProgress::max_done_through);
+        let stored = before.as_ref().map_or(0, PartitionProgress::max_done_through);
         if stored > group.last {
             let (group, last) = (self.group.to_owned(), group.last);
             return Err(PostgresSinkError::DatabaseAhead { group, stored, last }.into());
         }
         let Some(cluster_cursors) = self.sluice.partition_cursors(&group).await? else {
-            return Ok(ConsistencyReport::default());
+            return self.without_group(before.as_ref());
         };
-        let mut report = match progress {
-            None => self.record_start(&group, &cluster_cursors).await?,
+        // Reads the cursors of the database again, now that the cursors of the cluster are known.
+        // The sink commits an event before it acknowledges the event. So this read includes each
+        // event that the sink had acknowledged when the cursors of the cluster were read.
+        let mut report = match self.stored_progress(db).await? {
+            None => self.start(&group, &cluster_cursors).await?,
             Some(progress) => {
-                self.compare_cursors(&group, &progress, upto.unwrap_or(&cluster_cursors)).await?
+                self.compare_cursors(db, &group, &progress, upto.unwrap_or(&cluster_cursors))
+                    .await?
             }
         };
-        report.acknowledged = Some(cluster_cursors);
+        report.cluster_cursors = Some(cluster_cursors);
         Ok(report)
     }
 
     /// Reads the cursors of the database, or `None` if it does not know the group.
-    async fn stored_progress(&self) -> Result<Option<PartitionProgress>, ConsistencyError> {
-        let progress =
-            self.with_timeout(self.tables.partition_progress(self.db, self.group)).await?;
-        progress.ok_or_else(|| self.cursors_deleted())
-    }
-
-    fn cursors_deleted(&self) -> ConsistencyError {
-        PostgresSinkError::CursorsDeleted { group: self.group.to_owned() }.into()
+    async fn stored_progress(
+        &self,
+        db: &mut Client,
+    ) -> Result<Option<PartitionProgress>, SinkFailure> {
+        let read = async {
+            // This fails if a pooler leads to a standby, on which lag would look like loss.
+            let transaction = begin(db).await?;
+            let progress = self.tables.partition_progress(&transaction, self.group).await?;
+            let cluster = self.tables.cluster(&transaction, self.group).await?;
+            transaction.rollback().await?;
+            Ok::<_, SinkFailure>((progress, cluster))
+        };
+        match self.with_timeout(read).await?? {
+            (Some(None), _) => Ok(None),
+            (Some(progress), Some(cluster)) => self.check_cluster(cluster).map(|()| progress),
+            _ => Err(SinkFailure::cursors_deleted(self.group)),
+        }
     }
 
     /// Returns an error if the stored events belong to another cluster, in which the same sequences
     /// mean other events.
-    async fn check_cluster(&self, knows_group: bool) -> Result<(), ConsistencyError> {
-        if !knows_group {
-            return Ok(());
-        }
-        let stored_cluster = self.with_timeout(self.tables.cluster(self.db, self.group)).await?;
-        let stored_cluster = stored_cluster.ok_or_else(|| self.cursors_deleted())?;
+    fn check_cluster(&self, stored: ClusterId) -> Result<(), SinkFailure> {
         match self.sluice.cluster_id() {
-            Some(cluster) if cluster != stored_cluster => {
+            Some(cluster) if cluster != stored => {
                 let group = self.group.to_owned();
-                Err(PostgresSinkError::OtherCluster { group, stored: stored_cluster, cluster }
-                    .into())
+                Err(PostgresSinkError::OtherCluster { group, stored, cluster }.into())
             }
             _ => Ok(()),
         }
+    }
+
+    /// Returns the result for a group that was removed. The consumer reports this, unless the sink
+    /// cannot finish its transaction because a cursor went back.
+    fn without_group(
+        &self,
+        progress: Option<&PartitionProgress>,
+    ) -> Result<ConsistencyReport, SinkFailure> {
+        let done = progress.map(|progress| progress.done_through);
+        if done.is_some_and(|done| greatest(&done, self.acknowledged) != done) {
+            return Err(ConsumeError::UnknownGroup { name: self.group.to_owned() }.into());
+        }
+        Ok(ConsistencyReport::default())
     }
 
     /// Returns the group. If the group is missing and `new_group` is set, creates it. The new group
@@ -177,7 +169,7 @@ impl ConsistencyCheck<'_> {
     async fn group(
         &self,
         progress: Option<&PartitionProgress>,
-    ) -> Result<Option<Group>, ConsistencyError> {
+    ) -> Result<Option<Group>, SinkFailure> {
         let group = self.sluice.group(self.group).await?;
         let Some(new_group) = self.new_group.filter(|_| group.is_none()) else {
             return Ok(group);
@@ -190,80 +182,73 @@ impl ConsistencyCheck<'_> {
             Ok(group) => Ok(Some(group)),
             // An operator has removed the group in the meantime.
             Err(ConsumeError::UnknownGroup { .. }) => Ok(None),
-            Err(error) => Err(ConsistencyError::Sluice(error)),
+            Err(error) => Err(error.into()),
         }
     }
 
-    /// Records the group in this database, starting at its present cursors. This is correct only if
+    /// Starts the group in this database at its present cursors. This is correct only if
     /// no consumer has acknowledged an event yet. Other sinks of this database cannot have
     /// acknowledged one, because a sink joins the group only after this record exists.
-    async fn record_start(
+    async fn start(
         &self,
         group: &Group,
         cluster_cursors: &Cursors,
-    ) -> Result<ConsistencyReport, ConsistencyError> {
+    ) -> Result<ConsistencyReport, SinkFailure> {
         // The group is unused if no member has ever joined it (epoch 0), or if no cursor has moved.
         let is_unused = group.epoch == 0 || cluster_cursors.iter().all(|cursor| *cursor == 0);
         if !is_unused && !self.accepts_skipped {
             let (group, cursor) = (self.group.to_owned(), group.cursor);
             return Err(PostgresSinkError::GroupInUse { group, cursor }.into());
         }
-        // An operator may redrive the existing dead letters later. They are before the cursors, so
-        // the sink applies them only if they are recorded as skipped.
-        for dead_letter in self.dead_letters(group).await?.values() {
-            self.record_dead_letter(dead_letter).await?;
-        }
         let cluster =
             self.sluice.cluster_id().expect("the client knows its cluster after the first answer");
-        self.with_timeout(self.tables.record_group(self.db, self.group, cluster, cluster_cursors))
-            .await?;
-        Ok(ConsistencyReport::default())
+        let advance = CursorAdvance {
+            new_group_of: Some(cluster),
+            dead_letters: self.dead_letters(group).await?.into_values().collect(),
+            ..CursorAdvance::new(*cluster_cursors, *cluster_cursors)
+        };
+        Ok(ConsistencyReport { advance: Some(advance), ..ConsistencyReport::default() })
     }
 
     /// Compares the cursors in the cluster with those in the database. If they differ, searches for
     /// events that the database has not stored.
     async fn compare_cursors(
         &self,
+        db: &Client,
         group: &Group,
         progress: &PartitionProgress,
-        acknowledged: &Cursors,
-    ) -> Result<ConsistencyReport, ConsistencyError> {
-        let cursor = acknowledged.iter().copied().min().unwrap_or(0);
+        cluster_cursors: &Cursors,
+    ) -> Result<ConsistencyReport, SinkFailure> {
+        let cursor = cluster_cursors.iter().copied().min().unwrap_or(0);
         let began_after = progress.began_after();
         if cursor < began_after {
             let group = self.group.to_owned();
             return Err(PostgresSinkError::MovedBeforeStart { group, cursor, began_after }.into());
         }
-        // Reads the cursors of the database again, now that the cursors of the cluster are known.
-        // The sink commits an event before it acknowledges the event. So this read includes each
-        // event that the sink had acknowledged when the cursors of the cluster were read.
-        let done =
-            self.stored_progress().await?.ok_or_else(|| self.cursors_deleted())?.done_through;
-        let unchecked = PartitionRanges { after: done, through: *acknowledged };
+        let through = greatest(cluster_cursors, self.acknowledged);
+        let unchecked = PartitionRanges { after: progress.done_through, through };
         if unchecked.is_empty() {
             return Ok(ConsistencyReport::default());
         }
-        let SearchResult { unstored, lists_all, gaps } =
-            self.find_unstored(group, &unchecked).await?;
+        let SearchResult { unstored, lists_all, gaps, dead_letters } =
+            self.find_unstored(db, group, &unchecked).await?;
         let mut report = ConsistencyReport { gaps, ..ConsistencyReport::default() };
         if let Some(first) = unstored.first().copied() {
             let from = report.gaps.first().map_or(first, |(from, _)| first.min(*from));
             let to = unchecked.last();
             if !self.accepts_skipped {
+                // The operator moves all partitions to `from - 1`. None of them may move forward.
+                let from = from.min(cursor + 1);
                 let unstored = UnstoredEvents { sequences: unstored, lists_all, from, to };
-                return Err(PostgresSinkError::EventsNotStored {
-                    group: self.group.to_owned(),
-                    unstored,
-                }
-                .into());
+                let group = self.group.to_owned();
+                return Err(PostgresSinkError::EventsNotStored { group, unstored }.into());
             }
             report =
                 ConsistencyReport { skipped: Some((from, to)), ..ConsistencyReport::default() };
         }
-        for (from, to) in report.gaps.iter().chain(&report.skipped) {
-            self.with_timeout(self.tables.record_gap(self.db, self.group, *from, *to)).await?;
-        }
-        self.with_timeout(self.tables.advance_cursors(self.db, self.group, acknowledged)).await?;
+        let gaps = report.gaps.iter().chain(&report.skipped).copied().collect();
+        let advance = CursorAdvance::new(unchecked.after, unchecked.through);
+        report.advance = Some(CursorAdvance { dead_letters, gaps, ..advance });
         Ok(report)
     }
 
@@ -271,9 +256,10 @@ impl ConsistencyCheck<'_> {
     /// stored.
     async fn find_unstored(
         &self,
+        db: &Client,
         group: &Group,
         unchecked: &PartitionRanges,
-    ) -> Result<SearchResult, ConsistencyError> {
+    ) -> Result<SearchResult, SinkFailure> {
         let dead_letters = self.dead_letters(group).await?;
         let mut result = SearchResult { lists_all: true, ..SearchResult::default() };
         let mut tail = self.sluice.tail(Start::After(unchecked.first() - 1)).await?;
@@ -283,7 +269,7 @@ impl ConsistencyCheck<'_> {
                 TailBatch::Gap { from, to } => {
                     // If a sink of this group has already recorded the start of the gap, it will
                     // also record the rest.
-                    if !self.with_timeout(self.tables.has_gap(self.db, self.group, from)).await? {
+                    if !self.with_timeout(self.tables.has_gap(db, self.group, from)).await?? {
                         result.gaps.push((from, to.min(unchecked.last())));
                     }
                     continue;
@@ -294,7 +280,7 @@ impl ConsistencyCheck<'_> {
                 .filter(|event| unchecked.contains(event) && receives(&group.settings, event))
             {
                 if let Some(dead_letter) = dead_letters.get(&event.sequence) {
-                    self.record_dead_letter(dead_letter).await?;
+                    result.dead_letters.push(*dead_letter);
                 } else if result.unstored.len() < LISTED_MAX {
                     result.unstored.push(event.sequence);
                 } else {
@@ -306,10 +292,7 @@ impl ConsistencyCheck<'_> {
         Ok(result)
     }
 
-    async fn dead_letters(
-        &self,
-        group: &Group,
-    ) -> Result<HashMap<u64, DeadLetter>, ConsistencyError> {
+    async fn dead_letters(&self, group: &Group) -> Result<HashMap<u64, DeadLetter>, SinkFailure> {
         if group.dead_letters == 0 {
             return Ok(HashMap::new());
         }
@@ -320,23 +303,10 @@ impl ConsistencyCheck<'_> {
             .collect())
     }
 
-    /// Records a dead letter that another consumer has caused. Its event has not taken effect in
-    /// this database, and an operator may redrive it.
-    async fn record_dead_letter(&self, dead_letter: &DeadLetter) -> Result<(), ConsistencyError> {
-        let id = Uuid(dead_letter.event.map_or(0, |event| event.id.0));
-        let statement =
-            self.tables.record_dead_letter(self.db, self.group, bigint(dead_letter.sequence), id);
-        self.with_timeout(statement).await
-    }
-
-    /// Executes a statement with the timeout.
-    async fn with_timeout<T>(
-        &self,
-        statement: impl Future<Output = Result<T, tokio_postgres::Error>>,
-    ) -> Result<T, ConsistencyError> {
-        Ok(timeout(self.statement_timeout, statement)
-            .await
-            .map_err(|_| ConsistencyError::TimedOut)??)
+    /// Executes statements with the timeout.
+    async fn with_timeout<T>(&self, statements: impl Future<Output = T>) -> Result<T, SinkFailure> {
+        let time_limit = self.statement_timeout;
+        timeout(time_limit, statements).await.map_err(|_| SinkFailure::timed_out(time_limit))
     }
 }
 
@@ -349,6 +319,8 @@ struct SearchResult {
     lists_all: bool,
     /// The first and the last sequence of each range that retention has deleted.
     gaps: Vec<(u64, u64)>,
+    /// The dead letters among the events.
+    dead_letters: Vec<DeadLetter>,
 }
 
 /// A range of sequences for each partition: the events between two cursors.
@@ -385,10 +357,33 @@ impl PartitionRanges {
         let partition = partition_index(event);
         self.after[partition] < event.sequence && event.sequence <= self.through[partition]
     }
+
+    /// Returns the sequence of the first event in these ranges that `counts`, or of the first one
+    /// that retention has deleted. The servers must have all events up to the end of the ranges.
+    pub(crate) async fn find(
+        &self,
+        sluice: &Sluice,
+        counts: impl Fn(&EventView) -> bool,
+    ) -> Result<Option<u64>, sluice_client::Error> {
+        if self.is_empty() {
+            return Ok(None);
+        }
+        let mut tail = sluice.tail(Start::After(self.first() - 1)).await?;
+        while tail.last_sequence() < self.last() {
+            let events = match tail.next(READ_TIMEOUT).await? {
+                TailBatch::Gap { from, .. } => return Ok(Some(from)),
+                TailBatch::Events(events) => events,
+            };
+            if let Some(event) = events.iter().find(|event| self.contains(event) && counts(event)) {
+                return Ok(Some(event.sequence));
+            }
+        }
+        Ok(None)
+    }
 }
 
 /// Returns whether a group with these settings receives the event.
-fn receives(settings: &GroupSettings, event: &EventView) -> bool {
+pub(crate) fn receives(settings: &GroupSettings, event: &EventView) -> bool {
     let products = &settings.products;
     (settings.kinds == 0 || settings.kinds & event.kind.bit() != 0)
         && (products.contains(&event.product) || products.iter().all(|product| product.0 == 0))

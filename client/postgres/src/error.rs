@@ -55,12 +55,12 @@ pub enum PostgresSinkError {
     /// possible causes:
     ///
     /// - Another consumer uses the same group, possibly a sink with another database.
-    /// - The database was restored from an older backup.
+    /// - The database was restored from an older backup, or a standby that lagged has taken over.
     /// - An operator has moved the group forward.
     #[error(
         "group {group} has acknowledged events that this database has not stored: {unstored}. Either \
-        another consumer uses this group, or the database was restored from an older backup, or an \
-        operator moved the group forward. Use a separate group for each consumer, and stop all members \
+        a standby that lagged has taken over, or the database was restored from an older backup, or \
+        another consumer uses this group, or an operator moved the group forward. Use a separate group for each consumer, and stop all members \
         of this one. Then deliver the events again; events that are already stored are not applied \
         twice: `sluice group seek {group} --to {} --yes`. If you do not need these events, start with \
         --accept-gap",
@@ -76,7 +76,8 @@ pub enum PostgresSinkError {
     /// acknowledged events.
     #[error(
         "group {group} has acknowledged events up to {cursor}, but this database has no data of the group: \
-        another consumer or a sink with another database has used it. Choose one: use a new group with \
+        another consumer or a sink with another database has used it, or this database is an \
+        older copy. Choose one: use a new group with \
         --group; or stop all members of {group} and deliver all retained events again with `sluice \
         group seek {group} --to 0 --yes`; or start after event {cursor} with --accept-gap"
     )]
@@ -152,7 +153,7 @@ pub struct UnstoredEvents {
     /// Whether `sequences` contains all missing events.
     pub lists_all: bool,
     /// The first sequence that may be missing. It is smaller than `sequences[0]` if retention has
-    /// already deleted earlier events.
+    /// already deleted earlier events, or if the group has not acknowledged them yet.
     pub from: u64,
     /// The last sequence that may be missing.
     pub to: u64,

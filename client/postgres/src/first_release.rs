@@ -18,11 +18,13 @@ pub(crate) mod in_root {
     use sluice_client::{Client, ConsumeError, EventView, GroupSettings, Start};
     use sluice_protocol::renamed;
     use tokio_postgres::Config;
-    use tokio_postgres::config::SslMode;
+    use tokio_postgres::config::{Host, SslMode, TargetSessionAttrs};
 
     // A trait has no alias, and the compiler ignores `deprecated` on a re-export.
     #[doc(hidden)]
     pub use crate::EventHandler as Effect;
+    use crate::parameters::PORT_DEFAULT;
+    use crate::target::{PostgresHost, WantedSession};
     use crate::tls::{PostgresTls, PostgresTlsMode};
     use crate::{
         EventHandlerError, PostgresSink, PostgresSinkError, PostgresTarget, SchemaError,
@@ -45,21 +47,9 @@ pub(crate) mod in_root {
     pub struct HandOff<E>(PostgresSink<E>);
 
     impl<E: Effect> HandOff<E> {
-        pub fn new(
-            client: &Client,
-            mut config: Config,
-            group: impl Into<String>,
-            effect: E,
-        ) -> Self {
-            // The first release does not use TLS for `prefer`.
-            let mode = if config.get_ssl_mode() == SslMode::Require {
-                PostgresTlsMode::Require
-            } else {
-                config.ssl_mode(SslMode::Disable);
-                PostgresTlsMode::Disable
-            };
-            let tls = PostgresTls { mode, authorities: None, client: None };
-            Self(PostgresSink::new(client.consume(group), PostgresTarget { config, tls }, effect))
+        #[allow(clippy::needless_pass_by_value, reason = "the signature was released")]
+        pub fn new(client: &Client, config: Config, group: impl Into<String>, effect: E) -> Self {
+            Self(PostgresSink::new(client.consume(group), target_of(&config), effect))
         }
 
         pub fn start(self, start: Start) -> Self {
@@ -100,6 +90,45 @@ pub(crate) mod in_root {
         ) -> Result<SinkCounts, PostgresSinkError> {
             self.0.run(stop).await
         }
+    }
+
+    /// Converts the settings of tokio-postgres, in which the hosts cannot be tried one by one.
+    fn target_of(old: &Config) -> PostgresTarget {
+        let (names, addresses, ports) = (old.get_hosts(), old.get_hostaddrs(), old.get_ports());
+        let hosts = (0..names.len().max(addresses.len())).map(|index| {
+            let name = names.get(index).cloned();
+            PostgresHost {
+                name: name.unwrap_or_else(|| Host::Tcp(addresses[index].to_string())),
+                address: addresses.get(index).copied(),
+                port: ports.get(index).or(ports.first()).copied().unwrap_or(PORT_DEFAULT),
+            }
+        });
+        let mut config = Config::new();
+        // Each of these lines copies a setting if it has a value.
+        _ = old.get_user().map(|user| config.user(user));
+        _ = old.get_password().map(|password| config.password(password));
+        _ = old.get_dbname().map(|dbname| config.dbname(dbname));
+        _ = old.get_options().map(|options| config.options(options));
+        _ = old.get_application_name().map(|name| config.application_name(name));
+        _ = old.get_connect_timeout().map(|time| config.connect_timeout(*time));
+        _ = old.get_tcp_user_timeout().map(|time| config.tcp_user_timeout(*time));
+        _ = old.get_keepalives_interval().map(|time| config.keepalives_interval(time));
+        _ = old.get_keepalives_retries().map(|count| config.keepalives_retries(count));
+        config.keepalives(old.get_keepalives()).keepalives_idle(old.get_keepalives_idle());
+        config.channel_binding(old.get_channel_binding());
+        config.ssl_negotiation(old.get_ssl_negotiation());
+        config.load_balance_hosts(old.get_load_balance_hosts());
+        // The first release does not use TLS for `prefer`.
+        let mode = match old.get_ssl_mode() {
+            SslMode::Require => PostgresTlsMode::Require,
+            _ => PostgresTlsMode::Disable,
+        };
+        let wanted = match old.get_target_session_attrs() {
+            TargetSessionAttrs::ReadWrite => WantedSession::ReadWrite,
+            _ => WantedSession::Any,
+        };
+        let tls = PostgresTls { mode, authorities: None, client: None };
+        PostgresTarget { hosts: hosts.collect(), config, tls, wanted, passfile: None }
     }
 
     /// A [`SinkNotice`] with the variants and fields of the first release.

@@ -12,9 +12,13 @@
 //! a group, so the first sink of each group records it. Deliberately not here: the tables of orders
 //! and gaps, which have not changed.
 
-use sluice_client::{ConsumeError, ConsumerBuilder};
-use tokio_postgres::{Client, GenericClient, IsolationLevel, Transaction};
+use std::time::Duration;
 
+use sluice_client::ConsumerBuilder;
+use tokio_postgres::types::Type;
+use tokio_postgres::{Client, GenericClient, Transaction};
+
+use crate::connection::{begin, transaction_settings_sql};
 use crate::error::PostgresSinkError;
 use crate::sink_failure::SinkFailure;
 use crate::tables::SinkTables;
@@ -26,14 +30,13 @@ pub(crate) async fn convert(
     db: &mut Client,
     tables: &SinkTables,
     consumer: &ConsumerBuilder,
+    idle_timeout: Duration,
 ) -> Result<(), SinkFailure> {
     if !has_column(db, tables, "base").await? {
         return Ok(());
     }
-    // With `ReadCommitted`, the statements after a lock see the changes of the sink that held it.
-    let level = IsolationLevel::ReadCommitted;
-    let transaction =
-        db.build_transaction().isolation_level(level).read_only(false).start().await?;
+    let transaction = begin(db).await?;
+    transaction.batch_execute(&transaction_settings_sql(idle_timeout)).await?;
     if !has_column(&transaction, tables, "cluster").await? {
         let SinkTables { groups, cursors, .. } = tables;
         transaction.batch_execute(&format!("LOCK TABLE {groups}, {cursors}")).await?;
@@ -53,7 +56,8 @@ async fn has_column(
     column: &str,
 ) -> Result<bool, tokio_postgres::Error> {
     let select = "SELECT FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname::text = $2";
-    Ok(db.query_opt(select, &[&tables.groups.to_string(), &column]).await?.is_some())
+    let table = tables.groups.to_string();
+    Ok(db.query_typed_opt(select, &[(&table, Type::TEXT), (&column, Type::TEXT)]).await?.is_some())
 }
 
 /// Returns the SQL that converts the tables of groups and cursors.
@@ -90,7 +94,8 @@ async fn rename_undone(
                   SELECT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END \
                   FROM aclexplode(coalesce(relacl, acldefault('r', relowner))) \
                   WHERE privilege_type = 'SELECT') FROM pg_class WHERE oid = to_regclass($1)";
-    let table = transaction.query_opt(select, &[&format!("{prefix}sluice_undone")]).await?;
+    let name = format!("{prefix}sluice_undone");
+    let table = transaction.query_typed_opt(select, &[(&name, Type::TEXT)]).await?;
     let Some(table) = table else { return Ok(()) };
     let (schema, readers): (String, Vec<String>) = (table.try_get(0)?, table.try_get(1)?);
     let mut statements = format!(
@@ -115,12 +120,10 @@ async fn record_cluster(
         "SELECT (SELECT coalesce(max(done_through), 0) FROM {cursors} WHERE group_name = $1) \
          FROM {groups} WHERE group_name = $1 AND cluster IS NULL FOR UPDATE"
     );
-    let Some(row) = transaction.query_opt(&select, &[&group]).await? else { return Ok(()) };
+    let row = transaction.query_typed_opt(&select, &[(&group, Type::TEXT)]).await?;
+    let Some(row) = row else { return Ok(()) };
     let stored = row.try_get::<_, i64>(0)? as u64;
-    let bounds = sluice.stream_bounds().await.map_err(|error| match ConsumeError::from(error) {
-        error if error.is_transient() => SinkFailure::SluiceUnavailable(error),
-        error => SinkFailure::Fatal(error.into()),
-    })?;
+    let bounds = sluice.stream_bounds().await?;
     if stored > bounds.last {
         // The sink may have the address of another cluster, so nothing is committed.
         let (group, last) = (group.to_owned(), bounds.last);
@@ -134,6 +137,11 @@ async fn record_cluster(
         "WITH recorded AS (UPDATE {groups} SET cluster = $2 WHERE group_name = $1) \
          UPDATE {cursors} SET done_through = $3 WHERE group_name = $1 AND done_through < $3"
     );
-    transaction.execute(&update, &[&group, &Uuid(cluster.0), &deleted]).await?;
+    transaction
+        .execute_typed(
+            &update,
+            &[(&group, Type::TEXT), (&Uuid(cluster.0), Type::UUID), (&deleted, Type::INT8)],
+        )
+        .await?;
     Ok(())
 }

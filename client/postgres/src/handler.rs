@@ -24,6 +24,8 @@ use crate::schema::SchemaError;
 /// - Expect the same events more than once, and in smaller batches, until one attempt is committed.
 ///   The sink does not report to the handler whether a transaction was committed. So do not keep
 ///   state in memory that depends on it.
+/// - With transaction pooling, do not rely on the session. Use methods such as
+///   [`Transaction::execute_typed`], unless the pooler supports prepared statements.
 pub trait EventHandler: Send {
     /// Creates tables and prepares statements. The sink calls this method on each new connection,
     /// before the first call of `apply`.
@@ -58,8 +60,9 @@ pub enum EventHandlerError {
     ///
     /// - The classes 21, 22, 23, 44 and P0: the event does not fit the table. Its delivery fails.
     ///   The same applies to 25P02, which means that the handler has ignored a failed statement.
-    /// - The classes 08, 40, 53, 55, 57 and 58, the codes 25006, 25P03 and 25P04, and a lost
-    ///   connection: the error is transient. The sink retries.
+    /// - The classes 08, 40, 53, 55, 57 and 58, the codes 25006, 25P03, 25P04, 26000, 42P05, 72000
+    ///   and XX000, an outdated prepared statement, and a lost connection: the error is transient.
+    ///   The sink retries on a new connection, with half as many events.
     /// - All others: the sink stops.
     #[error("{}", error_text(.0))]
     Postgres(#[from] tokio_postgres::Error),

@@ -24,11 +24,11 @@
 //!   of the group allow. Events that retention has deleted are recorded in `sluice_gaps`.
 //! - **Missing events are detected.** If the group has acknowledged events that this database has
 //!   not stored, the sink ends and lists them. Possible causes are another consumer that uses the
-//!   same group, a database that was restored from an older backup, and an operator who has moved
-//!   the group forward.
+//!   same group, a database that was restored from an older backup, a standby that lagged and has
+//!   taken over, and an operator who has moved the group forward.
 //!
-//! The sink needs a database with durable commits. If there is a connection pool in front of
-//! PostgreSQL, it must use session pooling and not transaction pooling.
+//! The sink needs a database with durable commits. A pooler in front of PostgreSQL may use session
+//! pooling or transaction pooling.
 //!
 //! # Compatibility
 //! A program that compiles with a release of this crate also compiles with each later one. An enum
@@ -53,7 +53,8 @@
 //! A module uses only those before it. From the lowest to the highest:
 //!
 //! - `postgres_error`: the errors of PostgreSQL, and how the sink reacts to them
-//! - `connection_string`, `tls`, `target`: parse a connection string, and connect with it
+//! - `tls`, `target`, `connection_string`, `parameters`: parse a connection string
+//! - `passfile`, `connect`: find a host, and log in
 //! - `values`: converts numbers and ids to the types of PostgreSQL
 //! - `schema`: creates tables, and checks the columns of existing ones
 //! - `handler`: the interface of event handlers
@@ -64,6 +65,7 @@
 //! - `notice`: what the sink reports
 //! - `connection`: the connection to PostgreSQL
 //! - `transaction`: one transaction, and the rule that makes events take effect exactly once
+//! - `batch_limit`: how many events a transaction may have
 //! - `received`: messages of the consumer that the sink has not started to process
 //! - `open_deliveries`: deliveries that the sink is processing
 //! - `consistency`: checks that the database has stored everything that the group has acknowledged
@@ -73,6 +75,8 @@
 //! - `runner`: the main loop, which collects, retries and acknowledges events
 //! - `first_release`: deprecated aliases for the names of the first release
 
+mod batch_limit;
+mod connect;
 mod connection;
 mod connection_string;
 mod consistency;
@@ -83,6 +87,8 @@ mod handler;
 mod notice;
 mod open_deliveries;
 pub mod orders;
+mod parameters;
+mod passfile;
 mod postgres_error;
 mod received;
 pub mod reconcile;

@@ -4,6 +4,12 @@
 
 use std::error::Error;
 use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio_postgres::config::SslMode;
+use tokio_postgres::{Config, NoTls};
 
 /// How the sink reacts to an error of PostgreSQL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,9 +23,47 @@ pub(crate) enum PostgresErrorClass {
     Fatal,
 }
 
+/// A reason without a SQLSTATE for which no connection was made, such as a host that is a standby.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{message}")]
+pub(crate) struct ConnectProblem {
+    pub(crate) message: String,
+    pub(crate) is_permanent: bool,
+}
+
+impl ConnectProblem {
+    /// Returns an error of tokio-postgres with this cause, because the released error types can
+    /// carry no other. That type has no public constructor, so the error comes from a login on a
+    /// stream in memory that fails with this problem.
+    pub(crate) async fn into_error(self) -> tokio_postgres::Error {
+        let stream = tokio::io::join(self, tokio::io::sink());
+        let mut config = Config::new();
+        config.user("nobody").ssl_mode(SslMode::Disable);
+        let login = config.connect_raw(stream, NoTls).await;
+        login.map(drop).expect_err("each read of the stream fails")
+    }
+
+    fn find_in(error: &tokio_postgres::Error) -> Option<&Self> {
+        error.source()?.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref()
+    }
+}
+
+impl AsyncRead for ConnectProblem {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+        _: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Poll::Ready(Err(io::Error::other(Self::clone(&self))))
+    }
+}
+
 /// Classifies an error by its SQLSTATE. An error without a SQLSTATE is transient if the connection
 /// is lost.
 pub(crate) fn classify(error: &tokio_postgres::Error) -> PostgresErrorClass {
+    if ConnectProblem::find_in(error).is_some_and(|problem| problem.is_permanent) {
+        return PostgresErrorClass::Fatal;
+    }
     let Some(db_error) = error.as_db_error() else {
         let is_lost =
             error.is_closed() || error.source().is_some_and(|source| source.is::<io::Error>());
@@ -32,6 +76,16 @@ pub(crate) fn classify(error: &tokio_postgres::Error) -> PostgresErrorClass {
         ("08" | "40" | "53" | "55" | "57" | "58", _) | (_, "25006" | "25P03" | "25P04") => {
             PostgresErrorClass::Transient
         }
+        // A pooler has lost a prepared statement of the event handler, or has another with its
+        // name. A new connection prepares the statement again.
+        (_, "26000" | "42P05") => PostgresErrorClass::Transient,
+        // The same helps after the columns of a prepared statement have changed.
+        (_, "0A000") if db_error.routine() == Some("RevalidateCachedQuery") => {
+            PostgresErrorClass::Transient
+        }
+        // 72000: the snapshot is too old. XX000 has no fixed meaning: PostgreSQL uses it for races
+        // with changes of the catalog, such as "tuple concurrently updated".
+        (_, "72000" | "XX000") => PostgresErrorClass::Transient,
         _ => PostgresErrorClass::Fatal,
     }
 }
@@ -45,6 +99,9 @@ fn is_event_error(code: &str) -> bool {
 /// Describes an error for people. The `Display` text of `tokio_postgres::Error` contains only the
 /// kind of the error, so this adds PostgreSQL's own message or the source.
 pub fn error_text(error: &tokio_postgres::Error) -> String {
+    if let Some(problem) = ConnectProblem::find_in(error) {
+        return problem.to_string();
+    }
     match error.as_db_error() {
         Some(db_error) => format!("SQLSTATE {}: {}", db_error.code().code(), db_error.message()),
         None => {

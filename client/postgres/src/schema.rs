@@ -10,6 +10,7 @@ use std::fmt;
 use thiserror::Error;
 use tokio_postgres::GenericClient;
 use tokio_postgres::error::SqlState;
+use tokio_postgres::types::Type;
 
 use crate::postgres_error::error_text;
 
@@ -153,7 +154,7 @@ impl TableSchema {
     ) -> Result<Vec<(String, String)>, tokio_postgres::Error> {
         let select = "SELECT attname::text, format_type(atttypid, atttypmod) FROM pg_attribute \
                       WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped";
-        let rows = db.query(select, &[&table.to_string()]).await?;
+        let rows = db.query_typed(select, &[(&table.to_string(), Type::TEXT)]).await?;
         Ok(rows.iter().map(|row| (row.get(0), row.get(1))).collect())
     }
 }

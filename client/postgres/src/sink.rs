@@ -11,7 +11,7 @@ use crate::error::PostgresSinkError;
 use crate::handler::EventHandler;
 use crate::notice::SinkNotice;
 use crate::tables::SinkTables;
-use crate::target::PostgresTarget;
+use crate::target::{PostgresTarget, WantedSession};
 
 /// The default name of the consumer group. Only sinks that write to the same database may share a
 /// group. If another consumer acknowledges an event, the sink does not receive it, and the event is
@@ -84,15 +84,16 @@ impl<E: EventHandler> PostgresSink<E> {
     }
 
     /// Sets the maximum number of events in one transaction: 1 to 65,536. The sink does not wait
-    /// until a batch is full.
+    /// until a batch is full. If a transaction fails, for example with a timeout, the sink uses
+    /// smaller batches for a while.
     pub fn batch_max(mut self, events: usize) -> Self {
         self.batch_max = events;
         self
     }
 
-    /// Sets how long a transaction may take, including connecting and waiting for locks. The
-    /// minimum is 1 ms. After this time the sink closes the connection and opens another one.
-    /// PostgreSQL also ends a transaction that is idle for this long.
+    /// Sets how long a transaction may take, including waiting for locks. The minimum is 1 ms.
+    /// After this time the sink closes the connection and opens another one. PostgreSQL also ends a
+    /// transaction that is idle for this long. This time is also the default of `connect_timeout`.
     pub fn transaction_timeout(mut self, timeout: Duration) -> Self {
         self.transaction_timeout = timeout;
         self
@@ -129,6 +130,18 @@ impl<E: EventHandler> PostgresSink<E> {
         };
         if !(1..=BATCH_MAX).contains(&self.batch_max) {
             return invalid("batch_max", self.batch_max.to_string(), "1 to 65536");
+        }
+        if self.target.hosts.is_empty() {
+            return invalid("host", "none".to_owned(), "one or more");
+        }
+        let unwritable = match self.target.wanted {
+            WantedSession::Standby => Some("standby"),
+            WantedSession::ReadOnly => Some("read-only"),
+            _ => None,
+        };
+        if let Some(value) = unwritable {
+            let allowed = "any, read-write or primary, because the sink writes";
+            return invalid("target_session_attrs", value.to_owned(), allowed);
         }
         if self.transaction_timeout < Duration::from_millis(1) {
             return invalid(

@@ -3,11 +3,11 @@
 //! Deliberately not here: the classes of PostgreSQL's error codes ([`crate::postgres_error`]), and
 //! the retries ([`crate::runner`]).
 
-use std::error::Error;
 use std::time::Duration;
 
 use sluice_client::ConsumeError;
 
+use crate::connect::needs_person;
 use crate::error::PostgresSinkError;
 use crate::handler::EventHandlerError;
 use crate::postgres_error::{PostgresErrorClass, classify, error_text};
@@ -30,6 +30,9 @@ pub(crate) enum SinkFailure {
     /// The connection to PostgreSQL was lost, or a statement failed with a transient error. The
     /// sink connects again.
     Transient(String),
+    /// A cursor in the database is lower than the sink has seen it, for example after a failover.
+    /// Nothing was written. The sink checks which events are missing.
+    CursorWentBack,
     /// The Sluice servers do not answer. The sink retries.
     SluiceUnavailable(ConsumeError),
     /// A permanent error. The sink ends.
@@ -55,14 +58,17 @@ impl SinkFailure {
     /// the files again for each attempt.
     pub(crate) fn from_connect_error(error: PostgresConnectError, has_connected: bool) -> Self {
         match error {
+            error if !needs_person(&error) => Self::Transient(error.to_string()),
             PostgresConnectError::Tls(error) if has_connected => Self::Transient(error.to_string()),
             PostgresConnectError::Tls(error) => Self::Fatal(error.into()),
-            // The server did not answer, or did not answer with the PostgreSQL protocol.
-            PostgresConnectError::Postgres(error) if error.source().is_none() => {
-                Self::Transient(error_text(&error))
+            PostgresConnectError::Postgres(error) => {
+                Self::Fatal(PostgresSinkError::Postgres(error))
             }
-            PostgresConnectError::Postgres(error) => error.into(),
         }
+    }
+
+    pub(crate) fn cursors_deleted(group: &str) -> Self {
+        Self::Fatal(PostgresSinkError::CursorsDeleted { group: group.to_owned() })
     }
 
     pub(crate) fn timed_out(time_limit: Duration) -> Self {
@@ -79,6 +85,28 @@ impl From<tokio_postgres::Error> for SinkFailure {
             PostgresErrorClass::Transient => Self::Transient(error_text(&error)),
             PostgresErrorClass::Fatal => Self::Fatal(PostgresSinkError::Postgres(error)),
         }
+    }
+}
+
+impl From<ConsumeError> for SinkFailure {
+    fn from(error: ConsumeError) -> Self {
+        if error.is_transient() {
+            Self::SluiceUnavailable(error)
+        } else {
+            Self::Fatal(error.into())
+        }
+    }
+}
+
+impl From<sluice_client::Error> for SinkFailure {
+    fn from(error: sluice_client::Error) -> Self {
+        ConsumeError::from(error).into()
+    }
+}
+
+impl From<PostgresSinkError> for SinkFailure {
+    fn from(error: PostgresSinkError) -> Self {
+        Self::Fatal(error)
     }
 }
 

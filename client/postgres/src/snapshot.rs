@@ -9,20 +9,22 @@
 //! Deliberately not here: what the tables should contain.
 
 use std::pin::Pin;
+use std::time::Duration;
 
 use futures_util::{Stream, StreamExt};
 use sluice_client::{ClusterId, ReservationId};
 use sluice_protocol::event::PARTITIONS;
 use thiserror::Error;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::types::ToSql;
+use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, IsolationLevel, RowStream, Transaction};
 
+use crate::connection::setting_ms;
 use crate::orders::{COLUMNS, Order};
 use crate::postgres_error::error_text;
 use crate::schema::TableName;
 use crate::tables::{PartitionProgress, SinkTables};
-use crate::values::{UnexpectedValue, Uuid, sequence_from_bigint};
+use crate::values::{UnexpectedValue, Uuid, bigint, sequence_from_bigint};
 
 /// Why the sink's tables cannot be read.
 #[derive(Debug, Error)]
@@ -42,7 +44,7 @@ pub enum DatabaseReadError {
     /// No sink has ever used this group name in this database.
     #[error(
         "the database has no data of group {group:?}: check the database, the schema and the name of the \
-        group"
+        group. If this is a standby, it may lag"
     )]
     UnknownGroup {
         /// The name of the group.
@@ -76,6 +78,8 @@ pub struct MissingEvents {
 pub struct DatabaseSnapshot<'a> {
     transaction: Transaction<'a>,
     orders: TableName,
+    /// Whether the tables are a copy that can lag: on a standby, or by logical replication.
+    pub(crate) is_replica: bool,
     /// The cluster whose events the sink has stored.
     pub cluster: ClusterId,
     /// For each partition: the sink started after this sequence.
@@ -104,6 +108,11 @@ pub async fn read_snapshot<'a>(
     let level = IsolationLevel::RepeatableRead;
     let transaction =
         client.build_transaction().isolation_level(level).read_only(true).start().await?;
+    let select = "SELECT pg_is_in_recovery() \
+                  OR EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid = to_regclass($1))";
+    let cursors = tables.cursors.to_string();
+    let is_replica =
+        transaction.query_typed_one(select, &[(&cursors, Type::TEXT)]).await?.try_get(0)?;
     let damaged_row = |table: &TableName| {
         let table = table.clone();
         move |why: UnexpectedValue| DatabaseReadError::Damaged { table, why: why.into() }
@@ -123,7 +132,7 @@ pub async fn read_snapshot<'a>(
     let columns = "SELECT sequence, reservation, cause FROM";
     let select = format!("{columns} {} WHERE group_name = $1 ORDER BY sequence", tables.skipped);
     let mut skipped = Vec::new();
-    for row in transaction.query(&select, &[&group]).await? {
+    for row in transaction.query_typed(&select, &[(&group, Type::TEXT)]).await? {
         let sequence =
             sequence_from_bigint(row.try_get(0)?).map_err(damaged_row(&tables.skipped))?;
         let reservation = ReservationId(row.try_get::<_, Uuid>(1)?.0);
@@ -132,7 +141,7 @@ pub async fn read_snapshot<'a>(
     let columns = "SELECT from_sequence, to_sequence FROM";
     let select = format!("{columns} {} WHERE group_name = $1 ORDER BY from_sequence", tables.gaps);
     let mut gaps = Vec::new();
-    for row in transaction.query(&select, &[&group]).await? {
+    for row in transaction.query_typed(&select, &[(&group, Type::TEXT)]).await? {
         let from = sequence_from_bigint(row.try_get(0)?).map_err(damaged_row(&tables.gaps))?;
         let to = sequence_from_bigint(row.try_get(1)?).map_err(damaged_row(&tables.gaps))?;
         gaps.push(MissingEvents { from, to });
@@ -140,6 +149,7 @@ pub async fn read_snapshot<'a>(
     Ok(DatabaseSnapshot {
         transaction,
         orders: orders.clone(),
+        is_replica,
         cluster,
         began_after,
         done_through,
@@ -155,9 +165,44 @@ impl DatabaseSnapshot<'_> {
     /// [`DatabaseReadError::Postgres`].
     pub async fn orders(&self) -> Result<OrderStream, DatabaseReadError> {
         let select = format!("SELECT {COLUMNS} FROM {} ORDER BY reservation", self.orders);
-        let no_parameters: [&(dyn ToSql + Sync); 0] = [];
-        let rows = self.transaction.query_raw(&select, no_parameters).await?;
+        let no_parameters: [(&(dyn ToSql + Sync), Type); 0] = [];
+        let rows = self.transaction.query_typed_raw(&select, no_parameters).await?;
         Ok(OrderStream { rows: Box::pin(rows), table: self.orders.clone() })
+    }
+
+    /// Returns the sequences of the skipped events whose order is missing or has an older state.
+    pub(crate) async fn skipped_with_old_order(&self) -> Result<Vec<u64>, DatabaseReadError> {
+        let (ids, sequences): (Vec<_>, Vec<_>) = self
+            .skipped
+            .iter()
+            .map(|skipped| (Uuid(skipped.reservation.0), bigint(skipped.sequence)))
+            .unzip();
+        let select = format!(
+            "SELECT s.sequence FROM unnest($1, $2) AS s(id, sequence) WHERE NOT EXISTS \
+             (SELECT FROM {} AS o WHERE o.reservation = s.id AND o.sequence >= s.sequence)",
+            self.orders
+        );
+        let rows = self
+            .transaction
+            .query_typed(&select, &[(&ids, Type::UUID_ARRAY), (&sequences, Type::INT8_ARRAY)])
+            .await?;
+        Ok(rows.iter().map(|row| row.get::<_, i64>(0) as u64).collect())
+    }
+
+    /// Lifts the server's time limits for this transaction, because a large table would never be
+    /// read within them. The caller must limit its own waits. The rows then come from the index,
+    /// without a long silence in which the server sorts them.
+    pub(crate) async fn allow_long_read(
+        &self,
+        lock_timeout: Duration,
+    ) -> Result<(), DatabaseReadError> {
+        let lock_ms = setting_ms(lock_timeout);
+        let settings = format!(
+            "SET LOCAL lock_timeout = {lock_ms}; SET LOCAL enable_sort = off; \
+             SELECT set_config(name, '0', true) FROM pg_settings WHERE name IN \
+             ('statement_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout')"
+        );
+        Ok(self.transaction.batch_execute(&settings).await?)
     }
 }
 

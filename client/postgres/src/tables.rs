@@ -7,6 +7,7 @@
 use sluice_protocol::ClusterId;
 use sluice_protocol::event::PARTITIONS;
 use tokio_postgres::GenericClient;
+use tokio_postgres::types::Type;
 
 use crate::schema::{SchemaError, TableName, TableSchema};
 use crate::values::{Uuid, bigint};
@@ -82,6 +83,14 @@ pub(crate) const GAPS: TableSchema = TableSchema {
   PRIMARY KEY (group_name, from_sequence, to_sequence)
 )",
 };
+
+/// A sequence for each partition.
+pub(crate) type Cursors = [u64; PARTITIONS as usize];
+
+/// Returns the greater of the two cursors of each partition.
+pub(crate) fn greatest(first: &Cursors, second: &Cursors) -> Cursors {
+    std::array::from_fn(|partition| first[partition].max(second[partition]))
+}
 
 /// The progress of all partitions of a group: its rows of [`CURSORS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,7 +188,7 @@ impl SinkTables {
             "SELECT partition, began_after, done_through FROM {} WHERE group_name = $1 AND partition BETWEEN 0 AND 63",
             self.cursors
         );
-        let rows = db.query(&select, &[&group]).await?;
+        let rows = db.query_typed(&select, &[(&group, Type::TEXT)]).await?;
         if rows.is_empty() {
             return Ok(Some(None));
         }
@@ -205,7 +214,7 @@ impl SinkTables {
         group: &str,
     ) -> Result<Option<ClusterId>, tokio_postgres::Error> {
         let select = format!("SELECT cluster FROM {} WHERE group_name = $1", self.groups);
-        let row = db.query_opt(&select, &[&group]).await?;
+        let row = db.query_typed_opt(&select, &[(&group, Type::TEXT)]).await?;
         row.map(|row| row.try_get::<_, Uuid>(0).map(|id| ClusterId(id.0))).transpose()
     }
 
@@ -227,32 +236,50 @@ impl SinkTables {
              ORDER BY partition ON CONFLICT DO NOTHING"
         );
         let after = after.map(bigint);
-        db.execute(&insert, &[&group, &Uuid(cluster.0), &after.as_slice()]).await?;
+        db.execute_typed(
+            &insert,
+            &[
+                (&group, Type::TEXT),
+                (&Uuid(cluster.0), Type::UUID),
+                (&after.as_slice(), Type::INT8_ARRAY),
+            ],
+        )
+        .await?;
         Ok(())
     }
 
-    /// Moves the cursors forward to these sequences, one for each partition. The caller has checked
-    /// that the events in between need no processing, or has recorded them as gaps. A cursor that
-    /// is already beyond its new value does not change.
+    /// Moves the cursors forward to `through`. The caller has checked that the events between
+    /// `after` and `through` need no processing, or has recorded them as gaps. A cursor that is
+    /// already beyond its new value does not change.
+    ///
+    /// Returns `false` if a cursor was lower than `after`. The caller must then roll back.
     pub(crate) async fn advance_cursors(
         &self,
         db: &impl GenericClient,
         group: &str,
-        new_cursors: &[u64; PARTITIONS as usize],
-    ) -> Result<(), tokio_postgres::Error> {
+        after: &Cursors,
+        through: &Cursors,
+    ) -> Result<bool, tokio_postgres::Error> {
         let cursors = &self.cursors;
         // Locks the rows in the same order as the transactions that process events. So these
         // transactions cannot deadlock.
         let update = format!(
-            "WITH lagging AS MATERIALIZED (SELECT c.partition, n.upto FROM {cursors} AS c \
-             JOIN unnest($2::bigint[]) WITH ORDINALITY AS n(upto, nth) ON c.partition = n.nth - 1 \
+            "WITH lagging AS MATERIALIZED (SELECT c.partition, n.upto, c.done_through >= n.after AS is_whole \
+             FROM {cursors} AS c JOIN unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS n(after, upto, nth) \
+             ON c.partition = n.nth - 1 \
              WHERE c.group_name = $1 AND c.done_through < n.upto ORDER BY c.partition FOR UPDATE OF c) \
              UPDATE {cursors} AS c SET done_through = lagging.upto FROM lagging \
-             WHERE c.group_name = $1 AND c.partition = lagging.partition AND c.done_through < lagging.upto"
+             WHERE c.group_name = $1 AND c.partition = lagging.partition AND c.done_through < lagging.upto \
+             RETURNING lagging.is_whole"
         );
-        let new_cursors = new_cursors.map(bigint);
-        db.execute(&update, &[&group, &new_cursors.as_slice()]).await?;
-        Ok(())
+        let (after, through) = (after.map(bigint).to_vec(), through.map(bigint).to_vec());
+        let rows = db
+            .query_typed(
+                &update,
+                &[(&group, Type::TEXT), (&after, Type::INT8_ARRAY), (&through, Type::INT8_ARRAY)],
+            )
+            .await?;
+        Ok(rows.iter().all(|row| row.get::<_, bool>(0)))
     }
 
     /// Records a dead letter of another consumer as a skipped event.
@@ -268,7 +295,11 @@ impl SinkTables {
              VALUES ($1, $2, $3, 'a dead letter of another consumer') ON CONFLICT DO NOTHING",
             self.skipped
         );
-        db.execute(&insert, &[&group, &sequence, &reservation]).await?;
+        db.execute_typed(
+            &insert,
+            &[(&group, Type::TEXT), (&sequence, Type::INT8), (&reservation, Type::UUID)],
+        )
+        .await?;
         Ok(())
     }
 
@@ -285,7 +316,11 @@ impl SinkTables {
             "INSERT INTO {} {columns} VALUES ($1, $2, $3) ON CONFLICT DO NOTHING",
             self.gaps
         );
-        db.execute(&insert, &[&group, &bigint(from), &bigint(to)]).await?;
+        db.execute_typed(
+            &insert,
+            &[(&group, Type::TEXT), (&bigint(from), Type::INT8), (&bigint(to), Type::INT8)],
+        )
+        .await?;
         Ok(())
     }
 
@@ -300,6 +335,9 @@ impl SinkTables {
             "SELECT FROM {} WHERE group_name = $1 AND $2 BETWEEN from_sequence AND to_sequence LIMIT 1",
             self.gaps
         );
-        Ok(db.query_opt(&select, &[&group, &bigint(sequence)]).await?.is_some())
+        let sequence = bigint(sequence);
+        let row =
+            db.query_typed_opt(&select, &[(&group, Type::TEXT), (&sequence, Type::INT8)]).await?;
+        Ok(row.is_some())
     }
 }

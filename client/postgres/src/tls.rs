@@ -1,7 +1,7 @@
 //! The TLS settings of a connection to PostgreSQL, with the meaning that they have in libpq.
 //!
 //! Deliberately not here: the syntax of a connection string, and the connection itself
-//! ([`crate::target`]).
+//! ([`crate::connect`]).
 
 use std::error::Error;
 use std::path::PathBuf;

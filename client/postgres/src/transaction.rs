@@ -7,21 +7,29 @@
 //! the event handler. So the rule also holds after a crash, and if an event is delivered again to
 //! another member.
 //!
+//! A failover can take committed transactions away, also while a pooler keeps the connection open.
+//! So no transaction moves a cursor that is lower than what the group has acknowledged. Otherwise
+//! the cursor would pass the lost events, and nothing would show that they are missing.
+//!
 //! Deliberately not here: connections, and the reaction to errors ([`crate::runner`]).
 
 use std::collections::HashSet;
 use std::panic::AssertUnwindSafe;
+use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::try_join;
-use sluice_client::EventView;
+use futures_util::future::join;
 use sluice_client::consume::CAUSE_PANICKED;
+use sluice_client::view::DeadLetter;
+use sluice_client::{ClusterId, EventView};
 use sluice_protocol::event::{PARTITIONS, partition_of};
-use tokio_postgres::types::ToSql;
-use tokio_postgres::{Client, IsolationLevel, Statement, Transaction};
+use tokio_postgres::types::{ToSql, Type};
+use tokio_postgres::{Client, Transaction};
 
+use crate::connection::{begin, transaction_settings_sql};
 use crate::handler::{EventHandler, EventHandlerError};
-use crate::tables::SinkTables;
+use crate::sink_failure::SinkFailure;
+use crate::tables::{Cursors, SinkTables, greatest};
 use crate::values::{Uuid, bigint};
 
 /// The work of one transaction.
@@ -34,6 +42,49 @@ pub(crate) enum TransactionJob<'a> {
     Skip(&'a EventView, &'a str),
     /// Record a range of events that the server has deleted.
     Gap(u64, u64),
+    /// Move the cursors beyond events that need no processing.
+    Advance(&'a CursorAdvance),
+}
+
+impl TransactionJob<'_> {
+    /// Raises `cursors` to the values that the database has at least, once this job is committed.
+    pub(crate) fn raise(self, cursors: &mut Cursors) {
+        let events = match self {
+            Self::Apply(events) => events,
+            Self::Skip(event, _) => std::slice::from_ref(event),
+            Self::Gap(..) => return,
+            Self::Advance(advance) => {
+                *cursors = greatest(cursors, &advance.through);
+                return;
+            }
+        };
+        for event in events {
+            let cursor = &mut cursors[partition_index(event)];
+            *cursor = event.sequence.max(*cursor);
+        }
+    }
+}
+
+/// A move of the cursors that applies no event, with the records that it needs.
+#[derive(Debug)]
+pub(crate) struct CursorAdvance {
+    /// The database must already have these cursors.
+    pub(crate) after: Cursors,
+    /// The new cursors.
+    pub(crate) through: Cursors,
+    /// The cluster, if the database has no rows of the group yet. They start at `through`.
+    pub(crate) new_group_of: Option<ClusterId>,
+    /// Dead letters of another consumer. They have not taken effect in this database, and an
+    /// operator may redrive them, so they are recorded as skipped.
+    pub(crate) dead_letters: Vec<DeadLetter>,
+    /// The first and the last sequence of each range in which events may be missing.
+    pub(crate) gaps: Vec<(u64, u64)>,
+}
+
+impl CursorAdvance {
+    pub(crate) fn new(after: Cursors, through: Cursors) -> Self {
+        Self { after, through, new_group_of: None, dead_letters: Vec::new(), gaps: Vec::new() }
+    }
 }
 
 /// The result of a committed transaction.
@@ -45,107 +96,61 @@ pub(crate) struct AppliedCounts {
     pub(crate) repeated: usize,
 }
 
-/// Why a transaction failed. If the connection was lost during the commit, the transaction may have
-/// been committed.
-#[derive(Debug)]
-pub(crate) enum TransactionError {
-    /// An error of PostgreSQL or of the event handler.
-    Handler(EventHandlerError),
-    /// Rows of the table of cursors are missing.
-    CursorsDeleted,
-}
-
-impl From<tokio_postgres::Error> for TransactionError {
-    fn from(error: tokio_postgres::Error) -> Self {
-        Self::Handler(error.into())
-    }
-}
-
-impl From<EventHandlerError> for TransactionError {
-    fn from(error: EventHandlerError) -> Self {
-        Self::Handler(error)
-    }
-}
-
-/// The prepared statements of a connection.
-pub(crate) struct PreparedStatements {
-    lock_cursors: Statement,
-    select_skipped: Statement,
-    advance_cursors: Statement,
-    delete_skipped: Statement,
-    insert_skipped: Statement,
-    insert_gap: Statement,
-}
-
-impl PreparedStatements {
-    pub(crate) async fn prepare(
-        client: &Client,
-        tables: &SinkTables,
-    ) -> Result<Self, tokio_postgres::Error> {
-        let SinkTables { cursors, skipped, gaps, .. } = tables;
-        // All transactions lock rows in the same order, so they cannot deadlock.
-        let lock_cursors = format!(
-            "SELECT partition, done_through FROM {cursors} WHERE group_name = $1 AND partition = ANY($2::smallint[]) \
-             ORDER BY partition FOR UPDATE"
-        );
-        let select_skipped = format!(
-            "SELECT sequence FROM {skipped} WHERE group_name = $1 AND sequence BETWEEN $2 AND $3"
-        );
-        let advance_cursors = format!(
-            "UPDATE {cursors} AS c SET done_through = n.upto FROM unnest($2::smallint[], $3::bigint[]) AS n(partition, upto) \
-             WHERE c.group_name = $1 AND c.partition = n.partition AND c.done_through < n.upto"
-        );
-        let delete_skipped =
-            format!("DELETE FROM {skipped} WHERE group_name = $1 AND sequence = ANY($2::bigint[])");
-        let insert_skipped = format!(
-            "INSERT INTO {skipped} (group_name, sequence, reservation, cause) VALUES ($1, $2, $3, $4) \
-             ON CONFLICT (group_name, sequence) DO UPDATE SET cause = excluded.cause, noted_at = now()"
-        );
-        let insert_gap = format!(
-            "INSERT INTO {gaps} (group_name, from_sequence, to_sequence) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING"
-        );
-        Ok(Self {
-            lock_cursors: client.prepare(&lock_cursors).await?,
-            select_skipped: client.prepare(&select_skipped).await?,
-            advance_cursors: client.prepare(&advance_cursors).await?,
-            delete_skipped: client.prepare(&delete_skipped).await?,
-            insert_skipped: client.prepare(&insert_skipped).await?,
-            insert_gap: client.prepare(&insert_gap).await?,
-        })
-    }
+/// What each transaction of a sink needs to know.
+#[derive(Clone, Copy)]
+pub(crate) struct TransactionContext<'a> {
+    pub(crate) tables: &'a SinkTables,
+    pub(crate) group: &'a str,
+    /// The cursors that the database must have at least.
+    pub(crate) acknowledged: &'a Cursors,
+    /// How long the transaction may wait for its next statement.
+    pub(crate) idle_timeout: Duration,
 }
 
 /// Runs a job in its own transaction.
 ///
-/// After an error it is unknown whether the transaction was committed. The caller may try again:
-/// events that are already applied are not applied twice.
+/// After a transient failure it is unknown whether the transaction was committed. The caller may
+/// try again: events that are already applied are not applied twice.
 pub(crate) async fn run_transaction<E: EventHandler>(
     client: &mut Client,
-    statements: &PreparedStatements,
-    group: &str,
+    context: TransactionContext<'_>,
     handler: &mut E,
     job: TransactionJob<'_>,
-) -> Result<AppliedCounts, TransactionError> {
-    // With `ReadCommitted`, each statement sees everything that was committed before it started. So
-    // the statements after the lock see the changes of the transaction that held the lock before.
-    let level = IsolationLevel::ReadCommitted;
-    let transaction =
-        client.build_transaction().isolation_level(level).read_only(false).start().await?;
-    let sink_transaction = SinkTransaction { transaction: &transaction, statements, group };
-    let counts = match job {
-        TransactionJob::Apply(events) => sink_transaction.apply(handler, events).await?,
-        TransactionJob::Skip(event, cause) => sink_transaction.skip(event, cause).await?,
-        TransactionJob::Gap(from, to) => sink_transaction.record_gap(from, to).await?,
+) -> Result<AppliedCounts, SinkFailure> {
+    let TransactionContext { tables, group, acknowledged, idle_timeout } = context;
+    let transaction = begin(client).await?;
+    let started = SinkTransaction { transaction: &transaction, tables, group, acknowledged };
+    let work = async {
+        match job {
+            TransactionJob::Apply(events) => started.apply(handler, events).await,
+            TransactionJob::Skip(event, cause) => started.skip(event, cause).await,
+            TransactionJob::Gap(from, to) => {
+                tables.record_gap(&transaction, group, from, to).await?;
+                Ok(AppliedCounts::default())
+            }
+            TransactionJob::Advance(advance) => started.advance(advance).await,
+        }
     };
-    transaction.commit().await?;
-    Ok(counts)
+    // The settings are sent together with the first statement of the work. After an error, all
+    // later statements fail with 25P02, so the errors are examined in the order of the statements.
+    let settings = transaction_settings_sql(idle_timeout);
+    let (settings_result, result) = join(transaction.batch_execute(&settings), work).await;
+    settings_result?;
+    match &result {
+        Ok(_) => transaction.commit().await?,
+        Err(SinkFailure::Event(_) | SinkFailure::CursorWentBack) => transaction.rollback().await?,
+        // The caller discards the connection.
+        Err(_) => {}
+    }
+    result
 }
 
 /// A started transaction. [`run_transaction`] commits it.
 struct SinkTransaction<'a> {
     transaction: &'a Transaction<'a>,
-    statements: &'a PreparedStatements,
+    tables: &'a SinkTables,
     group: &'a str,
+    acknowledged: &'a Cursors,
 }
 
 /// The state of the locked partitions.
@@ -169,7 +174,7 @@ impl SinkTransaction<'_> {
         &self,
         handler: &mut E,
         events: &[EventView],
-    ) -> Result<AppliedCounts, TransactionError> {
+    ) -> Result<AppliedCounts, SinkFailure> {
         let locked = self.lock_cursors(events).await?;
         let new_events: Vec<EventView> =
             events.iter().filter(|event| !locked.is_applied(event)).copied().collect();
@@ -180,7 +185,8 @@ impl SinkTransaction<'_> {
         }
         assert_in_order(&new_events);
         let handling = AssertUnwindSafe(handler.apply(self.transaction, &new_events));
-        handling.catch_unwind().await.unwrap_or_else(|_| Err(handler_panicked()))?;
+        let handled = handling.catch_unwind().await.unwrap_or_else(|_| Err(handler_panicked()));
+        handled.map_err(SinkFailure::from_handler_error)?;
         // The cursors must move after the event handler has finished, and not concurrently.
         // `advance_cursors` executes at least one statement, which fails if the handler has ignored
         // an error of PostgreSQL. Without such a statement, the commit would roll back and report
@@ -189,19 +195,28 @@ impl SinkTransaction<'_> {
         Ok(counts)
     }
 
-    async fn skip(
-        &self,
-        event: &EventView,
-        cause: &str,
-    ) -> Result<AppliedCounts, TransactionError> {
+    async fn skip(&self, event: &EventView, cause: &str) -> Result<AppliedCounts, SinkFailure> {
         let events = std::slice::from_ref(event);
         let locked = self.lock_cursors(events).await?;
         if locked.is_applied(event) {
             return Ok(AppliedCounts { applied: 0, repeated: 1 });
         }
         let (sequence, id) = (bigint(event.sequence), Uuid(event.id.0));
+        let insert = format!(
+            "INSERT INTO {} (group_name, sequence, reservation, cause) VALUES ($1, $2, $3, $4) \
+             ON CONFLICT (group_name, sequence) DO UPDATE SET cause = excluded.cause, noted_at = now()",
+            self.tables.skipped
+        );
         self.transaction
-            .execute(&self.statements.insert_skipped, &[&self.group, &sequence, &id, &cause])
+            .execute_typed(
+                &insert,
+                &[
+                    (&self.group, Type::TEXT),
+                    (&sequence, Type::INT8),
+                    (&id, Type::UUID),
+                    (&cause, Type::TEXT),
+                ],
+            )
             .await?;
         // `advance_cursors` would delete the record of this event if the event is in `skipped`. The
         // record was just inserted and must stay, so the function gets an empty set.
@@ -210,33 +225,60 @@ impl SinkTransaction<'_> {
         Ok(AppliedCounts::default())
     }
 
-    async fn record_gap(&self, from: u64, to: u64) -> Result<AppliedCounts, TransactionError> {
-        let (from, to) = (bigint(from), bigint(to));
-        self.transaction.execute(&self.statements.insert_gap, &[&self.group, &from, &to]).await?;
+    async fn advance(&self, advance: &CursorAdvance) -> Result<AppliedCounts, SinkFailure> {
+        let Self { transaction, tables, group, .. } = *self;
+        let CursorAdvance { after, through, .. } = advance;
+        if let Some(cluster) = advance.new_group_of {
+            tables.record_group(transaction, group, cluster, through).await?;
+        } else if !tables.advance_cursors(transaction, group, after, through).await? {
+            return Err(SinkFailure::CursorWentBack);
+        }
+        for dead_letter in &advance.dead_letters {
+            let id = Uuid(dead_letter.event.map_or(0, |event| event.id.0));
+            tables.record_dead_letter(transaction, group, bigint(dead_letter.sequence), id).await?;
+        }
+        for (from, to) in &advance.gaps {
+            tables.record_gap(transaction, group, *from, *to).await?;
+        }
         Ok(AppliedCounts::default())
     }
 
     /// Locks the partitions of these events, and reads their cursors and skipped events.
-    async fn lock_cursors(&self, events: &[EventView]) -> Result<LockedCursors, TransactionError> {
+    async fn lock_cursors(&self, events: &[EventView]) -> Result<LockedCursors, SinkFailure> {
         let mask = events.iter().fold(0_u64, |mask, event| mask | 1 << partition_index(event));
         let partitions: Vec<i16> =
             (0..PARTITIONS as i16).filter(|partition| mask & (1 << partition) != 0).collect();
         let sequences = || events.iter().map(|event| event.sequence);
         let (from, to) = (sequences().min().unwrap_or(0), sequences().max().unwrap_or(0));
         let (from, to) = (bigint(from), bigint(to));
-        let lock_parameters: [&(dyn ToSql + Sync); 2] = [&self.group, &partitions];
-        let select_parameters: [&(dyn ToSql + Sync); 3] = [&self.group, &from, &to];
+        let SinkTables { cursors, skipped, .. } = self.tables;
+        // All transactions lock rows in the same order, so they cannot deadlock.
+        let lock = format!(
+            "SELECT partition, done_through FROM {cursors} WHERE group_name = $1 AND partition = ANY($2) \
+             ORDER BY partition FOR UPDATE"
+        );
+        let select = format!(
+            "SELECT sequence FROM {skipped} WHERE group_name = $1 AND sequence BETWEEN $2 AND $3"
+        );
+        let lock_parameters: [(&(dyn ToSql + Sync), Type); 2] =
+            [(&self.group, Type::TEXT), (&partitions, Type::INT2_ARRAY)];
+        let select_parameters: [(&(dyn ToSql + Sync), Type); 3] =
+            [(&self.group, Type::TEXT), (&from, Type::INT8), (&to, Type::INT8)];
         // Both statements are sent at once. PostgreSQL executes the second after the first has got
         // its locks.
-        let lock = self.transaction.query(&self.statements.lock_cursors, &lock_parameters);
-        let select = self.transaction.query(&self.statements.select_skipped, &select_parameters);
-        let (cursor_rows, skipped_rows) = try_join(lock, select).await?;
+        let lock = self.transaction.query_typed(&lock, &lock_parameters);
+        let select = self.transaction.query_typed(&select, &select_parameters);
+        let (cursor_rows, skipped_rows) = join(lock, select).await;
+        let (cursor_rows, skipped_rows) = (cursor_rows?, skipped_rows?);
         if cursor_rows.len() != partitions.len() {
-            return Err(TransactionError::CursorsDeleted);
+            return Err(SinkFailure::cursors_deleted(self.group));
         }
         let mut cursors = [0; PARTITIONS as usize];
         for row in cursor_rows {
             let (partition, sequence): (i16, i64) = (row.try_get(0)?, row.try_get(1)?);
+            if (sequence as u64) < self.acknowledged[partition as usize] {
+                return Err(SinkFailure::CursorWentBack);
+            }
             cursors[partition as usize] = sequence as u64;
         }
         let skipped = skipped_rows.iter().map(|row| Ok(row.try_get::<_, i64>(0)? as u64));
@@ -252,12 +294,9 @@ impl SinkTransaction<'_> {
         &self,
         locked: &LockedCursors,
         events: &[EventView],
-    ) -> Result<(), TransactionError> {
+    ) -> Result<(), SinkFailure> {
         let mut new_cursors = locked.cursors;
-        for event in events {
-            let cursor = &mut new_cursors[partition_index(event)];
-            *cursor = event.sequence.max(*cursor);
-        }
+        TransactionJob::Apply(events).raise(&mut new_cursors);
         let moving = (0..PARTITIONS as usize)
             .filter(|partition| new_cursors[*partition] > locked.cursors[*partition]);
         let (partitions, cursors): (Vec<i16>, Vec<i64>) =
@@ -269,19 +308,38 @@ impl SinkTransaction<'_> {
             if partitions.is_empty() {
                 return Ok(0);
             }
+            let update = format!(
+                "UPDATE {} AS c SET done_through = n.upto FROM unnest($2, $3) AS n(partition, upto) \
+                 WHERE c.group_name = $1 AND c.partition = n.partition AND c.done_through < n.upto",
+                self.tables.cursors
+            );
             self.transaction
-                .execute(&self.statements.advance_cursors, &[&self.group, &partitions, &cursors])
+                .execute_typed(
+                    &update,
+                    &[
+                        (&self.group, Type::TEXT),
+                        (&partitions, Type::INT2_ARRAY),
+                        (&cursors, Type::INT8_ARRAY),
+                    ],
+                )
                 .await
         };
         let delete = async {
             if no_longer_skipped.is_empty() {
                 return Ok(0);
             }
+            let skipped = &self.tables.skipped;
+            let delete =
+                format!("DELETE FROM {skipped} WHERE group_name = $1 AND sequence = ANY($2)");
             self.transaction
-                .execute(&self.statements.delete_skipped, &[&self.group, &no_longer_skipped])
+                .execute_typed(
+                    &delete,
+                    &[(&self.group, Type::TEXT), (&no_longer_skipped, Type::INT8_ARRAY)],
+                )
                 .await
         };
-        let (advanced, deleted) = try_join(advance, delete).await?;
+        let (advanced, deleted) = join(advance, delete).await;
+        let (advanced, deleted) = (advanced?, deleted?);
         assert_eq!(advanced, partitions.len() as u64, "every locked cursor must move forward");
         assert_eq!(
             deleted,

@@ -101,7 +101,7 @@ impl SinkProgressPrinter {
             }
             SinkNotice::ConnectionLost { reason } => (
                 json!({ "postgres_sink": "connection_lost", "message": reason }),
-                format!("lost the connection to PostgreSQL: {reason}; reconnecting"),
+                format!("cannot write to PostgreSQL: {reason}; reconnecting"),
             ),
             SinkNotice::ConsumerError(error) => (
                 json!({ "postgres_sink": "consumer_error", "message": error.to_string() }),

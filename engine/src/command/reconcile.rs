@@ -13,7 +13,8 @@ use serde_json::{Value as Json, json};
 use sluice_client::Client;
 use sluice_client::statement::{StatementIntegrityError, encoding};
 use sluice_postgres::reconcile::{
-    Finding, ReconcileError, ReconcileReport, Reconciliation, StockStatement, TableRepair,
+    DATABASE_TIMEOUT_DEFAULT, Finding, ReconcileError, ReconcileReport, Reconciliation,
+    StockStatement, TableRepair,
 };
 use sluice_postgres::{PostgresConnectError, PostgresTarget};
 use sluice_server::metrics::report_types::{ReportedReconciliation, ReportedResult, cut_detail};
@@ -46,7 +47,7 @@ pub struct ReconcileArgs {
     /// Last event to include [default: the last event]
     #[arg(long, value_name = "SEQUENCE", value_parser = parse_sequence)]
     at: Option<u64>,
-    /// Maximum time to wait until the node and the sink have reached the last event
+    /// Maximum time to wait until the node, the sink and a standby have the last event
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = parse_duration)]
     wait: Duration,
     /// Maximum number of differences to list. All are counted
@@ -69,7 +70,7 @@ Exit codes:
    1  there are differences, or the comparison is impossible
    2  the command line is wrong, the TLS connection to the database failed, or
       the addresses belong to different clusters
-   3  the sink lags, or a server or the database did not answer";
+   3  the sink or a standby lags, or a server or the database did not answer";
 
 impl ReconcileArgs {
     pub(super) fn run(&self) -> Exit {
@@ -109,26 +110,32 @@ impl ReconcileArgs {
         bar.finish_and_clear();
         wait_result?;
 
-        let mut db = database.connect().await?;
+        let mut db = match self.repair {
+            true => database.connect_to_primary().await?,
+            false => database.connect().await?,
+        };
+        let timeout = self.wait.max(DATABASE_TIMEOUT_DEFAULT);
         let (mut finding_count, mut repair) = (0, TableRepair::default());
         // This becomes `Ok(false)` if the program that reads standard output has closed the pipe.
         // Then nothing more is printed.
         let mut print_result = Ok(true);
-        let compared = reconcile.compare(&mut db, statement, |finding| {
-            finding_count += 1;
-            if finding_count <= self.limit && matches!(print_result, Ok(true)) {
-                print_result = printer::try_print(&self.finding_line(finding));
-            }
-            if self.repair {
-                repair.add(finding);
-            }
-        });
+        let compared =
+            reconcile.compare_within(&mut db, statement, self.wait, timeout, |finding| {
+                finding_count += 1;
+                if finding_count <= self.limit && matches!(print_result, Ok(true)) {
+                    print_result = printer::try_print(&self.finding_line(finding));
+                }
+                if self.repair {
+                    repair.add(finding);
+                }
+            });
         let report = compared.await?;
         print_result?;
         printer::try_print(&self.summary(sequence, &report, finding_count))?;
         let is_equal = report.is_equal();
         if self.repair && !is_equal {
-            let repaired = repair.write(&reconcile, &mut db, &report.cursors).await?;
+            let repaired =
+                repair.write_within(&reconcile, &mut db, &report.cursors, timeout).await?;
             let (written, left) = (repaired.written, repaired.unavailable);
             printer::try_print(&match self.remote.is_json() {
                 true => {
@@ -376,6 +383,11 @@ impl From<ReconcileError> for CommandError {
                 let error = Self::new(Exit::Unavailable, "behind", message);
                 error.field("sequence", sequence).field("sink_sequence", sink_sequence)
             }
+            ReconcileError::ReplicaBehind { sequence, replica_sequence, .. } => {
+                let error = Self::new(Exit::Unavailable, "behind", message);
+                error.field("sequence", sequence).field("sink_sequence", replica_sequence)
+            }
+            ReconcileError::DatabaseAhead { .. } => Self::new(Exit::Refused, "ahead", message),
             ReconcileError::UnknownGroup { .. } => Self::new(Exit::Refused, "no_group", message),
             ReconcileError::Gap { .. } => Self::new(Exit::Refused, "gap", message),
             ReconcileError::DifferentClusters { .. } => Self::new(Exit::Usage, "clusters", message),

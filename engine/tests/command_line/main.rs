@@ -24,6 +24,7 @@ mod destination_tls;
 mod http_tools;
 mod line_verify;
 mod lines;
+mod postgres_standby;
 mod python_client;
 mod readme;
 mod reconcile;

@@ -7,7 +7,8 @@
 //! - `fold`: merges the events of a batch into one row per reservation
 
 use sluice_client::EventView;
-use tokio_postgres::{Client, Statement, Transaction};
+use tokio_postgres::types::Type;
+use tokio_postgres::{Client, Transaction};
 
 use crate::handler::{EventHandler, EventHandlerError};
 use crate::schema::TableName;
@@ -34,7 +35,6 @@ pub const CAUSE_REUSED_ID: u32 = 409;
 #[derive(Clone, Debug)]
 pub struct OrdersTable {
     table: TableName,
-    upsert: Option<Statement>,
 }
 
 impl Default for OrdersTable {
@@ -46,7 +46,7 @@ impl Default for OrdersTable {
 impl OrdersTable {
     /// Writes to this table. `prepare` creates it if it does not exist.
     pub fn new(table: TableName) -> Self {
-        Self { table, upsert: None }
+        Self { table }
     }
 
     /// The name of the table.
@@ -89,7 +89,6 @@ impl OrdersTable {
 impl EventHandler for OrdersTable {
     async fn prepare(&mut self, client: &Client) -> Result<(), EventHandlerError> {
         ORDERS_SCHEMA.create_or_check(client, &self.table).await?;
-        self.upsert = Some(client.prepare(&self.upsert_sql()).await?);
         Ok(())
     }
 
@@ -102,7 +101,6 @@ impl EventHandler for OrdersTable {
         if orders.is_empty() {
             return Ok(());
         }
-        let statement = self.upsert.as_ref().expect("`prepare` is called before `apply`");
         let reservations: Vec<_> = orders.iter().map(|order| Uuid(order.reservation.0)).collect();
         let products: Vec<_> = orders.iter().map(|order| Numeric(order.product.0)).collect();
         let users: Vec<_> = orders.iter().map(|order| Numeric(order.user.0)).collect();
@@ -114,19 +112,19 @@ impl EventHandler for OrdersTable {
         let reserved: Vec<_> = orders.iter().map(|order| order.reserved_ms.map(TimeMs)).collect();
         let updated: Vec<_> = orders.iter().map(|order| TimeMs(order.updated_ms)).collect();
         let written = transaction
-            .execute(
-                statement,
+            .execute_typed(
+                &self.upsert_sql(),
                 &[
-                    &reservations,
-                    &products,
-                    &users,
-                    &quantities,
-                    &states,
-                    &reasons,
-                    &deadlines,
-                    &sequences,
-                    &reserved,
-                    &updated,
+                    (&reservations, Type::UUID_ARRAY),
+                    (&products, Type::NUMERIC_ARRAY),
+                    (&users, Type::NUMERIC_ARRAY),
+                    (&quantities, Type::NUMERIC_ARRAY),
+                    (&states, Type::TEXT_ARRAY),
+                    (&reasons, Type::INT8_ARRAY),
+                    (&deadlines, Type::TIMESTAMPTZ_ARRAY),
+                    (&sequences, Type::INT8_ARRAY),
+                    (&reserved, Type::TIMESTAMPTZ_ARRAY),
+                    (&updated, Type::TIMESTAMPTZ_ARRAY),
                 ],
             )
             .await?;

@@ -27,6 +27,40 @@ pub enum ReconcileError {
         /// How long the caller has waited for the sink.
         timeout: Duration,
     },
+    /// The table is on a standby or a logical replica that lacks events of the stock statement.
+    #[error(
+        "nothing was compared: the database is a replica that is at sequence {replica_sequence}, and did not \
+        reach {sequence} within {timeout:?}. Wait longer, or compare with the primary"
+    )]
+    ReplicaBehind {
+        /// The sequence of the stock statement.
+        sequence: u64,
+        /// The sequence up to which the replica has all events.
+        replica_sequence: u64,
+        /// How long the comparison has waited for the replica.
+        timeout: Duration,
+    },
+    /// The database contains events that the servers do not have.
+    #[error(
+        "nothing was compared: the table has events up to {stored}, but the servers only have events up to \
+        {last}. The servers were restored from an older backup. Rebuild the table, as docs/CONSUMERS.md \
+        describes"
+    )]
+    DatabaseAhead {
+        /// The sequence of the last stored event.
+        stored: u64,
+        /// The sequence of the last event that the servers have.
+        last: u64,
+    },
+    /// The database did not answer in time. If this was the commit of a repair, it may have worked.
+    #[error(
+        "the database did not answer within {timeout:?}: check that it runs, and that no other session \
+        locks the tables"
+    )]
+    DatabaseSilent {
+        /// How long the caller has waited for one answer.
+        timeout: Duration,
+    },
     /// The servers have no group with this name.
     #[error("the server has no group {group:?}: run `sluice group list` to see all groups")]
     UnknownGroup {

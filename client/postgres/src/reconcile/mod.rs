@@ -7,6 +7,9 @@
 //! date: in each partition, it applies the later events up to the partition's cursor. The sale and
 //! the sink can continue during a comparison.
 //!
+//! The table may be on a standby. The comparison then waits until the standby has all events of the
+//! stock statement, so that lag does not look like missing orders.
+//!
 //! All held and sold reservations are compared. A cancelled or expired reservation is compared if
 //! the server still remembers it, or if it ended after the stock statement. The others are only
 //! counted ([`ReconcileReport::forgotten`]).
@@ -35,7 +38,7 @@ mod server_side;
 
 pub use error::ReconcileError;
 pub use finding::{Difference, Finding, FoldedComparison, ProductComparison, ReconcileReport};
-pub use reconciliation::Reconciliation;
+pub use reconciliation::{DATABASE_TIMEOUT_DEFAULT, Reconciliation};
 pub use repair::{RepairCounts, TableRepair};
 pub use server_side::StockStatement;
 

@@ -2,19 +2,25 @@
 //!
 //! Deliberately not here: the comparison of single rows ([`super::compare`]).
 
+use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
-use sluice_client::Client;
+use sluice_client::{Client, Group};
 
 use super::compare::OrderComparison;
 use super::error::ReconcileError;
 use super::finding::{Finding, ReconcileReport};
 use super::server_side::{StockStatement, entries_as_of};
+use crate::consistency::{PartitionRanges, receives};
 use crate::schema::TableName;
-use crate::snapshot::read_snapshot;
-use crate::tables::SinkTables;
+use crate::snapshot::{DatabaseSnapshot, read_snapshot};
+use crate::tables::{Cursors, SinkTables};
 
-/// How often [`Reconciliation::wait_for`] asks the servers for the progress of the sink.
+/// How long [`Reconciliation::compare`] and [`TableRepair::write`](super::TableRepair::write) wait
+/// for each answer of the database, and for a standby that lags.
+pub const DATABASE_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+
+/// How often the progress of the sink or of a standby is read.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The two sides of a comparison. Call [`Reconciliation::wait_for`] with the sequence of the stock
@@ -46,7 +52,7 @@ impl Reconciliation {
     ) -> Result<(), ReconcileError> {
         let started_at = Instant::now();
         loop {
-            let sink_sequence = self.sink_cursor().await?;
+            let sink_sequence = self.sink_group().await?.cursor;
             progress(sink_sequence);
             if sink_sequence >= sequence {
                 return Ok(());
@@ -59,7 +65,8 @@ impl Reconciliation {
     }
 
     /// Compares both sides, and changes nothing. `on_finding` is called for each finding, in the
-    /// order of reservation ids.
+    /// order of reservation ids. Each wait for the database ends after
+    /// [`DATABASE_TIMEOUT_DEFAULT`].
     ///
     /// # Errors
     /// [`ReconcileError`] if the comparison could not be completed. The findings that were reported
@@ -70,31 +77,46 @@ impl Reconciliation {
         statement: StockStatement,
         on_finding: impl FnMut(&Finding),
     ) -> Result<ReconcileReport, ReconcileError> {
-        let sequence = statement.header.sequence;
-        // Read the group's cursor before the table. The sink acknowledges an event only after its
-        // PostgreSQL transaction has committed, so the table then has all events up to the cursor.
-        let group_cursor = self.sink_cursor().await?;
-        let snapshot = read_snapshot(db, &self.tables, &self.orders, &self.group).await?;
-        let statement_cluster = statement.header.cluster;
-        let client_cluster = self.client.cluster_id().unwrap_or(snapshot.cluster);
-        if snapshot.cluster != statement_cluster || client_cluster != statement_cluster {
-            return Err(ReconcileError::DifferentClusters {
-                table: snapshot.cluster,
-                statement: statement_cluster,
-                client: client_cluster,
-            });
-        }
-        // For each partition, the sink has processed the events after the sequence `began_after`,
-        // up to and including the sequence `done_through`.
-        let table_cursors = snapshot.done_through.map(|cursor| cursor.max(group_cursor));
-        let sink_sequence = table_cursors.into_iter().min().unwrap_or(0);
-        if sink_sequence < sequence {
-            return Err(ReconcileError::SinkBehind {
-                sequence,
-                sink_sequence,
-                timeout: Duration::ZERO,
-            });
-        }
+        let timeout = DATABASE_TIMEOUT_DEFAULT;
+        self.compare_within(db, statement, timeout, timeout, on_finding).await
+    }
+
+    /// Compares as [`Self::compare`] does. `replica_timeout` limits the wait for a standby that
+    /// lags, and `answer_timeout` the wait for each answer of the database.
+    ///
+    /// # Errors
+    /// As [`Self::compare`]. After [`ReconcileError::DatabaseSilent`], use a new connection.
+    pub async fn compare_within(
+        &self,
+        db: &mut tokio_postgres::Client,
+        statement: StockStatement,
+        replica_timeout: Duration,
+        answer_timeout: Duration,
+        on_finding: impl FnMut(&Finding),
+    ) -> Result<ReconcileReport, ReconcileError> {
+        let (sequence, started_at) = (statement.header.sequence, Instant::now());
+        let (snapshot, table_cursors) = loop {
+            // Read the group's cursor before the table. The sink acknowledges an event only after
+            // its transaction has committed, so the primary then has all events up to the cursor.
+            let group_cursor = self.sink_group().await?.cursor;
+            let read = read_snapshot(db, &self.tables, &self.orders, &self.group);
+            let snapshot = answer_within(answer_timeout, read).await?;
+            // The server ends a wait for a lock soon after this side has given up.
+            let lifting = snapshot.allow_long_read(answer_timeout.saturating_mul(2));
+            answer_within(answer_timeout, lifting).await?;
+            let table_cursors = self.table_cursors(&snapshot, &statement, group_cursor).await?;
+            let lag = self.replica_lag(&snapshot, &table_cursors, answer_timeout).await?;
+            let Some(missing) = lag else { break (snapshot, table_cursors) };
+            if started_at.elapsed() >= replica_timeout {
+                return Err(ReconcileError::ReplicaBehind {
+                    sequence,
+                    replica_sequence: missing.min(sequence).saturating_sub(1),
+                    timeout: replica_timeout,
+                });
+            }
+            drop(snapshot);
+            tokio::time::sleep(POLL_INTERVAL).await;
+        };
         let (server_entries, totals) =
             entries_as_of(&self.client, statement, &table_cursors).await?;
         let mut comparison =
@@ -103,9 +125,11 @@ impl Reconciliation {
             .products
             .iter()
             .for_each(|totals| comparison.add_folded(totals.product, totals.folded));
-        let mut orders = snapshot.orders().await?;
-        while let Some(order) = orders.next().await {
-            comparison.add_row(&order?);
+        let mut orders = answer_within(answer_timeout, snapshot.orders()).await?;
+        while let Some(order) =
+            answer_within(answer_timeout, async { orders.next().await.transpose() }).await?
+        {
+            comparison.add_row(&order);
         }
         let mut report = comparison.finish();
         report.began_after = snapshot.began_after.into_iter().max().unwrap_or(0);
@@ -115,12 +139,78 @@ impl Reconciliation {
         Ok(report)
     }
 
-    /// Returns the sequence up to which the group has acknowledged all events. The sink
-    /// acknowledges an event only after its PostgreSQL transaction has committed.
-    async fn sink_cursor(&self) -> Result<u64, ReconcileError> {
-        let group = self.client.group(&self.group).await?;
-        group
-            .map(|group| group.cursor)
-            .ok_or_else(|| ReconcileError::UnknownGroup { group: self.group.clone() })
+    /// Returns for each partition the sequence as of which the table is compared. It is at least
+    /// that of the stock statement.
+    async fn table_cursors(
+        &self,
+        snapshot: &DatabaseSnapshot<'_>,
+        statement: &StockStatement,
+        group_cursor: u64,
+    ) -> Result<Cursors, ReconcileError> {
+        let (sequence, statement_cluster) = (statement.header.sequence, statement.header.cluster);
+        let client_cluster = self.client.cluster_id().unwrap_or(snapshot.cluster);
+        if snapshot.cluster != statement_cluster || client_cluster != statement_cluster {
+            return Err(ReconcileError::DifferentClusters {
+                table: snapshot.cluster,
+                statement: statement_cluster,
+                client: client_cluster,
+            });
+        }
+        let last = self.sink_group().await?.last;
+        let stored = snapshot.done_through.into_iter().max().unwrap_or(0);
+        if stored > last {
+            return Err(ReconcileError::DatabaseAhead { stored, last });
+        }
+        // For each partition, the sink has processed the events after the sequence `began_after`,
+        // up to and including the sequence `done_through`.
+        let at_least = |sequence| snapshot.done_through.map(|cursor| cursor.max(sequence));
+        let sink_sequence = at_least(group_cursor).into_iter().min().unwrap_or(0);
+        if sink_sequence < sequence {
+            let timeout = Duration::ZERO;
+            return Err(ReconcileError::SinkBehind { sequence, sink_sequence, timeout });
+        }
+        // The group's cursor says nothing about a replica.
+        Ok(at_least(if snapshot.is_replica { sequence } else { group_cursor }))
     }
+
+    /// Returns the sequence of an event that a replica lacks and its primary may have. Returns
+    /// `None` if the table can be compared as of `table_cursors`.
+    async fn replica_lag(
+        &self,
+        snapshot: &DatabaseSnapshot<'_>,
+        table_cursors: &Cursors,
+        answer_timeout: Duration,
+    ) -> Result<Option<u64>, ReconcileError> {
+        if !snapshot.is_replica {
+            return Ok(None);
+        }
+        // A cursor may be lower where its partition has no events.
+        let settings = self.sink_group().await?.settings;
+        let lag = PartitionRanges { after: snapshot.done_through, through: *table_cursors };
+        let missing = lag.find(&self.client, |event| receives(&settings, event)).await?;
+        if missing.is_some() || snapshot.skipped.is_empty() {
+            return Ok(missing);
+        }
+        // No cursor moves when a skipped event takes effect. Only a dead letter certainly has not.
+        let skipped = answer_within(answer_timeout, snapshot.skipped_with_old_order()).await?;
+        let dead_letters = self.client.dead_letters(&self.group, 0).await?.unwrap_or_default();
+        let dead: HashSet<u64> = dead_letters.iter().map(|letter| letter.sequence).collect();
+        Ok(skipped.into_iter().filter(|sequence| !dead.contains(sequence)).min())
+    }
+
+    /// Returns the group. The sink acknowledges an event only after its PostgreSQL transaction has
+    /// committed.
+    async fn sink_group(&self) -> Result<Group, ReconcileError> {
+        let group = self.client.group(&self.group).await?;
+        group.ok_or_else(|| ReconcileError::UnknownGroup { group: self.group.clone() })
+    }
+}
+
+/// Waits for an answer of the database.
+pub(super) async fn answer_within<T, E: Into<ReconcileError>>(
+    timeout: Duration,
+    request: impl Future<Output = Result<T, E>>,
+) -> Result<T, ReconcileError> {
+    let answer = tokio::time::timeout(timeout, request).await;
+    answer.map_err(|_| ReconcileError::DatabaseSilent { timeout })?.map_err(Into::into)
 }

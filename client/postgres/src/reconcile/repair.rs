@@ -14,11 +14,13 @@ use std::time::Duration;
 use sluice_client::statement::StatementEntry;
 use sluice_client::{EventView, ReservationState, Start, TailBatch};
 use sluice_protocol::event::{PARTITIONS, partition_of};
-use tokio_postgres::{Statement, Transaction};
+use tokio_postgres::Transaction;
+use tokio_postgres::types::Type;
 
 use super::error::ReconcileError;
 use super::finding::{Finding, order_state};
-use super::reconciliation::Reconciliation;
+use super::reconciliation::{DATABASE_TIMEOUT_DEFAULT, Reconciliation, answer_within};
+use crate::connection::transaction_settings_sql;
 use crate::consistency::PartitionRanges;
 use crate::orders::COLUMNS;
 use crate::values::{Numeric, TimeMs, Uuid, bigint};
@@ -57,7 +59,8 @@ impl TableRepair {
     }
 
     /// Writes all rows in one transaction. `cursors` are those of the
-    /// [`ReconcileReport`](super::ReconcileReport).
+    /// [`ReconcileReport`](super::ReconcileReport). Each wait for the database ends after
+    /// [`DATABASE_TIMEOUT_DEFAULT`].
     ///
     /// # Errors
     /// [`ReconcileError::TableChanged`] if the sink has processed events of these partitions after
@@ -68,14 +71,33 @@ impl TableRepair {
         db: &mut tokio_postgres::Client,
         cursors: &[u64; PARTITIONS as usize],
     ) -> Result<RepairCounts, ReconcileError> {
+        self.write_within(reconcile, db, cursors, DATABASE_TIMEOUT_DEFAULT).await
+    }
+
+    /// Writes as [`Self::write`] does. `timeout` limits the wait for each answer of the database.
+    ///
+    /// # Errors
+    /// As [`Self::write`]. After [`ReconcileError::DatabaseSilent`], use a new connection.
+    pub async fn write_within(
+        self,
+        reconcile: &Reconciliation,
+        db: &mut tokio_postgres::Client,
+        cursors: &[u64; PARTITIONS as usize],
+        timeout: Duration,
+    ) -> Result<RepairCounts, ReconcileError> {
         let mut counts = RepairCounts::default();
-        let transaction = db.transaction().await?;
+        let transaction = answer_within(timeout, db.transaction()).await?;
+        let settings = transaction_settings_sql(timeout);
+        answer_within(timeout, transaction.batch_execute(&settings)).await?;
         let lock_cursors = format!(
             "SELECT partition, done_through FROM {} WHERE group_name = $1 ORDER BY partition FOR UPDATE",
             reconcile.tables.cursors
         );
         let mut current_cursors = [0; PARTITIONS as usize];
-        for row in transaction.query(&lock_cursors, &[&reconcile.group]).await? {
+        let locking = async {
+            transaction.query_typed(&lock_cursors, &[(&reconcile.group, Type::TEXT)]).await
+        };
+        for row in answer_within(timeout, locking).await? {
             let (partition, sequence): (i16, i64) = (row.try_get(0)?, row.try_get(1)?);
             let index = usize::try_from(partition).ok();
             if let Some(cursor) = index.and_then(|index| current_cursors.get_mut(index)) {
@@ -89,7 +111,8 @@ impl TableRepair {
             let partition = partition_of(entry.product) as usize;
             since_comparison.through[partition] = current_cursors[partition];
         }
-        if has_events(reconcile, &since_comparison).await? {
+        // A cursor can also move without events, and then the table has not changed.
+        if since_comparison.find(&reconcile.client, |_| true).await?.is_some() {
             return Err(ReconcileError::TableChanged);
         }
         // An id that is not a UUID of version 7 contains no time, and can be used again. An older
@@ -106,17 +129,17 @@ impl TableRepair {
              OR substr(o.reservation::text, 15, 1) = '7'",
             reconcile.orders
         );
-        let upsert = transaction.prepare(&upsert).await?;
         for entry in &self.entries {
             let Some(event) = last_event_of(reconcile, entry).await? else {
                 counts.unavailable += 1;
                 continue;
             };
-            let written = write_row(&transaction, &upsert, entry, &event).await?;
+            let written =
+                answer_within(timeout, write_row(&transaction, &upsert, entry, &event)).await?;
             counts.written += written;
             counts.unavailable += 1 - written;
         }
-        transaction.commit().await?;
+        answer_within(timeout, transaction.commit()).await?;
         Ok(counts)
     }
 }
@@ -124,7 +147,7 @@ impl TableRepair {
 /// Writes the row of a reservation. `event` is the event that last changed the reservation.
 async fn write_row(
     transaction: &Transaction<'_>,
-    upsert: &Statement,
+    upsert: &str,
     entry: &StatementEntry,
     event: &EventView,
 ) -> Result<u64, tokio_postgres::Error> {
@@ -133,45 +156,22 @@ async fn write_row(
     let deadline = is_held.then_some(TimeMs(event.detail));
     let reserved_at = is_held.then_some(TimeMs(event.time_ms));
     transaction
-        .execute(
+        .execute_typed(
             upsert,
             &[
-                &Uuid(entry.id.0),
-                &Numeric(entry.product.0),
-                &Numeric(entry.user.0),
-                &Numeric(u64::from(entry.quantity)),
-                &order_state(entry).as_str(),
-                &reason,
-                &deadline,
-                &bigint(entry.sequence),
-                &reserved_at,
-                &TimeMs(event.time_ms),
+                (&Uuid(entry.id.0), Type::UUID),
+                (&Numeric(entry.product.0), Type::NUMERIC),
+                (&Numeric(entry.user.0), Type::NUMERIC),
+                (&Numeric(u64::from(entry.quantity)), Type::NUMERIC),
+                (&order_state(entry).as_str(), Type::TEXT),
+                (&reason, Type::INT8),
+                (&deadline, Type::TIMESTAMPTZ),
+                (&bigint(entry.sequence), Type::INT8),
+                (&reserved_at, Type::TIMESTAMPTZ),
+                (&TimeMs(event.time_ms), Type::TIMESTAMPTZ),
             ],
         )
         .await
-}
-
-/// Returns whether these ranges contain an event, or may contain one that retention has deleted. A
-/// cursor can also move forward without events, so a changed cursor does not prove that the table
-/// has changed.
-async fn has_events(
-    reconcile: &Reconciliation,
-    ranges: &PartitionRanges,
-) -> Result<bool, ReconcileError> {
-    if ranges.is_empty() {
-        return Ok(false);
-    }
-    let mut tail = reconcile.client.tail(Start::After(ranges.first() - 1)).await?;
-    while tail.last_sequence() < ranges.last() {
-        match tail.next(TAIL_WAIT).await? {
-            TailBatch::Gap { .. } => return Ok(true),
-            TailBatch::Events(events) if events.iter().any(|event| ranges.contains(event)) => {
-                return Ok(true);
-            }
-            TailBatch::Events(_) => {}
-        }
-    }
-    Ok(false)
 }
 
 /// Returns the event that last changed this reservation, or `None` if retention has deleted it.

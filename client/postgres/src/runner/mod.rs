@@ -5,6 +5,8 @@
 //! are delivered again, and then recognised as already applied. Deliberately not here: the
 //! statements of a transaction ([`crate::transaction`]), and which errors are transient
 //! ([`crate::sink_failure`]).
+//!
+//! - `database`: connects, checks the database, and runs a transaction
 
 use std::future::Future;
 use std::mem;
@@ -12,22 +14,22 @@ use std::pin::pin;
 use std::time::Duration;
 
 use sluice_client::Consumer;
-use sluice_client::consume::Positions;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use sluice_protocol::event::PARTITIONS;
+use tokio::time::{Instant, sleep, sleep_until};
 
+use crate::batch_limit::BatchLimit;
 use crate::connection::PostgresConnection;
-use crate::consistency::{ConsistencyCheck, ConsistencyError, Cursors};
 use crate::error::PostgresSinkError;
-use crate::first_release_tables;
 use crate::handler::{EventHandler, EventHandlerError};
 use crate::notice::{SinkCounts, SinkNotice};
 use crate::open_deliveries::OpenDeliveries;
 use crate::received::{ReceivedMessages, ReceivedNotice};
 use crate::sink::PostgresSink;
-use crate::sink_failure::{EventRefusal, SinkFailure};
-use crate::transaction::{
-    AppliedCounts, PreparedStatements, TransactionError, TransactionJob, run_transaction,
-};
+use crate::sink_failure::EventRefusal;
+use crate::tables::Cursors;
+use crate::transaction::{AppliedCounts, TransactionJob};
+
+mod database;
 
 /// The pause after a first failure. It doubles with each further failure, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -75,7 +77,8 @@ impl<E: EventHandler> PostgresSink<E> {
 /// joined the group, it then calls `leave`.
 struct SinkRunner<E> {
     sink: PostgresSink<E>,
-    connection: Option<(PostgresConnection, PreparedStatements)>,
+    connection: Option<PostgresConnection>,
+    batch_limit: BatchLimit,
     /// The pause after the next failure.
     next_pause: Duration,
     /// Whether this sink has joined the group as a member.
@@ -87,6 +90,9 @@ struct SinkRunner<E> {
     last_check: Instant,
     /// The cursors of the group in the cluster at the last successful check.
     cluster_cursors: Option<Cursors>,
+    /// What this member has committed, and what the group had acknowledged at its checks. If the
+    /// database has a lower cursor, it has lost a transaction.
+    acknowledged: Cursors,
     /// The number of gaps that the consumer has reported and this sink has recorded.
     recorded_gaps: u64,
     counts: SinkCounts,
@@ -97,11 +103,13 @@ impl<E: EventHandler> SinkRunner<E> {
         Self {
             sink,
             connection: None,
+            batch_limit: BatchLimit::NONE,
             next_pause: PAUSE_MIN,
             has_joined: false,
             checked_epoch: 0,
             last_check: Instant::now(),
             cluster_cursors: None,
+            acknowledged: [0; PARTITIONS as usize],
             recorded_gaps: 0,
             counts: SinkCounts::default(),
         }
@@ -153,7 +161,8 @@ impl<E: EventHandler> SinkRunner<E> {
 
     /// Stores the last positions, acknowledges the last committed events, and leaves the group.
     async fn leave(&mut self, consumer: Consumer) {
-        self.store_positions(consumer.positions(), LEAVE_TIMEOUT).await;
+        // If this fails, the check at the next start reads the events up to these positions.
+        let _ = self.store_positions(consumer.positions(), LEAVE_TIMEOUT).await;
         if let Err(error) = consumer.close().await {
             // The events that were not acknowledged are delivered again, and then recognised as
             // already applied.
@@ -214,7 +223,8 @@ impl<E: EventHandler> SinkRunner<E> {
 
     /// Applies the events of these deliveries in transactions that are as large as possible. If a
     /// transaction is refused, the sink halves its batch until it has found the refused event.
-    /// Returns a bit mask of the partitions with a refused event.
+    /// After a transient failure, it tries again with fewer events. Returns a bit mask of the
+    /// partitions with a refused event.
     async fn apply_deliveries(
         &mut self,
         mut deliveries: OpenDeliveries,
@@ -226,9 +236,19 @@ impl<E: EventHandler> SinkRunner<E> {
             if indexes.is_empty() {
                 continue;
             }
+            if let Some(&split) = indexes.get(self.batch_limit.events_max()) {
+                parts.extend([split..part.end, part.start..split]);
+                continue;
+            }
             let events: Vec<_> = indexes.iter().map(|index| deliveries.events[*index]).collect();
-            match self.run_until_done(TransactionJob::Apply(&events)).await? {
+            let Some(result) = self.attempt(TransactionJob::Apply(&events)).await? else {
+                self.batch_limit.shrink(events.len());
+                parts.push(part);
+                continue;
+            };
+            match result {
                 Ok(AppliedCounts { applied, repeated }) => {
+                    self.batch_limit.grow(events.len());
                     deliveries.acknowledge(&indexes);
                     self.notify(&SinkNotice::Committed { applied, repeated });
                 }
@@ -275,190 +295,11 @@ impl<E: EventHandler> SinkRunner<E> {
         let into_sink_error = |EventRefusal { cause, reason }| {
             PostgresSinkError::Handler(EventHandlerError::Refused { cause, reason })
         };
-        self.run_until_done(job).await?.map_err(into_sink_error)
-    }
-
-    /// Runs a job until it is committed or refused. Retries after transient errors.
-    async fn run_until_done(
-        &mut self,
-        job: TransactionJob<'_>,
-    ) -> Result<Result<AppliedCounts, EventRefusal>, PostgresSinkError> {
         loop {
-            if self.connection.is_none() {
-                self.ensure_ready().await?;
-            }
-            let PostgresSink { handler, consumer, transaction_timeout, .. } = &mut self.sink;
-            let group = consumer.group_name();
-            let (connection, statements) =
-                self.connection.as_mut().expect("ensure_ready has opened a connection");
-            let transaction =
-                run_transaction(&mut connection.client, statements, group, handler, job);
-            let failure = match timeout(*transaction_timeout, transaction).await {
-                Ok(Ok(counts)) => {
-                    self.next_pause = PAUSE_MIN;
-                    return Ok(Ok(counts));
-                }
-                Ok(Err(TransactionError::Handler(error))) => SinkFailure::from_handler_error(error),
-                Ok(Err(TransactionError::CursorsDeleted)) => {
-                    SinkFailure::Fatal(PostgresSinkError::CursorsDeleted {
-                        group: group.to_owned(),
-                    })
-                }
-                Err(_) => SinkFailure::timed_out(*transaction_timeout),
-            };
-            match failure {
-                SinkFailure::Event(refusal) => return Ok(Err(refusal)),
-                failure => self.handle_failure(failure).await?,
+            if let Some(result) = self.attempt(job).await? {
+                return result.map_err(into_sink_error);
             }
         }
-    }
-
-    /// Ensures that a connection exists, and that the database has stored everything that the group
-    /// has acknowledged. Retries after transient errors.
-    async fn ensure_ready(&mut self) -> Result<(), PostgresSinkError> {
-        loop {
-            let is_new = self.connection.is_none();
-            let failure = match self.connect_and_check().await {
-                Ok(()) if is_new => {
-                    self.notify(&SinkNotice::Connected);
-                    return Ok(());
-                }
-                Ok(()) => return Ok(()),
-                Err(failure) => failure,
-            };
-            self.handle_failure(failure).await?;
-        }
-    }
-
-    async fn connect_and_check(&mut self) -> Result<(), SinkFailure> {
-        if self.connection.is_none() {
-            let time_limit = self.sink.transaction_timeout;
-            let connection = timeout(time_limit, self.connect()).await;
-            self.connection = Some(connection.map_err(|_| SinkFailure::timed_out(time_limit))??);
-        }
-        self.check(None).await
-    }
-
-    async fn connect(&mut self) -> Result<(PostgresConnection, PreparedStatements), SinkFailure> {
-        let PostgresSink { target, tables, handler, transaction_timeout, consumer, .. } =
-            &mut self.sink;
-        let mut connection = PostgresConnection::open(target, *transaction_timeout)
-            .await
-            .map_err(|error| SinkFailure::from_connect_error(error, self.counts.connections > 0))?;
-        first_release_tables::convert(&mut connection.client, tables, consumer).await?;
-        let client = &connection.client;
-        tables.create_missing(client).await.map_err(SinkFailure::from)?;
-        handler.prepare(client).await.map_err(SinkFailure::from_handler_error)?;
-        let statements =
-            PreparedStatements::prepare(client, tables).await.map_err(SinkFailure::from)?;
-        Ok((connection, statements))
-    }
-
-    /// Checks that this database has stored all events that the group has acknowledged, see
-    /// [`ConsistencyCheck::run`].
-    async fn check(&mut self, upto: Option<&Cursors>) -> Result<(), SinkFailure> {
-        let PostgresSink { consumer, tables, transaction_timeout, accepts_skipped, .. } =
-            &self.sink;
-        let Some((connection, _)) = &self.connection else { return Ok(()) };
-        let check = ConsistencyCheck {
-            sluice: consumer.client(),
-            db: &connection.client,
-            tables,
-            group: consumer.group_name(),
-            statement_timeout: *transaction_timeout,
-            accepts_skipped: *accepts_skipped,
-            new_group: (!self.has_joined).then_some(consumer),
-        };
-        let report = check.run(upto).await.map_err(|error| match error {
-            ConsistencyError::Postgres(error) => error.into(),
-            ConsistencyError::TimedOut => SinkFailure::timed_out(*transaction_timeout),
-            ConsistencyError::Sluice(error) if error.is_transient() => {
-                SinkFailure::SluiceUnavailable(error)
-            }
-            ConsistencyError::Sluice(error) => SinkFailure::Fatal(error.into()),
-            ConsistencyError::Inconsistent(error) => SinkFailure::Fatal(error),
-        })?;
-        self.cluster_cursors = report.acknowledged;
-        for (from, to) in report.gaps {
-            self.notify(&SinkNotice::Gap { from, to });
-        }
-        if let Some((from, to)) = report.skipped {
-            self.notify(&SinkNotice::Skipped { from, to });
-        }
-        Ok(())
-    }
-
-    /// Searches for events that another consumer has acknowledged, also in the partitions of other
-    /// members.
-    ///
-    /// If the epoch has not changed, the check covers only the events up to the cursors of the
-    /// previous check. The other members have had time to store these positions in PostgreSQL, so
-    /// the check normally does not have to read any events.
-    async fn check_periodically(
-        &mut self,
-        epoch: u64,
-        positions: Option<Positions>,
-    ) -> Result<(), PostgresSinkError> {
-        self.last_check = Instant::now();
-        self.store_positions(positions, self.sink.transaction_timeout).await;
-        let upto = self.cluster_cursors.filter(|_| epoch == self.checked_epoch);
-        match self.check(upto.as_ref()).await {
-            Ok(()) => self.checked_epoch = epoch,
-            Err(failure) => self.handle_failure(failure).await?,
-        }
-        Ok(())
-    }
-
-    /// Moves the cursors in the database forward to the consumer's positions. A position also
-    /// advances while its partition has no events, and no transaction stores that. Later checks
-    /// then do not have to read the stream up to these positions.
-    async fn store_positions(&mut self, positions: Option<Positions>, time_limit: Duration) {
-        let (Some(positions), Some((connection, _))) = (positions, &self.connection) else {
-            return;
-        };
-        // The cursors must not move until the new epoch is checked and all gaps are recorded.
-        // Otherwise they could move beyond missing events, which no later check would find.
-        if (positions.epoch, positions.gaps) != (self.checked_epoch, self.recorded_gaps) {
-            return;
-        }
-        let PostgresSink { tables, consumer, .. } = &self.sink;
-        // The result is ignored. If the connection is broken, the next transaction fails too and is
-        // retried.
-        let advance = tables.advance_cursors(
-            &connection.client,
-            consumer.group_name(),
-            &positions.partitions,
-        );
-        let _ = timeout(time_limit, advance).await;
-    }
-
-    /// Handles a failure: waits before the next attempt, or returns the error if a retry is
-    /// pointless.
-    async fn handle_failure(&mut self, failure: SinkFailure) -> Result<(), PostgresSinkError> {
-        match failure {
-            SinkFailure::Transient(reason) => self.drop_connection(reason).await,
-            SinkFailure::SluiceUnavailable(error) => {
-                self.notify(&SinkNotice::ConsumerError(error));
-                self.pause().await;
-            }
-            SinkFailure::Fatal(error) => return Err(error),
-            SinkFailure::Event(EventRefusal { cause, reason }) => {
-                return Err(PostgresSinkError::Handler(EventHandlerError::Refused {
-                    cause,
-                    reason,
-                }));
-            }
-        }
-        Ok(())
-    }
-
-    /// Closes a broken connection, and waits before the next one is opened.
-    async fn drop_connection(&mut self, reason: String) {
-        if let Some((connection, _)) = self.connection.take() {
-            connection.abort();
-        }
-        self.notify(&SinkNotice::ConnectionLost { reason });
-        self.pause().await;
     }
 
     async fn pause(&mut self) {

@@ -22,7 +22,8 @@ pub(crate) struct CommitReplyDropper {
 }
 
 impl CommitReplyDropper {
-    /// Starts the proxy. It drops the reply of every second commit, `drops_max` times in all.
+    /// Starts the proxy. It drops the reply of every second commit of events, `drops_max` times in
+    /// all.
     pub(crate) fn open(target: PathBuf, drops_max: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let listener = UnixListener::bind(folder.path().join(format!(".s.PGSQL.{PORT}"))).unwrap();
@@ -62,14 +63,16 @@ async fn forward(
     drops_max: usize,
 ) {
     let (mut request, mut reply) = (vec![0; 1 << 16], vec![0; 1 << 16]);
-    let mut must_drop_reply = false;
+    let (mut has_events, mut must_drop_reply) = (false, false);
     loop {
         tokio::select! {
             len = client.read(&mut request) => {
                 let Ok(len @ 1..) = len else { return };
+                let has = |text: &[u8]| request[..len].windows(text.len()).any(|word| word == text);
+                has_events |= has(b"INSERT INTO applied_events");
                 // The client waits for all earlier replies before it commits, so `COMMIT` arrives
                 // in a separate message.
-                if request[..len].windows(7).any(|word| word == b"COMMIT\0") {
+                if has(b"COMMIT\0") && std::mem::take(&mut has_events) {
                     let nth = commits.fetch_add(1, Ordering::Relaxed);
                     must_drop_reply =
                         nth % 2 == 1 && dropped_replies.load(Ordering::Relaxed) < drops_max;

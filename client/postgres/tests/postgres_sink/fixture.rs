@@ -3,6 +3,7 @@
 //! Deliberately not here: the faults, which the tests inject.
 
 use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -12,10 +13,11 @@ use sluice_client::{
 };
 use sluice_postgres::orders::{Order, OrderState, OrdersTable, TABLE_DEFAULT};
 use sluice_postgres::snapshot::read_snapshot;
+use sluice_postgres::tokio_postgres::types::Type;
 use sluice_postgres::tokio_postgres::{self, Transaction};
 use sluice_postgres::{
     EventHandler, EventHandlerError, PostgresSink, PostgresSinkError, PostgresTarget, SinkCounts,
-    SinkTables, TableName,
+    SinkNotice, SinkTables, TableName,
 };
 use sluice_protocol::event::partition_of;
 use sluice_testkit::TestServer;
@@ -99,6 +101,12 @@ impl SinkFixture {
     /// Returns a sink with these settings of its consumer.
     pub(crate) fn sink_with(&self, consumer: ConsumerBuilder) -> PostgresSink<AuditedOrdersTable> {
         PostgresSink::new(consumer, self.target(), AuditedOrdersTable::default())
+    }
+
+    /// Returns a sink with this connection string.
+    pub(crate) fn sink_at(&self, database: &str) -> PostgresSink<AuditedOrdersTable> {
+        let consumer = self.client.consume(GROUP);
+        PostgresSink::new(consumer, database.parse().unwrap(), AuditedOrdersTable::default())
     }
 
     pub(crate) async fn connect(&self) -> tokio_postgres::Client {
@@ -267,10 +275,7 @@ pub(crate) async fn create_audit_table(
     client: &tokio_postgres::Client,
 ) -> Result<(), tokio_postgres::Error> {
     let table = "CREATE TABLE IF NOT EXISTS applied_events (nth bigserial, sequence bigint, product numeric(20))";
-    for step in ["SELECT pg_advisory_lock(1)", table, "SELECT pg_advisory_unlock(1)"] {
-        client.batch_execute(step).await?;
-    }
-    Ok(())
+    client.batch_execute(&format!("SELECT pg_advisory_xact_lock(1); {table}")).await
 }
 
 impl EventHandler for AuditedOrdersTable {
@@ -298,8 +303,31 @@ pub(crate) async fn append_to_audit_table(
     let products: Vec<String> = events.iter().map(|event| event.product.to_string()).collect();
     let insert = "INSERT INTO applied_events (sequence, product) SELECT s, p::numeric FROM \
                   unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS e(s, p, n) ORDER BY n";
-    transaction.execute(insert, &[&sequences, &products]).await?;
+    transaction
+        .execute_typed(insert, &[(&sequences, Type::INT8_ARRAY), (&products, Type::TEXT_ARRAY)])
+        .await?;
     Ok(())
+}
+
+/// Collects the reasons for which sinks have lost their connections.
+#[derive(Default)]
+pub(crate) struct LostConnections(Arc<Mutex<Vec<String>>>);
+
+impl LostConnections {
+    pub(crate) fn observer(&self) -> impl FnMut(&SinkNotice) + Send + use<> {
+        let reasons = Arc::clone(&self.0);
+        move |notice| {
+            if let SinkNotice::ConnectionLost { reason } = notice {
+                reasons.lock().unwrap().push(reason.clone());
+            }
+        }
+    }
+
+    /// Waits until a reason contains these words.
+    pub(crate) async fn wait_for(&self, words: &str) {
+        until(words, async || self.0.lock().unwrap().iter().any(|reason| reason.contains(words)))
+            .await;
+    }
 }
 
 /// Starts a sink in a separate task.

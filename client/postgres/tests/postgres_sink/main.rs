@@ -7,10 +7,13 @@
 mod commit_reply_dropper;
 mod fixture;
 
+mod connection_strings;
 mod crashes;
 mod dead_letters;
+mod failovers;
 mod gaps;
 mod mismatched_databases;
 mod orders;
 mod reused_ids;
+mod timeouts;
 mod tls;

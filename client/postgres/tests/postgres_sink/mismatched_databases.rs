@@ -141,7 +141,7 @@ async fn events_acknowledged_by_another_consumer_are_reported_and_can_be_deliver
     shop.sell(200).await;
     let error = running_sink.failure().await;
     let PostgresSinkError::EventsNotStored { unstored, .. } = error else { panic!("{error:?}") };
-    assert_eq!(unstored.from, unstored.sequences[0]);
+    assert!(unstored.from <= unstored.sequences[0], "{unstored:?}");
     assert!(
         unstored.sequences.iter().any(|sequence| acknowledged.contains(sequence)),
         "{unstored:?} {acknowledged:?}"
@@ -151,7 +151,7 @@ async fn events_acknowledged_by_another_consumer_are_reported_and_can_be_deliver
     let PostgresSinkError::EventsNotStored { unstored: again, .. } = error else {
         panic!("{error:?}")
     };
-    assert!(again.from <= unstored.from, "{again:?} {unstored:?}");
+    assert!(again.sequences[0] <= unstored.sequences[0], "{again:?} {unstored:?}");
     assert!(shop.client.seek_group(GROUP, again.from - 1).await.unwrap().is_done());
     let running_sink = start(shop.sink());
     shop.assert_orders_match().await;

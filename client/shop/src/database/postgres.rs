@@ -20,7 +20,7 @@ pub(super) fn schema_name(secret: &str) -> String {
 
 /// Connects, and creates the schema and the tables.
 pub(super) async fn connect(target: &PostgresTarget, schema: &str) -> Result<Client, ShopError> {
-    let client = target.connect().await?;
+    let client = target.connect_to_primary().await?;
     let timeout_ms = TIMEOUT.as_millis();
     // The timeouts release the locks of a process that hangs. A commit must be on the disk before
     // a worker acknowledges its events. `IF NOT EXISTS` fails if two processes create a table at
