@@ -170,7 +170,8 @@ pub enum Error {
         id: ReservationId,
     },
     /// The id contains its creation time, and the servers no longer remember ids that are this old.
-    /// Only your order system knows whether units were sold under this id.
+    /// Only your order system knows whether units were sold under this id. If the clock of this
+    /// machine is the cause, new ids now have the [time of the server](crate::last_server_time_ms).
     #[error(
         "{id} is too old: the servers remember ids from {} on; ask your order table, or check \
         the clock of this machine if the id is new", Utc(*.remembers_from_ms)
@@ -273,6 +274,7 @@ fn needed_role(request: FrameKind) -> &'static str {
 
 /// Returns the answer about an id, unless the servers may have forgotten an outcome of this id.
 pub(crate) fn check_remembered(id: ReservationId, answer: Answer) -> Result<Answer, Error> {
+    crate::ids::observe_answer(&answer);
     match (answer.status(), answer.remembers_from_ms()) {
         (Some(Status::TooOld), remembers_from_ms) => Err(Error::TooOld { id, remembers_from_ms }),
         (_, 0) => Ok(answer),

@@ -11,12 +11,15 @@
 //! Time and counter increase with every id, even if the clock stops or goes back a little. So the
 //! ids of one generator are sorted by age. Ids are not secrets: a client that can connect to the
 //! server can confirm or cancel every id that it knows.
+//!
+//! If an answer shows that the clock of this machine is too wrong for new ids to be accepted, all
+//! generators of the process use the time of the server from then on.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use sluice_protocol::ReservationId;
+use sluice_protocol::{Answer, RefusedField, ReservationId, Status};
 
 /// The number of counter bits.
 const COUNTER_BITS: u32 = 16;
@@ -33,6 +36,52 @@ const SCRAMBLED_BITS: u32 = 58;
 /// Otherwise new ids would keep the earlier, wrong time, and the servers could refuse them because
 /// this time is in the future.
 const CLOCK_STEP_MS_MAX: u64 = 10_000;
+
+/// The clock of the ids of this process.
+static ID_CLOCK: LazyLock<IdClock> = LazyLock::new(IdClock::new);
+
+/// The system clock, or the time of the server after a correction. The corrected time runs on the
+/// monotonic clock, so it stays right when the system clock is set.
+#[derive(Debug)]
+struct IdClock {
+    origin: Instant,
+    /// The time of the server at `origin`, in milliseconds since 1970. 0 before a correction.
+    origin_ms: AtomicU64,
+    /// See [`last_server_time_ms`]. 0 if there is none.
+    last_server_ms: AtomicU64,
+}
+
+impl IdClock {
+    fn new() -> Self {
+        let (origin_ms, last_server_ms) = (AtomicU64::new(0), AtomicU64::new(0));
+        Self { origin: Instant::now(), origin_ms, last_server_ms }
+    }
+
+    fn now_ms(&self) -> u64 {
+        match self.origin_ms.load(Ordering::Relaxed) {
+            0 => SystemTime::now()
+                .duration_since(UNIX_EPOCH)
+                .map_or(0, |since| since.as_millis() as u64),
+            origin_ms => origin_ms.saturating_add(self.origin.elapsed().as_millis() as u64),
+        }
+    }
+
+    /// Takes the time in an answer if the server would also reject an id that is created now. An id
+    /// that is simply old says nothing about this clock.
+    fn observe(&self, answer: &Answer) {
+        let accepted_ms = match (answer.status(), answer.refused_field()) {
+            (Some(Status::TooOld), _) => answer.remembers_from_ms()..=u64::MAX,
+            (Some(Status::Invalid), Some((RefusedField::IdTimeMs, _, low, high))) => low..=high,
+            _ => return,
+        };
+        let server_ms = answer.as_of().time_ms;
+        self.last_server_ms.store(server_ms, Ordering::Relaxed);
+        if accepted_ms.contains(&server_ms) && !accepted_ms.contains(&self.now_ms()) {
+            let elapsed_ms = self.origin.elapsed().as_millis() as u64;
+            self.origin_ms.store(server_ms.saturating_sub(elapsed_ms), Ordering::Relaxed);
+        }
+    }
+}
 
 /// Generates unique ids. It is lock-free, and threads can share it.
 #[derive(Debug)]
@@ -55,10 +104,7 @@ impl IdGenerator {
 
     /// Returns a new id.
     pub fn next(&self) -> ReservationId {
-        let now_ms = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .map_or(0, |since| since.as_millis() as u64);
-        self.next_at(now_ms)
+        self.next_at(ID_CLOCK.now_ms())
     }
 
     fn next_at(&self, now_ms: u64) -> ReservationId {
@@ -96,6 +142,23 @@ impl Default for IdGenerator {
 pub fn new_reservation_id() -> ReservationId {
     static SHARED_GENERATOR: LazyLock<IdGenerator> = LazyLock::new(IdGenerator::new);
     SHARED_GENERATOR.next()
+}
+
+/// Returns the time of the server in the last answer to this process that rejected the time in an
+/// id, such as [`Error::TooOld`](crate::Error::TooOld). It is ledger time, in milliseconds since
+/// 1970. `None` if there was no such answer.
+///
+/// The generators of this crate correct their ids by it. You need it only to create ids yourself.
+pub fn last_server_time_ms() -> Option<u64> {
+    Some(ID_CLOCK.last_server_ms.load(Ordering::Relaxed)).filter(|time_ms| *time_ms != 0)
+}
+
+/// Corrects the time in new ids if this answer shows that the clock of this machine is wrong.
+#[inline]
+pub(crate) fn observe_answer(answer: &Answer) {
+    if matches!(answer.status(), Some(Status::TooOld | Status::Invalid)) {
+        ID_CLOCK.observe(answer);
+    }
 }
 
 /// Returns a random number from the operating system, for keys and seeds.

@@ -63,7 +63,8 @@
 //! - [`outcome`]: final answers; [`view`]: results of queries
 //! - [`Error`]: why there is no final answer; [`ServerAttempt`], [`ServerFailure`]: the errors of
 //!   single servers
-//! - [`IdGenerator`], [`new_reservation_id`]: new ids; [`Utc`]: readable times
+//! - [`IdGenerator`], [`new_reservation_id`], [`last_server_time_ms`]: new ids;
+//!   [`Utc`]: readable times
 //!
 //! # Layers
 //! A module uses only modules of its own layer that come before it, and modules of lower layers.
@@ -160,7 +161,7 @@ pub use consume::{
 pub use error::Error;
 #[doc(hidden)]
 pub use first_release::in_root::*;
-pub use ids::{IdGenerator, new_reservation_id};
+pub use ids::{IdGenerator, last_server_time_ms, new_reservation_id};
 pub use line_cache::LineCache;
 pub use outcome::{
     BanOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, DeadLetterOutcome, GroupOutcome,

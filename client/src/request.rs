@@ -62,7 +62,8 @@ impl Reserve {
     /// The request gets the id of a single-use ticket, unless you set the id yourself. You can
     /// present such a ticket any number of times, and it reserves at most once. A refusal does not
     /// say what another call with the same ticket gets, now or later. If you need an outcome that
-    /// never changes, also pass the id of the ticket to [`Reserve::with_id`].
+    /// never changes, also pass the id of the ticket to [`Reserve::with_id`]. Even then, the
+    /// ticket can still reserve after [`NotOpen`](crate::ReserveOutcome::NotOpen).
     pub fn with_ticket(mut self, ticket: Ticket) -> Self {
         if let (Some(id), IdOrigin::Generated | IdOrigin::Ticket) =
             (ticket.claims().reservation, self.id_origin)

@@ -130,6 +130,20 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 
+  - name: SluiceIdsAreTooOld
+    interval: 1m
+    input_series:
+      - series: 'sluice_answers_total{job="sluice-bad",instance="a",kind="reserve",status="too_old"}'
+        values: '0x8 60x30'
+      - series: 'sluice_answers_total{job="sluice-good",instance="a",kind="reserve",status="too_old"}'
+        values: '7x40'
+      - series: 'sluice_answers_total{job="sluice-good",instance="a",kind="query_reservation",status="too_old"}'
+        values: '0+5x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceIdsAreTooOld",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
   - name: SluiceNetworkIsSlow
     interval: 1m
     input_series:

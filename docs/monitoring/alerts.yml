@@ -117,6 +117,19 @@ groups:
             The clock of {{ $labels.instance }} differs from the other clocks by more than 2 s.
           runbook: docs/operations/time.md#a-clock-is-wrong
 
+      - alert: SluiceIdsAreTooOld
+        expr: |
+          sum by (job) (
+            increase(sluice_answers_total{kind=~"reserve|reserve_with_ticket",status="too_old"}[5m])
+          ) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.job }} rejects purchases because their ids are too old. Check the clocks of
+            the application servers.
+          runbook: docs/operations/time.md#the-clock-of-a-client-is-wrong
+
       - alert: SluiceNetworkIsSlow
         expr: histogram_quantile(0.99, rate(sluice_read_index_duration_seconds_bucket[5m])) > 0.05
         for: 5m

@@ -9,7 +9,7 @@ use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::request::{
     ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, TermsChange,
 };
-use sluice_protocol::{FrameKind, ProductId, ReservationId, UserId};
+use sluice_protocol::{FrameKind, ProductId, RefusedField, ReservationId, UserId};
 
 use super::Client;
 use crate::call::{CallReply, RequestBody};
@@ -26,7 +26,8 @@ impl Client {
     pub const PAGE_MAX: u32 = sluice_protocol::limits::ITEMS_MAX as u32;
 
     /// Reserves units of a product for a user, under a new id. [`Client::reserve_with`] has more
-    /// options.
+    /// options. If the server rejects the time in the id, the call tries once more with an id that
+    /// has the time of the server.
     ///
     /// # Errors
     /// As [`Client::reserve_with`].
@@ -36,6 +37,16 @@ impl Client {
         user: impl Into<UserId>,
         quantity: u32,
     ) -> Result<ReserveOutcome, Error> {
+        let (product, user) = (product.into(), user.into());
+        let result = self.reserve_with(Reserve::new(product, user, quantity)).await;
+        let is_time_wrong = match &result {
+            Ok(ReserveOutcome::Invalid(invalid)) => invalid.field == RefusedField::IdTimeMs,
+            other => matches!(other, Err(Error::TooOld { .. })),
+        };
+        if !is_time_wrong {
+            return result;
+        }
+        // The id has taken nothing, and the next one has the time of the server.
         self.reserve_with(Reserve::new(product, user, quantity)).await
     }
 

@@ -302,6 +302,16 @@ mutants! {
     EvictedCopyAdmitted = "evicted_copy_admitted";
     /// A new leader admits an unmarked request of any age, which the old leader may have refused.
     OldCopyAdmitted = "old_copy_admitted";
+    /// The refusal of an unmarked request uses up its single-use ticket.
+    TicketRefusalRemembered = "ticket_refusal_remembered";
+    /// The leader evicts the refusals of fresh ids, so other fresh ids are too old.
+    FreshRefusalEvicted = "fresh_refusal_evicted";
+    /// A node ignores the refusals that a leader has handed over.
+    HandOverIgnored = "hand_over_ignored";
+    /// A leader continues to refuse unmarked requests after it has handed its refusals over.
+    RefusesAfterHandOver = "refuses_after_hand_over";
+    /// While ledger time is ahead of the clocks, new ids count as old.
+    IdsAgeByLedgerTime = "ids_age_by_ledger_time";
 }
 
 #[cfg(feature = "failpoints")]

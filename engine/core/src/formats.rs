@@ -9,6 +9,7 @@
 //! | 1 | Each id that looks like a UUID of version 7 has a time. |
 //! | 2 | The same layout. An id whose time is not plausible has none, and can have a record. |
 //! | 2 | A batch can pause the lines. Lines and sales have the rules that protect honest buyers. |
+//! | 2 | A leader can hand its refusals over. No eviction or `NotOpen` ends a single-use ticket. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -42,6 +43,12 @@ impl Formats {
     /// The first format of entries with the rules that protect waiting users and tiers: see
     /// "Honest buyers" in `docs/WAITING-ROOM.md`.
     pub const BUYER_PROTECTION_FROM: u8 = 2;
+
+    /// The first format of entries in which a leader can hand its refusals over.
+    pub const HAND_OVER_FROM: u8 = 2;
+
+    /// The first format of entries in which the verdict on a ticket says that it is single-use.
+    pub const SINGLE_USE_FROM: u8 = 2;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

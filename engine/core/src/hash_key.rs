@@ -7,6 +7,7 @@
 //! the cost.
 //!
 //! Nothing that leaves the process may depend on the key: no answer, no event, no byte of an image.
+//! The refusal memory derives a key of its own, which a hand-over writes to the log.
 //!
 //! Deliberately not here: random numbers. The caller generates the key.
 

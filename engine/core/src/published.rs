@@ -15,7 +15,7 @@
 
 use std::hash::BuildHasher;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use sluice_protocol::line::LineView;
@@ -72,6 +72,7 @@ pub struct PublishedState {
     applied: AppliedCell,
     /// The ledger clock minus the monotonic clock, in milliseconds. The subtraction wraps.
     clock_offset_ms: AtomicU64,
+    voters_offset_ms: AtomicI64,
     /// The ReadIndex requests of the net threads, and which of them are confirmed.
     pub read_indexes: ReadIndexes,
     /// Committed events, and the consumer groups that read them.
@@ -113,6 +114,7 @@ impl PublishedState {
             id_horizon_ms: AtomicU64::new(0),
             join: in_sequence,
             clock_offset_ms: AtomicU64::new(0),
+            voters_offset_ms: AtomicI64::new(0),
             write_level: AtomicU8::new(WriteLevel::AllRequests as u8),
             applied: AppliedCell::new(AppliedPosition::default()),
             read_indexes: ReadIndexes::default(),
@@ -213,6 +215,19 @@ impl PublishedState {
         // from the processor caches of the net threads.
         if self.ledger_clock_ms(now) != clock_ms {
             self.clock_offset_ms.store(clock_ms.wrapping_sub(now.mono_ms), Ordering::Relaxed);
+        }
+    }
+
+    /// The median clock of the voters minus the ledger clock, in milliseconds, or 0 if they agree.
+    /// Clients date their ids and tickets by clocks like those of the voters.
+    pub fn voters_offset_ms(&self) -> i64 {
+        self.voters_offset_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_voters_offset(&self, offset_ms: i64) {
+        if self.voters_offset_ms() != offset_ms {
+            self.voters_offset_ms.store(offset_ms, Ordering::Relaxed);
+            self.refusals.set_lead(offset_ms.min(0).unsigned_abs());
         }
     }
 

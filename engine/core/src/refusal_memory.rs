@@ -8,13 +8,18 @@
 //!    lasts from the decision of the net thread until the replica has returned the request.
 //! 2. After one copy was refused without the log, no other copy is sent to the log.
 //!
-//! This memory is not replicated, and its size is limited. So the second rule needs the time in
-//! the id in two cases:
+//! A request with a single-use ticket is not remembered. Its buyer cannot choose another id, so a
+//! refusal must not use up the id.
+//!
+//! The size of this memory is limited, and other nodes get it only in an orderly hand-over. So the
+//! second rule needs the time in the id in two cases:
 //!
 //! - The leader has evicted refusals. Then it admits no id that is as old as an evicted one.
 //! - The id is older than the leadership, so an earlier leader may have refused it. The id may also
 //!   belong to an honest retry after a fail-over. So the leader admits it, but only up to the age
 //!   [`RefusalLimits::id_age_ms_max`].
+//!
+//! - `inherited`: the refusals that earlier leaders have handed over
 //!
 //! Deliberately not here: the decision about a request (`frontend`), and the refusals that the log
 //! has stored (`ledger`).
@@ -25,19 +30,34 @@
               for lookups in memory (decision 037)"
 )]
 
+mod inherited;
+
 use std::hash::BuildHasher;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, RwLock};
 
 use crossbeam_utils::CachePadded;
 use hashbrown::HashTable;
 use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ReservationId, Status};
 
+use self::inherited::InheritedRefusals;
 use crate::fault::{self, Mutant};
 use crate::hash_key::HashKey;
-use crate::ledger::command::ReserveCommand;
+use crate::ledger::command::{ArchivedHandedRefusals, HandedRefusals, ReserveCommand};
 use crate::ledger::settings::REFUSED_ID_LEAD_MS_MAX;
+
+/// An id is *fresh* for this many milliseconds after its creation. The refusal of a fresh id is not
+/// evicted, so that the refusals of other buyers make no fresh id too old.
+pub const FRESH_ID_MS: u64 = 2_000;
+
+/// A generation of all shards may grow to this number of refusals to keep those of fresh ids, or to
+/// twice its normal size if that is more.
+const GROWN_GENERATION_MIN: usize = 1 << 22;
+
+/// A refusal that was handed over is kept for this many milliseconds longer than the age limit of
+/// ids. This protects ids without a time, and ids from a clock that is ahead.
+const KEEP_MARGIN_MS: u64 = 60_000;
 
 /// The largest number of shards. The lowest byte of a hash selects the shard.
 const SHARDS_MAX: usize = 256;
@@ -52,7 +72,7 @@ const STATUS_MASK: u64 = 0xFF;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RefusalLimits {
     /// About how many of the latest refusals are always remembered. The memory holds up to twice
-    /// as many.
+    /// as many, and more while it would have to evict the refusal of a fresh id.
     pub refusals: usize,
     /// The largest age of an id that was created before the leadership began, in milliseconds.
     pub id_age_ms_max: u64,
@@ -71,8 +91,14 @@ pub struct CopyKey {
     /// A hash of the id, the product, the user and the ticket.
     request_hash: u64,
     id: ReservationId,
-    /// Whether a ticket names the id. Then the ticket's own end limits the age of the id.
-    is_named_by_ticket: bool,
+}
+
+impl CopyKey {
+    fn new(hash_key: HashKey, command: &ReserveCommand, ticket: Option<&Ticket>) -> Self {
+        let id_hash = hash_key.hash_one(command.id);
+        let request = (id_hash, command.product, command.user, ticket.map(|t| t.to_bytes()));
+        Self { id_hash, request_hash: hash_key.hash_one(request), id: ReservationId(command.id) }
+    }
 }
 
 /// Why a copy may not be refused without the log.
@@ -82,6 +108,8 @@ pub(crate) enum RefusalObstacle {
     CopyInFlight,
     /// The ledger may have an outcome for the id.
     MayHaveOutcome,
+    /// The leader is handing its refusals over, and the next leader would not know this one.
+    Sealed,
 }
 
 /// Why a copy may not be sent to the log.
@@ -101,17 +129,29 @@ pub(crate) enum FlightObstacle {
 ///
 /// Call `begin_flight` before a request goes to the replica, and `end_flight` when the replica has
 /// returned it. Call `record_refusal` before a request is refused without the log.
+///
+/// All times are ledger times. The time in an id is converted by adding `lead_ms`.
 #[derive(Debug)]
 pub(crate) struct RefusalMemory {
     shards: Box<[CachePadded<Mutex<RefusalShard>>]>,
     /// The number of refusals in a full generation of one shard.
     generation_len: usize,
+    /// The same for a generation that has grown to keep the refusals of fresh ids.
+    grown_len: usize,
     id_age_ms_max: u64,
     /// The ledger clock when the gate of this node last opened.
     leader_since_ms: AtomicU64,
     /// The highest horizon for which this leadership has rejected an id because of its age. Threads
     /// read the clock at different times, but none may admit an id that another has rejected.
     aged_until_ms: AtomicU64,
+    /// How far the ledger clock is ahead of the clocks of the voters, and so of those of clients.
+    lead_ms: AtomicU64,
+    is_sealed: AtomicBool,
+    inherited: RwLock<InheritedRefusals>,
+    /// When the next inherited refusals can be dropped. `u64::MAX` if there are none.
+    inherited_expiry_ms: AtomicU64,
+    /// The secret of `hash_key`. A hand-over writes it to the log, so no other table uses it.
+    secret: u128,
     hash_key: HashKey,
 }
 
@@ -140,19 +180,31 @@ struct RefusalGenerations {
     older_until_ms: u64,
     /// All evicted ids were created before this time.
     evicted_until_ms: u64,
+    /// When a request in `newer` was last refused.
+    newer_refused_ms: u64,
+    /// The same for `older`.
+    older_refused_ms: u64,
 }
 
 impl RefusalMemory {
     /// Creates an empty memory. Its tables grow with the refusals.
     pub(crate) fn new(limits: RefusalLimits, hash_key: HashKey) -> Self {
         let shards = (limits.refusals / SHARD_REFUSALS_MIN).next_power_of_two().min(SHARDS_MAX);
+        let [high, low] = [0, 1].map(|half: u8| u128::from(hash_key.hash_one(("refusals", half))));
+        let secret = high << 64 | low;
         Self {
             shards: (0..shards).map(|_| CachePadded::default()).collect(),
             generation_len: limits.refusals.div_ceil(shards),
+            grown_len: GROWN_GENERATION_MIN.max(2 * limits.refusals).div_ceil(shards),
             id_age_ms_max: limits.id_age_ms_max,
             leader_since_ms: AtomicU64::new(0),
             aged_until_ms: AtomicU64::new(0),
-            hash_key,
+            lead_ms: AtomicU64::new(0),
+            is_sealed: AtomicBool::new(false),
+            inherited: RwLock::default(),
+            inherited_expiry_ms: AtomicU64::new(u64::MAX),
+            secret,
+            hash_key: HashKey::new(secret),
         }
     }
 
@@ -160,18 +212,18 @@ impl RefusalMemory {
     pub(crate) fn begin_leadership(&self, clock_ms: u64) {
         self.leader_since_ms.store(clock_ms, Ordering::Relaxed);
         self.aged_until_ms.store(0, Ordering::Relaxed);
+        self.unseal();
+    }
+
+    /// Records how far the ledger clock is ahead of the clocks of the voters.
+    pub(crate) fn set_lead(&self, lead_ms: u64) {
+        if !fault::is_on(Mutant::IdsAgeByLedgerTime) {
+            self.lead_ms.store(lead_ms, Ordering::Relaxed);
+        }
     }
 
     pub(crate) fn key(&self, command: &ReserveCommand, ticket: Option<&Ticket>) -> CopyKey {
-        let id = ReservationId(command.id);
-        let id_hash = self.hash_key.hash_one(command.id);
-        let request = (id_hash, command.product, command.user, ticket.map(|t| t.to_bytes()));
-        CopyKey {
-            id_hash,
-            request_hash: self.hash_key.hash_one(request),
-            id,
-            is_named_by_ticket: ticket.is_some_and(|t| t.claims().reservation == Some(id)),
-        }
+        CopyKey::new(self.hash_key, command, ticket)
     }
 
     /// Remembers that a request is refused without the log. `own_flights` is 1 if the request
@@ -188,6 +240,9 @@ impl RefusalMemory {
         may_have_outcome: impl FnOnce() -> bool,
     ) -> Result<(), RefusalObstacle> {
         let mut shard = self.shard(key);
+        if self.is_sealed.load(Ordering::Relaxed) {
+            return Err(RefusalObstacle::Sealed);
+        }
         // A request with a forged ticket is no copy of the honest request with the same id. It must
         // not reach the log, where its refusal could become the outcome of the id.
         let is_by_request =
@@ -201,23 +256,41 @@ impl RefusalMemory {
         }
         let table = if is_by_request { &mut shard.by_request } else { &mut shard.by_id };
         if table.find(hash).is_some() || fault::is_on(Mutant::UnmarkedRefusalForgotten) {
+            (table.newer_refused_ms, table.older_refused_ms) = (clock_ms, clock_ms);
             return Ok(());
         }
         // A client whose clock is ahead must not make the ids of all other clients too old.
         let latest_ms = clock_ms.saturating_add(REFUSED_ID_LEAD_MS_MAX);
-        let created_ms = key.id.plausible_created_ms(clock_ms);
-        let until_ms = created_ms.map_or(0, |created_ms| created_ms.min(latest_ms) + 1);
-        table.insert(hash, status, until_ms, self.generation_len);
+        let created_ms = key.id.plausible_created_ms(clock_ms).filter(|_| !is_by_request);
+        let lead_ms = self.lead_ms.load(Ordering::Relaxed);
+        let until_ms = created_ms.map_or(0, |created_ms| (created_ms + lead_ms).min(latest_ms) + 1);
+        let has_fresh_ids = table.older_until_ms + FRESH_ID_MS > clock_ms
+            && !fault::is_on(Mutant::FreshRefusalEvicted);
+        let len_max = if has_fresh_ids { self.grown_len } else { self.generation_len };
+        table.insert(hash, status, until_ms, len_max);
+        table.newer_refused_ms = clock_ms;
         Ok(())
     }
 
     /// Records that a request goes to the replica, unless a copy of it may have been refused.
-    pub(crate) fn begin_flight(&self, key: CopyKey, clock_ms: u64) -> Result<(), FlightObstacle> {
+    pub(crate) fn begin_flight(
+        &self,
+        key: CopyKey,
+        (command, ticket): (&ReserveCommand, Option<&Ticket>),
+        clock_ms: u64,
+    ) -> Result<(), FlightObstacle> {
+        let (mut inherited_refusal, mut evicted_until_ms) = (None, 0);
+        if self.inherited_expiry_ms.load(Ordering::Acquire) != u64::MAX {
+            let inherited = self.inherited.read().expect("a panic ends the process");
+            inherited_refusal = inherited.find(command, ticket);
+            evicted_until_ms = inherited.evicted_until_ms();
+        }
         let mut shard = self.shard(key);
-        if let Some(status) = shard.refusal(key) {
+        if let Some(status) = shard.refusal(key).or(inherited_refusal) {
             return Err(FlightObstacle::EarlierRefusal(status));
         }
-        if let Some(horizon_ms) = self.missed_horizon_ms(&shard, key, clock_ms) {
+        let evicted_until_ms = evicted_until_ms.max(shard.by_id.evicted_until_ms);
+        if let Some(horizon_ms) = self.missed_horizon_ms(key, evicted_until_ms, clock_ms) {
             return Err(match shard.flights(key.id_hash) {
                 0 => FlightObstacle::IdTooOld(horizon_ms),
                 _ => FlightObstacle::CopyInFlight,
@@ -244,13 +317,68 @@ impl RefusalMemory {
         }
     }
 
-    /// Returns the time before which ids may not take units, if this id was created before it.
-    fn missed_horizon_ms(&self, shard: &RefusalShard, key: CopyKey, clock_ms: u64) -> Option<u64> {
-        let created_ms = key.id.plausible_created_ms(clock_ms)?;
-        if created_ms < shard.by_id.evicted_until_ms && !fault::is_on(Mutant::EvictedCopyAdmitted) {
-            return Some(shard.by_id.evicted_until_ms);
+    /// Prevents further refusals, and returns those that the next leader needs at this ledger time.
+    pub(crate) fn seal(&self, ledger_ms: u64) -> Vec<HandedRefusals> {
+        // Each lock below makes the seal visible to all refusals that the copy does not contain.
+        self.is_sealed.store(!fault::is_on(Mutant::RefusesAfterHandOver), Ordering::Relaxed);
+        let mut own = HandedRefusals { secret: self.secret, ..HandedRefusals::default() };
+        for shard in &self.shards {
+            let shard = shard.lock().expect("a panic ends the process");
+            own.evicted_until_ms = own.evicted_until_ms.max(shard.by_id.evicted_until_ms);
+            for (table, refused_ms) in [&shard.by_id, &shard.by_request]
+                .into_iter()
+                .flat_map(|it| [(&it.newer, it.newer_refused_ms), (&it.older, it.older_refused_ms)])
+            {
+                let keep_until_ms = refused_ms + self.id_age_ms_max + KEEP_MARGIN_MS;
+                if keep_until_ms >= ledger_ms {
+                    own.keep_until_ms = own.keep_until_ms.max(keep_until_ms);
+                    own.entries.extend(table);
+                }
+            }
         }
-        if key.is_named_by_ticket || fault::is_on(Mutant::OldCopyAdmitted) {
+        let inherited = self.inherited.read().expect("a panic ends the process");
+        // The last set is proposed first.
+        let mut sets: Vec<_> = inherited.export().chain([own]).collect();
+        sets.retain(|set| !set.entries.is_empty());
+        sets.reverse();
+        sets
+    }
+
+    /// Allows refusals again.
+    pub(crate) fn unseal(&self) {
+        self.is_sealed.store(false, Ordering::Relaxed);
+    }
+
+    /// Adds refusals that a leader has handed over. Only the replica thread calls it.
+    pub(crate) fn inherit(&self, handed: &ArchivedHandedRefusals) {
+        if handed.secret.to_native() != self.secret && !fault::is_on(Mutant::HandOverIgnored) {
+            self.change_inherited(|inherited| inherited.add(handed));
+        }
+    }
+
+    /// Drops the inherited refusals that are no longer needed at this ledger time.
+    pub(crate) fn expire_inherited(&self, ledger_ms: u64) {
+        if self.inherited_expiry_ms.load(Ordering::Relaxed) < ledger_ms {
+            self.change_inherited(|inherited| inherited.expire(ledger_ms));
+        }
+    }
+
+    fn change_inherited(&self, change: impl FnOnce(&mut InheritedRefusals)) {
+        let mut inherited = self.inherited.write().expect("a panic ends the process");
+        change(&mut inherited);
+        self.inherited_expiry_ms
+            .store(inherited.next_expiry_ms().unwrap_or(u64::MAX), Ordering::Release);
+    }
+
+    /// Returns the time before which ids may not take units, if this id was created before it. It
+    /// is a time of the clocks of the voters, like that in the id.
+    fn missed_horizon_ms(&self, key: CopyKey, evicted_until_ms: u64, clock_ms: u64) -> Option<u64> {
+        let lead_ms = self.lead_ms.load(Ordering::Relaxed);
+        let created_ms = key.id.plausible_created_ms(clock_ms)? + lead_ms;
+        if created_ms < evicted_until_ms && !fault::is_on(Mutant::EvictedCopyAdmitted) {
+            return Some(evicted_until_ms - lead_ms);
+        }
+        if fault::is_on(Mutant::OldCopyAdmitted) {
             return None;
         }
         // The clock of the client may be ahead, so a slightly newer id counts as older too.
@@ -262,7 +390,7 @@ impl RefusalMemory {
         }
         // All copies use the same shard, so its lock makes this value visible to them.
         self.aged_until_ms.fetch_max(horizon_ms, Ordering::Relaxed);
-        Some(horizon_ms)
+        Some(horizon_ms - lead_ms)
     }
 
     fn shard(&self, key: CopyKey) -> MutexGuard<'_, RefusalShard> {
@@ -284,9 +412,7 @@ impl RefusalShard {
 
 impl RefusalGenerations {
     fn find(&self, hash: u64) -> Option<Status> {
-        let is_same = |entry: &u64| (entry ^ hash) & !STATUS_MASK == 0;
-        let entry = self.newer.find(position(hash), is_same);
-        Status::from_byte(*entry.or_else(|| self.older.find(position(hash), is_same))? as u8)
+        find_refusal(&self.newer, hash).or_else(|| find_refusal(&self.older, hash))
     }
 
     fn insert(&mut self, hash: u64, status: Status, until_ms: u64, generation_len: usize) {
@@ -295,11 +421,18 @@ impl RefusalGenerations {
             self.newer.clear();
             self.evicted_until_ms = self.evicted_until_ms.max(self.older_until_ms);
             self.older_until_ms = std::mem::take(&mut self.newer_until_ms);
+            self.older_refused_ms = self.newer_refused_ms;
         }
         self.newer_until_ms = self.newer_until_ms.max(until_ms);
         let entry = hash & !STATUS_MASK | u64::from(status as u8);
         self.newer.insert_unique(position(hash), entry, |entry| position(*entry));
     }
+}
+
+/// The status of the refusal with this hash.
+fn find_refusal(table: &HashTable<u64>, hash: u64) -> Option<Status> {
+    let entry = table.find(position(hash), |entry| (entry ^ hash) & !STATUS_MASK == 0)?;
+    Status::from_byte(*entry as u8)
 }
 
 /// The hash for a table. It does not depend on the lowest byte, which selects the shard and is not

@@ -145,7 +145,11 @@ impl From<Error> for CommandError {
                 } else {
                     "maybe_forgotten"
                 };
-                return Self::new(Exit::Unavailable, code, error.to_string())
+                let mut failure = Self::new(Exit::Unavailable, code, error.to_string());
+                if let Some(time_ms) = sluice_client::last_server_time_ms() {
+                    failure = failure.field("server_time_ms", time_ms);
+                }
+                return failure
                     .field("remembers_from_ms", *remembers_from_ms)
                     .field("retryable", false);
             }

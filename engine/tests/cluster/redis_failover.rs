@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use sluice_access::role::Role;
 use sluice_client::connector::{Connector, TcpConnector};
 use sluice_client::{ClientTls, new_reservation_id};
+use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -36,7 +37,8 @@ impl RepeatingClient {
         let started = Instant::now();
         loop {
             assert!(started.elapsed() < TIMEOUT, "{line} has no outcome");
-            let address = self.sale.addresses.lock().unwrap()[self.node % 3].clone();
+            let addresses = self.sale.addresses.lock().unwrap().clone();
+            let address = &addresses[self.node % addresses.len()];
             let connection =
                 self.connection.take().map_or_else(|| RespClient::connect(address), Ok);
             let result = connection.and_then(|mut connection| {
@@ -116,6 +118,37 @@ fn a_fail_over_is_invisible_to_redis_clients_that_retry() {
         let counts = ["sold", "held"].map(|name| product.field(name).status().to_owned());
         assert_eq!(counts, [sold.to_string(), "0".to_owned()]);
     });
+}
+
+/// The test has one node, because a busy machine can cause an election, which is no orderly end.
+#[tokio::test]
+async fn a_refusal_stays_final_when_the_leader_stops_in_order() {
+    let dir = tempfile::tempdir().unwrap();
+    let flags = ["--disk-free-min", "0", "--clock-sync-wait", "0s", "--id-age-max", "1h"];
+    let launch = ClusterLaunch {
+        binary: env!("CARGO_BIN_EXE_sluice").into(),
+        dir: dir.path().to_owned(),
+        nodes: 1,
+        flags: flags.map(str::to_owned).to_vec(),
+        variables: Vec::new(),
+        step_timeout: TIMEOUT,
+    };
+    let mut cluster = LocalCluster::start(&launch).await.unwrap();
+    let call = |cluster: &LocalCluster, line: &str| {
+        let address = cluster.node(1).process().unwrap().port_address("redis").to_owned();
+        let sale = Arc::new(RedisSale { addresses: vec![address].into(), ..RedisSale::default() });
+        RepeatingClient { sale, node: 0, connection: None }.call(line).status().to_owned()
+    };
+    let [first, refused, unsent] = [(); 3].map(|()| new_reservation_id());
+    let reserve = |id| format!("SLUICE.RESERVE 7 {id} 1 1");
+    assert_eq!(call(&cluster, "SLUICE.PRODUCT 7 PUT 1 HOLD_MS 900000"), "done");
+    assert_eq!(call(&cluster, &reserve(first)), "reserved");
+    assert_eq!(call(&cluster, &reserve(refused)), "insufficient");
+    assert_eq!(call(&cluster, &format!("SLUICE.CANCEL 7 {first}")), "cancelled");
+    assert!(cluster.stop(1).await.unwrap().unwrap().success());
+    cluster.restart(1).await.unwrap();
+    assert_eq!(call(&cluster, &reserve(refused)), "insufficient");
+    assert_eq!(call(&cluster, &reserve(unsent)), "reserved");
 }
 
 /// Sends bytes over TLS, and reads until the node closes the connection.

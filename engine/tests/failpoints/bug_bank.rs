@@ -340,6 +340,17 @@ const BANK: &[(&str, BugCheck)] = &[
     ("copy_in_flight_ignored", Simulator),
     ("evicted_copy_admitted", Simulator),
     ("old_copy_admitted", Simulator),
+    ("ticket_refusal_remembered", Simulator),
+    ("fresh_refusal_evicted", Simulator),
+    ("hand_over_ignored", Simulator),
+    (
+        "refuses_after_hand_over",
+        Test("nodes", "hand_over::a_leader_refuses_nothing_until_its_transfer_has_failed"),
+    ),
+    (
+        "ids_age_by_ledger_time",
+        Test("nodes", "unmarked::a_new_id_buys_while_ledger_time_is_an_hour_ahead"),
+    ),
     ("directory_not_synced", Test("faults", EXISTING_DIR)),
     ("path_not_synced", Test("faults", EXISTING_DIR)),
 ];

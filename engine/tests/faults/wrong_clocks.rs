@@ -1,12 +1,20 @@
 //! Runs real servers with wrong system clocks. libfaketime changes the time that a process sees.
 
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
-use sluice_client::{Client, ConfirmOutcome, ProductTerms, ReservationId, ReserveOutcome};
+use sluice_client::{
+    Client, ConfirmOutcome, Error, ProductId, ProductTerms, ReservationId, Reserve, ReserveOutcome,
+    SaleChange, TicketIssuer, UserId, last_server_time_ms, new_key_secret, new_reservation_id,
+};
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_server::peers::operator::OperatorRequest;
+use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, until};
+
+const HOUR_MS: u64 = 3_600_000;
 
 /// Starts a cluster with two products. The only unit of product 1 is held for five minutes, and the
 /// sale of product 2 opens in nine minutes. A clock that is ten minutes ahead is past both times.
@@ -31,15 +39,70 @@ async fn start_sale(dir: &Path, nodes: usize) -> (LocalCluster, Client, Reservat
     (cluster, client, id)
 }
 
-/// Restarts a node with a system clock that has this offset.
-fn restart_with_clock(cluster: &mut LocalCluster, node: u64, offset: &str) {
+/// The environment of a process whose system clock has this offset.
+fn clock_variables(offset: &str) -> Vec<(String, String)> {
     let library = Command::new("faketime").args(["-m", "now", "printenv", "LD_PRELOAD"]).output();
     let library = String::from_utf8(library.expect("apt-get install faketime").stdout).unwrap();
     let variables =
         [("LD_PRELOAD", library.trim()), ("FAKETIME", offset), ("DONT_FAKE_MONOTONIC", "1")];
+    variables.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec()
+}
+
+/// Starts a single node whose clock has this offset. It has 100 units of product 1.
+async fn start_with_clock(dir: &Path, offset: &str) -> (LocalCluster, Client) {
+    let flags = ["--disk-free-min", "0", "--clock-sync-wait", "0s", "--id-age-max", "10m"];
+    let launch = ClusterLaunch {
+        binary: env!("CARGO_BIN_EXE_sluice").into(),
+        dir: dir.to_owned(),
+        nodes: 1,
+        flags: flags.iter().chain(&["--adapter-deadline", "50s"]).map(|&it| it.into()).collect(),
+        variables: clock_variables(offset),
+        step_timeout: TIMEOUT,
+    };
+    let cluster = LocalCluster::start(&launch).await.unwrap();
+    let client = Client::builder().deadline(TIMEOUT / 2).connect(&cluster.url()).await.unwrap();
+    assert!(client.put_product(1, 100, ProductTerms::default()).await.unwrap().is_done());
+    (cluster, client)
+}
+
+/// Reserves a unit on the Redis port. `option` may contain a ticket.
+fn reserve_by_redis(cluster: &LocalCluster, id: ReservationId, option: &str) -> RespValue {
+    let address = cluster.node(1).process().unwrap().port_address("redis");
+    let command = format!("SLUICE.RESERVE 1 {id} 7 1 {option}");
+    RespClient::connect(address).unwrap().call(command.trim_end()).unwrap()
+}
+
+/// Reserves a unit on the HTTP port, and returns the body of the response.
+fn reserve_by_http(cluster: &LocalCluster, id: ReservationId) -> serde_json::Value {
+    let body = r#"{"product":"1","user":"7","quantity":1}"#;
+    let headers = format!("Idempotency-Key: {id}\r\nContent-Type: application/json\r\n");
+    let response = send_http(cluster, "http", "POST /v1/reservations", &headers, body);
+    serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
+}
+
+fn send_http(cluster: &LocalCluster, port: &str, start: &str, headers: &str, body: &str) -> String {
+    let address = cluster.node(1).process().unwrap().port_address(port);
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let request = format!(
+        "{start} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}\
+         Content-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes()).unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
+}
+
+fn id_clock_ms() -> u64 {
+    new_reservation_id().created_ms().unwrap()
+}
+
+/// Restarts a node with a system clock that has this offset.
+fn restart_with_clock(cluster: &mut LocalCluster, node: u64, offset: &str) {
     cluster.kill(node).unwrap();
-    cluster.node_mut(node).launch_mut().variables =
-        variables.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+    cluster.node_mut(node).launch_mut().variables = clock_variables(offset);
     cluster.spawn(node).unwrap();
 }
 
@@ -82,4 +145,79 @@ async fn a_clock_jump_of_eight_days_needs_a_flag_and_ends_no_hold() {
     assert!(matches!(client.reserve(1, 2, 1).await, Ok(ReserveOutcome::Insufficient { .. })));
     assert!(matches!(client.confirm(id).await, Ok(ConfirmOutcome::Confirmed { .. })));
     assert!(has_logged(&cluster, 1, "ledger time jumps forward after an outage"));
+}
+
+#[tokio::test]
+#[ignore = "needs faketime"]
+async fn new_ids_and_tickets_buy_after_a_start_with_a_clock_that_was_an_hour_ahead() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, client) = start_with_clock(dir.path(), "+1h").await;
+    let (open, secret) = (SaleChange { opens_ms: Some(0), ..Default::default() }, new_key_secret());
+    let _ = client.put_sale("drop", open).await.unwrap();
+    let _ = client.add_sale_key("drop", 1, &secret).await.unwrap();
+    let _ = client.add_sale_products("drop", &[ProductId(1)]).await.remove(0).unwrap();
+    let issuer = TicketIssuer::new("drop", 1, &secret).unwrap();
+    cluster.node_mut(1).launch_mut().variables.clear();
+    for _restart in 0..2 {
+        cluster.stop(1).await.unwrap();
+        cluster.restart(1).await.unwrap();
+        cluster.wait_for_leader().await.unwrap();
+        assert_eq!(reserve_by_redis(&cluster, new_reservation_id(), "").status(), "reserved");
+        let reply = reserve_by_http(&cluster, new_reservation_id());
+        let deadline_ms: u64 = reply["deadline_ms"].as_str().expect("a hold").parse().unwrap();
+        assert!(deadline_ms > id_clock_ms() + HOUR_MS / 2, "ledger time is still ahead: {reply}");
+        let now_ms = id_clock_ms();
+        let ticket = issuer.issue_single_use(7, 0, now_ms - 5_000..=now_ms + 600_000);
+        let id = ticket.claims().reservation.unwrap();
+        let reply = reserve_by_redis(&cluster, id, &format!("TICKET {ticket}"));
+        assert_eq!(reply.status(), "reserved", "{reply:?}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs faketime"]
+async fn a_client_with_a_wrong_clock_gets_the_time_of_the_server_on_each_port() {
+    // The correction changes all ids of a process, so this test needs a process of its own.
+    const IS_ALONE: &str = "SLUICE_TEST_IS_ALONE";
+    if std::env::var_os(IS_ALONE).is_none() {
+        let name = "a_client_with_a_wrong_clock_gets_the_time_of_the_server_on_each_port";
+        let mut command = Command::new(std::env::current_exe().unwrap());
+        let output = command.args([name, "--ignored"]).env(IS_ALONE, "1").output().unwrap();
+        let text = String::from_utf8_lossy(&output.stdout);
+        return assert!(output.status.success() && text.contains(" 1 passed"), "{text}");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let (cluster, client) = start_with_clock(dir.path(), "+1h").await;
+    let own_ms = id_clock_ms();
+    let time_in = |reply: RespValue| -> u64 {
+        let RespValue::Error(text) = reply else { panic!("{reply:?}") };
+        text.rsplit_once("server_time_ms=").expect(&text).1.parse().unwrap()
+    };
+    let late = reserve_by_redis(&cluster, new_reservation_id(), "");
+    assert_eq!(late.status(), "TOO_OLD");
+    let id = ReservationId::with_time(time_in(late), 1);
+    assert_eq!(reserve_by_redis(&cluster, id, "").status(), "reserved");
+    let early = reserve_by_redis(&cluster, ReservationId::with_time(own_ms + 48 * HOUR_MS, 1), "");
+    assert!(early.status() == "INVALID" && time_in(early) > own_ms + HOUR_MS / 2);
+    let problem = reserve_by_http(&cluster, new_reservation_id());
+    assert_eq!(problem["code"], "too_old");
+    let server_ms = problem["server_time_ms"].as_str().unwrap().parse().unwrap();
+    let id = ReservationId::with_time(server_ms, 2);
+    assert_eq!(reserve_by_http(&cluster, id)["status"], "reserved");
+    // The alert for wrong clocks of clients reads this series.
+    let series = r#"sluice_answers_total{kind="reserve",status="too_old"} 2"#;
+    until("the count", async || {
+        send_http(&cluster, "ops", "GET /metrics", "", "").contains(series)
+    })
+    .await;
+
+    let pass_on = |id| client.reserve_with(Reserve::unmarked(id, ProductId(1), UserId(7), 1));
+    assert!(matches!(pass_on(new_reservation_id()).await, Err(Error::TooOld { .. })));
+    assert!(last_server_time_ms() > Some(own_ms + HOUR_MS / 2));
+    assert!(pass_on(new_reservation_id()).await.unwrap().is_reserved());
+
+    // For this server, the clock of the client is far ahead.
+    let dir = tempfile::tempdir().unwrap();
+    let (_cluster, client) = start_with_clock(dir.path(), "-48h").await;
+    assert!(client.reserve(1, 7, 1).await.unwrap().is_reserved());
 }

@@ -23,6 +23,7 @@ const REPLICA_FILES: &[&str] = &[
     "actions.rs",
     "answer_reads.rs",
     "change_members.rs",
+    "hand_over.rs",
     "keep_time.rs",
     "mod.rs",
     "peer_progress.rs",

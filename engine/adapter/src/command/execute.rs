@@ -10,6 +10,7 @@ use sluice_access::role::{Account, Permission};
 use sluice_client::{Client, Error, ProductId, ReservationId, Reserve, StockChange};
 
 use super::outcomes::{ToReply, no_product, no_reservation};
+use super::server_time::with_server_time;
 use super::{AdapterCommand, AdapterReply, ProductAction, ReplyStatus, ReservationAction};
 use super::{bans, groups, lines, lists, sales};
 use crate::context::AdapterContext;
@@ -31,6 +32,7 @@ pub(crate) async fn execute(
         tracing::info!(target: AUDIT_TARGET, %account, ?command, "an operator sent a change");
     }
     let reply = call(context, command).await.unwrap_or_else(|error| error.to_reply());
+    let reply = with_server_time(reply);
     if is_logged {
         let status = reply.status.name();
         tracing::info!(target: AUDIT_TARGET, %account, ?command, %status, "the node answered a change");
@@ -69,8 +71,8 @@ pub(crate) async fn execute_all(
     let (mut reserved, mut others) = (reserved.into_iter(), others.into_iter());
     let next_reply = |command| match batched(command) {
         Some(_) => reserved.next().map(|result| match result {
-            Ok(outcome) => outcome.to_reply(),
-            Err(error) => error.to_reply(),
+            Ok(outcome) => with_server_time(outcome.to_reply()),
+            Err(error) => with_server_time(error.to_reply()),
         }),
         None => others.next(),
     };

@@ -9,6 +9,7 @@
 //! - `lines`: the commands about the line of a sale; `line_state`: its public state
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `outcomes`: converts outcomes and errors of the client to replies
+//! - `server_time`: adds the time of the server to a reply that rejects the time in an id
 //! - `reply`: a reply and its fields; `status`: all statuses
 //!
 //! Deliberately not here: the syntax of requests and replies.
@@ -24,6 +25,7 @@ mod outcomes;
 mod receipt;
 mod reply;
 mod sales;
+mod server_time;
 mod status;
 
 use sluice_access::role::Permission;

@@ -361,6 +361,7 @@ pub(super) const PROBLEM: &[HttpField] = &[
     field("scope", Text, "The rate limit that is reached: `user` or `sale`.").optional(),
     RETRY_AFTER,
     field("stock_at_creation", Long, "The stock with which the product was created.").optional(),
+    field("server_time_ms", Long, "The time that a new id should contain.").optional(),
 ];
 
 /// Creates a required field.

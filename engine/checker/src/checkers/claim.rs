@@ -102,8 +102,11 @@ impl Claim {
                 | RecordedRequest::Restock(_)
                 | RecordedRequest::WriteOff(_)
         );
+        let has_single_use_ticket = matches!(&call.request, RecordedRequest::TicketReserve(item)
+            if item.ticket.claims().reservation.is_some());
         let is_never_stored =
-            matches!(status, Status::Invalid | Status::Full | Status::IdConflict | Status::TooOld);
+            matches!(status, Status::Invalid | Status::Full | Status::IdConflict | Status::TooOld)
+                || status == Status::NotOpen && has_single_use_ticket;
         let is_stored = can_store_refusal && !is_never_stored && source == AnswerSource::Log;
         is_stored.then_some(Self {
             state: ReservationState::Refused,

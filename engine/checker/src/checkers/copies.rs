@@ -2,9 +2,9 @@
 //!
 //! - After a copy was refused without the log, no copy takes units. The only exceptions are those
 //!   that `docs/PROTOCOL.md` lists under "Unmarked requests".
-//! - A leader repeats a refusal from its memory only if it may have given this refusal.
-//! - A leader answers `TooOld` from its memory only because of the age of the id, or because it may
-//!   have evicted the refusal of an id that is as new.
+//! - A leader repeats a refusal from its memory only if a leader may have given this refusal.
+//! - A leader answers `TooOld` from its memory only because of the age of the id, or because a
+//!   leader may have evicted the refusal of an id that is as new.
 //! - The only copy of a request for a product without free units costs no log entry.
 //!
 //! The memory of a leader is not in the log, and replies can be lost. So the checker assumes that
@@ -47,18 +47,61 @@ struct LeaderClock {
     latest_ms: u64,
 }
 
+/// All unmarked calls of a run.
+#[derive(Debug, Default)]
+pub(super) struct UnmarkedCalls<'a> {
+    /// The calls with a single-use ticket. The leader does not remember their refusals.
+    pub(super) single_use: Vec<CopyCall<'a>>,
+    /// All other calls.
+    pub(super) remembered: Vec<CopyCall<'a>>,
+    /// The copies of each command that no other kind of call has requested.
+    pub(super) copies_by_command: BTreeMap<LogCommand, Vec<CopyCall<'a>>>,
+    /// Whether a leader has found its ledger clock ahead of the voters. Ids then seem younger.
+    pub(super) was_ledger_ahead: bool,
+}
+
 /// An unmarked call, with all that the checker knows about it.
 #[derive(Clone, Copy, Debug)]
-struct CopyCall<'a> {
-    number: CallId,
-    call: &'a RecordedCall,
-    id: ReservationId,
+pub(super) struct CopyCall<'a> {
+    pub(super) number: CallId,
+    pub(super) call: &'a RecordedCall,
+    pub(super) id: ReservationId,
     window: CallWindow,
     /// `None` if the reply was lost, or says that the outcome is unknown.
-    answer: Option<Answer>,
-    source: AnswerSource,
+    pub(super) answer: Option<Answer>,
+    pub(super) source: AnswerSource,
     /// The time at which the client received a final answer. `u64::MAX` if it received none.
     answered_us: u64,
+}
+
+impl<'a> UnmarkedCalls<'a> {
+    pub(super) fn new(
+        calls: &'a [RecordedCall],
+        windows: &CallWindows,
+        timeline: &Timeline,
+        was_ledger_ahead: bool,
+    ) -> Self {
+        let mut unmarked = Self { was_ledger_ahead, ..Self::default() };
+        // The leader does not consult its memory for these commands.
+        let mut unremembered = BTreeSet::new();
+        for (number, call) in (0..).map(CallId).zip(calls) {
+            let Some(command) = call.request.log_command() else { continue };
+            if !call.request.is_unmarked() {
+                unremembered.insert(command);
+                continue;
+            }
+            let copy = CopyCall::new(number, call, windows.get(number), timeline);
+            if copy.is_named_by_ticket() {
+                unremembered.insert(command);
+                unmarked.single_use.push(copy);
+            } else {
+                unmarked.remembered.push(copy);
+                unmarked.copies_by_command.entry(command).or_default().push(copy);
+            }
+        }
+        unmarked.copies_by_command.retain(|command, _| !unremembered.contains(command));
+        unmarked
+    }
 }
 
 impl CopyChecker {
@@ -80,52 +123,37 @@ impl CopyChecker {
     /// Checks all unmarked calls after the run.
     pub(super) fn finish(
         &mut self,
-        calls: &[RecordedCall],
-        windows: &CallWindows,
+        calls: &UnmarkedCalls<'_>,
         timeline: &Timeline,
     ) -> Result<(), Violation> {
-        let mut unmarked = Vec::new();
-        let mut copies_by_command: BTreeMap<LogCommand, Vec<CopyCall<'_>>> = BTreeMap::new();
-        // The leader does not consult its memory for a marked request.
-        let mut marked = BTreeSet::new();
-        for (number, call) in (0..).map(CallId).zip(calls) {
-            let Some(command) = call.request.log_command() else { continue };
-            if !call.request.is_unmarked() {
-                marked.insert(command);
-                continue;
-            }
-            let copy = CopyCall::new(number, call, windows.get(number), timeline);
-            unmarked.push(copy);
-            copies_by_command.entry(command).or_default().push(copy);
-        }
-        for copy in &unmarked {
+        let unmarked = &calls.remembered;
+        for copy in unmarked {
             self.checks += 1;
             match (copy.source, copy.answer.and_then(|answer| answer.status())) {
                 (AnswerSource::RefusalMemory, Some(Status::TooOld)) => {
-                    self.check_too_old(copy, &unmarked, timeline)?;
+                    self.check_too_old(copy, calls, timeline)?;
                 }
-                (AnswerSource::RefusalMemory, _) => self.check_repeated_refusal(copy, &unmarked)?,
+                (AnswerSource::RefusalMemory, _) => self.check_repeated_refusal(copy, unmarked)?,
                 (AnswerSource::State, Some(Status::Already)) => {
                     self.cases.push(CopyCase::OutcomeRepeated);
                 }
                 _ => {}
             }
         }
-        copies_by_command.retain(|command, _| !marked.contains(command));
-        for (command, copies) in &copies_by_command {
+        for (command, copies) in &calls.copies_by_command {
             check_cost_of_shortage(copies, timeline)?;
             let occurrences = timeline.commands().get(command).map_or(&[][..], Vec::as_slice);
             self.cases.extend((occurrences.len() > 1).then_some(CopyCase::SeveralCopiesLogged));
             for (index, answer) in occurrences {
                 if answer.status() == Some(Status::Reserved) {
-                    self.check_reservation(*index, copies, &unmarked, timeline)?;
+                    self.check_reservation(*index, copies, calls, timeline)?;
                 }
             }
         }
         Ok(())
     }
 
-    /// Checks that the node may have refused another copy with the same status.
+    /// Checks that a leader may have refused another copy with the same status.
     fn check_repeated_refusal(
         &mut self,
         copy: &CopyCall<'_>,
@@ -140,7 +168,7 @@ impl CopyChecker {
             is_copy && other.may_precede(copy) && (other.answer.is_none() || has_status)
         };
         if !unmarked.iter().any(is_origin) {
-            return violation!("copies", "the node has refused no other copy: {:?}", copy.call);
+            return violation!("copies", "no leader has refused another copy: {:?}", copy.call);
         }
         self.cases.push(CopyCase::RefusalRepeated);
         Ok(())
@@ -150,14 +178,13 @@ impl CopyChecker {
     fn check_too_old(
         &mut self,
         copy: &CopyCall<'_>,
-        unmarked: &[CopyCall<'_>],
+        calls: &UnmarkedCalls<'_>,
         timeline: &Timeline,
     ) -> Result<(), Violation> {
+        let unmarked = &calls.remembered;
         let horizon_ms = copy.answer.map_or(0, |answer| answer.remembers_from_ms());
         let clock = self.clocks_by_call.get(&copy.number).copied().unwrap_or_default();
-        if !copy.is_named_by_ticket()
-            && horizon_ms <= self.age_horizon_ms(clock.since_ms, clock.latest_ms)
-        {
+        if horizon_ms <= self.age_horizon_ms(clock.since_ms, clock.latest_ms) {
             self.cases.push(CopyCase::TooOldForNewLeader);
             return Ok(());
         }
@@ -166,10 +193,13 @@ impl CopyChecker {
             let is_refused = other.source == AnswerSource::State
                 && other.refusal().is_some_and(|status| OFFER_REFUSALS.contains(&status));
             let has_time = created_ms + 1 == horizon_ms
+                || calls.was_ledger_ahead
                 || created_ms >= horizon_ms && other.may_be_ahead(timeline);
             other.may_precede(copy) && (other.answer.is_none() || is_refused) && has_time
         };
-        if self.may_have_evicted(copy, unmarked) && unmarked.iter().any(sets_horizon) {
+        // An earlier leader may have handed its evictions over.
+        let refusals = unmarked.iter().filter(|it| it.may_precede(copy) && it.may_be_refused());
+        if refusals.count() > self.limits.refusals && unmarked.iter().any(sets_horizon) {
             self.cases.push(CopyCase::TooOldAfterEviction);
             return Ok(());
         }
@@ -186,9 +216,10 @@ impl CopyChecker {
         &mut self,
         index: u64,
         copies: &[CopyCall<'_>],
-        unmarked: &[CopyCall<'_>],
+        calls: &UnmarkedCalls<'_>,
         timeline: &Timeline,
     ) -> Result<(), Violation> {
+        let (unmarked, was_ahead) = (&calls.remembered, calls.was_ledger_ahead);
         let (first, clock) = (&copies[0], self.clock_at(index, timeline));
         let may_have_taken = |copy: &&CopyCall<'_>| {
             copy.answer.is_none_or(|answer| {
@@ -200,8 +231,7 @@ impl CopyChecker {
         let is_young = |copy: &&CopyCall<'_>| {
             let clock_ms = timeline.at(copy.window.acknowledged).time_ms;
             let horizon_ms = self.age_horizon_ms(clock.since_ms, clock_ms);
-            copy.is_named_by_ticket()
-                || id_time_ms(copy.id.0, clock_ms).is_none_or(|ms| ms >= horizon_ms)
+            was_ahead || id_time_ms(copy.id.0, clock_ms).is_none_or(|ms| ms >= horizon_ms)
         };
         let is_young = takers.iter().any(is_young);
         let may_have_evicted = takers.iter().any(|copy| self.may_have_evicted(copy, unmarked));
@@ -216,7 +246,14 @@ impl CopyChecker {
                 continue;
             }
             let is_same_term = term_at(refused_index, timeline) == term_at(index, timeline);
+            // A repeated refusal may be an inherited one, which the leader keeps only for a time.
+            // The refusal that it repeats is checked too.
+            let is_repeated = answer.status() == Some(Status::Already);
+            if is_repeated || was_ahead && status == Status::TooOld {
+                continue;
+            }
             let is_unprotected = ACCESS_REFUSALS.contains(&status)
+                || was_ahead
                 || id_time_ms(first.id.0, answer.as_of().time_ms).is_none()
                 || status != Status::TooOld && first.may_be_ahead(timeline);
             self.cases.push(match is_same_term {
@@ -236,7 +273,7 @@ impl CopyChecker {
         Ok(())
     }
 
-    /// A leader admits no id that was created before the returned time, unless a ticket names it.
+    /// A leader admits no id that was created before the returned time.
     fn age_horizon_ms(&self, since_ms: u64, clock_ms: u64) -> u64 {
         (since_ms + REFUSED_ID_LEAD_MS_MAX).min(clock_ms.saturating_sub(self.limits.id_age_ms_max))
     }
@@ -244,8 +281,7 @@ impl CopyChecker {
     /// Whether the node of this call may have refused more requests than it must remember.
     fn may_have_evicted(&self, copy: &CopyCall<'_>, unmarked: &[CopyCall<'_>]) -> bool {
         let may_be_refused = |other: &&CopyCall<'_>| {
-            let is_refused = other.source == AnswerSource::State && other.refusal().is_some();
-            other.may_precede(copy) && (other.answer.is_none() || is_refused)
+            other.call.node == copy.call.node && other.may_precede(copy) && other.may_be_refused()
         };
         unmarked.iter().filter(may_be_refused).count() > self.limits.refusals
     }
@@ -274,7 +310,7 @@ impl<'a> CopyCall<'a> {
     }
 
     /// The status of the refusal, if only the memory of the leader knows that it was given.
-    fn refusal(&self) -> Option<Status> {
+    pub(super) fn refusal(&self) -> Option<Status> {
         let answer = self.answer?;
         match (self.source, answer.status()?) {
             (AnswerSource::RefusalMemory, Status::Already) => answer.refused_with(),
@@ -286,14 +322,17 @@ impl<'a> CopyCall<'a> {
         }
     }
 
-    /// Whether the node of `later` may have decided this call before it.
-    fn may_precede(&self, later: &Self) -> bool {
-        self.number != later.number
-            && self.call.node == later.call.node
-            && self.call.sent_us <= later.answered_us
+    /// Whether this call may have added a refusal to the memory of its node.
+    pub(super) fn may_be_refused(&self) -> bool {
+        self.answer.is_none() || self.source == AnswerSource::State && self.refusal().is_some()
     }
 
-    fn is_same_request_as(&self, other: &Self) -> bool {
+    /// Whether this call may have been decided before `later`.
+    fn may_precede(&self, later: &Self) -> bool {
+        self.number != later.number && self.call.sent_us <= later.answered_us
+    }
+
+    pub(super) fn is_same_request_as(&self, other: &Self) -> bool {
         self.call.request == other.call.request
     }
 
@@ -303,7 +342,7 @@ impl<'a> CopyCall<'a> {
     }
 
     /// Whether the time in the id may have been too far ahead when the call was refused.
-    fn may_be_ahead(&self, timeline: &Timeline) -> bool {
+    pub(super) fn may_be_ahead(&self, timeline: &Timeline) -> bool {
         let latest_ms = timeline.at(self.window.committed).time_ms + REFUSED_ID_LEAD_MS_MAX;
         self.id.created_ms().is_some_and(|created_ms| created_ms > latest_ms)
     }
@@ -338,6 +377,6 @@ fn check_cost_of_shortage(copies: &[CopyCall<'_>], timeline: &Timeline) -> Resul
 
 /// A leader answers only after it has applied an entry of its term. So the index in its answer
 /// identifies the leadership.
-fn term_at(index: u64, timeline: &Timeline) -> u64 {
+pub(super) fn term_at(index: u64, timeline: &Timeline) -> u64 {
     timeline.applied_entry(index).map_or(0, |entry| entry.term)
 }

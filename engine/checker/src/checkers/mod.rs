@@ -24,6 +24,7 @@
 //! - 18, `copies`: all copies of an unmarked request agree.
 //! - 19, `lines`, `line_order` and `line_tickets`: lines are fair, and keep their promises.
 //! - 20, [`honest_buyers`]: a buyer who does everything in time loses no place and no ticket.
+//! - 21, `honest_ids`: fresh ids and unused tickets buy, and a hand-over keeps refusals final.
 //! - [`groups`]: each member of a consumer group receives the correct events.
 //!
 //! The other modules:
@@ -53,6 +54,7 @@ pub mod finality;
 pub mod gate;
 pub mod groups;
 pub mod honest_buyers;
+mod honest_ids;
 pub mod limits;
 mod line_order;
 mod line_tickets;
@@ -109,6 +111,7 @@ pub struct Checkers {
     tickets: tickets::TicketChecker,
     rates: rates::RateChecker,
     copies: copies::CopyChecker,
+    honest_ids: honest_ids::HonestIdChecker,
     lines: lines::LineChecker,
     honest_buyers: honest_buyers::HonestBuyerChecker,
 }
@@ -129,6 +132,7 @@ impl Checkers {
             tickets: tickets::TicketChecker::default(),
             rates: rates::RateChecker::new(setup.drift_ppm_max),
             copies: copies::CopyChecker::new(setup.refusal_limits),
+            honest_ids: honest_ids::HonestIdChecker::new(setup.refusal_limits),
             lines: lines::LineChecker::default(),
             honest_buyers: honest_buyers::HonestBuyerChecker::default(),
             setup,
@@ -191,6 +195,7 @@ impl Checkers {
             && answer.status() == Some(Status::TooOld)
         {
             self.copies.on_too_old(id, &answer, &self.run_checkers.timeline);
+            self.honest_ids.on_too_old(id);
         }
         self.run_checkers.check_reply(id, reply).into_iter().next().map_or(Ok(()), Err)
     }
@@ -212,6 +217,17 @@ impl Checkers {
     /// whenever it may have decided an unmarked request.
     pub fn on_leader_clock(&mut self, term: u64, clock_ms: u64) {
         self.copies.on_leader_clock(term, clock_ms);
+        self.honest_ids.on_leader_clock(clock_ms);
+    }
+
+    /// Reports by how many milliseconds a leader finds the clocks of the voters ahead of its own.
+    pub fn on_voters_offset(&mut self, offset_ms: i64) {
+        self.tickets.on_voters_offset(offset_ms);
+    }
+
+    /// Reports after which index a leader has handed all its refusals over, or that it has not.
+    pub fn on_hand_over_state(&mut self, node: u64, term: u64, after: Option<u64>) {
+        self.honest_ids.on_hand_over_state(node, term, after);
     }
 
     /// Reports the membership after a committed entry. Call this when the first node applies the
@@ -323,6 +339,7 @@ impl Checkers {
         ledger: &Ledger,
     ) -> Result<(), Violation> {
         self.run_checkers.time.on_restart(node);
+        self.honest_ids.on_snapshot_installed(node, index);
         if self.setup.disks_are_reliable {
             self.quorum.on_applied_index(node, index);
             self.run_checkers.replicas.check_installed(
@@ -419,7 +436,11 @@ impl Checkers {
             }
             let RunCheckers { history, timeline, .. } = &self.run_checkers;
             self.rates.finish(history.calls(), &self.windows, timeline)?;
-            self.copies.finish(history.calls(), &self.windows, timeline)?;
+            let was_ahead = self.tickets.ledger_lead_ms > 0;
+            let calls =
+                copies::UnmarkedCalls::new(history.calls(), &self.windows, timeline, was_ahead);
+            self.honest_ids.finish(&calls, timeline)?;
+            self.copies.finish(&calls, timeline)?;
             if self.setup.searches_order {
                 sequential_search.run(history.calls(), timeline, self.setup.settings)?;
             }
@@ -437,6 +458,7 @@ impl Checkers {
             ("tickets", self.tickets.checks),
             ("rates", self.rates.checks),
             ("copies", self.copies.checks),
+            ("honest_ids", self.honest_ids.checks),
             ("lines", self.lines.checks),
             ("honest buyers", self.honest_buyers.checks),
         ]);

@@ -22,9 +22,19 @@ pub(super) struct TicketChecker {
     pub(super) checks: u64,
     /// The reserve calls, by the command that they request.
     calls: BTreeMap<LogCommand, Vec<CallId>>,
+    /// The most by which a leader has found its ledger clock ahead of the voters, and behind them.
+    /// A ticket is also valid by the clocks of the voters.
+    pub(super) ledger_lead_ms: u64,
+    ledger_lag_ms: u64,
 }
 
 impl TicketChecker {
+    pub(super) fn on_voters_offset(&mut self, offset_ms: i64) {
+        let largest_ms =
+            if offset_ms < 0 { &mut self.ledger_lead_ms } else { &mut self.ledger_lag_ms };
+        *largest_ms = offset_ms.unsigned_abs().max(*largest_ms);
+    }
+
     pub(super) fn on_request(&mut self, id: CallId, request: &RecordedRequest) {
         if let (Some(_), Some(command)) = (request.reserve_item(), request.log_command()) {
             self.calls.entry(command).or_default().push(id);
@@ -48,7 +58,9 @@ impl TicketChecker {
             let justifies = |call: &CallId| {
                 let first = windows.get(*call).acknowledged;
                 // The leader may correct its ledger clock backwards after it has checked a ticket.
-                let times_ms = timeline.at(first).time_ms..=entry.time_ms + CLOCK_TOLERANCE_MS;
+                let last_ms = entry.time_ms + CLOCK_TOLERANCE_MS + self.ledger_lag_ms;
+                let times_ms =
+                    timeline.at(first).time_ms.saturating_sub(self.ledger_lead_ms)..=last_ms;
                 let request = &history.get(*call).request;
                 timeline.is_verdict_possible(*verdict, request, first..=index - 1, &times_ms)
             };

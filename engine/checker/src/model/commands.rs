@@ -111,7 +111,7 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
             each(items, |bytes| Line(Join(transmute!(*bytes))))
         }
         ArchivedCommandBatch::Claim(items) => each(items, |item| Line(Claim(item.into()))),
-        ArchivedCommandBatch::PauseLines => Vec::new(),
+        ArchivedCommandBatch::PauseLines | ArchivedCommandBatch::HandOver(_) => Vec::new(),
         ArchivedCommandBatch::ConsumerGroups(items) => {
             each(items, |item| Group(GroupOperation::from(item)))
         }

@@ -40,10 +40,14 @@ impl ModelApplier<'_> {
         };
         let mut record =
             self.new_record(RecordKind::Reservation, item.product, item.user, item.quantity);
+        let is_single_use = self.format >= 2 && matches!(item.ticket, TicketVerdict::SingleUse(_));
         if let Some(answer) = refusal {
+            if is_single_use && answer.status() == Some(Status::NotOpen) {
+                return answer;
+            }
             return self.record_refusal(item.id, record, answer);
         }
-        if let Some(answer) = self.check_can_record(item.id) {
+        if let Some(answer) = self.check_can_record(item.id, is_single_use) {
             return answer;
         }
         let hold_ms = self.state.products[&item.product].terms.hold_ms;
@@ -102,7 +106,9 @@ impl ModelApplier<'_> {
         let sale = self.state.access.sale_of(item.product);
         let fault = match item.ticket {
             TicketVerdict::Absent if sale?.settings.requires_ticket => TicketFault::Missing,
-            TicketVerdict::Absent | TicketVerdict::Valid(_) => return None,
+            TicketVerdict::Absent | TicketVerdict::Valid(_) | TicketVerdict::SingleUse(_) => {
+                return None;
+            }
             TicketVerdict::Invalid(fault) => {
                 TicketFault::from_byte(fault).unwrap_or(TicketFault::Malformed)
             }
@@ -338,5 +344,5 @@ impl ModelApplier<'_> {
 
 /// The tier of a user. Only a valid ticket gives one.
 fn tier_of(ticket: TicketVerdict) -> u8 {
-    if let TicketVerdict::Valid(tier) = ticket { tier } else { 0 }
+    if let TicketVerdict::Valid(tier) | TicketVerdict::SingleUse(tier) = ticket { tier } else { 0 }
 }

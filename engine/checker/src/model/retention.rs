@@ -116,9 +116,10 @@ impl ModelApplier<'_> {
 
     /// Checks whether a request that would otherwise succeed can get a record. Returns `TooOld` if
     /// the ledger may have evicted a refusal of this id, and `Full` if the ledger has no space.
-    pub(super) fn check_can_record(&self, id: u128) -> Option<Answer> {
+    /// An eviction does not make the id of a single-use ticket too old.
+    pub(super) fn check_can_record(&self, id: u128, is_single_use: bool) -> Option<Answer> {
         let refused_ms = self.state.horizon.refused_ms;
-        if self.id_time_ms(id).is_some_and(|ms| ms < refused_ms) {
+        if !is_single_use && self.id_time_ms(id).is_some_and(|ms| ms < refused_ms) {
             return Some(Answer::status_only(self.at, Status::TooOld).with_id_horizon(refused_ms));
         }
         (self.counted_records() >= self.state.records_max).then(|| self.full_answer())

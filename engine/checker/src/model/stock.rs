@@ -149,7 +149,7 @@ impl ModelApplier<'_> {
 
     /// Executes a restock or a write-off: the product gets the new stock, and the id its outcome.
     fn apply_change(&mut self, id: u128, mut record: ModelRecord, stock: u64) -> Answer {
-        if let Some(answer) = self.check_can_record(id) {
+        if let Some(answer) = self.check_can_record(id, false) {
             return answer;
         }
         let product = record.product;

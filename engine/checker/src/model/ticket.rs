@@ -57,7 +57,8 @@ pub(super) fn is_verdict_true(
     match verdict {
         TicketVerdict::Absent => false,
         TicketVerdict::Invalid(fault) => TicketFault::from_byte(fault).is_some_and(has_fault),
-        TicketVerdict::Valid(tier) => {
+        TicketVerdict::SingleUse(_) if id == 0 => false,
+        TicketVerdict::Valid(tier) | TicketVerdict::SingleUse(tier) => {
             let is_timeless = |fault: &_| {
                 !matches!(fault, TicketFault::TooEarly | TicketFault::Expired)
                     && !LINE_FAULTS.contains(fault)

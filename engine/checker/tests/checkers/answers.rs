@@ -90,9 +90,9 @@ fn a_correct_run_passes_and_is_checked_by_each_checker() {
     run.checkers.check_delivery(1, &nothing_after(&run, last)).unwrap();
     run.check_idle().unwrap();
     let counts = run.checkers.finish().unwrap();
+    let idle = ["search undecided", "rates", "copies", "honest_ids", "lines", "honest buyers"];
     for (checker, checks) in &counts.checks {
-        let unused = ["search undecided", "rates", "copies", "lines"]; // The run has none.
-        assert!(*checks > 0 || unused.contains(checker), "{checker} checked nothing");
+        assert!(*checks > 0 || idle.contains(checker), "{checker} checked nothing");
     }
     assert_eq!(counts.unanswered, 1);
     assert_eq!(counts.statuses["Reserved"], 3);

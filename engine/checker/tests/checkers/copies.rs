@@ -68,6 +68,7 @@ fn only_an_old_id_may_be_too_old() {
     };
     reject(30_001).unwrap();
     assert_found(reject(30_000), "copies");
+    assert_found(reject(0), "honest_ids");
 }
 
 #[test]

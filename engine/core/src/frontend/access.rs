@@ -23,7 +23,8 @@ use crate::refusal_memory::CopyKey;
 pub(super) struct ReserveAttempt {
     pub(super) command: ReserveCommand,
     pub(super) is_retry: bool,
-    /// The key in the refusal memory, if the request is unmarked.
+    pub(super) is_unmarked: bool,
+    /// The key in the refusal memory, if the request is unmarked and has no single-use ticket.
     pub(super) copy_key: Option<CopyKey>,
     /// The fingerprint of the key with which the signature was checked, and whether it matched.
     signature: Option<(u64, bool)>,
@@ -37,6 +38,7 @@ impl ReserveAttempt {
         Self {
             command,
             is_retry,
+            is_unmarked: false,
             copy_key,
             signature: None,
             has_user_token: false,
@@ -128,6 +130,9 @@ impl AccessCheck<'_> {
     pub(super) fn record_verdict(&self, attempt: &mut ReserveAttempt) {
         if let Some(ticket) = self.ticket {
             attempt.command.ticket = match self.verify(ticket, attempt) {
+                Ok(()) if ticket.claims().reservation.is_some() => {
+                    TicketVerdict::SingleUse(ticket.claims().tier)
+                }
                 Ok(()) => TicketVerdict::Valid(ticket.claims().tier),
                 Err(fault) => TicketVerdict::Invalid(fault as u8),
             };
@@ -148,7 +153,7 @@ impl AccessCheck<'_> {
         }
         // A ticket that has just expired is refused through the log. This check comes after the
         // signature, so that a forged ticket cannot cause this log entry.
-        if has_expired(ticket, self.clock_ms) { Err(TicketFault::Expired) } else { Ok(()) }
+        if self.has_expired(ticket, self.clock_ms) { Err(TicketFault::Expired) } else { Ok(()) }
     }
 
     /// The checks of a ticket that need no key.
@@ -168,9 +173,9 @@ impl AccessCheck<'_> {
             TicketFault::WrongUser
         } else if is_other_id && !fault::is_on(Mutant::TicketReservationUnchecked) {
             TicketFault::WrongReservation
-        } else if self.clock_ms < claims.earliest_ms {
+        } else if self.clock_ms < claims.earliest_ms && !self.is_in_time_for_voters(ticket) {
             TicketFault::TooEarly
-        } else if has_expired(ticket, self.at.time_ms) {
+        } else if self.has_expired(ticket, self.at.time_ms) {
             TicketFault::Expired
         } else {
             return Ok(());
@@ -197,8 +202,18 @@ impl AccessCheck<'_> {
     fn bad_ticket(&self, fault: TicketFault) -> AccessRejection {
         AccessRejection::Refusal(Answer::bad_ticket(self.at, fault))
     }
-}
 
-fn has_expired(ticket: &Ticket, time_ms: u64) -> bool {
-    time_ms > ticket.claims().latest_ms && !fault::is_on(Mutant::TicketNeverExpires)
+    fn has_expired(&self, ticket: &Ticket, time_ms: u64) -> bool {
+        time_ms > ticket.claims().latest_ms
+            && !self.is_in_time_for_voters(ticket)
+            && !fault::is_on(Mutant::TicketNeverExpires)
+    }
+
+    /// Whether ledger time is wrong, and the ticket is valid by the clocks of the voters. A gateway
+    /// dates its tickets by its own clock, so wrong ledger time would refuse all of them.
+    fn is_in_time_for_voters(&self, ticket: &Ticket) -> bool {
+        let (claims, offset_ms) = (ticket.claims(), self.published.voters_offset_ms());
+        let voters_ms = self.clock_ms.saturating_add_signed(offset_ms);
+        offset_ms != 0 && (claims.earliest_ms..=claims.latest_ms).contains(&voters_ms)
+    }
 }

@@ -11,7 +11,8 @@
 //! can get `Limited` here, because this answer is not final.
 //!
 //! An unmarked request is decided like a first attempt. In addition, the refusal memory must agree
-//! before the request is refused, and before it goes to the replica.
+//! before the request is refused, and before it goes to the replica. The memory is not asked about
+//! a single-use ticket, which is then treated alike on all ports.
 
 use std::sync::Arc;
 
@@ -45,9 +46,10 @@ pub(super) enum ReserveDecision {
     CheckOutcome(Answer),
     /// The request is refused with this answer.
     Refuse(Answer),
-    /// The request cannot be decided yet. There are four possible reasons: other requests in flight
+    /// The request cannot be decided yet. There are five possible reasons: other requests in flight
     /// hold the remaining tokens, expired holds of the product are not swept yet, a ReadIndex has
-    /// not completed, or the id is too old and a copy of the request is in flight.
+    /// not completed, the id is too old and a copy of the request is in flight, or the leader is
+    /// handing its refusals over.
     Defer,
 }
 
@@ -95,7 +97,8 @@ impl DecisionContext<'_> {
         let (Some(key), Admit | Propose | CheckLedger) = (attempt.copy_key, decision) else {
             return decision;
         };
-        let Err(obstacle) = self.published.refusals.begin_flight(key, self.clock_ms()) else {
+        let (refusals, request) = (&self.published.refusals, (&attempt.command, ticket));
+        let Err(obstacle) = refusals.begin_flight(key, request, self.clock_ms()) else {
             return decision;
         };
         if let Some(product_gate) = product_gate.filter(|_| decision == Admit) {
@@ -154,7 +157,7 @@ impl DecisionContext<'_> {
         let may_reach_limit = state.per_user_limit != 0 && self.may_have_units(&attempt.command);
         // The copy of a request that has succeeded must not cost another log entry.
         let may_be_repeated =
-            attempt.copy_key.is_some() && self.published.may_contain_id(attempt.command.id.into());
+            attempt.is_unmarked && self.published.may_contain_id(attempt.command.id.into());
         if (may_reach_limit || may_be_repeated) && !attempt.is_retry && !attempt.has_sale_token {
             return ReserveDecision::CheckLedger;
         }
@@ -270,6 +273,7 @@ impl DecisionContext<'_> {
             Ok(()) => ReserveDecision::Refuse(answer),
             Err(RefusalObstacle::MayHaveOutcome) => ReserveDecision::CheckLedger,
             Err(RefusalObstacle::CopyInFlight) => ReserveDecision::Propose,
+            Err(RefusalObstacle::Sealed) => ReserveDecision::Defer,
         }
     }
 
@@ -346,7 +350,12 @@ pub(super) fn to_attempt(
         ticket: TicketVerdict::Absent,
     };
     if item.attempt == limits::ATTEMPT_UNMARKED {
-        return ReserveAttempt::new(command, false, Some(published.refusals.key(&command, ticket)));
+        let is_single_use = ticket.is_some_and(|it| it.claims().reservation == Some(item.id()))
+            && !fault::is_on(Mutant::TicketRefusalRemembered);
+        let copy_key = (!is_single_use).then(|| published.refusals.key(&command, ticket));
+        let mut attempt = ReserveAttempt::new(command, false, copy_key);
+        attempt.is_unmarked = true;
+        return attempt;
     }
     let is_retry = item.attempt > 0 && !fault::is_on(Mutant::RetryAnsweredWithoutLog);
     ReserveAttempt::new(command, is_retry, None)

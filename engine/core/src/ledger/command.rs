@@ -108,6 +108,21 @@ pub enum CommandBatch {
     /// The lines pause until an entry comes without this batch. It has no commands, and is the
     /// last batch of its entry. No entry before [`Formats::BUYER_PROTECTION_FROM`] contains it.
     PauseLines,
+    /// Refusals for the next leader. They are no commands, and do not change the ledger.
+    HandOver(Box<HandedRefusals>),
+}
+
+/// Refusals of unmarked requests that one process has given without the log.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+pub struct HandedRefusals {
+    /// The secret with which the process has hashed the requests.
+    pub secret: u128,
+    /// The ledger time until which nodes keep the refusals, in milliseconds since 1970.
+    pub keep_until_ms: u64,
+    /// All ids whose refusals the process has evicted were created before this time.
+    pub evicted_until_ms: u64,
+    /// For each refusal, the highest 56 bits of its hash, followed by its status.
+    pub entries: Vec<u64>,
 }
 
 /// Raises the limits of the ledger. A value of 0 keeps the current limit.
@@ -286,7 +301,7 @@ impl CommandBatch {
             Self::JoinLine(items) => items.len(),
             Self::Claim(items) => items.len(),
             Self::ConsumerGroups(items) => items.len(),
-            Self::PauseLines => 0,
+            Self::PauseLines | Self::HandOver(_) => 0,
         }
     }
 
@@ -312,6 +327,10 @@ impl CommandBatch {
             Self::JoinLine(_) => size_of::<JoinLineItem>(),
             Self::Claim(_) => size_of::<ArchivedClaimCommand>(),
             Self::PauseLines => 0,
+            Self::HandOver(refusals) => {
+                let len = size_of::<ArchivedHandedRefusals>() + size_of_val(&refusals.entries[..]);
+                return size_of::<ArchivedCommandBatch>() + len;
+            }
             Self::ConsumerGroups(items) => {
                 let lengths = items.iter().map(ConsumerGroupCommand::encoded_len);
                 return size_of::<ArchivedCommandBatch>() + lengths.sum::<usize>();

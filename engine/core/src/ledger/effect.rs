@@ -8,6 +8,8 @@
 use sluice_protocol::event::{EventKind, EventRecord, EventView};
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
+use super::command::ArchivedHandedRefusals;
+
 /// Receives the effects of an entry, in the order of its commands.
 pub trait EffectSink {
     /// Reports the answer to the next command. Called exactly once for each item of each command
@@ -39,6 +41,9 @@ pub trait EffectSink {
 
     /// Reports that the ban of a user may have been added, changed or deleted.
     fn on_ban_change(&mut self, _: UserId) {}
+
+    /// Reports refusals that a leader has handed over. The ledger does not store them.
+    fn on_hand_over(&mut self, _: &ArchivedHandedRefusals) {}
 
     /// A hint that [`EffectSink::on_buyer`] may follow soon for these users. An implementation with
     /// a large table can prefetch the memory.
@@ -84,6 +89,10 @@ impl EffectSink for &mut dyn EffectSink {
 
     fn on_ban_change(&mut self, user: UserId) {
         (**self).on_ban_change(user);
+    }
+
+    fn on_hand_over(&mut self, refusals: &ArchivedHandedRefusals) {
+        (**self).on_hand_over(refusals);
     }
 }
 

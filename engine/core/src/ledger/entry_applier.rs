@@ -10,7 +10,7 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Status, UserId};
 
 use super::Ledger;
-use super::command::{ArchivedCommandBatch, ArchivedEntryPayload};
+use super::command::{ArchivedCommandBatch, ArchivedEntryPayload, TicketVerdict};
 use super::effect::{EffectSink, LedgerChange, LedgerEvent};
 use super::lines::SupplyMemo;
 use super::prefetch_batch::PREFETCH_BATCH;
@@ -95,6 +95,10 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             }
             ArchivedCommandBatch::ConsumerGroups(items) => {
                 self.apply_each(items, |_, _| (), Self::apply_group_command)
+            }
+            ArchivedCommandBatch::HandOver(refusals) => {
+                self.effects.on_hand_over(refusals);
+                0
             }
             batch => self.apply_access_batch(batch),
         }
@@ -247,6 +251,22 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         self.id_time_ms(id)
             .and_then(|created_ms| self.ledger.horizon.evicted_answer(self.at, created_ms))
             .or_else(|| (!self.has_capacity()).then(|| self.full_answer()))
+    }
+
+    /// Like [`Self::check_new_record`], for a reservation. The buyer with a single-use ticket
+    /// cannot choose another id, so the refusals of other buyers must not make this id too old.
+    #[inline]
+    pub(super) fn check_new_hold(&self, id: u128, ticket: TicketVerdict) -> Option<Answer> {
+        match self.is_single_use(ticket) {
+            true => (!self.has_capacity()).then(|| self.full_answer()),
+            false => self.check_new_record(id),
+        }
+    }
+
+    /// Whether the ticket is valid and single-use, as this entry understands it.
+    #[inline]
+    pub(super) fn is_single_use(&self, ticket: TicketVerdict) -> bool {
+        matches!(ticket, TicketVerdict::SingleUse(_)) && self.format >= Formats::SINGLE_USE_FROM
     }
 
     /// The answer if there is no space for another outcome record. Space becomes free when the

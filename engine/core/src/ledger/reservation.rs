@@ -51,8 +51,14 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         match self.check_admission(&payload, ticket) {
             Ok(product_slot) => self
-                .check_new_record(payload.id)
+                .check_new_hold(payload.id, ticket)
                 .unwrap_or_else(|| self.hold_units(&payload, product_slot, ticket.tier())),
+            // An early click must not use up a ticket, whose buyer cannot choose another id.
+            Err(refusal)
+                if refusal.status() == Some(Status::NotOpen) && self.is_single_use(ticket) =>
+            {
+                refusal
+            }
             Err(refusal) => self.refuse(&payload, refusal),
         }
     }

@@ -20,6 +20,8 @@ pub(super) struct EntryChange {
     pub(super) previous_ms: u64,
     /// Whether the entry has changed more than the ledger time.
     pub(super) has_changed: bool,
+    /// Whether the entry contains refusals that a leader has handed over.
+    pub(super) has_refusals: bool,
 }
 
 /// Applies committed entries to the ledger, and publishes the result for the net threads.
@@ -97,18 +99,21 @@ impl AppliedLedger {
             credits: &mut self.credits,
             events: &mut self.events,
             ban_changes: &mut self.ban_changes,
+            has_refusals: false,
         };
         let (previous_ms, previous_sequence) = (self.ledger.now_ms(), self.ledger.sequence());
         let applied = self
             .ledger
             .apply_inlined(entry.index, entry.term, data, &mut collector)
             .expect("entries from peers and from the disk were checked before");
+        let has_refusals = collector.has_refusals;
+        self.published().refusals.expire_inherited(self.ledger.now_ms());
         if let Some(gate) = gate {
             self.publisher.credit(gate, &mut self.credits);
         }
         self.credits.clear();
         let has_changed = applied.commands > 0 || self.ledger.sequence() != previous_sequence;
-        EntryChange { previous_ms, has_changed }
+        EntryChange { previous_ms, has_changed, has_refusals }
     }
 
     /// Distributes the answers of the last entry to its requests, in the order in which they were

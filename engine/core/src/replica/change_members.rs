@@ -6,6 +6,7 @@ use raft::StateRole;
 use raft::prelude::{ConfChangeV2, Entry, EntryType};
 
 use super::disk::Membership;
+use super::hand_over::Successor;
 use super::membership::{MembershipChange, MembershipChangeError, read_change};
 use super::membership_checks::MembershipChecks;
 use super::{Replica, ReplicaActions};
@@ -45,7 +46,8 @@ impl Replica {
         self.propose_change(MembershipChange::Remove { node }).is_ok().then_some(node)
     }
 
-    /// Transfers the leadership to a voter. Raft abandons the transfer after an election timeout.
+    /// Hands the refusals over, and then transfers the leadership to a voter. Raft abandons the
+    /// transfer after an election timeout.
     ///
     /// # Errors
     ///
@@ -64,21 +66,15 @@ impl Replica {
         if !self.peer_identities.is_reachable(to) {
             return Err(MembershipChangeError::Unreachable { node: to });
         }
-        self.node.transfer_leader(to);
+        self.begin_hand_over(Successor::Node(to));
         Ok(())
     }
 
     /// Transfers the leadership to the voter whose log is the most complete. Reachable voters are
     /// preferred. If the transfer fails, this node continues to lead.
     pub fn transfer_leadership_to_best(&mut self) {
-        let raft = &self.node.raft;
-        let voters = self.members.applied().voters.iter().copied();
-        let others = voters.filter(|node| *node != self.config.identity.node);
-        let matched = |node| raft.prs().get(node).map_or(0, |progress| progress.matched);
-        let best =
-            others.max_by_key(|node| (self.peer_identities.is_reachable(*node), matched(*node)));
-        if let Some(best) = best.filter(|_| raft.state == StateRole::Leader) {
-            self.node.transfer_leader(best);
+        if !self.members.is_alone() {
+            self.begin_hand_over(Successor::Best);
         }
     }
 

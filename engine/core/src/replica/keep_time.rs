@@ -89,6 +89,7 @@ impl Replica {
         clock.slew(now, readings);
         if let Some(clock_ms) = clock.read(now) {
             self.applied.published().set_ledger_clock(now, clock_ms);
+            self.applied.published().set_voters_offset(clock.voters_offset_ms());
         }
     }
 

@@ -13,10 +13,11 @@ use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, FrameKind, ProductId, Status, limits};
 
+use crate::frontend::BUSY_RETRY_MS;
 use crate::ledger::command::{CommandBatch, ReserveCommand};
 use crate::ledger::prefetch_batch::PREFETCH_BATCH;
 use crate::ledger::{IdLookup, Ledger};
-use crate::refusal_memory::RefusalMemory;
+use crate::refusal_memory::{RefusalMemory, RefusalObstacle};
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 
 /// Answers a query from the current state of the ledger.
@@ -185,18 +186,23 @@ pub(super) fn answer_from_ledger(
         }
         let fallback = fallbacks.next_if(|(index, _)| index == item_index);
         let copy_key = copy_keys.next_if(|(index, _)| index == item_index);
-        // If another copy of an unmarked request is in flight, the log must decide both.
-        let may_refuse = |answer: &Answer| {
-            copy_key.zip(answer.status()).is_none_or(|((_, key), status)| {
-                let clock_ms = clock_ms.max(ledger.now_ms());
-                refusals.record_refusal(*key, status, clock_ms, 1, || false).is_ok()
-            })
+        let refuse = |answer: Answer| {
+            let Some(((_, key), status)) = copy_key.zip(answer.status()) else {
+                return Some(answer);
+            };
+            match refusals.record_refusal(*key, status, clock_ms.max(ledger.now_ms()), 1, || false)
+            {
+                Ok(()) => Some(answer),
+                Err(RefusalObstacle::Sealed) => Some(Answer::busy(BUSY_RETRY_MS)),
+                // Another copy of the unmarked request is in flight, so the log must decide both.
+                Err(_) => None,
+            }
         };
         let answer = match ledger.look_up_id(command) {
             IdLookup::Outcome(answer) => Some(answer),
             IdLookup::EndingHold => None,
             IdLookup::Unused => (fallback.map(|(_, answer)| *answer))
-                .or_else(|| refusal(ledger, command, clock_ms).filter(may_refuse))
+                .or_else(|| refusal(ledger, command, clock_ms).and_then(refuse))
                 .or_else(|| take_sale_token(command).err()),
         };
         match answer {

@@ -117,6 +117,9 @@ struct RunningClock {
     available: ClockPoint,
     /// The jump with which the clock was set. `None` after the leader has proposed it.
     jump: Option<TimeJump>,
+    /// The median clock of the voters minus this clock, or 0 if they agree. `None` before the
+    /// first comparison.
+    voters_offset_ms: Option<i64>,
 }
 
 /// A value of the ledger clock, and the monotonic clock of this node at the same moment.
@@ -231,12 +234,26 @@ impl LedgerClock {
     pub(super) fn slew(&mut self, now: Moment, readings: impl FnOnce() -> ClockReadings) {
         let ClockState::Running(clock) = &mut self.state else { return };
         let (elapsed_ms, clock_ms) = (clock.base.age_ms(now), clock.base.read(now));
+        if elapsed_ms < SLEW_EVERY_MS && clock.voters_offset_ms.is_some() {
+            return;
+        }
+        let median_ms = readings().median_ms(clock_ms);
+        let offset_ms = median_ms.map(|median_ms| match median_ms.abs_diff(clock_ms) {
+            ..=CLOCK_TOLERANCE_MS => 0,
+            _ => median_ms.wrapping_sub(clock_ms) as i64,
+        });
+        clock.voters_offset_ms = offset_ms.or(clock.voters_offset_ms).or(Some(0));
         if elapsed_ms >= SLEW_EVERY_MS {
             let step_ms = elapsed_ms / SLEW_DIVISOR;
-            let target_ms = readings().median_ms(clock_ms).unwrap_or(clock_ms);
+            let target_ms = median_ms.unwrap_or(clock_ms);
             let next_ms = target_ms.clamp(clock_ms - step_ms, clock_ms.saturating_add(step_ms));
             clock.base = ClockPoint::new(now, next_ms);
         }
+    }
+
+    /// The median clock of the voters minus the running clock, or 0 if they agree.
+    pub(super) fn voters_offset_ms(&self) -> i64 {
+        self.running().and_then(|clock| clock.voters_offset_ms).unwrap_or(0)
     }
 
     /// Records that the kernel reports a synchronised clock.
@@ -307,7 +324,13 @@ impl LedgerClock {
 
     fn run(&mut self, now: Moment, first_ms: u64, available: ClockPoint, jump: Option<TimeJump>) {
         let base = ClockPoint::new(now, first_ms);
-        self.state = ClockState::Running(RunningClock { base, first_ms, available, jump });
+        self.state = ClockState::Running(RunningClock {
+            base,
+            first_ms,
+            available,
+            jump,
+            voters_offset_ms: None,
+        });
     }
 
     fn running(&self) -> Option<&RunningClock> {

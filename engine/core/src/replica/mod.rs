@@ -34,6 +34,7 @@
 //! - `role_change`, `keep_time`, `answer_reads`, `propose`, `ready`, `release_entries`: the steps
 //!   of [`Replica::drive`]
 //! - `change_members`: commands of operators; `status`, `peer_progress`: figures for operators
+//! - `hand_over`: the orderly end of a leadership
 //!
 //! The caller has these duties:
 //!
@@ -72,6 +73,7 @@ pub mod disk;
 mod durability;
 mod election_timer;
 mod follower_reads;
+mod hand_over;
 mod hello_sender;
 mod keep_time;
 mod leadership;
@@ -121,6 +123,7 @@ pub use self::durability::LOG_STEPS_MAX;
 use self::election_timer::ElectionTimer;
 pub use self::follower_reads::FollowerReadCounts;
 use self::follower_reads::FollowerReads;
+use self::hand_over::{HandOver, Successor};
 use self::hello_sender::HelloSender;
 pub use self::keep_time::ClockStatus;
 use self::leadership::Leadership;
@@ -185,6 +188,7 @@ pub struct Replica {
     node: RawNode<LogCache>,
 
     leadership: Leadership,
+    hand_over: Option<HandOver>,
     election_timer: ElectionTimer,
     read_indexes: LeaderReadIndexes,
 
@@ -233,11 +237,11 @@ impl Replica {
     }
 
     /// Starts the shutdown. The gate is shut, requests that are not proposed are rejected, proposed
-    /// ones are completed, and the leadership is transferred.
+    /// ones are completed, the refusals are handed over, and the leadership is transferred.
     pub fn begin_shutdown(&mut self) {
-        self.leadership.stop();
         self.applied.published().set_gate(None);
-        self.transfer_leadership_to_best();
+        self.begin_hand_over(Successor::Best);
+        self.leadership.stop();
     }
 
     /// Whether this node leads and its gate is open.
@@ -275,6 +279,7 @@ impl Replica {
             && self.read_queue.is_empty()
             && self.follower_reads.is_empty()
             && !self.snapshots.is_saving()
+            && !self.is_handing_over()
     }
 
     /// Whether the process must end, now or as soon as a log step is durable.
@@ -295,6 +300,7 @@ impl Replica {
             self.expire_sessions(now, actions);
             self.fail_undecided(actions);
             self.propose(now, actions);
+            self.continue_hand_over(now, actions);
             if !self.node.has_ready()
                 || self.is_log_queue_full()
                 || self.stop_after_log_step.is_some()

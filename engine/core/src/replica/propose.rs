@@ -9,7 +9,7 @@ use super::ticks::ticks_for_ms;
 use super::{ENTRY_BYTES_MAX, Replica, ReplicaActions};
 use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
-use crate::ledger::command::{CommandBatch, EntryPayload};
+use crate::ledger::command::{CommandBatch, EntryPayload, TicketVerdict};
 use crate::published::WriteLevel;
 use crate::request::ReplicaRequest;
 use crate::time::Moment;
@@ -70,21 +70,26 @@ impl Replica {
         self.propose_entry(clock_ms, vec![commands], Vec::new(), actions);
     }
 
-    fn propose_entry(
+    /// Proposes one entry. Returns whether Raft has accepted it.
+    pub(super) fn propose_entry(
         &mut self,
         clock_ms: u64,
         mut batches: Vec<CommandBatch>,
         requests: Vec<Box<ReplicaRequest>>,
         actions: &mut ReplicaActions,
-    ) {
+    ) -> bool {
         batches.extend(self.pauses_lines().then_some(CommandBatch::PauseLines));
+        let format = self.shared_formats().entries;
+        if format < Formats::SINGLE_USE_FROM {
+            batches.iter_mut().for_each(replace_single_use_verdicts);
+        }
         let payload = EntryPayload {
             proposer_term: self.node.raft.term,
             proposer_time_ms: clock_ms,
             grace_ms: self.ledger_clock.grace_ms(),
             batches,
         };
-        let data = payload.encode_as(self.shared_formats().entries);
+        let data = payload.encode_as(format);
         let sizes = (payload.batches.iter().map(CommandBatch::len).sum(), data.len());
         match self.node.propose(Vec::new(), data) {
             Ok(()) => {
@@ -95,6 +100,7 @@ impl Replica {
                     .or(actions.time_jump);
                 let index = self.node.raft.raft_log.last_index();
                 self.pending_entries.push(index, self.node.raft.term, requests);
+                true
             }
             // Raft did not accept the entry, so nothing was done.
             Err(_) => {
@@ -103,6 +109,7 @@ impl Replica {
                     request.answer_all(Answer::busy(BUSY_RETRY_MS));
                     actions.completed.push(request);
                 }
+                false
             }
         }
     }
@@ -199,6 +206,16 @@ impl Replica {
             request.return_tokens(0);
             request.answer_all(answer);
             actions.completed.push(request);
+        }
+    }
+}
+
+/// Gives single-use tickets the verdict that members with an older format can read.
+fn replace_single_use_verdicts(batch: &mut CommandBatch) {
+    let CommandBatch::Reserve(commands) = batch else { return };
+    for command in commands {
+        if let TicketVerdict::SingleUse(tier) = command.ticket {
+            command.ticket = TicketVerdict::Valid(tier);
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::gate::{
     PublishedSale,
 };
 use crate::hash_key::HashKey;
-use crate::ledger::command::CommandBatch;
+use crate::ledger::command::{ArchivedHandedRefusals, CommandBatch};
 use crate::ledger::effect::{EffectSink, LedgerEvent};
 use crate::ledger::{Ledger, LedgerSale, ProductState};
 use crate::published::PublishedState;
@@ -71,6 +71,8 @@ pub(super) struct EffectCollector<'a> {
     pub(super) events: &'a mut Vec<EventRecord>,
     /// The users whose ban may have changed.
     pub(super) ban_changes: &'a mut Vec<UserId>,
+    /// Whether the entry contains refusals that a leader has handed over.
+    pub(super) has_refusals: bool,
 }
 
 impl EffectSink for EffectCollector<'_> {
@@ -104,6 +106,11 @@ impl EffectSink for EffectCollector<'_> {
 
     fn on_ban_change(&mut self, user: UserId) {
         self.ban_changes.push(user);
+    }
+
+    fn on_hand_over(&mut self, refusals: &ArchivedHandedRefusals) {
+        self.has_refusals = true;
+        self.published.refusals.inherit(refusals);
     }
 
     fn prefetch_buyers(&mut self, buyers: impl Iterator<Item = (ProductId, UserId)>) {

@@ -11,6 +11,11 @@ use super::{Replica, ReplicaActions};
 use crate::fault::{self, ApplyStage, Mutant};
 use crate::time::Moment;
 
+/// A snapshot does not contain the refusals that a leader has handed over. So a node starts none
+/// for this many milliseconds after it has applied them. If an operator stops all nodes, each then
+/// finds the refusals in its log again.
+const POSTPONE_AFTER_HAND_OVER_MS: u64 = 10_000;
+
 impl Replica {
     /// Handles one `Ready`.
     pub(super) fn handle_ready(&mut self, now: Moment, actions: &mut ReplicaActions) {
@@ -138,6 +143,9 @@ impl Replica {
             actions.completed.push(request);
         }
         self.snapshots.record_applied(entry.data.len() as u64);
+        if applied.has_refusals {
+            self.snapshots.postpone(POSTPONE_AFTER_HAND_OVER_MS);
+        }
         self.freeze_for_digest(&applied, actions);
         let is_membership_change = entry.get_entry_type() != EntryType::EntryNormal;
         if is_membership_change {

@@ -72,6 +72,7 @@ fn verdict() -> impl Strategy<Value = TicketVerdict> {
     prop_oneof![
         8 => Just(TicketVerdict::Absent),
         12 => (0..4_u8).prop_map(TicketVerdict::Valid),
+        3 => (0..4_u8).prop_map(TicketVerdict::SingleUse),
         1 => (0..=10_u8).prop_map(TicketVerdict::Invalid),
     ]
 }

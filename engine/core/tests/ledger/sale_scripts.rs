@@ -143,6 +143,26 @@ mod ticket {
             t 5000
             put p1 stock=5 ; reserve r1 p1 u1 1 tier=2 = Done #2 ; Reserved #3 until 6000
             reserve r1 p1 u1 1 fault=7 = Already Held #3 until 6000"
+        with_an_id_outlives_an_early_click_from_format_2_on: "
+            t 5000
+            put p1 stock=5 opens=5500 = Done #2
+            format 1
+            reserve t4001 p1 u1 1 tier=0 single = NotOpen 5500 in 500
+            format 2
+            reserve t4002 p1 u1 1 tier=0 single = NotOpen 5500 in 500
+            t 5500
+            reserve t4001 p1 u1 1 tier=0 single = Already Refused NotOpen
+            reserve t4002 p1 u1 1 tier=0 single = Reserved #3 until 6500"
+        with_an_id_outlives_evictions_from_format_2_on: "
+            settings records=2
+            t 5000
+            put p1 stock=1 = Done #2
+            reserve t4002 p9 u1 1 ; reserve t4003 p9 u1 1 = UnknownProduct ; UnknownProduct
+            format 1
+            reserve t4001 p1 u1 1 tier=0 single = TooOld before 4003
+            format 2
+            reserve t4001 p1 u1 1 tier=0 = TooOld before 4003
+            reserve t4001 p1 u1 1 tier=0 single = Reserved #3 until 6000"
         with_an_id_buys_once_even_after_the_id_is_forgotten: "
             settings retention=500
             t 5000

@@ -17,6 +17,7 @@ mod follower_reads;
 mod full_disk;
 #[cfg(not(loom))]
 mod gate;
+mod hand_over;
 mod hostile_peers;
 mod membership;
 mod memory;

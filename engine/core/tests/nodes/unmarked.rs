@@ -1,7 +1,7 @@
 //! Unmarked requests: all copies of one request must agree, and a refusal must cost no log entry.
 //! The tests with tickets and bans are in `access::unmarked`.
 
-use sluice_core::refusal_memory::RefusalLimits;
+use sluice_core::refusal_memory::{FRESH_ID_MS, RefusalLimits};
 use sluice_core::session::RequestItems;
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::request::{ProductTerms, PutProductItem, ReserveItem};
@@ -45,7 +45,7 @@ impl TestNode {
         self.reserve_all(&[unmarked(id)])[0]
     }
 
-    fn send_unmarked(&mut self, id: u128) -> u64 {
+    pub(crate) fn send_unmarked(&mut self, id: u128) -> u64 {
         self.send(FrameKind::Reserve, RequestItems::Reserve(&[unmarked(id)]))
     }
 
@@ -221,6 +221,7 @@ fn an_id_stays_too_old_for_a_thread_that_has_read_the_clock_earlier() {
 fn an_evicted_id_takes_units_only_if_it_has_no_time() {
     let mut node = TestNode::remembering(2);
     node.put(1, 0, TERMS);
+    node.run_for_ms(3_000);
     let (untimed, timed, remembered) = (1, id_at(0, 2), id_at(1, 3));
     for id in [untimed, timed, remembered, id_at(1, 4), id_at(1, 5)] {
         assert_eq!(status(node.reserve_unmarked(id)), Status::Insufficient);
@@ -235,10 +236,24 @@ fn an_evicted_id_takes_units_only_if_it_has_no_time() {
 }
 
 #[test]
-fn an_evicted_id_from_the_future_blocks_new_ids_for_only_two_seconds() {
+fn a_flood_makes_no_fresh_id_too_old_and_its_refusals_stay_final() {
     let mut node = TestNode::remembering(1);
     node.put(1, 0, TERMS);
-    for id in [id_at(3_600_000, 1), 2, 3] {
+    for unique in 1..=20 {
+        assert_eq!(status(node.reserve_unmarked(id_at(1_000, unique))), Status::Insufficient);
+    }
+    node.restock(100, 1, 5);
+    assert_eq!(status(node.reserve_unmarked(id_at(0, 21))), Status::Reserved);
+    assert_refused_earlier(node.reserve_unmarked(id_at(1_000, 1)), Status::Insufficient);
+}
+
+#[test]
+fn an_evicted_id_from_the_future_counts_as_only_two_seconds_ahead() {
+    let mut node = TestNode::remembering(1);
+    node.put(1, 0, TERMS);
+    assert_eq!(status(node.reserve_unmarked(id_at(3_600_000, 1))), Status::Insufficient);
+    node.run_for_ms(2_001 + FRESH_ID_MS);
+    for id in [2, 3] {
         assert_eq!(status(node.reserve_unmarked(id)), Status::Insufficient);
     }
     node.restock(100, 1, 5);
@@ -247,10 +262,32 @@ fn an_evicted_id_from_the_future_blocks_new_ids_for_only_two_seconds() {
 }
 
 #[test]
+fn a_new_id_buys_while_ledger_time_is_an_hour_ahead() {
+    let mut node = TestNode::new();
+    node.put(1, 5, TERMS);
+    node = TestNode::recover(node.disk, START_MS + 3_600_000);
+    node.run_with_synchronised_clock();
+    assert_eq!(status(node.reserve_unmarked(id_at(0, 1))), Status::TooOld);
+    // The clock is corrected while the node runs.
+    node.now.system_ms = START_MS;
+    node.run_for_ms(1_000);
+    assert_eq!(status(node.reserve_unmarked(id_at(1_000, 2))), Status::Reserved);
+    node = node.crash();
+    node.run_with_synchronised_clock();
+    assert_eq!(status(node.reserve_unmarked(id_at(1_000, 3))), Status::Reserved);
+    // The age limit still applies, by the corrected clock.
+    node.run_for_ms(40_000);
+    let answer = node.reserve_unmarked(id_at(1_000, 4));
+    assert_eq!(status(answer), Status::TooOld);
+    assert!(answer.remembers_from_ms() < node.now.system_ms, "{answer:?}");
+}
+
+#[test]
 fn an_id_of_random_bits_is_never_too_old_and_makes_no_other_id_too_old() {
     let random = |year: u64| ReservationId::with_time((year - 1970) * 31_557_600_000, 1).0;
     let mut node = TestNode::remembering(1);
     node.put(1, 0, TERMS);
+    node.run_for_ms(5_000);
     for id in [random(5000), 2, 3] {
         assert_eq!(status(node.reserve_unmarked(id)), Status::Insufficient);
     }

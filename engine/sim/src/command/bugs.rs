@@ -24,6 +24,8 @@ const UNDETECTABLE: &[(&str, &str)] = &[
         "the bug has an effect only if two threads run at the same time",
     ),
     ("chunk_failure_ignored", "simulated leaders soon replace the blocked snapshot"),
+    ("refuses_after_hand_over", "few refusals fall into the milliseconds of a transfer"),
+    ("ids_age_by_ledger_time", "the checkers measure the age of an id by ledger time"),
     ("message_unchecked", "simulated nodes never send invalid messages"),
     (
         "new_members_not_greeted",

@@ -28,6 +28,10 @@ const LATE_US_MAX: u64 = 60 * SECOND_US;
 /// The number of requests in a frame that makes a tiny memory evict its refusals.
 const FLOOD_LEN: usize = 16;
 
+/// After this time, no id of a buyer is fresh, even if its clock is ahead. So its refusal can be
+/// evicted.
+const AGED_US: u64 = 4_100_000;
+
 /// Adds the jobs of `count` buyers. About half of them start near one of `fault_times_us`.
 pub(super) fn add_jobs(
     plan: &RunPlan,
@@ -62,7 +66,7 @@ impl RepeatingBuyer<'_> {
                 self.buy(request);
                 self.add_copies(request);
             }
-            1 => self.restock_between_copies(user, LATE_US_MAX),
+            1 => self.restock_between_copies(user, SECOND_US / 10, LATE_US_MAX),
             2 => self.ban_first_copy(UserId(BANNED_USER_FIRST + number)),
             3 => self.ban_while_in_flight(UserId(BANNED_USER_FIRST + number)),
             4 => {
@@ -89,10 +93,10 @@ impl RepeatingBuyer<'_> {
     }
 
     /// The first copy probably finds too few units, and a later one finds enough.
-    fn restock_between_copies(&mut self, user: UserId, late_us_max: u64) {
+    fn restock_between_copies(&mut self, user: UserId, late_us_min: u64, late_us_max: u64) {
         let request = self.draw_request(user);
         let item = *request.reserve_item().expect("the request reserves units");
-        let late_us = self.random.between(SECOND_US / 10, late_us_max);
+        let late_us = self.random.between(late_us_min, late_us_max);
         let id = self.plan.new_id(&mut self.random, self.at_us + late_us);
         let restock = StockChangeItem::new(id, item.product(), item.quantity());
         self.add_job(self.client, 0, vec![(0, request)]);
@@ -101,15 +105,17 @@ impl RepeatingBuyer<'_> {
 
     /// Other requests are refused between two copies, which probably reach the same leader.
     fn evict_between_copies(&mut self, user: UserId) {
-        self.restock_between_copies(user, SECOND_US);
-        let mut flood = Vec::new();
-        for _ in 0..FLOOD_LEN {
-            let id = self.draw_item(user).id();
-            let mut item = ReserveItem::new(id, ProductId(1), user, QUANTITY_MAX);
-            item.attempt = ATTEMPT_UNMARKED;
-            flood.push(item);
+        self.restock_between_copies(user, AGED_US + SECOND_US / 10, AGED_US + SECOND_US);
+        for after_us in [SECOND_US / 20, AGED_US] {
+            let mut flood = Vec::new();
+            for _ in 0..FLOOD_LEN {
+                let id = self.draw_item(user).id();
+                let mut item = ReserveItem::new(id, ProductId(1), user, QUANTITY_MAX);
+                item.attempt = ATTEMPT_UNMARKED;
+                flood.push(item);
+            }
+            self.add_batch(after_us, flood);
         }
-        self.add_batch(SECOND_US / 20, flood);
     }
 
     /// The user is banned during the first copy, and no longer during the others.

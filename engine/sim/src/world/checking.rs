@@ -107,6 +107,11 @@ impl World {
                 self.coverage.hit(path);
             }
         }
+        self.checkers.on_voters_offset(process.published.voters_offset_ms());
+        if leads {
+            let after = process.replica.refusals_handed_over_after();
+            self.checkers.on_hand_over_state(checker_id, status.term, after);
+        }
         if leads && process.terms_led.last() != Some(&status.term) {
             process.terms_led.push(status.term);
             self.coverage.hit(Path::LeaderElected);

@@ -56,13 +56,15 @@ pub enum TicketVerdict {
     Valid(u8),
     /// The ticket is not valid. The value is the number of a [`TicketFault`].
     Invalid(u8),
+    /// Like `Valid`, and the ticket names the id of the request. Format 1 has `Valid` instead.
+    SingleUse(u8),
 }
 
 impl TicketVerdict {
     /// The tier of the user. 0 without a valid ticket.
     #[inline]
     pub fn tier(self) -> u8 {
-        if let Self::Valid(tier) = self { tier } else { 0 }
+        if let Self::Valid(tier) | Self::SingleUse(tier) = self { tier } else { 0 }
     }
 
     /// Why the request must be refused. `None` if it may proceed.
@@ -70,7 +72,7 @@ impl TicketVerdict {
     pub fn fault(self, requires_ticket: bool) -> Option<TicketFault> {
         match self {
             Self::Absent => requires_ticket.then_some(TicketFault::Missing),
-            Self::Valid(_) => None,
+            Self::Valid(_) | Self::SingleUse(_) => None,
             Self::Invalid(fault) => TicketFault::from_byte(fault).or(Some(TicketFault::Malformed)),
         }
     }
@@ -83,6 +85,7 @@ impl From<&ArchivedTicketVerdict> for TicketVerdict {
             ArchivedTicketVerdict::Absent => Self::Absent,
             ArchivedTicketVerdict::Valid(tier) => Self::Valid(tier),
             ArchivedTicketVerdict::Invalid(fault) => Self::Invalid(fault),
+            ArchivedTicketVerdict::SingleUse(tier) => Self::SingleUse(tier),
         }
     }
 }

@@ -57,6 +57,7 @@ pub(super) fn parse_command(words: &[&str]) -> Option<CommandBatch> {
 /// The verdict on the ticket of a reserve command.
 pub(super) fn parse_verdict(words: &[&str]) -> TicketVerdict {
     match (parse_field(words, "tier"), parse_field(words, "fault")) {
+        (Some(tier), _) if words.contains(&"single") => TicketVerdict::SingleUse(tier as u8),
         (Some(tier), _) => TicketVerdict::Valid(tier as u8),
         (_, Some(fault)) => TicketVerdict::Invalid(fault as u8),
         _ => TicketVerdict::Absent,

@@ -149,8 +149,9 @@ impl TestNode {
     ) -> Self {
         crate::mutants::enable_from_env();
         disk.boots += 1;
-        let published =
-            Arc::new(new_published_state(node).with_refusal_limits(disk.refusal_limits));
+        let published = Arc::new(
+            new_published_state(node, disk.boots).with_refusal_limits(disk.refusal_limits),
+        );
         let (snapshot, ledger) = match &disk.snapshot {
             Some((meta, sections)) => (meta.clone(), load(sections)),
             None => (
@@ -472,7 +473,8 @@ fn from_file(mut file: &[u8]) -> Vec<Vec<u8>> {
 
 /// Creates the published state with a short ring of event blocks. Some tests start thousands of
 /// nodes, and would spend most of their time dropping the long ring of a server.
-fn new_published_state(node: u64) -> PublishedState {
+fn new_published_state(node: u64, boot: u64) -> PublishedState {
     let recent_events = RecentEvents::new(64 << 20, 1024);
-    PublishedState::with_recent_events(NodeId(node), 1, HashKey::new(7), recent_events)
+    let hash_key = HashKey::new((node << 32 | boot).into());
+    PublishedState::with_recent_events(NodeId(node), 1, hash_key, recent_events)
 }
