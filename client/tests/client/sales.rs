@@ -63,7 +63,7 @@ async fn the_example_shows_what_each_kind_of_buyer_gets() {
 }
 
 #[tokio::test]
-async fn a_single_use_ticket_survives_a_refusal_unless_the_log_has_stored_it() {
+async fn a_single_use_ticket_survives_an_early_click_even_as_a_retry() {
     let server = TestServer::start();
     let client = connect(&server).await;
     let issuer = prepare(&client).await;
@@ -77,11 +77,9 @@ async fn a_single_use_ticket_survives_a_refusal_unless_the_log_has_stored_it() {
     }
     assert!(client.open_sale("drop").await.unwrap().is_done());
     let results = client.reserve_many(&[first_attempt, retry]).await;
-    assert!(matches!(results[0], Ok(ReserveOutcome::Reserved { repeated: false, .. })));
-    assert!(matches!(
-        results[1],
-        Ok(ReserveOutcome::RefusedEarlier { status: Status::NotOpen, .. })
-    ));
+    for result in results {
+        assert!(matches!(result, Ok(ReserveOutcome::Reserved { repeated: false, .. })));
+    }
 }
 
 #[tokio::test]

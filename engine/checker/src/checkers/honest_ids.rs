@@ -130,9 +130,10 @@ impl HonestIdChecker {
             let is_inherited = after.is_some_and(|after| leader.loaded_index <= after);
             let kept_until_ms = at.time_ms + self.limits.id_age_ms_max + KEPT_LONGER_MS;
             let is_kept = timeline.at(index).time_ms <= kept_until_ms;
+            // The memory dates a refusal by the first copy.
             let survives_eviction = !is_by_request
                 && id_time_ms(copy.id.0, at.time_ms).is_some()
-                && !copy.may_be_ahead(timeline)
+                && !copies[0].may_be_ahead(timeline)
                 && !calls.was_ledger_ahead;
             let on_same_node = |other: &&CopyCall<'_>| other.call.node == copy.call.node;
             let may_be_evicted = || {
