@@ -345,8 +345,8 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The line of {{ $labels.sale }} admits no users. A consumer group lags, or an operator
-            has postponed the sale.
+            The line of {{ $labels.sale }} admits no users. A consumer group lags, the disk or the
+            ledger is full, or an operator has postponed the sale.
           runbook: docs/operations/consumer-groups.md#back-pressure
 
       - alert: SluiceBeaconValueIsMissing

@@ -79,6 +79,11 @@ impl ModelApplier<'_> {
         };
         let is_closed = (1..=now_ms).contains(&sale.settings.closes_ms);
         let is_full = self.protects_buyers() && self.counted_records() >= self.state.records_max;
+        let is_postponed = |tier: u8| {
+            let has_product = products.iter().any(|id| self.open_units(*id, sale, tier).is_some());
+            now_ms < opening_ms(Some(tier))
+                || self.protects_buyers() && !products.is_empty() && !has_product
+        };
         let mut stock = LineStock {
             protects_buyers: self.protects_buyers(),
             is_disk_full: self.changed.pauses_lines,
@@ -86,7 +91,7 @@ impl ModelApplier<'_> {
             is_closed,
             is_shut: is_closed
                 || now_ms < opening_ms(None)
-                || line.promises.iter().any(|promise| now_ms < opening_ms(Some(promise.tier))),
+                || line.promises.iter().any(|promise| is_postponed(promise.tier)),
             delays_buyers: is_full || products.iter().any(|id| self.has_to_wait(*id)),
             has_units: products.iter().any(has_units),
             ..LineStock::default()
@@ -128,20 +133,22 @@ impl ModelApplier<'_> {
         }
     }
 
-    /// Whether the line of the product's sale needs any of these free units. It tries the sale of
-    /// the units, and takes it back.
+    /// Whether the line of the product's sale needs any of these free units, now or after its
+    /// pause. It tries the sale of the units, and then restores the products.
     pub(super) fn are_units_promised(&mut self, product: u64, tier: u8, units: u64) -> bool {
         let Some(mut sale) = self.state.access.sale_of(product).cloned() else { return false };
         let line = self.state.lines.get(&sale.name).filter(|_| self.protects_buyers());
         let Some(line) = line.cloned() else { return false };
+        let products = self.state.products.clone();
         if self.line_stock(&line, &sale).is_shut {
             (sale.settings.opens_ms, sale.settings.closes_ms) = (0, 0);
+            self.state.products.values_mut().for_each(|product| product.terms.opens_ms = 0);
         }
         let before = self.line_stock(&line, &sale).deficit(&line);
         let own_units = self.take_set_aside(product, tier, units);
         self.state.products.get_mut(&product).expect("the product exists").sold += units;
         let after = self.line_stock(&line, &sale).deficit(&line);
-        self.state.products.get_mut(&product).expect("the product exists").sold -= units;
+        self.state.products = products;
         self.return_set_aside(product, tier, own_units);
         after > before
     }

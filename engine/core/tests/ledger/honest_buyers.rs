@@ -140,6 +140,33 @@ fn a_late_confirm_takes_only_spare_units_from_an_applicant_or_a_closed_sale() {
     }
 }
 
+/// Changes the opening time and the hold time of a product.
+fn put_product(product: u64, stock: Option<u64>, opens_ms: u64) -> PutProductCommand {
+    PutProductCommand {
+        product,
+        stock,
+        opens_ms,
+        closes_ms: 0,
+        per_user_limit: 2,
+        hold_ms: 1500,
+        flags: 0,
+    }
+}
+
+#[test]
+fn a_ticket_keeps_its_unit_while_the_product_is_postponed() {
+    let mut sale = SaleWithLine::watched(1, 1, FORMAT);
+    let next = expire_first_hold(&mut sale);
+    sale.run_wave(&[next]);
+    let opens_ms = sale.now_ms + 2 * TICKET_MS;
+    sale.expect_done(CommandBatch::PutProduct(vec![put_product(1, None, opens_ms)]));
+    sale.wait(TICKET_MS);
+    assert_eq!(sale.view().phase, LinePhase::Paused);
+    assert_eq!(confirm(&mut sale), Some(Status::Expired));
+    sale.wait(TICKET_MS);
+    assert_eq!(sale.reserve(&next, 1).status(), Some(Status::Reserved));
+}
+
 #[test]
 fn no_wave_or_ticket_runs_out_while_the_disk_is_full() {
     let mut sale = SaleWithLine::watched(2, 1, FORMAT);
@@ -223,6 +250,7 @@ fn operator_command(sale: &SaleWithLine, (kind, first, second): Action, id: u128
             change_sale(SaleCommand::AddProduct(SaleProductItem::new(name, ProductId(2))))
         }
         12 => change_sale(SaleCommand::RemoveProduct(SaleProductItem::new(name, ProductId(2)))),
+        14 => CommandBatch::PutProduct(vec![put_product(product, None, soon_ms)]),
         13 if second < 20 => CommandBatch::Lines(vec![LineCommand::Remove(name)]),
         _ => {
             let change = LineChange {
@@ -288,16 +316,8 @@ fn command(
 
 fn run_random_sale(stock: u64, format_1_entries: usize, entries: &[(u64, bool, Vec<Action>)]) {
     let mut sale = SaleWithLine::watched(stock, 2, FORMAT);
-    let put = |product, stock| PutProductCommand {
-        product,
-        stock,
-        opens_ms: 0,
-        closes_ms: 0,
-        per_user_limit: 2,
-        hold_ms: 1500,
-        flags: 0,
-    };
-    sale.expect_done(CommandBatch::PutProduct(vec![put(1, None), put(2, Some(3))]));
+    let products = vec![put_product(1, None, 0), put_product(2, Some(3), 0)];
+    sale.expect_done(CommandBatch::PutProduct(products));
     sale.change_sale(SaleChange { opens_ms: Some(5000), ..SaleChange::default() });
     sale.watcher.as_mut().unwrap().excuse_format_1();
     let (mut places, mut ids) = (Vec::new(), Vec::new());

@@ -56,6 +56,9 @@ pub enum SaleSubcommand {
     #[command(after_help = CHECK_EXIT_CODES)]
     Check(SaleNameArgs),
     /// Open a sale now. A closing time in the future stays
+    ///
+    /// A sale that was closed during the early access of a tier opens only for this tier, and keeps
+    /// its opening time for the other users. To change this time, use `sluice sale put --opens`.
     Open(SaleNameArgs),
     /// Close a sale now. Its holds can still be confirmed
     Close(SaleNameArgs),

@@ -4,7 +4,6 @@
 //! Deliberately not here: the other conditions of a late confirm (`ledger::reservation`).
 
 use sluice_protocol::Answer;
-use sluice_protocol::sale::SaleSettings;
 
 use crate::fault::{self, Mutant};
 use crate::ledger::Ledger;
@@ -44,11 +43,12 @@ impl Ledger {
             return false;
         };
         let mut settings = self.settings_of_sale(product.sale);
-        let mut supply = self.supply_under(line, settings);
-        if supply.is_shut {
+        let mut supply = self.supply_of(line);
+        let is_shut = supply.is_shut;
+        if is_shut {
             // The tickets outlast the pause, and then need their units.
-            settings = SaleSettings { opens_ms: 0, closes_ms: 0, ..settings };
-            supply = self.supply_under(line, settings);
+            settings.closes_ms = 0;
+            supply = self.supply_under(line, settings, true);
         }
         if product.is_unlimited() || self.has_closed(product, settings) {
             return false;
@@ -57,7 +57,7 @@ impl Ledger {
         let set_aside = self.free_for(product, hold.tier()) - self.free_for(product, 0);
         let own = set_aside.min(hold.quantity.into());
         for (units, cursor) in supply.tiers.iter_mut().zip(&line.state.tiers) {
-            if self.is_open_for(product, settings, cursor.tier) {
+            if is_shut || self.is_open_for(product, settings, cursor.tier) {
                 units.common = units.common.saturating_sub(u64::from(hold.quantity) - own);
                 units.own -= if cursor.tier == hold.tier() { own } else { 0 };
             }

@@ -33,7 +33,7 @@ pub(super) struct SaleSupply {
     pub(super) start_ms: u64,
     pub(super) is_closed: bool,
     /// Whether the sale is closed, is not open for any tier, or was postponed for a tier that has
-    /// tickets or applicants.
+    /// tickets or applicants. The same holds if all its products were postponed.
     pub(super) is_shut: bool,
     /// Whether reservations must wait, because a consumer group of any product lags too much, or
     /// the ledger has no space for their records.
@@ -54,11 +54,17 @@ impl SaleSupply {
 impl Ledger {
     /// Reads the supply of a line. Its time grows with the number of products in the sale.
     pub(super) fn supply_of(&self, line: &LedgerLine) -> SaleSupply {
-        self.supply_under(line, self.settings_of_sale(line.state.sale))
+        self.supply_under(line, self.settings_of_sale(line.state.sale), false)
     }
 
-    /// The supply that a line would have if its sale had these settings.
-    pub(super) fn supply_under(&self, line: &LedgerLine, settings: SaleSettings) -> SaleSupply {
+    /// The supply that a line would have if its sale had these settings. With `counts_unopened`,
+    /// the opening times do not limit the units.
+    pub(super) fn supply_under(
+        &self,
+        line: &LedgerLine,
+        settings: SaleSettings,
+        counts_unopened: bool,
+    ) -> SaleSupply {
         let (sale, now_ms, entry) = (line.state.sale, self.now_ms, self.lines.entry);
         let mut supply = SaleSupply {
             entry,
@@ -78,7 +84,7 @@ impl Ledger {
                 self.groups.any_exceeds_lag_limit(ProductId(product.id), self.sequence);
             supply.has_stock |= product.is_unlimited() || product.free() + product.held() > 0;
             for (units, cursor) in supply.tiers.iter_mut().zip(&line.state.tiers) {
-                if self.is_open_for(product, settings, cursor.tier) {
+                if counts_unopened || self.is_open_for(product, settings, cursor.tier) {
                     let common = self.free_for(product, 0);
                     units.common = units.common.saturating_add(common);
                     units.own =
@@ -87,7 +93,9 @@ impl Ledger {
             }
         }
         let is_postponed = |tier: u8| {
-            line.admissions.last_of(tier).is_some() && !self.has_opened_for(sale, settings, tier)
+            line.admissions.last_of(tier).is_some()
+                && (!self.has_opened_for(sale, settings, tier)
+                    || entry.protects_buyers && self.awaits_products(sale, settings, tier))
         };
         supply.is_shut = supply.is_closed
             || now_ms < supply.start_ms
@@ -155,6 +163,12 @@ impl Ledger {
             product.tiers.opens_ms(tier, settings.opens_ms) <= self.now_ms
         };
         settings.opens_ms <= self.now_ms || self.unclosed_products(sale, settings).any(is_early)
+    }
+
+    /// Whether no product of a sale is open for a tier, but one will be.
+    fn awaits_products(&self, sale: u64, settings: SaleSettings, tier: u8) -> bool {
+        let mut products = self.unclosed_products(sale, settings).peekable();
+        products.peek().is_some() && !products.any(|it| self.is_open_for(it, settings, tier))
     }
 
     pub(super) fn is_open_for(
