@@ -27,8 +27,8 @@ pub trait Destination {
     /// The broker does not answer, or the relay must not append to the stream.
     fn resume(&mut self) -> impl Future<Output = Result<Option<u64>, DestinationError>> + Send;
 
-    /// Sends the next message. It is not stored until [`Destination::wait_stored`] reports its
-    /// sequence. The call can wait for free space in the send queue.
+    /// Sends or queues the next message. It is not stored until [`Destination::wait_stored`]
+    /// reports its sequence. The call can wait for free space in the send queue.
     ///
     /// # Errors
     /// The message could not be sent. Call [`Destination::resume`] to find out which messages are
@@ -47,8 +47,14 @@ pub trait Destination {
     /// [`Destination::resume`] to find out which messages are stored.
     fn wait_stored(&mut self) -> impl Future<Output = Result<u64, DestinationError>> + Send;
 
-    /// The number of messages that were sent and not yet acknowledged.
+    /// The number of messages that were sent or queued, and not yet acknowledged.
     fn outstanding(&self) -> usize;
+
+    /// What the operator could improve, as far as [`Destination::resume`] has found out. The relay
+    /// reports it once.
+    fn advice(&self) -> Option<&'static str> {
+        None
+    }
 }
 
 /// An error of a destination, classified by whether a retry can help.

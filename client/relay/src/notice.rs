@@ -70,6 +70,8 @@ pub enum RelayNotice<'a> {
         /// The length of the pause.
         pause: Duration,
     },
+    /// What the operator could improve at the destination.
+    Advice(&'a str),
 }
 
 impl fmt::Display for RelayNotice<'_> {
@@ -103,6 +105,7 @@ impl fmt::Display for RelayNotice<'_> {
                 )
             }
             Self::ConsumerError { error } => write!(f, "{error}; retrying"),
+            Self::Advice(text) => f.write_str(text),
             Self::Progress(counts) => write!(f, "{counts}"),
             Self::Restarting { error, pause } => {
                 write!(f, "{error}; starting again in {} ms", pause.as_millis())

@@ -36,6 +36,8 @@ pub struct Relay<D> {
     group: String,
     destination: D,
     counts: RelayCounts,
+    /// The advice of the destination at the last start. It is reported only when it changes.
+    advice: Option<&'static str>,
 }
 
 impl<D: Destination> Relay<D> {
@@ -47,6 +49,7 @@ impl<D: Destination> Relay<D> {
             group: GROUP_DEFAULT.to_owned(),
             destination,
             counts: RelayCounts::default(),
+            advice: None,
         }
     }
 
@@ -58,8 +61,8 @@ impl<D: Destination> Relay<D> {
         self
     }
 
-    /// Publishes until `stop` completes. Then waits for the unacknowledged messages and
-    /// acknowledges their events. Calls `on_notice` with progress reports.
+    /// Publishes until `stop` completes. Then waits up to 5 seconds for the unacknowledged messages,
+    /// and acknowledges their events. Calls `on_notice` with progress reports.
     ///
     /// # Errors
     /// An error that is not [transient](RelayError::is_transient), so that an operator has to act.
@@ -106,6 +109,11 @@ impl<D: Destination> Relay<D> {
             lease = acquire_lease(&self.client, &self.group, destination, on_notice) => lease?,
         };
         self.counts.stored_upto = self.counts.stored_upto.max(lease.stored_upto);
+        let advice = self.destination.advice();
+        if let Some(text) = advice.filter(|_| advice != self.advice) {
+            on_notice(RelayNotice::Advice(text));
+        }
+        self.advice = advice;
         let mut session = RelaySession::new(lease, &mut self.destination, &mut self.counts);
         let result = session.run(stop, on_notice).await;
         // Acknowledges the stored events and releases the lease at once. If the servers cannot be

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use sluice_client::{ConsumeError, Consumer, ConsumerMessage, Delivery, EventView};
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
 
 use crate::destination::{Destination, DestinationError};
 use crate::error::RelayError;
@@ -31,6 +31,10 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How often the relay checks that it is still the only member of its group.
 const MEMBERSHIP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How long a relay that was asked to stop continues to store its outstanding messages. A distant
+/// broker that takes them one by one could need minutes.
+const DRAIN_MAX: Duration = Duration::from_secs(5);
 
 /// The state of a relay that publishes. It is created from a lease. Call `run`, then `close`.
 #[derive(Debug)]
@@ -70,7 +74,7 @@ impl<'a, D: Destination> RelaySession<'a, D> {
         }
     }
 
-    /// Publishes events until `stop` completes, then waits until all messages in flight are stored.
+    /// Publishes events until `stop` completes, then waits a while for the outstanding messages.
     pub(crate) async fn run(
         &mut self,
         stop: &mut (impl Future<Output = ()> + Unpin),
@@ -83,7 +87,7 @@ impl<'a, D: Destination> RelaySession<'a, D> {
             let capacity =
                 OUTSTANDING_MAX.saturating_sub(self.destination.outstanding()).min(BATCH_MAX);
             tokio::select! {
-                () = &mut *stop => return self.drain().await,
+                () = &mut *stop => return timeout(DRAIN_MAX, self.drain()).await.unwrap_or(Ok(())),
                 stored = self.destination.wait_stored() => self.record_stored(stored?),
                 batch = self.consumer.next_batch(capacity), if capacity > 0 => match batch {
                     Some(Ok(batch)) => self.publish(batch, on_notice).await?,

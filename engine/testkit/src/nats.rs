@@ -1,10 +1,13 @@
 //! Starts a NATS server with JetStream. Its data is in a temporary folder. It listens on a loopback
 //! port that stays the same after a restart.
 //!
+//! The variable `SLUICE_TEST_NATS_SERVER` names the program. The default is `nats-server`.
+//!
 //! The server ends when its [`NatsServer`] is dropped. The kernel also kills it when the thread
 //! that started it ends, so start it from a thread that lives as long as the test. Deliberately not
 //! here: a NATS client, except for the check whether the server is ready.
 
+use std::ffi::OsString;
 use std::fs::{self, OpenOptions};
 use std::io::{BufRead, BufReader, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
@@ -64,20 +67,30 @@ impl NatsServer {
     /// # Panics
     /// As [`NatsServer::start`].
     pub fn start_with(configuration: &str) -> Self {
-        let folder = tempfile::Builder::new().prefix("sluice-nats-").tempdir();
-        let folder = folder.expect("a temporary folder can be created");
-        let address = fixed_address();
-        let store = folder.path().join("jetstream");
-        let contents = format!(
-            "listen: \"{address}\"\nlog_file: \"{}\"\njetstream {{ store_dir: \"{}\" }}\n{configuration}\n",
-            folder.path().join("log").display(),
-            store.display()
-        );
-        fs::write(folder.path().join("nats.conf"), contents)
-            .expect("the configuration can be written");
-        let mut nats = Self { folder, address, server: None };
+        let mut nats = Self::stopped(configuration);
         nats.restart();
         nats
+    }
+
+    /// Configures three servers as one cluster. Start each with [`NatsServer::restart`].
+    pub fn stopped_cluster() -> [Self; 3] {
+        let routes = [(); 3].map(|()| fixed_address());
+        routes.map(|own| Self::stopped(&cluster_configuration(own, &routes)))
+    }
+
+    /// Starts a server of a cluster again, with its data, but without a route to the others.
+    ///
+    /// # Panics
+    /// As [`NatsServer::restart`].
+    pub fn restart_cut_off(&mut self) {
+        let own = fixed_address();
+        self.configure(&cluster_configuration(own, &[own]));
+        self.restart();
+    }
+
+    /// The name of the server in its cluster.
+    pub fn name(&self) -> String {
+        format!("nats-{}", self.address.port())
     }
 
     /// The URL for clients. It stays the same after a restart.
@@ -128,10 +141,12 @@ impl NatsServer {
         // With `--pdeathsig`, the kernel kills the server when the thread that started it ends.
         let mut command = Command::new("setpriv");
         command
-            .args(["--pdeathsig", "KILL", "nats-server", "-c"])
+            .args(["--pdeathsig", "KILL"])
+            .arg(program())
+            .arg("-c")
             .arg(self.folder.path().join("nats.conf"));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        assert!(is_installed(), "nats-server is not installed. Install it with `{INSTALL}`");
+        assert!(is_installed(), "{:?} is missing. Install NATS with `{INSTALL}`", program());
         self.server = Some(command.spawn().expect("setpriv is installed (package util-linux)"));
         let deadline = Instant::now() + READY_TIMEOUT;
         while !self.is_ready() {
@@ -140,6 +155,27 @@ impl NatsServer {
             assert!(!ended && Instant::now() < deadline, "NATS did not start: {}", self.log_text());
             thread::sleep(POLL);
         }
+    }
+
+    fn stopped(configuration: &str) -> Self {
+        let folder = tempfile::Builder::new().prefix("sluice-nats-").tempdir();
+        let folder = folder.expect("a temporary folder can be created");
+        let nats = Self { folder, address: fixed_address(), server: None };
+        nats.configure(configuration);
+        nats
+    }
+
+    fn configure(&self, configuration: &str) {
+        let contents = format!(
+            "server_name: {}\nlisten: \"{}\"\nlog_file: {:?}\njetstream {{ store_dir: {:?} }}\n\
+             {configuration}\n",
+            self.name(),
+            self.address,
+            self.log_path(),
+            self.folder.path().join("jetstream"),
+        );
+        fs::write(self.folder.path().join("nats.conf"), contents)
+            .expect("the configuration can be written");
     }
 
     /// Whether the server is ready. Its first line on a new connection says whether JetStream runs.
@@ -174,8 +210,17 @@ impl Drop for NatsServer {
     }
 }
 
+fn cluster_configuration(own: SocketAddr, routes: &[SocketAddr]) -> String {
+    let routes: Vec<String> = routes.iter().map(|route| format!("nats://{route}")).collect();
+    format!("cluster {{ name: test, listen: \"{own}\", routes: {routes:?} }}")
+}
+
+fn program() -> OsString {
+    std::env::var_os("SLUICE_TEST_NATS_SERVER").unwrap_or_else(|| "nats-server".into())
+}
+
 fn is_installed() -> bool {
-    let status = Command::new("nats-server")
+    let status = Command::new(program())
         .arg("--version")
         .stdout(Stdio::null())
         .stderr(Stdio::null())

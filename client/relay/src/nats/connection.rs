@@ -15,13 +15,10 @@ use sluice_client::certificates::{TlsSettingNames, explain_handshake};
 use tokio::sync::watch;
 
 use super::error::NatsError;
-use super::target::NatsTarget;
+use super::target::{NatsTarget, host_and_port};
 
 /// The timeout for connecting, for requests, and for the acknowledgement of a message.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The limit of unacknowledged messages in `async-nats`. The relay's own limit is lower.
-const ACKS_MAX: usize = 1 << 16;
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A connected JetStream context. [`NatsDestination`](super::NatsDestination) owns it, and drops it
 /// after any error.
@@ -33,23 +30,8 @@ pub(super) struct NatsConnection {
 }
 
 impl NatsConnection {
-    /// Reads the certificate files, and tries the servers in their order. If all attempts fail,
-    /// the error is a TLS error only if each server has one. Otherwise a retry may reach a server
-    /// that is down now.
-    pub(super) async fn open(target: &NatsTarget) -> Result<Self, NatsError> {
-        let tls = target.tls_config()?;
-        let mut reported = None;
-        for server in &target.servers {
-            match Self::open_server(target, server, tls.clone()).await {
-                Err(error @ NatsError::Unreachable { .. }) => reported = Some(error),
-                Err(error @ NatsError::Handshake { .. }) => reported = reported.or(Some(error)),
-                result => return result,
-            }
-        }
-        Err(reported.expect("a target has at least one server"))
-    }
-
-    async fn open_server(
+    /// Connects to one server of the target, and logs in.
+    pub(super) async fn open(
         target: &NatsTarget,
         server: &ServerAddr,
         tls: ClientConfig,
@@ -62,7 +44,12 @@ impl NatsConnection {
             let unreadable = |source| NatsError::Credentials { path: path.clone(), source };
             options = options.credentials_file(path).await.map_err(unreadable)?;
         }
-        if let Some((user, password)) = target.user_and_password() {
+        if let Some((user, password)) = target.user_and_password(server) {
+            // A name without a password is a token for other NATS clients. It can also be a user
+            // that has no password, so both are sent. A server reads only one of them.
+            if password.is_empty() {
+                options = options.token(user.clone());
+            }
             options = options.user_and_password(user, password);
         }
         let (failure_sender, failure) = watch::channel(None);
@@ -85,8 +72,7 @@ impl NatsConnection {
             .connect(server.clone())
             .await
             .map_err(|error| connect_error(server, error))?;
-        let context =
-            ContextBuilder::new().timeout(REQUEST_TIMEOUT).max_ack_inflight(ACKS_MAX).build(client);
+        let context = ContextBuilder::new().timeout(REQUEST_TIMEOUT).build(client);
         Ok(Self { context, failure })
     }
 
@@ -100,7 +86,7 @@ impl NatsConnection {
 
 /// Classifies the error of an attempt to connect to one server.
 fn connect_error(server: &ServerAddr, error: ConnectError) -> NatsError {
-    let target = format!("{}:{}", server.host(), server.port());
+    let target = host_and_port(server);
     let names = TlsSettingNames {
         authorities: "--nats-trust",
         client_certificate: "--nats-certificate and --nats-key",

@@ -31,7 +31,8 @@ pub enum NatsError {
     },
     /// A server rejected the user, password or key.
     #[error(
-        "NATS at {target} rejected the login: check the user and password, or the file of --creds"
+        "NATS at {target} rejected the login: check the user and password, the token, or the file of \
+        --creds"
     )]
     NotAllowed {
         /// The address of the server.
@@ -60,13 +61,29 @@ pub enum NatsError {
     #[error("lost the connection to NATS: {0}")]
     Lost(String),
     /// A request for information about the stream failed.
-    #[error("cannot read the state of the stream from NATS (is JetStream enabled there?): {0}")]
+    #[error(
+        "cannot read the state of the stream from NATS (is JetStream enabled there, and does the \
+        server reach a majority of its cluster?): {0}"
+    )]
     Query(#[source] Box<dyn Error + Send + Sync>),
     /// The stream could not be created.
     #[error("cannot create the stream {stream}: {source}")]
     CreateStream {
         /// The name of the stream.
         stream: String,
+        /// The error from NATS.
+        source: Box<dyn Error + Send + Sync>,
+    },
+    /// The stream could not be created, but a later attempt may succeed.
+    #[error(
+        "cannot create the stream {stream} yet (--replicas {replicas} needs as many running servers \
+        with free storage): {source}"
+    )]
+    CreateDelayed {
+        /// The name of the stream.
+        stream: String,
+        /// The number of replicas.
+        replicas: usize,
         /// The error from NATS.
         source: Box<dyn Error + Send + Sync>,
     },
@@ -166,6 +183,7 @@ impl From<NatsError> for DestinationError {
             NatsError::Unreachable { .. }
             | NatsError::Lost(_)
             | NatsError::Query(_)
+            | NatsError::CreateDelayed { .. }
             | NatsError::Publish(_)
             | NatsError::WrongPosition { .. } => true,
             NatsError::NotAllowed { .. }

@@ -3,21 +3,25 @@
 
 use std::time::Duration;
 
-use async_nats::header::HeaderMap;
-use async_nats::jetstream::message::PublishMessage;
+use async_nats::ServerAddr;
+use async_nats::rustls::ClientConfig;
 
 use super::connection::NatsConnection;
 use super::error::NatsError;
-use super::publish_queue::{PendingPublish, PublishQueue};
+use super::publish_queue::PublishQueue;
+use super::publisher::Publisher;
 use super::settings::{
     DUPLICATE_WINDOW_DEFAULT, DUPLICATE_WINDOW_MIN, NAME_LEN_MAX, REPLICAS_MAX, STREAM_DEFAULT,
     SUBJECT_PREFIX_DEFAULT, SettingError, StreamSettings, is_name, is_name_char,
 };
-use super::stream::{HEADER_INDEX, HEADER_SEQUENCE, HEADER_SOURCE, HEADER_TIME, find_end};
+use super::stream::find_end;
 use super::target::NatsTarget;
 use crate::destination::{Destination, DestinationError};
-use crate::json::kind_name;
 use crate::message::{Message, PayloadFormat};
+
+/// The advice for a stream that allows no atomic batches.
+const ONE_BY_ONE: &str = "the stream does not allow atomic batches, so the relay waits for NATS \
+    after each event. For more speed, use NATS 2.12 or later, and set allow_atomic on the stream";
 
 /// A [`Destination`] that publishes to one JetStream stream.
 ///
@@ -27,16 +31,13 @@ use crate::message::{Message, PayloadFormat};
 pub struct NatsDestination {
     target: NatsTarget,
     settings: StreamSettings,
-    /// The open connection. `None` before the first call of `resume` and after an error.
-    connection: Option<NatsConnection>,
-    /// Whether there has ever been a connection.
+    /// The open connection and its messages. `None` before the first call of `resume` and after an
+    /// error.
+    open: Option<(NatsConnection, PublishQueue)>,
+    /// The index of the connected server in the target, or of the server to try first.
+    server_index: usize,
+    /// Whether a server has ever accepted the certificates and the login.
     has_connected: bool,
-    /// The position in the stream of the last message that was sent, or that was found by `resume`.
-    /// JetStream calls this number a sequence, but it is not the sequence of a Sluice event.
-    last_position: u64,
-    /// The id of the last message that was sent. `None` if no message was sent since `resume`.
-    last_message_id: Option<String>,
-    publish_queue: PublishQueue,
 }
 
 impl NatsDestination {
@@ -61,15 +62,7 @@ impl NatsDestination {
             duplicate_window: DUPLICATE_WINDOW_DEFAULT,
             replicas: 1,
         };
-        Ok(Self {
-            target,
-            settings,
-            connection: None,
-            has_connected: false,
-            last_position: 0,
-            last_message_id: None,
-            publish_queue: PublishQueue::default(),
-        })
+        Ok(Self { target, settings, open: None, server_index: 0, has_connected: false })
     }
 
     /// Sets the name of the stream. The relay creates a missing stream, but never changes an
@@ -144,76 +137,68 @@ impl NatsDestination {
     /// Connects if necessary, and reads the end of the JetStream stream. Returns the sequence of
     /// the last Sluice event that is stored there, or `None` if there is none from this source.
     async fn read_stream_end(&mut self) -> Result<Option<u64>, NatsError> {
-        let connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => NatsConnection::open(&self.target).await?,
-        };
+        if let Some((connection, _)) = self.open.take() {
+            return self.resume_on(connection).await;
+        }
+        let (tls, servers) = (self.target.tls_config()?, self.target.servers.clone());
+        let mut errors = Vec::new();
+        for _ in &servers {
+            let server = &servers[self.server_index];
+            let error = match self.resume_at(server, tls.clone()).await {
+                Ok(stored) => return Ok(stored),
+                Err(error) => error,
+            };
+            let Some(rank) = rank_among_servers(&error) else { return Err(error) };
+            errors.push((rank, error));
+            self.choose_next_server();
+        }
+        let first = errors.into_iter().min_by_key(|(rank, _)| *rank);
+        Err(first.expect("a target has at least one server").1)
+    }
+
+    async fn resume_at(
+        &mut self,
+        server: &ServerAddr,
+        tls: ClientConfig,
+    ) -> Result<Option<u64>, NatsError> {
+        let connection = NatsConnection::open(&self.target, server, tls).await?;
         self.has_connected = true;
-        let end = find_end(&connection.context, &self.settings).await?;
-        self.connection = Some(connection);
-        (self.last_position, self.last_message_id) = (end.last_position, None);
+        self.resume_on(connection).await
+    }
+
+    async fn resume_on(
+        &mut self,
+        mut connection: NatsConnection,
+    ) -> Result<Option<u64>, NatsError> {
+        let (context, settings) = (connection.context.clone(), self.settings.clone());
+        // A request without permission gets no answer. The connection reports the cause.
+        let end = tokio::select! {
+            end = find_end(&context, &settings) => end?,
+            lost = connection.wait_lost() => return Err(lost),
+        };
+        let publisher = Publisher { context, settings, last_position: end.last_position };
+        self.open = Some((connection, PublishQueue::new(publisher, end.allows_batches)));
         Ok(end.stored_upto)
     }
 
-    async fn publish_message(&mut self, message: &Message) -> Result<(), NatsError> {
-        let connection =
-            self.connection.as_ref().ok_or(NatsError::Lost("not connected".to_owned()))?;
-        let id = self.message_id(message);
-        let mut publish = PublishMessage::build()
-            .payload(self.settings.payload.encode(message))
-            .headers(self.headers(message))
-            .message_id(&id)
-            .expected_stream(&self.settings.stream)
-            .expected_last_sequence(self.last_position);
-        if let Some(last_id) = self.last_message_id.replace(id) {
-            publish = publish.expected_last_message_id(last_id);
-        }
-        let subject = self.subject(message);
-        let ack =
-            connection.context.send_publish(subject, publish).await.map_err(NatsError::Publish)?;
-        self.last_position += 1;
-        self.publish_queue.push(PendingPublish::new(message.sequence(), self.last_position, ack));
-        Ok(())
+    fn choose_next_server(&mut self) {
+        self.server_index = (self.server_index + 1) % self.target.servers.len();
     }
 
-    fn subject(&self, message: &Message) -> String {
-        let prefix = &self.settings.subject_prefix;
-        match message {
-            Message::Event(event) => {
-                format!("{prefix}.{}.{}", kind_name(event.kind), event.product)
-            }
-            Message::Gap { .. } => format!("{prefix}.gap"),
-        }
-    }
-
-    fn message_id(&self, message: &Message) -> String {
-        let (source, sequence) = (&self.settings.source, message.sequence());
-        match message {
-            Message::Event(_) => format!("{source}-{sequence}"),
-            Message::Gap { .. } => format!("{source}-gap-{sequence}"),
-        }
-    }
-
-    fn headers(&self, message: &Message) -> HeaderMap {
-        let mut headers = HeaderMap::new();
-        headers.insert(HEADER_SOURCE, self.settings.source.as_str());
-        headers.insert(HEADER_SEQUENCE, message.sequence().to_string());
-        if let Message::Event(event) = message {
-            headers.insert(HEADER_INDEX, event.index.to_string());
-            headers.insert(HEADER_TIME, event.time_ms.to_string());
-        }
-        headers
-    }
-
-    /// Drops the connection after an error. So messages that it has queued and not sent yet cannot
-    /// arrive later.
+    /// Drops the connection after an error. The next one goes to another server, because a server
+    /// that has lost its cluster still accepts connections.
     fn disconnect(&mut self, error: NatsError) -> DestinationError {
-        self.connection = None;
-        self.publish_queue.clear();
+        self.open = None;
+        self.choose_next_server();
         match error {
-            // The settings were right, so a certificate has expired or is being replaced. The next
-            // attempt reads the files again.
-            NatsError::CertificateFile(_) | NatsError::Handshake { .. } if self.has_connected => {
+            // The settings were right. So a file is being replaced, or the service that checks
+            // logins for NATS is down. The next attempt reads the files again.
+            NatsError::CertificateFile(_)
+            | NatsError::Handshake { .. }
+            | NatsError::Credentials { .. }
+            | NatsError::NotAllowed { .. }
+                if self.has_connected =>
+            {
                 DestinationError::Transient(Box::new(error))
             }
             _ => error.into(),
@@ -221,28 +206,46 @@ impl NatsDestination {
     }
 }
 
+/// Returns `None` if no other server can have a better result. If all servers fail, the relay
+/// reports the error with the lowest rank. So it is a TLS error only if each server has one.
+fn rank_among_servers(error: &NatsError) -> Option<u8> {
+    match error {
+        NatsError::Query(_) | NatsError::Lost(_) | NatsError::CreateDelayed { .. } => Some(0),
+        NatsError::NotAllowed { .. } => Some(1),
+        NatsError::Unreachable { .. } => Some(2),
+        NatsError::Handshake { .. } => Some(3),
+        _ => None,
+    }
+}
+
 impl Destination for NatsDestination {
     async fn resume(&mut self) -> Result<Option<u64>, DestinationError> {
-        self.publish_queue.clear();
         self.read_stream_end().await.map_err(|error| self.disconnect(error))
     }
 
     async fn publish(&mut self, message: &Message) -> Result<(), DestinationError> {
-        self.publish_message(message).await.map_err(|error| self.disconnect(error))
+        let not_connected = || NatsError::Lost("not connected".to_owned());
+        let (_, queue) = self.open.as_mut().ok_or_else(not_connected)?;
+        queue.push(*message);
+        Ok(())
     }
 
     async fn wait_stored(&mut self) -> Result<u64, DestinationError> {
-        let Some(connection) = &mut self.connection else { return std::future::pending().await };
+        let Some((connection, queue)) = &mut self.open else { return std::future::pending().await };
         let stored = tokio::select! {
             biased;
-            stored = self.publish_queue.wait_stored(&self.settings.stream) => stored,
+            stored = queue.wait_stored() => stored,
             lost = connection.wait_lost() => Err(lost),
         };
         stored.map_err(|error| self.disconnect(error))
     }
 
     fn outstanding(&self) -> usize {
-        self.publish_queue.len()
+        self.open.as_ref().map_or(0, |(_, queue)| queue.len())
+    }
+
+    fn advice(&self) -> Option<&'static str> {
+        self.open.as_ref().filter(|(_, queue)| !queue.allows_batches).map(|_| ONE_BY_ONE)
     }
 }
 

@@ -4,25 +4,23 @@
 //! The subject is `<prefix>.<kind>.<product>`, such as `sluice.reserved.42`, and `<prefix>.gap` for
 //! a gap. Each message has these headers:
 //!
-//! - `Nats-Msg-Id`: `<source>-<sequence>`. For a gap `<source>-gap-<last sequence>`.
-//! - `Nats-Expected-Last-Sequence`: the predecessor's position in the stream
-//! - `Nats-Expected-Last-Msg-Id`: the predecessor's id. Absent on the first message after
-//!   connecting or after an error.
+//! - `Nats-Msg-Id`: `<source>-<sequence>`. For a gap `<source>-gap-<last sequence>`. If NATS
+//!   remembers this id although it lacks the message, `-r` and 16 random digits follow.
+//! - `Nats-Expected-Last-Sequence`: the predecessor's position in the stream. In an atomic batch,
+//!   only the first message has it.
 //! - `Nats-Expected-Stream`: the name of the stream
 //! - `Sluice-Source`: the cluster id, or the configured name
 //! - `Sluice-Sequence`: the sequence of the event. For a gap the last missing one.
 //! - `Sluice-Index`, `Sluice-Time`: the log index, and the ledger time in milliseconds. Absent on a
 //!   gap.
 //!
-//! NATS refuses a message if the last message of the stream has another position or another id than
-//! expected. The relay needs both checks, because several messages are in flight at the same time:
+//! Only one message, or one atomic batch, is in flight at a time. With more, the position would not
+//! be enough. Suppose that another publisher's message takes the position of the relay's message A.
+//! NATS refuses A, but the relay has already sent B. B expects a message at A's position, and there
+//! is one. So NATS would store B, and A would be missing.
 //!
-//! - The position alone is not enough. Suppose that another publisher's message takes the position
-//!   of the relay's message A. NATS refuses A, but the relay has already sent the next message, B.
-//!   B expects a message at A's position, and there is one. Without the id, NATS would store B, and
-//!   A would be missing.
-//! - The id alone is not enough. NATS servers forget the ids when they restart, but not the
-//!   positions.
+//! No message may have the header `Nats-Expected-Last-Msg-Id`, although it would refuse B. Each
+//! replica of a stream checks it against its own memory, and the replicas then differ or stop.
 //!
 //! # Modules
 //!
@@ -30,7 +28,8 @@
 //! - `settings`: the settings and their limits
 //! - `connection`: one connection, which is replaced after any error
 //! - `stream`: creates and checks the stream, and finds its end
-//! - `publish_queue`: the unacknowledged messages
+//! - `publish_queue`: the messages that are not stored yet
+//! - `publisher`: stores one message or one batch
 //! - `error`: the errors
 //! - `jetstream`: [`NatsDestination`], which uses all of them
 //!
@@ -41,6 +40,7 @@ mod connection;
 mod error;
 mod jetstream;
 mod publish_queue;
+mod publisher;
 mod settings;
 mod stream;
 mod target;

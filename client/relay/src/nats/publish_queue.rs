@@ -1,107 +1,89 @@
-//! The messages that were sent to a stream and not yet acknowledged, in order, each with its
-//! expected position.
+//! The messages that wait to be stored, in order. Only one message, or one atomic batch, is in
+//! flight at a time: [`super`] says why.
 //!
-//! Deliberately not here: the reaction to a message that was stored elsewhere or not at all.
+//! Deliberately not here: headers, positions and the answers of NATS ([`super::publisher`]).
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::future::poll_fn;
+use std::future::pending;
 use std::pin::Pin;
-use std::task::{Context, Poll};
-
-use async_nats::jetstream::context::{PublishAckFuture, PublishError};
-use async_nats::jetstream::publish::PublishAck;
 
 use super::error::NatsError;
+use super::publisher::{Publisher, StoreOutcome};
+use crate::message::Message;
 
-/// Completes when NATS has acknowledged or refused the message.
-type BoxedAckFuture = Pin<Box<dyn Future<Output = Result<PublishAck, PublishError>> + Send>>;
+/// The largest atomic batch that NATS accepts by default.
+const BATCH_MAX: usize = 1_000;
 
-/// A message that waits for its acknowledgement.
-pub(super) struct PendingPublish {
-    /// The sequence of the event in Sluice. For a gap it is the last missing one.
-    sequence: u64,
-    /// The position in the stream at which the message must be stored. NATS calls it a sequence.
-    position: u64,
-    ack: BoxedAckFuture,
-}
+/// A call of [`Publisher::store`]. It owns the publisher, and returns it with the result.
+type StoreFuture =
+    Pin<Box<dyn Future<Output = (Publisher, Result<StoreOutcome, NatsError>)> + Send>>;
 
-impl PendingPublish {
-    pub(super) fn new(sequence: u64, position: u64, ack: PublishAckFuture) -> Self {
-        Self { sequence, position, ack: ack.into_future() }
-    }
-
-    /// Returns an error if the message was stored elsewhere, or had been stored before.
-    fn check(&self, ack: &PublishAck, stream: &str) -> Result<(), NatsError> {
-        if ack.stream == stream && ack.sequence == self.position && !ack.duplicate {
-            return Ok(());
-        }
-        Err(NatsError::WrongPosition {
-            sequence: self.sequence,
-            position: ack.sequence,
-            expected: self.position,
-        })
-    }
-}
-
-impl fmt::Debug for PendingPublish {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PendingPublish")
-            .field("sequence", &self.sequence)
-            .field("position", &self.position)
-            .finish()
-    }
-}
-
-/// The queue of unacknowledged messages. [`NatsDestination`](super::NatsDestination) appends each
-/// message that it sends, and waits with [`Self::wait_stored`].
-#[derive(Debug, Default)]
+/// The queue of messages that are not stored yet. [`NatsDestination`](super::NatsDestination)
+/// appends to it, sends with [`Self::wait_stored`], and drops it after an error.
 pub(super) struct PublishQueue {
-    pending: VecDeque<PendingPublish>,
-    /// An error that is not reported yet. If one poll finds acknowledgements and then an error,
-    /// `wait_stored` returns the acknowledged sequence first. Its next call returns the error.
-    failure: Option<NatsError>,
+    messages: VecDeque<Message>,
+    /// `None` while a call is in flight.
+    publisher: Option<Publisher>,
+    /// The number of messages in flight, which are the first of the queue, and their call.
+    in_flight: Option<(usize, StoreFuture)>,
+    pub(super) allows_batches: bool,
+    /// This many messages are sent one by one, because NATS has refused them as a batch.
+    singles: usize,
 }
 
 impl PublishQueue {
+    pub(super) fn new(publisher: Publisher, allows_batches: bool) -> Self {
+        let (messages, publisher) = (VecDeque::new(), Some(publisher));
+        Self { messages, publisher, in_flight: None, allows_batches, singles: 0 }
+    }
+
     pub(super) fn len(&self) -> usize {
-        self.pending.len()
+        self.messages.len()
     }
 
-    pub(super) fn push(&mut self, message: PendingPublish) {
-        self.pending.push_back(message);
+    pub(super) fn push(&mut self, message: Message) {
+        self.messages.push_back(message);
     }
 
-    pub(super) fn clear(&mut self) {
-        *self = Self::default();
-    }
-
-    /// Waits for acknowledgements and returns the last stored sequence. Never returns while the
-    /// queue is empty.
-    pub(super) async fn wait_stored(&mut self, stream: &str) -> Result<u64, NatsError> {
-        if let Some(failure) = self.failure.take() {
-            return Err(failure);
-        }
-        poll_fn(|context| self.poll(context, stream)).await
-    }
-
-    /// Processes all acknowledgements that have arrived and reports them together.
-    fn poll(&mut self, context: &mut Context<'_>, stream: &str) -> Poll<Result<u64, NatsError>> {
-        let mut stored = None;
-        while let Some(first) = self.pending.front_mut() {
-            let Poll::Ready(result) = first.ack.as_mut().poll(context) else { break };
-            let checked =
-                result.map_err(NatsError::Publish).and_then(|ack| first.check(&ack, stream));
-            match (checked, stored) {
-                (Ok(()), _) => stored = Some(first.sequence),
-                (Err(failure), None) => return Poll::Ready(Err(failure)),
-                (Err(failure), Some(_)) => {
-                    self.failure = Some(failure);
-                    break;
+    /// Stores the first messages and returns the last stored sequence. Never returns while the
+    /// queue is empty. Cancel safe: the next call waits for the same messages.
+    pub(super) async fn wait_stored(&mut self) -> Result<u64, NatsError> {
+        loop {
+            if self.in_flight.is_none() && !self.messages.is_empty() {
+                self.in_flight = Some(self.start());
+            }
+            let Some((count, call)) = &mut self.in_flight else { return pending().await };
+            let count = *count;
+            let (publisher, outcome) = call.await;
+            (self.publisher, self.in_flight) = (Some(publisher), None);
+            match outcome? {
+                StoreOutcome::BatchRefused => self.singles = count,
+                StoreOutcome::Stored => {
+                    let sequence = self.messages[count - 1].sequence();
+                    self.messages.drain(..count);
+                    self.singles = self.singles.saturating_sub(count);
+                    return Ok(sequence);
                 }
             }
-            self.pending.pop_front();
         }
-        stored.map_or(Poll::Pending, |stored| Poll::Ready(Ok(stored)))
+    }
+
+    fn start(&mut self) -> (usize, StoreFuture) {
+        let count_max = if self.allows_batches && self.singles == 0 { BATCH_MAX } else { 1 };
+        let batch: Vec<Message> = self.messages.iter().take(count_max).copied().collect();
+        let count = batch.len();
+        let mut publisher = self.publisher.take().expect("no call is in flight");
+        let call = async move {
+            let outcome = publisher.store(&batch).await;
+            (publisher, outcome)
+        };
+        (count, Box::pin(call))
+    }
+}
+
+impl fmt::Debug for PublishQueue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PublishQueue").field("len", &self.len()).finish_non_exhaustive()
     }
 }

@@ -7,9 +7,16 @@
 //! Then NATS refuses the next message that the relay publishes, and the relay starts again.
 //! Deliberately not here: publishing.
 
-use async_nats::jetstream::context::{Context, CreateStreamErrorKind, GetStreamErrorKind};
-use async_nats::jetstream::stream::{Config, Info, RetentionPolicy, StorageType, Stream};
-use async_nats::jetstream::{self, ErrorCode};
+use std::error::Error;
+use std::ops::Range;
+
+use async_nats::jetstream::message::StreamMessage;
+use async_nats::jetstream::response::Response;
+use async_nats::jetstream::stream::{
+    Config, Info, RawMessageError, RawMessageErrorKind, RetentionPolicy, StorageType, Stream,
+};
+use async_nats::jetstream::{Context, ErrorCode};
+use serde_json::Value as Json;
 
 use super::error::{NatsError, StreamMismatch};
 use super::settings::StreamSettings;
@@ -23,63 +30,142 @@ pub const HEADER_INDEX: &str = "Sluice-Index";
 /// The header with the event's ledger time, in milliseconds since 1970.
 pub const HEADER_TIME: &str = "Sluice-Time";
 
-/// The relay searches backwards from the end of the stream for the last message of this source.
-/// This is the maximum number of positions that it checks. The search skips deleted messages and a
-/// few that were published by hand. If it finds no message of this source, the relay refuses the
-/// stream. There is one exception: if the search has covered the whole stream and found no message
-/// of any relay, the relay treats the stream as empty.
-const SEARCH_MAX: u64 = 1_000;
+/// The relay refuses a stream that ends with this many messages of other sources. A larger number
+/// would only delay the error.
+const OTHER_SOURCES_MAX: u64 = 1_000;
+
+/// The errors after which a stream cannot be created until an operator changes a setting. The relay
+/// tries again after all others, such as 10005 while too few servers of the cluster are running.
+const CREATE_ERRORS_PERMANENT: [ErrorCode; 8] = [
+    ErrorCode(10003), // bad request
+    ErrorCode(10025), // invalid JSON
+    ErrorCode(10027), // the account has its maximum number of streams
+    ErrorCode(10052), // invalid configuration
+    ErrorCode(10065), // the subjects overlap with those of another stream
+    ErrorCode(10074), // replicas without a cluster
+    ErrorCode(10113), // the account requires a limit of bytes
+    ErrorCode(10120), // the account has no limits for this number of replicas
+];
 
 /// The end of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct StreamEnd {
-    /// The position of the last message, whichever publisher sent it.
+    /// The position of the last message, whichever publisher sent it, even if it was deleted.
     pub(super) last_position: u64,
     /// The stream contains all events of this source up to this sequence. `None` if it contains
     /// none.
     pub(super) stored_upto: Option<u64>,
+    /// Whether the stream accepts atomic batches.
+    pub(super) allows_batches: bool,
+    /// Whether some positions after the last message of this source have no message.
+    has_deleted: bool,
 }
 
 /// Opens or creates the stream and returns its end.
 ///
 /// # Errors
 /// NATS does not answer, the stream has an unsuitable configuration, or its last messages come from
-/// other publishers.
+/// other sources.
 pub(super) async fn find_end(
     context: &Context,
     settings: &StreamSettings,
 ) -> Result<StreamEnd, NatsError> {
-    let stream = open_or_create(context, settings).await?;
-    let info = stream.cached_info();
-    check_config(info, settings)?;
-    let (first, last) = (info.state.first_sequence, info.state.last_sequence);
-    if info.state.messages == 0 {
-        return Ok(StreamEnd { last_position: last, stored_upto: None });
-    }
-    let lowest_searched = first.max(last.saturating_sub(SEARCH_MAX - 1)).max(1);
-    let mut other_source = None;
-    for position in (lowest_searched..=last).rev() {
-        let message = match stream.get_raw_message(position).await {
-            Ok(message) => message,
-            Err(error) => match error.kind() {
-                jetstream::stream::RawMessageErrorKind::NoMessageFound => continue,
-                _ => return Err(NatsError::Query(error.into())),
-            },
-        };
-        let header = |name: &str| message.headers.get(name).map(|value| value.as_str());
-        let source = header(HEADER_SOURCE);
-        if source == Some(settings.source.as_str()) {
-            let sequence = header(HEADER_SEQUENCE).and_then(|text| text.parse().ok());
-            return Ok(StreamEnd {
-                last_position: last,
-                stored_upto: Some(sequence.ok_or(NatsError::MissingSequence { position })?),
-            });
+    let end = search(context, settings).await?;
+    if end.has_deleted {
+        // A new leader of the stream that has not applied a message yet answers as if the message
+        // were deleted. The relay would publish it a second time.
+        let again = search(context, settings).await?;
+        if again.last_position < end.last_position || again.stored_upto != end.stored_upto {
+            return Err(NatsError::Query("the end of the stream has changed".into()));
         }
-        other_source = other_source.or_else(|| source.map(str::to_owned));
     }
-    if other_source.is_none() && lowest_searched <= first.max(1) {
-        // The search has covered the whole stream, and no relay has published to it.
-        return Ok(StreamEnd { last_position: last, stored_upto: None });
+    Ok(end)
+}
+
+/// Reads single messages from the leader of a stream.
+#[derive(Debug)]
+pub(super) struct StreamReader(Stream<()>);
+
+impl StreamReader {
+    /// Sends no request.
+    pub(super) async fn new(
+        context: &Context,
+        settings: &StreamSettings,
+    ) -> Result<Self, NatsError> {
+        context.get_stream_no_info(&settings.stream).await.map(Self).map_err(query_error)
+    }
+
+    /// Returns the message at this position, or `None` if there is none.
+    pub(super) async fn at(&self, position: u64) -> Result<Option<StreamMessage>, NatsError> {
+        if_found(self.0.raw_message_builder().sequence(position).send().await)
+    }
+
+    /// Returns the last message in these positions. NATS can only skip deleted messages forwards,
+    /// so this is a binary search.
+    async fn last_in(&self, mut positions: Range<u64>) -> Result<Option<StreamMessage>, NatsError> {
+        let mut last = None;
+        while !positions.is_empty() {
+            let middle = positions.start.midpoint(positions.end);
+            let next = self.0.raw_message_builder().sequence(middle).next_by_subject(">");
+            match if_found(next.send().await)?.filter(|next| positions.contains(&next.sequence)) {
+                Some(next) => (positions.start, last) = (next.sequence + 1, Some(next)),
+                None => positions.end = middle,
+            }
+        }
+        Ok(last)
+    }
+}
+
+fn if_found(
+    result: Result<StreamMessage, RawMessageError>,
+) -> Result<Option<StreamMessage>, NatsError> {
+    match result {
+        Err(error) if error.kind() == RawMessageErrorKind::NoMessageFound => Ok(None),
+        result => result.map(Some).map_err(query_error),
+    }
+}
+
+fn query_error(error: impl Into<Box<dyn Error + Send + Sync>>) -> NatsError {
+    NatsError::Query(error.into())
+}
+
+/// Searches backwards from the end of the stream for the last message of this source. It skips
+/// deleted messages and those of other publishers.
+async fn search(context: &Context, settings: &StreamSettings) -> Result<StreamEnd, NatsError> {
+    let info = open_or_create(context, settings).await?;
+    let allows_batches = info["config"]["allow_atomic"] == true;
+    let info: Info = serde_json::from_value(info).map_err(query_error)?;
+    check_config(&info, settings)?;
+    let (first, last_position) = (info.state.first_sequence.max(1), info.state.last_sequence);
+    let mut end =
+        StreamEnd { last_position, stored_upto: None, allows_batches, has_deleted: false };
+    let reader = StreamReader::new(context, settings).await?;
+    let (mut other_source, mut others) = (None, 0);
+    let mut position = if info.state.messages == 0 { 0 } else { last_position };
+    while position >= first && others < OTHER_SOURCES_MAX {
+        let mut found = reader.at(position).await?;
+        if found.is_none() {
+            end.has_deleted = true;
+            found = reader.last_in(first..position).await?;
+        }
+        let Some(message) = found else { break };
+        let header = |name: &str| message.headers.get(name).map(|value| value.as_str());
+        match header(HEADER_SOURCE) {
+            Some(source) if source == settings.source => {
+                let sequence = header(HEADER_SEQUENCE).and_then(|text| text.parse().ok());
+                let missing = NatsError::MissingSequence { position: message.sequence };
+                return Ok(StreamEnd { stored_upto: Some(sequence.ok_or(missing)?), ..end });
+            }
+            Some(source) => {
+                other_source.get_or_insert_with(|| source.to_owned());
+                others += 1;
+            }
+            None => {}
+        }
+        position = message.sequence - 1;
+    }
+    if other_source.is_none() {
+        return Ok(end);
     }
     Err(NatsError::ForeignMessages {
         stream: settings.stream.clone(),
@@ -88,17 +174,17 @@ pub(super) async fn find_end(
     })
 }
 
-async fn open_or_create(context: &Context, settings: &StreamSettings) -> Result<Stream, NatsError> {
-    match context.get_stream(&settings.stream).await {
-        Ok(stream) => return Ok(stream),
-        Err(error) => match error.kind() {
-            GetStreamErrorKind::JetStream(answer)
-                if answer.error_code() == ErrorCode::STREAM_NOT_FOUND => {}
-            _ => return Err(NatsError::Query(error.into())),
-        },
+/// Returns the information about the stream. It is JSON, because the types of `async-nats` have
+/// `allow_atomic` only with a feature that changes them for all users of that crate.
+async fn open_or_create(context: &Context, settings: &StreamSettings) -> Result<Json, NatsError> {
+    let stream = settings.stream.clone();
+    match context.request(format!("STREAM.INFO.{stream}"), &()).await.map_err(query_error)? {
+        Response::Ok(info) => return Ok(info),
+        Response::Err { error } if error.error_code() == ErrorCode::STREAM_NOT_FOUND => {}
+        Response::Err { error } => return Err(query_error(error)),
     }
     let config = Config {
-        name: settings.stream.clone(),
+        name: stream.clone(),
         subjects: vec![settings.subjects()],
         storage: StorageType::File,
         retention: RetentionPolicy::Limits,
@@ -107,14 +193,19 @@ async fn open_or_create(context: &Context, settings: &StreamSettings) -> Result<
         description: Some("Sluice events, in the order of their sequences".to_owned()),
         ..Config::default()
     };
-    context.create_stream(config).await.map_err(|error| match error.kind() {
-        // Another relay is creating the same stream, or the stream has no leader yet. The caller
-        // retries.
-        CreateStreamErrorKind::TimedOut | CreateStreamErrorKind::Response => {
-            NatsError::Query(error.into())
+    let mut config = serde_json::to_value(config).expect("a configuration has a JSON form");
+    if context.client().is_server_compatible(2, 12, 0) {
+        config["allow_atomic"] = true.into();
+    }
+    let source = match context.request(format!("STREAM.CREATE.{stream}"), &config).await {
+        Ok(Response::Ok(info)) => return Ok(info),
+        Ok(Response::Err { error }) if CREATE_ERRORS_PERMANENT.contains(&error.error_code()) => {
+            return Err(NatsError::CreateStream { stream, source: error.into() });
         }
-        _ => NatsError::CreateStream { stream: settings.stream.clone(), source: error.into() },
-    })
+        Ok(Response::Err { error }) => error.into(),
+        Err(error) => error.into(),
+    };
+    Err(NatsError::CreateDelayed { stream, replicas: settings.replicas, source })
 }
 
 /// Returns an error if the stream's configuration does not suit the relay.

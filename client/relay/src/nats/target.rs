@@ -3,10 +3,12 @@
 //! Deliberately not here: printing passwords. `Display` and `Debug` show only the hosts.
 
 use std::fmt;
+use std::iter::once;
 use std::path::PathBuf;
 
 use async_nats::ServerAddr;
 use async_nats::rustls::ClientConfig;
+use percent_encoding::percent_decode_str;
 use sluice_client::certificates::{
     CertificateFileError, ClientCertificate, client_config, read_authorities, system_authorities,
 };
@@ -45,29 +47,16 @@ pub enum NatsTargetError {
 impl NatsTarget {
     /// Parses `nats://[user:password@]host[:4222][,host2…]`, or the same with `tls://`. The
     /// default scheme of the first address is `nats://`. Each further address may have its own
-    /// scheme and user. If it has no scheme, it uses that of the first address.
+    /// scheme and user. If it has no scheme, it uses that of the first address. A token can replace
+    /// `user:password`. Users, passwords and tokens are percent-decoded.
     ///
     /// # Errors
     /// See [`NatsTargetError`].
     pub fn parse(text: &str) -> Result<Self, NatsTargetError> {
-        let (scheme, rest) = text.split_once("://").unwrap_or(("nats", text));
-        if !matches!(scheme, "nats" | "tls") {
-            return Err(NatsTargetError::Scheme { scheme: format!("{scheme}://") });
-        }
-        let mut servers = Vec::new();
-        for part in rest.split(',') {
-            let address =
-                if part.contains("://") { part.to_owned() } else { format!("{scheme}://{part}") };
-            let server: ServerAddr = address
-                .parse()
-                .map_err(|error: std::io::Error| NatsTargetError::Address(error.to_string()))?;
-            if server.host().is_empty() {
-                return Err(NatsTargetError::Address("missing host".to_owned()));
-            }
-            if !matches!(server.scheme(), "nats" | "tls") {
-                return Err(NatsTargetError::Scheme { scheme: format!("{}://", server.scheme()) });
-            }
-            servers.push(server);
+        let mut servers: Vec<ServerAddr> = Vec::new();
+        for part in text.trim().trim_end_matches(',').split(',').map(str::trim) {
+            let default_scheme = servers.first().map_or("nats", ServerAddr::scheme);
+            servers.push(parse_address(part, default_scheme)?);
         }
         Ok(Self { servers, credentials: None, authorities: None, client_certificate: None })
     }
@@ -113,21 +102,51 @@ impl NatsTarget {
         client_config(authorities, self.client_certificate.as_ref())
     }
 
-    /// Returns the user and password of the first address that has them. They are also used for
-    /// servers that the client discovers later.
-    pub(super) fn user_and_password(&self) -> Option<(String, String)> {
-        let server = self.servers.iter().find(|server| server.has_user_pass())?;
-        Some((server.username()?.to_owned(), server.password().unwrap_or_default().to_owned()))
+    /// Returns the user and password of this server, or else those of the first address that has
+    /// some.
+    pub(super) fn user_and_password(&self, server: &ServerAddr) -> Option<(String, String)> {
+        let server = once(server).chain(&self.servers).find(|server| server.has_user_pass())?;
+        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        Some((decode(server.username()?), decode(server.password().unwrap_or_default())))
+    }
+}
+
+/// Returns the address of a server without its login.
+pub(super) fn host_and_port(server: &ServerAddr) -> String {
+    match (server.host(), server.port()) {
+        (host, port) if host.contains(':') => format!("[{host}]:{port}"),
+        (host, port) => format!("{host}:{port}"),
+    }
+}
+
+fn parse_address(text: &str, default_scheme: &str) -> Result<ServerAddr, NatsTargetError> {
+    let invalid = |why: &str| {
+        let advice = "in a password, write / ? # , and % as %2F %3F %23 %2C and %25";
+        NatsTargetError::Address(format!("{why}; {advice}"))
+    };
+    // Text with other characters before `://` is a part of a password, and must not be shown.
+    let is_scheme = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || c == '+');
+    let split = text.split_once("://").filter(|(scheme, _)| is_scheme(scheme));
+    let (scheme, rest) = split.unwrap_or((default_scheme, text));
+    let scheme = scheme.to_ascii_lowercase();
+    if !matches!(scheme.as_str(), "nats" | "tls") {
+        return Err(NatsTargetError::Scheme { scheme: format!("{scheme}://") });
+    }
+    // The host ends at these characters. The user would become the host, and the digits at the
+    // start of the password its port.
+    if rest.rsplit_once('@').is_some_and(|(login, _)| login.contains(['/', '?', '#'])) {
+        return Err(invalid("the login contains a character that is not encoded"));
+    }
+    let server = format!("{scheme}://{rest}").parse::<ServerAddr>();
+    match server.map_err(|error| invalid(&error.to_string()))? {
+        server if server.host().is_empty() => Err(invalid("missing host")),
+        server => Ok(server),
     }
 }
 
 impl fmt::Display for NatsTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let hosts: Vec<String> = self
-            .servers
-            .iter()
-            .map(|server| format!("{}:{}", server.host(), server.port()))
-            .collect();
+        let hosts: Vec<String> = self.servers.iter().map(host_and_port).collect();
         write!(f, "{}", hosts.join(","))
     }
 }
@@ -152,12 +171,30 @@ mod tests {
     }
 
     #[test]
+    fn addresses_are_read_as_people_type_them() {
+        let target = NatsTarget::parse(" NATS://a/, [::1]:4333 ,\n").unwrap();
+        assert_eq!(target.to_string(), "a:4222,[::1]:4333");
+    }
+
+    #[test]
+    fn each_server_gets_its_own_decoded_login_or_the_first() {
+        let target = NatsTarget::parse("a,m%65:p%40ss%2C@b,you:x=^@;100%@c,t0ken@d").unwrap();
+        let logins = target.servers.iter().map(|server| target.user_and_password(server).unwrap());
+        let logins: Vec<String> = logins.map(|(user, word)| format!("{user} {word}")).collect();
+        assert_eq!(logins, ["me p@ss,", "me p@ss,", "you x=^@;100%", "t0ken "]);
+    }
+
+    #[test]
     fn a_password_is_never_shown() {
         let target = NatsTarget::parse("nats://me:s3cret@host").unwrap();
-        assert_eq!(target.user_and_password(), Some(("me".to_owned(), "s3cret".to_owned())));
         assert_eq!(format!("{target} {target:?}"), "host:4222 NatsTarget(host:4222)");
-        for invalid in ["nats://me:s3cret@", "nats://me:s3cret@host:port", "nats://me:s3cret@a,,b"]
-        {
+        for invalid in [
+            "nats://me:s3cret@",
+            "nats://me:s3cret@host:port",
+            "nats://me:s3cret@a,,b",
+            "nats://me:1/s3cret@host",
+            "me:s3cret://x@host",
+        ] {
             let error = NatsTarget::parse(invalid).unwrap_err();
             assert!(!format!("{error} {error:?}").contains("s3cret"), "{error:?}");
         }

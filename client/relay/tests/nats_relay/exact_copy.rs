@@ -10,8 +10,8 @@ use sluice_relay::{GROUP_DEFAULT, PayloadFormat, Relay};
 use sluice_testkit::{NatsServer, until};
 
 use crate::fixture::{
-    RelayFixture, RunningRelay, assert_is_copy, destination, jetstream, messages, stream,
-    wait_until_stored,
+    FOREIGN_SUBJECT, RelayFixture, RunningRelay, assert_is_copy, destination, header, jetstream,
+    messages, stream, wait_until_stored,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -28,7 +28,9 @@ async fn each_event_is_published_once_and_acknowledged() {
         (last, 0, 0, 0, last)
     );
     assert_eq!(shop.cursor(GROUP_DEFAULT).await, last);
-    assert_is_copy(&messages(&stream(&nats).await).await, &shop.events().await);
+    let messages = messages(&stream(&nats).await).await;
+    assert_is_copy(&messages, &shop.events().await);
+    assert!(messages.iter().all(|message| !header(message, "Nats-Msg-Id").unwrap().contains("-r")));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -129,7 +131,7 @@ async fn relays_of_different_groups_publish_one_copy_together() {
             // Other messages in the stream, so that positions in the stream differ from what the
             // relays expect.
             for _ in 0..20 {
-                let sent = jetstream.publish("sluice.by-hand", "hello".into()).await;
+                let sent = jetstream.publish(FOREIGN_SUBJECT, "hello".into()).await;
                 // This fails until the stream exists.
                 let _ = sent.unwrap().await;
             }
@@ -142,7 +144,7 @@ async fn relays_of_different_groups_publish_one_copy_together() {
     }
     assert!(restarts > 0, "the relays never collided");
     let mut messages = messages(&stream(&nats).await).await;
-    messages.retain(|message| message.subject.as_str() != "sluice.by-hand");
+    messages.retain(|message| message.subject.as_str() != FOREIGN_SUBJECT);
     assert_is_copy(&messages, &shop.events().await);
 }
 
@@ -176,15 +178,14 @@ async fn messages_of_other_publishers_are_ignored() {
     for _ in 0..3 {
         shop.sell(100).await;
         wait_until_stored(&nats, shop.last().await).await;
-        jetstream.publish("sluice.by-hand", "hello".into()).await.unwrap().await.unwrap();
+        jetstream.publish(FOREIGN_SUBJECT, "hello".into()).await.unwrap().await.unwrap();
     }
     shop.sell(100).await;
     wait_until_stored(&nats, shop.last().await).await;
     let counts = relay.task.stop().await;
-    // Each of the three other messages took the position that the relay expected to use next.
-    assert_eq!(counts.restarts, 3);
+    assert_eq!(counts.restarts, 0);
     let mut messages = messages(&stream(&nats).await).await;
-    messages.retain(|message| message.subject.as_str() != "sluice.by-hand");
+    messages.retain(|message| message.subject.as_str() != FOREIGN_SUBJECT);
     assert_is_copy(&messages, &shop.events().await);
 }
 

@@ -16,6 +16,12 @@ use sluice_testkit::{BackgroundTask, NatsServer, TestServer, until};
 
 const PRODUCTS: u64 = 11;
 
+/// The subject of the messages that tests publish as another program.
+pub(crate) const FOREIGN_SUBJECT: &str = "sluice.by-hand";
+
+/// A duplicate window that no test outlasts.
+pub(crate) const LONG_WINDOW: Duration = Duration::from_secs(3_600);
+
 /// How long a read of events waits for more.
 const FETCH_WAIT: Duration = Duration::from_millis(10);
 
@@ -186,10 +192,11 @@ pub(crate) fn assert_is_copy(messages: &[StreamMessage], events: &[EventView]) {
     for (message, event) in messages.iter().zip(events) {
         let id = format!("shop-{}", event.sequence);
         let subject = format!("sluice.{}.{}", kind_name(event.kind), event.product);
-        assert_eq!(
-            (message.subject.as_str(), header(message, "Nats-Msg-Id")),
-            (&subject[..], Some(&id[..]))
-        );
+        // An id that NATS remembered without its message has a suffix.
+        let stored_id = header(message, "Nats-Msg-Id").and_then(|id| id.split("-r").next());
+        assert_eq!((message.subject.as_str(), stored_id), (&subject[..], Some(&id[..])));
+        // This header makes the replicas of a stream differ, or stops them.
+        assert_eq!(header(message, "Nats-Expected-Last-Msg-Id"), None);
         let payload: serde_json::Value = serde_json::from_slice(&message.payload).unwrap();
         assert_eq!(payload, event_json(event));
         assert_eq!(header(message, "Sluice-Index"), Some(event.index.to_string().as_str()));

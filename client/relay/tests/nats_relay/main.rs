@@ -8,5 +8,7 @@ mod fixture;
 
 mod exact_copy;
 mod refusals;
+mod replicated;
+mod shared_stream;
 mod stop;
 mod tls;

@@ -6,7 +6,7 @@ use sluice_client::{
     ConsumerMessage, DeadLetterOutcome, EventKind, GroupOutcome, GroupSettings, Start,
 };
 use sluice_relay::nats::{NatsDestination, NatsTarget};
-use sluice_relay::{Destination, GROUP_DEFAULT, Message, Relay, RelayError};
+use sluice_relay::{Destination, DestinationError, GROUP_DEFAULT, Message, Relay, RelayError};
 use sluice_testkit::{NatsServer, until};
 
 use crate::fixture::{
@@ -99,6 +99,62 @@ async fn a_rejected_login_is_reported_without_the_password() {
     })
     .await;
     relay.task.stop().await;
+}
+
+/// Calls `resume` until it succeeds, or fails with these words. An attempt may time out on a busy
+/// machine.
+async fn resume(destination: &mut NatsDestination, words: &str) -> Result<(), DestinationError> {
+    let mut result = Ok(());
+    until("a connection or the expected error", async || {
+        result = destination.resume().await.map(drop);
+        result.as_ref().err().is_none_or(|error| error.to_string().contains(words))
+    })
+    .await;
+    result
+}
+
+fn destination_at(addresses: &str) -> NatsDestination {
+    NatsDestination::new(NatsTarget::parse(addresses).unwrap(), "shop").unwrap()
+}
+
+#[tokio::test]
+#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+async fn logins_are_read_as_other_nats_clients_read_them() {
+    let users = r#"authorization { timeout: 60, users: [
+        { user: shop, password: "p@ss/1" }, { user: guest },
+        { user: reader, password: x, permissions: { publish: "sluice.>" } } ] }"#;
+    let by_user = NatsServer::start_with(users);
+    let by_token = NatsServer::start_with("authorization { timeout: 60, token: t0ken }");
+    let (by_user, by_token) = (by_user.address(), by_token.address());
+    for addresses in [
+        format!("nats://shop:p%40ss%2F1@{by_user}"),
+        format!("guest@{by_user}"),
+        format!("t0ken@{by_token}"),
+        format!("shop:wrong@{by_user},t0ken@{by_token}"),
+    ] {
+        let mut destination = destination_at(&addresses);
+        until(&addresses, async || destination.resume().await.is_ok()).await;
+    }
+    let mut reader = destination_at(&format!("reader:x@{by_user}"));
+    let result = resume(&mut reader, "$JS.API.STREAM.INFO.SLUICE").await;
+    assert!(matches!(result, Err(DestinationError::Transient(_))), "{result:?}");
+}
+
+#[tokio::test]
+#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+async fn a_login_that_has_worked_is_tried_again() {
+    let login = tempfile::NamedTempFile::new().unwrap();
+    let set_token = |token: &str| std::fs::write(&login, format!("token: {token}\n")).unwrap();
+    set_token("t0ken");
+    // NATS reads included files relative to its configuration, whose folder is beside this file.
+    let name = login.path().file_name().unwrap().display();
+    let mut nats = NatsServer::start_with(&format!("authorization {{\ninclude ../{name}\n}}"));
+    let mut destination = destination_at(&format!("t0ken@{}", nats.address()));
+    resume(&mut destination, "rejected the login").await.unwrap();
+    set_token("other");
+    nats.restart();
+    let result = resume(&mut destination, "rejected the login").await;
+    assert!(matches!(result, Err(DestinationError::Transient(_))), "{result:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

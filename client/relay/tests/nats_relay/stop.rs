@@ -51,3 +51,13 @@ async fn a_relay_stops_if_the_broker_fails_while_the_last_messages_are_in_flight
     let counts = Relay::new(shop.client.clone(), broker).run(stop, |_| ()).await.unwrap();
     assert_eq!((counts.events, shop.cursor(GROUP_DEFAULT).await), (0, 0));
 }
+
+#[tokio::test]
+async fn a_relay_stops_although_the_broker_stores_nothing() {
+    let shop = RelayFixture::open().await;
+    let (published, is_stopping) = (Notify::new(), AtomicBool::new(false));
+    let broker = FailingBroker { outstanding: 0, published: &published, is_stopping: &is_stopping };
+    let run = Relay::new(shop.client.clone(), broker).run(published.notified(), |_| ());
+    let counts = tokio::time::timeout(sluice_testkit::TIMEOUT, run).await.unwrap().unwrap();
+    assert_eq!((counts.events, shop.cursor(GROUP_DEFAULT).await), (0, 0));
+}

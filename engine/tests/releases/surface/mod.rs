@@ -71,10 +71,11 @@ pub fn recorded(release: &str, part: &str) -> Items {
 }
 
 fn check_growth(part: &str) {
-    let lists = RELEASES.map(|release| recorded(release, part));
+    let lists = RELEASES.map(|release| promised(recorded(release, part)));
     let released: Items = lists.iter().flatten().cloned().collect();
     let folders = [&RELEASES[..], &[UNRELEASED]].concat();
     let found = collect(Path::new(env!("CARGO_BIN_EXE_sluice")), part, &folders, &released);
+    let found = promised(found);
 
     // Only the first release has exceptions.
     let not_kept = read_list(&path(RELEASES[0], "not-kept", "txt"));
@@ -101,6 +102,14 @@ fn check_growth(part: &str) {
          {RECORD_COMMAND}",
         list.display()
     );
+}
+
+/// Removes the headers that tell NATS where to store a message. They are not for readers, and
+/// depend on the version of NATS and on the timing.
+fn promised(mut items: Items) -> Items {
+    let headers = [" header Nats-Expected-Last-", " header Nats-Batch-"];
+    items.retain(|item| !headers.iter().any(|header| item.contains(header)));
+    items
 }
 
 /// Runs the steps of these folders, each with its own node. The help omits old names, so the
