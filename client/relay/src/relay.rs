@@ -61,8 +61,8 @@ impl<D: Destination> Relay<D> {
         self
     }
 
-    /// Publishes until `stop` completes. Then waits up to 5 seconds for the unacknowledged messages,
-    /// and acknowledges their events. Calls `on_notice` with progress reports.
+    /// Publishes until `stop` completes. Then waits up to 5 seconds for the unacknowledged
+    /// messages, and acknowledges their events. Calls `on_notice` with progress reports.
     ///
     /// # Errors
     /// An error that is not [transient](RelayError::is_transient), so that an operator has to act.

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use sluice_client::{ConsumeError, Consumer, ConsumerMessage, Delivery, EventView};
-use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, timeout_at};
 
 use crate::destination::{Destination, DestinationError};
 use crate::error::RelayError;
@@ -32,8 +32,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// How often the relay checks that it is still the only member of its group.
 const MEMBERSHIP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How long a relay that was asked to stop continues to store its outstanding messages. A distant
-/// broker that takes them one by one could need minutes.
+/// How long a session that ends continues to store its outstanding messages. A distant broker
+/// that takes them one by one could need minutes.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
 /// The state of a relay that publishes. It is created from a lease. Call `run`, then `close`.
@@ -87,7 +87,7 @@ impl<'a, D: Destination> RelaySession<'a, D> {
             let capacity =
                 OUTSTANDING_MAX.saturating_sub(self.destination.outstanding()).min(BATCH_MAX);
             tokio::select! {
-                () = &mut *stop => return timeout(DRAIN_MAX, self.drain()).await.unwrap_or(Ok(())),
+                () = &mut *stop => return self.drain().await,
                 stored = self.destination.wait_stored() => self.record_stored(stored?),
                 batch = self.consumer.next_batch(capacity), if capacity > 0 => match batch {
                     Some(Ok(batch)) => self.publish(batch, on_notice).await?,
@@ -124,15 +124,16 @@ impl<'a, D: Destination> RelaySession<'a, D> {
         self.consumer.close().await
     }
 
-    /// Waits until all messages in flight are stored. A transient error only ends the wait, because
-    /// a relay that was asked to stop must not restart. The next relay publishes the events that
-    /// were not stored.
+    /// Waits up to [`DRAIN_MAX`] until all outstanding messages are stored. A transient error only
+    /// ends the wait, because a relay that was asked to stop must not restart. The next session
+    /// publishes the events that were not stored.
     async fn drain(&mut self) -> Result<(), RelayError> {
+        let end = Instant::now() + DRAIN_MAX;
         while self.destination.outstanding() > 0 {
-            match self.destination.wait_stored().await {
-                Ok(stored) => self.record_stored(stored),
-                Err(DestinationError::Transient(_)) => break,
-                Err(error) => return Err(error.into()),
+            match timeout_at(end, self.destination.wait_stored()).await {
+                Ok(Ok(stored)) => self.record_stored(stored),
+                Ok(Err(DestinationError::Transient(_))) | Err(_) => break,
+                Ok(Err(error)) => return Err(error.into()),
             }
         }
         Ok(())
@@ -191,6 +192,8 @@ impl<'a, D: Destination> RelaySession<'a, D> {
             EventOrder::Next => self.destination.publish(&Message::Event(event)).await?,
             EventOrder::Duplicate => self.counts.duplicates += 1,
             EventOrder::MissingBefore(sequence) => {
+                // The events before the missing one may only be queued so far.
+                self.drain().await?;
                 return Err(RelayError::MissingEvent { sequence });
             }
         }

@@ -6,7 +6,7 @@
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -253,7 +253,8 @@ fn write_pid(data: &Path, name: &str, pid: u32) -> Result<(), ShopError> {
     Ok(fs::rename(data.join("pid.new"), data.join(format!("{name}.pid")))?)
 }
 
-/// Creates a directory, or checks that it is empty. Returns its absolute path.
+/// Creates a directory, or checks that it is empty. Only its owner can enter it afterwards, because
+/// it will contain secrets and orders. Returns its absolute path.
 fn empty_directory(path: &Path) -> Result<PathBuf, ShopError> {
     fs::create_dir_all(path)
         .map_err(|error| format!("cannot create {}: {error}", path.display()))?;
@@ -261,6 +262,9 @@ fn empty_directory(path: &Path) -> Result<PathBuf, ShopError> {
         return Err(
             format!("{} is not empty; each run needs a new directory", path.display()).into()
         );
+    }
+    if let Err(error) = fs::set_permissions(path, fs::Permissions::from_mode(0o700)) {
+        tracing::warn!(%error, "cannot close {} to other users", path.display());
     }
     Ok(path.canonicalize()?)
 }

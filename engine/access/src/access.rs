@@ -25,6 +25,9 @@ use crate::web_guard::WebGuard;
 /// The target of the log messages that record the changes of operators.
 pub const AUDIT_TARGET: &str = "sluice::audit";
 
+/// How often a request that waits checks whether its account still has the permission.
+pub const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The interval at which the files are compared.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 

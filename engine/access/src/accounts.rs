@@ -1,7 +1,8 @@
 //! The accounts that a running node accepts, and the logins of its connections.
 //!
 //! The accounts can change at any time. So a connection keeps a [`Login`], and calls
-//! [`Accounts::refresh`] before each request. This costs one atomic load unless they have changed.
+//! [`Accounts::refresh`] before each request, and again after a request has waited for events.
+//! This costs one atomic load unless they have changed.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use arc_swap::ArcSwap;
 use thiserror::Error;
 
 use crate::accounts_file::{ANONYMOUS_ACCOUNT, AccountsFile, NODE_ACCOUNT};
-use crate::role::Account;
+use crate::role::{Account, Permission};
 use crate::token::{AccessToken, TokenHash};
 
 /// Why a client has no account.
@@ -42,6 +43,11 @@ impl Login {
     /// The account, as of the last refresh.
     pub fn account(&self) -> &Account {
         &self.account
+    }
+
+    /// The hash of the token. `None` if the client has sent none.
+    pub fn token_hash(&self) -> Option<TokenHash> {
+        self.hash
     }
 
     /// Whether the client is a node of this cluster.
@@ -116,16 +122,27 @@ impl Accounts {
         self.find((!token.is_empty()).then(|| TokenHash::of(token)))
     }
 
-    /// Updates a login if the accounts have changed.
+    /// Updates a login if the accounts have changed. Returns whether its own account has changed.
     ///
     /// # Errors
     /// [`LoginError`] if the token was revoked. The caller must reject the request.
     #[inline]
-    pub fn refresh(&self, login: &mut Login) -> Result<(), LoginError> {
-        if login.version != self.version.load(Ordering::Acquire) {
-            *login = self.find(login.hash)?;
+    pub fn refresh(&self, login: &mut Login) -> Result<bool, LoginError> {
+        if login.version == self.version.load(Ordering::Acquire) {
+            return Ok(false);
         }
-        Ok(())
+        let old = std::mem::replace(login, self.find(login.hash)?);
+        Ok(old.account != login.account)
+    }
+
+    /// Returns [`Login::token_hash`] for each way to log in with the role `operate`.
+    pub fn operator_hashes(&self) -> Vec<Option<TokenHash>> {
+        let table = self.table.load();
+        let hashes = table.by_token.keys().copied().map(Some);
+        let is_operator = |hash: &Option<TokenHash>| {
+            self.find(*hash).is_ok_and(|login| login.account.check(Permission::Operate).is_ok())
+        };
+        hashes.chain([None, Some(self.node_token.load().1)]).filter(is_operator).collect()
     }
 
     fn find(&self, hash: Option<TokenHash>) -> Result<Login, LoginError> {

@@ -22,4 +22,6 @@ pub mod tls;
 pub mod token;
 pub mod web_guard;
 
-pub use access::{AUDIT_TARGET, Access, AccessError, AccessSettings, FileWatcher};
+pub use access::{
+    AUDIT_TARGET, Access, AccessError, AccessSettings, FileWatcher, RECHECK_INTERVAL,
+};

@@ -72,10 +72,11 @@ impl NatsServer {
         nats
     }
 
-    /// Configures three servers as one cluster. Start each with [`NatsServer::restart`].
-    pub fn stopped_cluster() -> [Self; 3] {
+    /// Configures three servers as one cluster. Start each with [`NatsServer::restart`]. The
+    /// cluster works when the first `founders` have started. The others can join later.
+    pub fn stopped_cluster(founders: usize) -> [Self; 3] {
         let routes = [(); 3].map(|()| fixed_address());
-        routes.map(|own| Self::stopped(&cluster_configuration(own, &routes)))
+        routes.map(|own| Self::stopped(&cluster_configuration(own, &routes[..founders])))
     }
 
     /// Starts a server of a cluster again, with its data, but without a route to the others.

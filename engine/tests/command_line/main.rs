@@ -29,6 +29,7 @@ mod python_client;
 mod readme;
 mod reconcile;
 mod redis_libraries;
+mod roles;
 mod sale_check;
 mod sales;
 mod secured_node;

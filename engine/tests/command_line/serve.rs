@@ -265,3 +265,21 @@ fn a_damaged_newest_snapshot_is_replaced_by_the_older_one_and_the_log() {
         assert_eq!(server.run_command("product show 7").1["free"], 1);
     }
 }
+
+#[test]
+fn only_its_owner_can_enter_the_data_directory() {
+    use std::os::unix::fs::PermissionsExt;
+    let parent = tempfile::tempdir().unwrap();
+    let data = parent.path().join("data");
+    let mode =
+        |name: &str| std::fs::metadata(data.join(name)).unwrap().permissions().mode() & 0o777;
+    // The second start finds a directory as earlier releases have left it.
+    for _ in 0..2 {
+        let mut with_umask = Command::new("sh");
+        with_umask.args(["-c", r#"umask 022 && exec "$0" "$@""#, env!("CARGO_BIN_EXE_sluice")]);
+        let server = spawn_server_with(with_umask, &data, FREE_PORTS);
+        assert_eq!(ServingProcess::wait_until_ready(server).stop(Signal::TERM), 0);
+        assert_eq!([mode("."), mode("IDENTITY")], [0o700, 0o600]);
+        std::fs::set_permissions(&data, std::fs::Permissions::from_mode(0o755)).unwrap();
+    }
+}

@@ -13,10 +13,11 @@ use sluice_client::{
     Client, ConsumeError, Consumer, Error, GroupName, GroupSettings, LineChange, Place, ReadFrom,
     Reserve, Start, new_reservation_id,
 };
-use sluice_protocol::consumer_request::{AckItem, MemberItem, NakItem};
+use sluice_protocol::consumer_request::{AckItem, FetchItem, MemberItem, NakItem};
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::handshake::{Hello, ProtocolFault};
 use sluice_protocol::{FaultCode, FrameKind, Status};
+use sluice_server::http_client::OpsCredentials;
 use sluice_testkit::raw_client::{RawClient, TERMS, TIMEOUT, frame, reserve_frame, reserve_item};
 use sluice_testkit::{TestServer, until};
 use tokio::time::timeout;
@@ -147,7 +148,8 @@ async fn each_role_may_send_exactly_the_documented_requests() {
         let mut raw = server.raw_client(name);
         for kind in FrameKind::ITEM_REQUESTS {
             let has_role = documented[format!("{kind:?}").as_str()].contains(role.name());
-            let names_other_group = name == "mails" && kind != FrameKind::QueryStream;
+            let names_other_group = name == "mails" && kind != FrameKind::QueryStream
+                || name == "orders" && kind == FrameKind::QueryLine;
             let is_allowed = role == Role::Operate || has_role && !names_other_group;
             raw.send(&minimal_frame(kind, group_id));
             let (header, body) = raw.receive();
@@ -304,4 +306,48 @@ async fn a_token_is_rotated_and_revoked_without_a_restart() {
     assert_eq!(old.stream.read(&mut [0]).unwrap(), 0);
     assert!(rotated.reserve(1, 2, 1).await.unwrap().is_reserved());
     assert_eq!(admin.product(1).await.unwrap().unwrap().held, 2, "the last frame takes nothing");
+}
+
+/// The two ways in which an account loses the permission to read all events.
+const DEMOTIONS: [fn(&mut AccountEntry); 2] =
+    [|account| account.tokens.clear(), |account| account.groups = vec!["mails".to_owned()]];
+
+#[tokio::test]
+async fn a_waiting_fetch_gets_no_events_after_its_account_has_lost_the_permission() {
+    const PRODUCT: u64 = 0x1122_3344_5566_7788;
+    for demote in DEMOTIONS {
+        let mut server = ServerWithAccounts::start();
+        let (admin, archive) = (server.client("admin").await, server.client("archive").await);
+        let [mut kept, mut demoted] = ["admin", "archive"].map(|name| server.raw_client(name));
+        let fetch = FetchItem::new(MemberItem::new(0, 0), 0).with_wait_ms(30_000);
+        let fetch = frame(FrameKind::Fetch, 1, 1, fetch.as_bytes());
+        demoted.send(&[fetch.clone(), frame(FrameKind::Ping, 0, 2, &[])].concat());
+        assert_eq!(demoted.receive().0.correlation, 2, "the fetch waits");
+        server.change("archive", demote);
+        until("the change", async || archive.groups().await.is_err()).await;
+        let _ = admin.put_product(PRODUCT, 10, TERMS).await.unwrap();
+        kept.send(&fetch);
+        let gets_event = |raw: &mut RawClient| {
+            raw.receive().1.windows(8).any(|bytes| bytes == PRODUCT.to_le_bytes())
+        };
+        assert_eq!([gets_event(&mut kept), gets_event(&mut demoted)], [true, false]);
+    }
+}
+
+#[test]
+fn a_waiting_statement_ends_when_its_account_has_lost_the_permission() {
+    for (demote, expected) in DEMOTIONS.into_iter().zip([401, 403]) {
+        let mut server = ServerWithAccounts::start();
+        let (sender, statuses) = std::sync::mpsc::channel();
+        for sender in [sender.clone(), sender] {
+            let token = server.tokens["archive"].reveal().to_owned();
+            let (address, path) = (server.server.ops_address(), "/statement?at=1&wait_ms=600000");
+            let credentials = OpsCredentials { token, tls: None };
+            let get = move || credentials.get(&address.to_string(), path, TIMEOUT).unwrap().0;
+            std::thread::spawn(move || sender.send(get()));
+        }
+        assert_eq!(statuses.recv(), Ok(503), "the other request waits, and has the only slot");
+        server.change("archive", demote);
+        assert_eq!(statuses.recv(), Ok(expected));
+    }
 }

@@ -15,7 +15,11 @@ use crate::message::Message;
 /// The largest atomic batch that NATS accepts by default.
 const BATCH_MAX: usize = 1_000;
 
-/// A call of [`Publisher::store`]. It owns the publisher, and returns it with the result.
+/// The most messages that are stored one by one before the relay learns of it. With fewer, it would
+/// send more acknowledgements to Sluice, and each of them is a log entry there.
+const SINGLES_MAX: usize = 64;
+
+/// A call that stores messages. It owns the publisher, and returns it with the result.
 type StoreFuture =
     Pin<Box<dyn Future<Output = (Publisher, Result<StoreOutcome, NatsError>)> + Send>>;
 
@@ -25,7 +29,7 @@ pub(super) struct PublishQueue {
     messages: VecDeque<Message>,
     /// `None` while a call is in flight.
     publisher: Option<Publisher>,
-    /// The number of messages in flight, which are the first of the queue, and their call.
+    /// The number of messages at the front of the queue that are being stored, and their call.
     in_flight: Option<(usize, StoreFuture)>,
     pub(super) allows_batches: bool,
     /// This many messages are sent one by one, because NATS has refused them as a batch.
@@ -70,12 +74,15 @@ impl PublishQueue {
     }
 
     fn start(&mut self) -> (usize, StoreFuture) {
-        let count_max = if self.allows_batches && self.singles == 0 { BATCH_MAX } else { 1 };
-        let batch: Vec<Message> = self.messages.iter().take(count_max).copied().collect();
-        let count = batch.len();
+        let is_batch = self.allows_batches && self.singles == 0;
+        let count = self.len().min(if is_batch { BATCH_MAX } else { SINGLES_MAX });
+        let messages: Vec<Message> = self.messages.range(..count).copied().collect();
         let mut publisher = self.publisher.take().expect("no call is in flight");
         let call = async move {
-            let outcome = publisher.store(&batch).await;
+            let outcome = match is_batch {
+                true => publisher.store(&messages).await,
+                false => publisher.store_one_by_one(&messages).await,
+            };
             (publisher, outcome)
         };
         (count, Box::pin(call))

@@ -79,6 +79,17 @@ impl Publisher {
         }
     }
 
+    /// Stores each message before it sends the next.
+    pub(super) async fn store_one_by_one(
+        &mut self,
+        messages: &[Message],
+    ) -> Result<StoreOutcome, NatsError> {
+        for message in messages.chunks(1) {
+            self.store(message).await?;
+        }
+        Ok(StoreOutcome::Stored)
+    }
+
     /// Sends the messages, and waits for the answer to the last one.
     async fn send(&self, messages: &[Message], suffix: &str) -> Result<PublishAck, PublishError> {
         let (client, batch_id) = (self.context.client(), random_name());

@@ -197,6 +197,7 @@ async fn later_events_wait_until_a_dead_letter_is_redriven() {
         relay.has_reported("event 40 does not come")
     })
     .await;
+    wait_until_stored(&nats, 39).await;
     assert_eq!(messages(&stream(&nats).await).await.len(), 39);
     let redriven = shop.client.redrive(GROUP_DEFAULT, parked).await.unwrap();
     assert!(matches!(redriven, DeadLetterOutcome::Done { .. }), "{redriven:?}");

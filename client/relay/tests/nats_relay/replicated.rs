@@ -17,7 +17,7 @@ use crate::fixture::{
 };
 
 fn start_cluster() -> [NatsServer; 3] {
-    let mut servers = NatsServer::stopped_cluster();
+    let mut servers = NatsServer::stopped_cluster(3);
     servers.iter_mut().for_each(NatsServer::restart);
     servers
 }
@@ -147,7 +147,7 @@ async fn the_relay_continues_when_the_leader_is_killed_during_a_sale() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn a_relay_waits_for_the_third_server_and_leaves_one_that_is_cut_off() {
-    let (shop, mut servers) = (RelayFixture::open().await, NatsServer::stopped_cluster());
+    let (shop, mut servers) = (RelayFixture::open().await, NatsServer::stopped_cluster(2));
     servers[..2].iter_mut().for_each(NatsServer::restart);
     let first = RunningRelay::start(relay(&shop, &servers, LONG_WINDOW));
     until("too few servers to be reported", async || first.has_reported("code 10005")).await;

@@ -148,7 +148,7 @@ fn a_refresh_sees_new_roles_and_revoked_tokens() {
     let accounts = Accounts::new(Some(&file("buy", &token)));
     let mut login = accounts.log_in(token.reveal().as_bytes()).unwrap();
     accounts.replace(&file("observe", &token));
-    assert_eq!(accounts.refresh(&mut login), Ok(()));
+    assert!(accounts.refresh(&mut login).is_ok());
     assert_eq!(login.account().roles, [Role::Observe]);
     accounts.replace(&file("observe", &AccessToken::generate()));
     for _ in 0..2 {

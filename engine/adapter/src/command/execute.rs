@@ -6,6 +6,7 @@
 
 use futures_util::future::{join, join_all};
 use sluice_access::AUDIT_TARGET;
+use sluice_access::accounts::Login;
 use sluice_access::role::{Account, Permission};
 use sluice_client::{Client, Error, ProductId, ReservationId, Reserve, StockChange};
 
@@ -50,6 +51,19 @@ pub(crate) fn authorize(
         context.node.metrics.requests_forbidden.inc();
         AdapterReply::error(ReplyStatus::Forbidden, error)
     })
+}
+
+/// Checks that a login is still valid and has a permission, after its request has waited.
+pub(crate) fn authorize_again(
+    context: &AdapterContext,
+    login: &mut Login,
+    permission: Permission<'_>,
+) -> Result<(), AdapterReply> {
+    context.node.access.accounts.refresh(login).map_err(|error| {
+        context.node.metrics.logins_refused.inc();
+        AdapterReply::error(ReplyStatus::Unauthenticated, error)
+    })?;
+    authorize(context, login.account(), permission)
 }
 
 /// Executes commands concurrently. Returns their replies in the order of the commands.

@@ -32,7 +32,7 @@ use sluice_access::role::Permission;
 use sluice_client::{GroupName, ProductId, ProductPut, ReservationId, SaleName, Ticket, UserId};
 
 pub use self::bans::BanAction;
-pub(crate) use self::execute::{authorize, execute, execute_all};
+pub(crate) use self::execute::{authorize, authorize_again, execute, execute_all};
 pub(crate) use self::group_reader::{GroupReader, event_kind_name};
 pub use self::groups::GroupAction;
 pub use self::lines::LineAction;

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use super::calls::EventStreamRequest;
 use super::problem::{EVENT_STREAM, HttpProblem, response};
-use crate::command::{AdapterReply, GroupReader, ReplyStatus, authorize};
+use crate::command::{AdapterReply, GroupReader, authorize, authorize_again};
 use crate::context::AdapterContext;
 
 /// A comment. It shows the client and the proxies that the stream is alive.
@@ -68,11 +68,7 @@ impl BatchStream {
         let scanned_before = self.reader.scanned_upto();
         let mut batches = self.reader.read(self.end).await?;
         // The token is checked after the wait, so that a revoked token gets no later event.
-        self.context.node.access.accounts.refresh(&mut self.login).map_err(|error| {
-            self.context.node.metrics.logins_refused.inc();
-            AdapterReply::error(ReplyStatus::Unauthenticated, error)
-        })?;
-        authorize(&self.context, self.login.account(), Permission::Consume(self.group.as_str()))?;
+        authorize_again(&self.context, &mut self.login, Permission::Consume(self.group.as_str()))?;
         if batches.is_empty() && self.reader.scanned_upto() > scanned_before {
             batches.extend(self.reader.empty_batch());
         }

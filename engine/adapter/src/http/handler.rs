@@ -6,6 +6,7 @@ use axum::body::Body;
 use hyper::header::{AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, HOST, HeaderValue, ORIGIN};
 use hyper::http::request::Parts;
 use hyper::{Method, Response, StatusCode};
+use sluice_access::RECHECK_INTERVAL;
 use sluice_access::accounts::Login;
 use sluice_access::role::Permission;
 use sluice_access::web_guard::{WebGuardError, WebRequest};
@@ -15,7 +16,9 @@ use super::event_stream;
 use super::openapi::{OPENAPI, OPENAPI_PATH};
 use super::problem::{CACHEABLE, HttpProblem, JSON, response};
 use super::request::{find_route, parse_request};
-use crate::command::{AdapterCommand, AdapterReply, ReplyStatus, execute};
+use crate::command::{
+    AdapterCommand, AdapterReply, GroupAction, ReplyStatus, authorize_again, execute,
+};
 use crate::context::AdapterContext;
 
 pub(crate) async fn respond(
@@ -93,6 +96,9 @@ fn log_in(context: &AdapterContext, head: &Parts) -> Result<Login, HttpProblem> 
 }
 
 async fn run(context: Arc<AdapterContext>, login: Login, command: AdapterCommand) -> AdapterReply {
+    if matches!(command, AdapterCommand::Group(_, GroupAction::Poll { .. })) {
+        return poll(&context, &login, &command).await;
+    }
     let is_audited = command.permission() == Permission::Operate;
     let executed = async move { execute(&context, login.account(), &command).await };
     if !is_audited {
@@ -102,4 +108,22 @@ async fn run(context: Arc<AdapterContext>, login: Login, command: AdapterCommand
     tokio::spawn(executed).await.unwrap_or_else(|_| {
         AdapterReply::error(ReplyStatus::OutcomeUnknown, "the node stops: send the request again")
     })
+}
+
+/// Executes a long poll. If the account loses its permission, the poll ends without events, and no
+/// longer keeps its member in the group.
+async fn poll(context: &AdapterContext, login: &Login, command: &AdapterCommand) -> AdapterReply {
+    let mut current = login.clone();
+    // The future is large. In a box, it costs other requests no memory.
+    let mut executed = Box::pin(execute(context, login.account(), command));
+    loop {
+        let reply = match tokio::time::timeout(RECHECK_INTERVAL, &mut executed).await {
+            Ok(failure) if !failure.is_success => return failure,
+            reply => reply.ok(),
+        };
+        let refusal = authorize_again(context, &mut current, command.permission()).err();
+        if let Some(reply) = refusal.or(reply) {
+            return reply;
+        }
+    }
 }

@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use sluice_access::accounts::{Login, LoginError};
 use sluice_core::frontend::fair_queue::FairQueueKey;
-use sluice_core::frontend::{FrameReply, ReplyTarget};
+use sluice_core::frontend::{BUSY_RETRY_MS, FrameReply, ReplyTarget};
+use sluice_core::request::ReplyItems;
 use sluice_core::session::{BufferUsage, RequestCost, SessionEvent};
-use sluice_protocol::{FaultCode, NodeId};
+use sluice_protocol::{Answer, FaultCode, FrameKind, NodeId};
 use sluice_storage::failpoint::{self, Point};
 
 use super::admission::{ConnectionAdmission, READ_BYTES_MAX};
@@ -44,6 +45,8 @@ pub(super) struct ClientConnection {
     session: Box<dyn ConnectionSession>,
     /// `None` before the hello, and after the token was refused.
     login: Option<Login>,
+    /// When the roles or the groups of the login last changed, in microseconds of the node's clock.
+    account_changed_us: Option<u64>,
     /// The client has closed its sending side. It may still read replies.
     is_half_closed: bool,
     /// The socket has not accepted all bytes, and has not become writable since then.
@@ -85,6 +88,7 @@ impl ClientConnection {
             id,
             session,
             login: None,
+            account_changed_us: None,
             is_half_closed: false,
             is_socket_full: false,
             is_aborted: false,
@@ -116,8 +120,17 @@ impl ClientConnection {
         self.process_input(bytes, context);
     }
 
-    /// Queues a reply.
-    pub(super) fn queue_reply(&mut self, reply: &FrameReply) {
+    /// Queues a reply. A fetch may have waited for a long time, so it gets no events if its
+    /// account has changed since then. The client repeats it, and the node checks it again.
+    pub(super) fn queue_reply(&mut self, reply: &FrameReply, context: &NetContext) {
+        let target = reply.target;
+        if target.kind == FrameKind::Fetch
+            && self.refresh_login(&context.requests)
+            && self.account_changed_us >= Some(target.arrived_us)
+        {
+            let items = ReplyItems::from_answers(target.kind, vec![Answer::busy(BUSY_RETRY_MS)]);
+            return self.session.send_reply(&FrameReply { target, items });
+        }
         self.session.send_reply(reply);
     }
 
@@ -311,10 +324,7 @@ impl ClientConnection {
     /// Processes the next frame. Returns `false` if there is none, or if it is invalid.
     fn process_event(&mut self, context: &mut NetContext, queued_since_us: Option<u64>) -> bool {
         let requests = &mut context.requests;
-        if let Some(Err(error)) =
-            self.login.as_mut().map(|login| requests.accounts().refresh(login))
-        {
-            self.refuse_login(error, requests);
+        if !self.refresh_login(requests) {
             return false;
         }
         match self.session.next_event() {
@@ -348,6 +358,21 @@ impl ClientConnection {
                 tracing::debug!(connection = self.id, %fault, "closing after a protocol error");
                 return false;
             }
+        }
+        true
+    }
+
+    /// Applies changes of the accounts. If the token was revoked, ends the session, which then
+    /// drops all replies, and returns `false`.
+    #[inline]
+    fn refresh_login(&mut self, requests: &RequestExchange) -> bool {
+        match self.login.as_mut().map(|login| requests.accounts().refresh(login)) {
+            Some(Err(error)) => {
+                self.refuse_login(error, requests);
+                return false;
+            }
+            Some(Ok(true)) => self.account_changed_us = Some(requests.now_us()),
+            Some(Ok(false)) | None => {}
         }
         true
     }

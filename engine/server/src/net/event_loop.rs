@@ -137,7 +137,9 @@ impl EventLoop {
         let mut replies = std::mem::take(&mut self.replies);
         let has_replica_work = self.context.requests.flush(&mut replies);
         for reply in replies.drain(..) {
-            self.change(reply.target.connection, |connection, _| connection.queue_reply(&reply));
+            self.change(reply.target.connection, |connection, context| {
+                connection.queue_reply(&reply, context)
+            });
         }
         self.replies = replies;
         self.expire_connections();

@@ -72,7 +72,8 @@ pub(super) fn check_frame(
         // A join decides who may buy, and in which tier, as the issuer of a ticket does.
         R::JoinLine(_) => may(Issue),
         R::ClaimTicket(_) => may(Buy),
-        R::QueryLine(_) => may(Read),
+        // The export of a line needs its public state beside the events.
+        R::QueryLine(_) => may(Read) || may(Permission::Consume(ALL_GROUPS)),
         R::AddBan(_) | R::RemoveBan(_) | R::ListBans(_) => may(Operate),
     };
     if is_allowed { FrameVerdict::Allowed } else { FrameVerdict::Forbidden }

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use sluice_access::token::TokenHash;
 use sluice_core::replica::Replica;
 use sluice_core::replica::membership::{MembershipChange, MembershipChangeError};
 use sluice_protocol::NodeId;
@@ -16,7 +17,7 @@ use tokio::sync::oneshot;
 use super::cluster_status;
 use crate::metrics::NodeIdentity;
 use crate::metrics::labels::snake_case;
-use crate::peers::join_token::JoinToken;
+use crate::peers::join_token::{JoinToken, JoinTokenError};
 use crate::peers::operator::{
     ClusterRequest, JOIN_TOKEN_VALIDITY_MAX, JoinRequest, JoinResponse, OperatorRequest,
     OperatorResponse, PendingOperatorRequest,
@@ -41,6 +42,8 @@ pub(super) struct OperatorRequests {
     pending_changes: BTreeMap<u64, PendingChange>,
     /// The ticket of the latest change.
     last_ticket: u64,
+    /// The time of the latest invitation. The next one gets a later time, and so another token.
+    last_invited_ms: u64,
 }
 
 impl OperatorRequests {
@@ -54,8 +57,8 @@ impl OperatorRequests {
         now_ms: u64,
     ) {
         let PendingOperatorRequest { request, reply } = pending;
-        let request = match request {
-            ClusterRequest::Operator(request) => request,
+        let (request, sender) = match request {
+            ClusterRequest::Operator(request, sender) => (request, sender),
             ClusterRequest::Join(request) => {
                 return self.join(request, reply, replica, inbox, now_ms);
             }
@@ -80,7 +83,8 @@ impl OperatorRequests {
                 return;
             }
             OperatorRequest::Invite { valid_ms } => {
-                let _ = reply.send(invite(valid_ms, replica, inbox, now_ms));
+                self.last_invited_ms = now_ms.max(self.last_invited_ms + 1);
+                let _ = reply.send(invite(valid_ms, sender, replica, inbox, self.last_invited_ms));
                 return;
             }
             OperatorRequest::Promote { node } => MembershipChange::Promote { node },
@@ -103,7 +107,13 @@ impl OperatorRequests {
         now_ms: u64,
     ) {
         let has_connected = |node| inbox.node_addresses(node).is_some();
+        let is_revoked = !invitation.has_inviter_among(&inbox.access.accounts, inbox.secret());
+        let is_leader = replica.status().leader == inbox.node();
         let response = match invitation.check(random, replica.membership(), has_connected, now_ms) {
+            // A follower sends a new node to the leader, whose accounts decide.
+            Ok(joined) if is_revoked && (is_leader || joined.is_some()) => {
+                JoinTokenError::Revoked.into()
+            }
             Ok(None) => {
                 let (node, incarnation) = (1 + last_node(replica), invitation.incarnation(random));
                 let pending = PendingChange { reply, joining_node: Some(node) };
@@ -150,7 +160,13 @@ impl OperatorRequests {
 
 /// Creates a join token. Only the leader does this, because another node may not know the latest
 /// members.
-fn invite(valid_ms: u64, replica: &Replica, inbox: &PeerInbox, now_ms: u64) -> OperatorResponse {
+fn invite(
+    valid_ms: u64,
+    inviter: Option<TokenHash>,
+    replica: &Replica,
+    inbox: &PeerInbox,
+    now_ms: u64,
+) -> OperatorResponse {
     if u128::from(valid_ms) > JOIN_TOKEN_VALIDITY_MAX.as_millis() {
         let message = "a join token can be valid for at most 7 days: choose a shorter time";
         return OperatorResponse::final_refusal("validity_too_long", &message);
@@ -160,7 +176,7 @@ fn invite(valid_ms: u64, replica: &Replica, inbox: &PeerInbox, now_ms: u64) -> O
         return refusal_response(MembershipChangeError::NotLeader { leader }, inbox);
     }
     let expires_ms = now_ms + valid_ms;
-    let token = JoinToken::generate(inbox.secret(), last_node(replica), expires_ms);
+    let token = JoinToken::generate(inbox.secret(), inviter, last_node(replica), expires_ms);
     OperatorResponse::Invited { token: token.reveal(), expires_ms }
 }
 

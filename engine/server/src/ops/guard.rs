@@ -2,6 +2,7 @@
 //!
 //! Deliberately not here: which permission a path needs (`server`).
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
@@ -9,10 +10,11 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Json, Response};
 use serde_json::json;
-use sluice_access::Access;
 use sluice_access::accounts::{Login, LoginError};
-use sluice_access::role::Permission;
+use sluice_access::role::{Account, Permission};
 use sluice_access::web_guard::WebRequest;
+use sluice_access::{Access, RECHECK_INTERVAL};
+use tokio::time::timeout;
 
 use crate::metrics::Metrics;
 
@@ -58,24 +60,46 @@ pub(super) async fn reject_web_pages(
 }
 
 /// Rejects a request whose account does not have the permission. Otherwise adds the account to the
-/// extensions of the request.
+/// extensions of the request. A statement or a digest can wait for minutes, so a read is checked
+/// again while it waits, and before it is answered.
 pub(super) async fn require(
     State((guard, permission)): State<(OpsGuard, Permission<'static>)>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    let checked = guard.log_in(request.headers()).and_then(|login| {
+    let (headers, is_read) = (request.headers().clone(), request.method().is_safe());
+    match authorize(&guard, &headers, permission) {
+        Ok(account) => request.extensions_mut().insert(account),
+        Err(rejection) => return *rejection,
+    };
+    let mut answered = pin!(next.run(request));
+    if !is_read {
+        return answered.await;
+    }
+    loop {
+        let response = timeout(RECHECK_INTERVAL, &mut answered).await.ok();
+        let rejection = authorize(&guard, &headers, permission).err().map(|rejection| *rejection);
+        if let Some(response) = rejection.or(response) {
+            return response;
+        }
+    }
+}
+
+/// Returns the account of a request, or the response that rejects it.
+fn authorize(
+    guard: &OpsGuard,
+    headers: &HeaderMap,
+    permission: Permission<'_>,
+) -> Result<Account, Box<Response>> {
+    let checked = guard.log_in(headers).and_then(|login| {
         match login.account().check(permission) {
             // The anonymous account does not have the permission, but an account with a token may.
-            Err(_) if bearer_token(request.headers()).is_none() => Err(LoginError::MissingToken),
+            Err(_) if bearer_token(headers).is_none() => Err(LoginError::MissingToken),
             checked => Ok(checked.map(|()| login.account().clone())),
         }
     });
-    match checked {
-        Ok(Ok(account)) => {
-            request.extensions_mut().insert(account);
-            next.run(request).await
-        }
+    Err(Box::new(match checked {
+        Ok(Ok(account)) => return Ok(account),
         Ok(Err(error)) => {
             guard.metrics.requests_forbidden.inc();
             rejection(StatusCode::FORBIDDEN, "forbidden", &error)
@@ -89,7 +113,7 @@ pub(super) async fn require(
             let response = rejection(StatusCode::UNAUTHORIZED, "unauthenticated", &error);
             ([(header::WWW_AUTHENTICATE, challenge)], response).into_response()
         }
-    }
+    }))
 }
 
 /// Returns the token in `Authorization: Bearer …`. Other schemes are ignored, because they may be

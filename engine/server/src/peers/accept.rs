@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use serde::de::DeserializeOwned;
-use sluice_access::role::Account;
+use sluice_access::accounts::Login;
 use sluice_core::replica::peer::PeerIdentity;
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, oneshot};
@@ -62,7 +62,7 @@ enum AcceptedParty {
     /// A node of this cluster, and the key for the reply to it.
     Peer(PeerIdentity, ProofKey),
     /// An operator whose account may send this request.
-    Operator(Account, OperatorRequest),
+    Operator(Login, OperatorRequest),
     /// A node that has a join token of this cluster, and the key for the response to it.
     NewNode(JoinRequest, ProofKey),
 }
@@ -165,8 +165,8 @@ impl PeerPort {
                 transport.send(&key.encrypt(&reply)).await?;
                 Err(exchange_messages(inbox, transport, buffer, sender).await)
             }
-            AcceptedParty::Operator(account, request) => {
-                answer::answer_operator(inbox, transport, source, &account, request).await
+            AcceptedParty::Operator(login, request) => {
+                answer::answer_operator(inbox, transport, source, &login, request).await
             }
             AcceptedParty::NewNode(request, key) => {
                 answer::answer_new_node(inbox, transport, source, request, key).await

@@ -8,7 +8,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use sluice_access::AUDIT_TARGET;
-use sluice_access::role::{Account, Permission};
+use sluice_access::accounts::Login;
+use sluice_access::role::Permission;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -24,12 +25,12 @@ use crate::metrics::figures::read_figures;
 /// Maximum time to answer a request.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns the account of the token, or the refusal if it may not send this request.
+/// Returns the login of the token, or the refusal if it may not send this request.
 pub(super) fn authorize(
     inbox: &PeerInbox,
     token: &str,
     request: OperatorRequest,
-) -> Result<Account, OperatorResponse> {
+) -> Result<Login, OperatorResponse> {
     let login = inbox.access.accounts.log_in(token.as_bytes()).map_err(|error| {
         inbox.metrics.logins_refused.inc();
         OperatorResponse::final_refusal("unauthenticated", &error)
@@ -42,7 +43,7 @@ pub(super) fn authorize(
         inbox.metrics.requests_forbidden.inc();
         OperatorResponse::final_refusal("forbidden", &error)
     })?;
-    Ok(login.account().clone())
+    Ok(login)
 }
 
 /// Executes a request that [`authorize`] has allowed, and sends the response.
@@ -50,7 +51,7 @@ pub(super) async fn answer_operator(
     inbox: &PeerInbox,
     mut transport: PeerTransport,
     source: SocketAddr,
-    account: &Account,
+    login: &Login,
     request: OperatorRequest,
 ) -> io::Result<()> {
     // The replica thread is not needed for this request, so a dashboard cannot delay it.
@@ -60,11 +61,12 @@ pub(super) async fn answer_operator(
         return transport.send_last(&frame).await;
     }
     // The first message remains if this node fails after the change was committed.
-    let (account, is_change) = (&account.name, request != OperatorRequest::ListMembers);
+    let (account, is_change) = (&login.account().name, request != OperatorRequest::ListMembers);
     if is_change && !inbox.access.accounts.is_open() {
         tracing::info!(target: AUDIT_TARGET, %account, %source, ?request, "an operator sent a change");
     }
-    let response = execute(inbox, &mut transport, ClusterRequest::Operator(request)).await?;
+    let with_sender = ClusterRequest::Operator(request, login.token_hash());
+    let response = execute(inbox, &mut transport, with_sender).await?;
     if let Some(outcome) = outcome_to_log(&response).filter(|_| is_change) {
         tracing::info!(
             target: AUDIT_TARGET, %account, %source, ?request, %outcome,

@@ -7,6 +7,9 @@
 //! with the id of the invitation. The rest of the incarnation is a random number that only the new
 //! node knows. With it, this node can repeat a join whose answer was lost.
 //!
+//! The id is derived from the account token of the operator who has asked for the invitation. So a
+//! node can also check that this account token still has the role `operate`.
+//!
 //! Deliberately not here: the connection of a node that joins.
 
 use std::fmt;
@@ -15,10 +18,12 @@ use std::str::FromStr;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
+use sluice_access::accounts::Accounts;
+use sluice_access::token::TokenHash;
 use sluice_core::replica::disk::Membership;
 use thiserror::Error;
 
-use super::secret::{ClusterSecret, random_bytes};
+use super::secret::ClusterSecret;
 
 /// Each token starts with this text, so that scanners for leaked secrets can find it.
 const TOKEN_PREFIX: &str = "sluice_join_";
@@ -32,7 +37,7 @@ const ID_LEN: usize = 3;
 /// The part of a join token that is not secret. The new node sends it in its handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Invitation {
-    /// Random. It distinguishes the tokens that are valid at the same time.
+    /// It distinguishes the tokens that are valid at the same time, and identifies the inviter.
     id: [u8; ID_LEN],
     /// The highest node id when the token was created. The new node gets a higher one.
     last_node: u64,
@@ -59,6 +64,11 @@ pub(crate) enum JoinTokenError {
     Invalid,
     #[error("the join token has expired")]
     Expired,
+    #[error(
+        "the join token was made with an account token that no longer has the role operate, or \
+        before an upgrade"
+    )]
+    Revoked,
     #[error("node {0} has already used the join token")]
     Used(u64),
     /// The membership does not contain the incarnations of removed nodes.
@@ -72,15 +82,23 @@ impl JoinTokenError {
         match self {
             Self::Invalid => "join_token_invalid",
             Self::Expired => "join_token_expired",
+            Self::Revoked => "join_token_revoked",
             Self::Used(_) | Self::PossiblyUsed(_) => "join_token_used",
         }
     }
 }
 
 impl JoinToken {
-    /// Creates a token. `last_node` is the highest id that a node has had so far.
-    pub(crate) fn generate(secret: &ClusterSecret, last_node: u64, expires_ms: u64) -> Self {
-        let invitation = Invitation { id: random_bytes(), last_node, expires_ms };
+    /// Creates a token. `inviter` is the hash of the operator's token, if there is one. `last_node`
+    /// is the highest id that a node has had so far. Equal arguments give equal tokens.
+    pub(crate) fn generate(
+        secret: &ClusterSecret,
+        inviter: Option<TokenHash>,
+        last_node: u64,
+        expires_ms: u64,
+    ) -> Self {
+        let invitation = Invitation { id: [0; ID_LEN], last_node, expires_ms };
+        let invitation = invitation.made_by(inviter, secret);
         Self { invitation, key: invitation.key(secret) }
     }
 
@@ -151,6 +169,20 @@ impl Invitation {
         }
     }
 
+    /// Whether the inviter could still make this invitation. Without accounts, everyone could.
+    pub(crate) fn has_inviter_among(&self, accounts: &Accounts, secret: &ClusterSecret) -> bool {
+        let is_inviter = |hash| self.made_by(hash, secret) == *self;
+        accounts.is_open() || accounts.operator_hashes().into_iter().any(is_inviter)
+    }
+
+    /// Returns this invitation with the id that it has if this operator has asked for it.
+    fn made_by(self, inviter: Option<TokenHash>, secret: &ClusterSecret) -> Self {
+        let inviter = inviter.map(|hash| hash.to_string()).unwrap_or_default();
+        let fields = Self { id: [0; ID_LEN], ..self }.to_bytes();
+        let id = secret.derive("invitation id", &[inviter.as_bytes(), &fields]);
+        Self { id: *id.first_chunk().expect("a derived key is longer than an id"), ..self }
+    }
+
     /// The key of the token with this invitation.
     pub(super) fn key(&self, secret: &ClusterSecret) -> [u8; TOKEN_KEY_LEN] {
         let key = secret.derive("join token", &[&self.to_bytes()]);
@@ -169,7 +201,7 @@ mod tests {
     #[test]
     fn the_key_of_a_token_depends_on_the_secret_and_on_each_field() {
         let secret = ClusterSecret::generate();
-        let token = JoinToken::generate(&secret, 3, 1000);
+        let token = JoinToken::generate(&secret, None, 3, 1000);
         let (text, original) = (token.reveal(), token.invitation);
         assert_eq!(text.parse(), Ok(token.clone()));
         assert_eq!(text[..text.len() - 4].parse::<JoinToken>(), Err(MalformedJoinToken));

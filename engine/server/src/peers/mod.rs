@@ -106,7 +106,7 @@ pub(crate) struct ReceivedMessage {
 pub(crate) struct PeerInbox {
     own_identity: PeerIdentity,
     secret: ClusterSecret,
-    access: Arc<Access>,
+    pub(crate) access: Arc<Access>,
     metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
     address: SocketAddr,

@@ -10,6 +10,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sluice_access::token::TokenHash;
 use tokio::sync::oneshot;
 
 pub(crate) use super::addresses::PeerAddresses;
@@ -154,7 +155,8 @@ pub(crate) struct JoinRequest {
 /// A request that the replica thread answers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ClusterRequest {
-    Operator(OperatorRequest),
+    /// A request, and the hash of the token that came with it.
+    Operator(OperatorRequest, Option<TokenHash>),
     Join(JoinRequest),
 }
 

@@ -135,7 +135,8 @@ impl DemoError {
 /// Runs the demo. The exit code is 1 if the audit found an error.
 #[expect(clippy::needless_pass_by_value, reason = "clap passes the arguments by value")]
 pub fn run(args: DemoArgs) -> Exit {
-    let created = tempfile::Builder::new().prefix("sluice-demo-").tempdir();
+    let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
+    let created = tempfile::Builder::new().prefix("sluice-demo-").permissions(private).tempdir();
     let dir = match created.map_err(DemoError::system("cannot create a temporary directory")) {
         Ok(dir) => dir,
         Err(error) => return report_error(&error, None, args.json),

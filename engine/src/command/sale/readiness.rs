@@ -8,8 +8,8 @@
 
 use serde_json::{Value as Json, json};
 use sluice_client::{
-    Beacon, Client, Error, LinePhase, LineView, NOT_SCHEDULED, Product, ProductId, RateLimit, Sale,
-    SaleSettings, TierTerms,
+    Beacon, Client, Error, Group, LinePhase, LineView, NOT_SCHEDULED, Product, ProductId,
+    RateLimit, Sale, SaleSettings, TierTerms,
 };
 
 use crate::command::command_output::FieldValue::{Flag, Missing, Structure, Text};
@@ -346,6 +346,8 @@ impl SaleProblem {
 pub(super) struct SaleReadiness {
     problems: Vec<SaleProblem>,
     line_phase: Option<LinePhase>,
+    /// Whether the account may list the consumer groups. Otherwise their rule is not applied.
+    knows_groups: bool,
 }
 
 impl SaleReadiness {
@@ -353,7 +355,11 @@ impl SaleReadiness {
     pub(super) async fn read(client: &Client, sale: &Sale) -> Result<Self, Error> {
         let line = client.line(sale.name.as_str()).await?.map(|line| line.state);
         let has_signer = line.is_some() || !sale.keys.is_empty();
-        let products = read_products(client, sale, has_signer).await?;
+        let groups = match client.groups().await {
+            Err(Error::Forbidden { .. }) => None,
+            groups => Some(groups?),
+        };
+        let products = read_products(client, sale, has_signer, groups.as_deref()).await?;
         let facts = SaleFacts {
             settings: sale.settings,
             now_ms: sale.at.time_ms,
@@ -372,7 +378,7 @@ impl SaleReadiness {
         problems
             .extend(PRODUCT_RULES.iter().filter_map(|rule| product_problem(rule, in_use.clone())));
         problems.sort_by_key(|problem| problem.severity);
-        Ok(Self { problems, line_phase })
+        Ok(Self { problems, line_phase, knows_groups: groups.is_some() })
     }
 
     /// The phase of the line. The text format omits the field if the sale has no line.
@@ -390,7 +396,11 @@ impl SaleReadiness {
         let output = output
             .field("ready", Flag(self.is_ready()).json_only())
             .field("problems", Structure(self.problems.iter().map(SaleProblem::json).collect()));
-        if self.problems.is_empty() {
+        let output = match self.knows_groups {
+            true => output,
+            false => output.note("Checking the consumer groups needs the role observe.".to_owned()),
+        };
+        if self.problems.is_empty() && self.knows_groups {
             return output.note("Nothing is missing.".to_owned());
         }
         self.problems.iter().fold(output, |output, problem| output.note(problem.text()))
@@ -410,9 +420,9 @@ async fn read_products(
     client: &Client,
     sale: &Sale,
     sale_has_signer: bool,
+    groups: Option<&[Group]>,
 ) -> Result<Vec<ProductFacts>, Error> {
     let products = client.sale_products(sale.name.as_str()).await?.unwrap_or_default();
-    let groups = client.groups().await?;
     let mut facts = Vec::new();
     for chunk in products.chunks(CONCURRENT_READS) {
         let start_read = |product: &Product| {
@@ -432,7 +442,9 @@ async fn read_products(
                 settings: sale.settings,
                 now_ms: sale.at.time_ms,
                 sale_has_signer,
-                has_group: groups.iter().any(|group| receives(&group.settings.products)),
+                has_group: groups.is_none_or(|groups| {
+                    groups.iter().any(|group| receives(&group.settings.products))
+                }),
             });
         }
     }

@@ -136,7 +136,7 @@ pub struct DataDir {
 
 impl DataDir {
     /// Locks the directory and increments its boot count. Creates the directory if it does not
-    /// exist.
+    /// exist. Afterwards, only its owner can enter it.
     ///
     /// # Errors
     ///
@@ -156,6 +156,7 @@ impl DataDir {
             check_only_creation_names(path)?;
         }
         let lock = lock_dir(path)?;
+        make_private(path);
         // The directory and its files may exist only in the page cache. An earlier process may have
         // been killed before it synced them, or the operator may have copied them a moment ago. So
         // everything is synced now, because no answer to a client may depend on data that a power
@@ -226,6 +227,23 @@ impl DataDir {
     pub fn clear_join(&self) {
         join::remove(&self.path);
     }
+}
+
+/// Keeps other users away from the keys in the log and in the snapshots. Only the owner can change
+/// a mode, and a mounted volume often belongs to root. The node must start there too, so it then
+/// protects the directory's entries, and warns.
+fn make_private(dir: &DiskPath) {
+    let Err(error) = dir.make_private() else { return };
+    for entry in dir.list().unwrap_or_default() {
+        // The warning also covers these errors.
+        let _ = entry.make_private();
+    }
+    tracing::warn!(
+        %error,
+        "cannot give the data directory {} the mode 0700, so other users may be able to read the \
+         keys in it: make the user of this node its owner",
+        dir.as_path().display()
+    );
 }
 
 /// Locks the directory. The kernel releases the lock when the process ends, also after a crash. The

@@ -94,6 +94,11 @@ impl DiskPath {
         self.file_system.create_dir(&self.path)
     }
 
+    /// Removes all permissions of the group and of other users.
+    pub fn make_private(&self) -> io::Result<()> {
+        self.file_system.make_private(&self.path)
+    }
+
     /// Changes the name. `target` must be in the same directory.
     pub fn rename_to(&self, target: &Self) -> io::Result<()> {
         self.file_system.rename(&self.path, &target.path)

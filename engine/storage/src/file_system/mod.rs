@@ -35,6 +35,12 @@ pub trait FileSystem: Debug + Send + Sync {
     /// Creates a directory and its missing parents.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
 
+    /// Removes all permissions of the group and of other users. A file system without users does
+    /// nothing.
+    fn make_private(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Changes a name within its directory. An existing file with the new name is replaced.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 

@@ -1,14 +1,20 @@
 //! The file system of the operating system. It passes each call on, without buffers or retries.
 
 use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use rustix::fs::{statvfs, syncfs};
 
 use super::{DiskFile, FileHandle, FileSystem, OpenMode, PathKind, SyncScope};
+
+/// The mode of new files. The log and the snapshots contain the keys of tickets and lines.
+const FILE_MODE: u32 = 0o600;
+
+/// The permissions of the group and of other users.
+const SHARED_MODE_BITS: u32 = 0o077;
 
 /// The real files of this machine.
 #[derive(Debug)]
@@ -24,6 +30,7 @@ impl FileSystem for OsFileSystem {
             .write(mode != OpenMode::Read)
             .create(matches!(mode, OpenMode::Create | OpenMode::Truncate))
             .truncate(mode == OpenMode::Truncate)
+            .mode(FILE_MODE)
             .open(path)?;
         Ok(Box::new(OsFile(file)))
     }
@@ -42,6 +49,13 @@ impl FileSystem for OsFileSystem {
 
     fn create_dir(&self, dir: &Path) -> io::Result<()> {
         fs::create_dir_all(dir)
+    }
+
+    fn make_private(&self, path: &Path) -> io::Result<()> {
+        match fs::metadata(path)?.permissions().mode() {
+            mode if mode & SHARED_MODE_BITS == 0 => Ok(()),
+            mode => fs::set_permissions(path, Permissions::from_mode(mode & !SHARED_MODE_BITS)),
+        }
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

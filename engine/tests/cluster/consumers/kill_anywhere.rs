@@ -138,19 +138,24 @@ impl KillScenario {
         )
     }
 
-    /// Waits until a group has acknowledged all events up to a sequence.
+    /// Waits until a group has acknowledged all events up to a sequence. A relay without atomic
+    /// batches is slow, so only a standstill ends the wait.
     async fn wait_for_group(&self, group: &str, upto: u64) {
-        let done = async {
-            loop {
-                let now = self.client.group(group).await;
-                if now.is_ok_and(|now| now.unwrap().cursor >= upto) {
-                    return;
+        let mut cursor = 0;
+        while cursor < upto {
+            let progress = async {
+                loop {
+                    match self.client.group(group).await.map(|now| now.unwrap().cursor) {
+                        Ok(now) if now > cursor => return now,
+                        _ => tokio::time::sleep(POLL).await,
+                    }
                 }
-                tokio::time::sleep(POLL).await;
-            }
-        };
-        let done = tokio::time::timeout(TIMEOUT, done).await;
-        assert!(done.is_ok(), "{group} has not reached event {upto}\n{}", self.log_output());
+            };
+            let Ok(now) = tokio::time::timeout(TIMEOUT, progress).await else {
+                panic!("{group} has not reached event {upto}\n{}", self.log_output());
+            };
+            cursor = now;
+        }
     }
 
     /// Waits until `victim` has recovered from its previous kill, so that the next kill interrupts

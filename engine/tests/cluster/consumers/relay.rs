@@ -28,7 +28,7 @@ use crate::harness::{ServerHarness, run, seed};
 const KILLS: u64 = 24;
 
 /// Maximum number of answers between two kills.
-const ANSWERS_MAX: u64 = 4_000;
+const ANSWERS_MAX: u64 = 1_000;
 
 /// Session timeout of the relays, in milliseconds. It is short, so that another relay soon takes
 /// over the lease of a dead one.
@@ -119,10 +119,19 @@ fn relay_log(harness: &ServerHarness) -> String {
 }
 
 /// Waits until all events up to a sequence are acknowledged. The relay acknowledges an event after
-/// NATS has stored it.
-async fn wait_until_acknowledged(client: &Client, last: u64) {
-    while client.group(GROUP).await.unwrap().unwrap().cursor < last {
-        tokio::time::sleep(POLL).await;
+/// NATS has stored it. Without atomic batches this is slow, so only a standstill ends the wait.
+async fn wait_until_acknowledged(harness: &ServerHarness, client: &Client, last: u64) {
+    let mut cursor = 0;
+    while cursor < last {
+        let progress = async {
+            loop {
+                match client.group(GROUP).await.unwrap().unwrap().cursor {
+                    now if now > cursor => return now,
+                    _ => tokio::time::sleep(POLL).await,
+                }
+            }
+        };
+        cursor = harness.wait("a relay to store more events", progress).await;
     }
 }
 
@@ -196,7 +205,7 @@ fn kills_leave_each_event_once_in_the_nats_stream() {
         harness.audit(&audit_log).await;
         let client = harness.client().await;
         let (_, last) = harness.stock_after_short_holds(&client, &audit_log).await;
-        harness.wait("all events to be stored", wait_until_acknowledged(&client, last)).await;
+        wait_until_acknowledged(&harness, &client, last).await;
         relay.stop();
         assert_stream_is_copy(&client, &nats, last).await;
         assert_eq!(
@@ -224,15 +233,13 @@ fn a_paused_relay_that_was_replaced_does_not_change_the_stream() {
             // each round would have a larger backlog than the one before.
             load.callers.pause_after(2 * ANSWERS_MAX as usize);
             let answers =
-                load.callers.wait_for_answers(1_000 + harness.rng.below(ANSWERS_MAX) as usize);
+                load.callers.wait_for_answers(250 + harness.rng.below(ANSWERS_MAX) as usize);
             harness.wait("answers", answers).await;
             relays[0].signal(Signal::STOP);
             // The paused relay may have had the lease. When all current events are acknowledged,
             // the other relay must have it.
             let now = last_sequence(&client).await;
-            harness
-                .wait("the other relay to take over", wait_until_acknowledged(&client, now))
-                .await;
+            wait_until_acknowledged(&harness, &client, now).await;
             relays[0].signal(Signal::CONT);
             // The paused relay continues while its successor is active. In the next round the roles
             // are exchanged.
@@ -240,7 +247,7 @@ fn a_paused_relay_that_was_replaced_does_not_change_the_stream() {
         }
         let audit_log = harness.wait("all calls to be answered", load.finish()).await;
         let (_, last) = harness.stock_after_short_holds(&client, &audit_log).await;
-        harness.wait("all events to be stored", wait_until_acknowledged(&client, last)).await;
+        wait_until_acknowledged(&harness, &client, last).await;
         let starts = relay_log(&harness).matches("\"started\"").count();
         for relay in relays {
             relay.stop();

@@ -6,7 +6,7 @@ use serde_json::json;
 use sluice_access::test_certificates::TestCertificates;
 use sluice_access::token::AccessToken;
 use sluice_client::ClientTls;
-use sluice_testkit::TestServer;
+use sluice_testkit::{TestServer, until};
 
 use super::client::{HttpClient, ack_request, sequences};
 use super::{start_with, with_new_key};
@@ -113,6 +113,26 @@ fn a_consumer_reaches_only_its_groups_until_its_token_is_revoked() {
     write_accounts(&file, &["operate"]);
     assert_eq!(stream.next_message().unwrap().1["code"], "unauthenticated");
     assert_eq!(stream.next_message(), None);
+}
+
+#[tokio::test]
+async fn a_long_poll_gets_no_events_after_its_account_was_removed() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("accounts.toml");
+    let (_server, http) = start_with_accounts(&file);
+    let [operator, consumer] = ["operate", "consume"].map(|role| with_role(&http, role));
+    operator.done(r#"PUT /v1/groups/orders {"session_timeout_ms":600000}"#);
+    let poll = "POST /v1/groups/orders/members/1/poll?wait_ms=30000";
+    let polling = with_role(&http, "consume");
+    let polled = std::thread::spawn(move || polling.send(poll));
+    let show = "GET /v1/groups/orders";
+    until("the poll to join", async || operator.done(show)["members"] == 1).await;
+    write_accounts(&file, &["operate"]);
+    until("the removal", async || consumer.send(show).status == 401).await;
+    operator.done(r#"PUT /v1/products/1 {"stock":"0"}"#);
+    let answer = polled.join().unwrap();
+    // On a very slow machine, the poll ends before the removal.
+    assert!(answer.status == 401 || answer.json["events"] == json!([]), "{}", answer.json);
 }
 
 #[test]

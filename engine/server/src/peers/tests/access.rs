@@ -104,7 +104,7 @@ fn the_connecting_side_rejects_a_process_that_does_not_know_the_key() {
     one.outbox.connect_new_peers();
     one.wait_for_error(2, "the process at this address has not proved the cluster secret");
     one.stop();
-    let token = JoinToken::generate(&SECRET, 1, u64::MAX);
+    let token = JoinToken::generate(&SECRET, None, 1, u64::MAX);
     let join = |address: SocketAddr| {
         send_join_request(&address.to_string(), None, &token, 7, Instant::now() + TEST_TIMEOUT)
     };

@@ -1,0 +1,261 @@
+//! Runs each command with the roles that the table in `docs/operations/security.md` names, and
+//! with all other roles. Also tests that a join token ends with the role of its inviter.
+
+use std::fs;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+use sluice_access::accounts_file::{AccountEntry, AccountsFile};
+use sluice_access::role::Role;
+use sluice_access::token::AccessToken;
+use sluice_launcher::free_address;
+use sluice_testkit::{NatsServer, PostgresServer, until};
+
+use crate::command::run_sluice_text;
+use crate::command_process::CommandProcess;
+use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
+use crate::run;
+
+/// What an account can have, in the words of the table, with the role and the group.
+const GRANTS: [(&str, Role, Option<&str>); 6] = [
+    ("`buy`", Role::Buy, None),
+    ("`issue`", Role::Issue, None),
+    ("`observe`", Role::Observe, None),
+    ("`consume` with the group", Role::Consume, Some("orders")),
+    ("`consume` with the group `*`", Role::Consume, Some("*")),
+    ("`operate`", Role::Operate, None),
+];
+
+/// Sets of [`GRANTS`] have one bit for each. There is an account for each set.
+const OWN_GROUP: u8 = 1 << 3;
+const ALL_GROUPS: u8 = 1 << 4;
+const OPERATE: u8 = 1 << 5;
+
+/// One use of each command, in an order in which they succeed. `?` marks those whose answer may be
+/// no. `$id` and `$place` are the last values of these fields.
+const EXAMPLES: &str = "
+    product put 1 --stock 9
+    product restock 1 2
+    product write-off 1 1
+    product tier set 1 1 --per-user-limit 4
+    product show 1
+    product list
+    product tier remove 1 1
+    group create orders
+    reserve 1 --user 7
+    show $id
+    position orders $id
+    confirm $id
+    watch $id
+    resolve $id
+    ? cancel $id
+    tail --from 10m --no-follow
+    group show orders
+    group list
+    group seek orders --to 10m --yes
+    dead list orders --from 10m
+    ? dead redrive orders 1
+    ? dead drop orders 1
+    group remove orders --yes
+    ban add 66
+    ban show 66
+    ban list
+    ban remove 66
+    limits
+    product put 2 --stock 9
+    sale put drop --opens +2d
+    sale product add drop 2
+    sale product list drop
+    sale key add drop 1 --key-file drop.key
+    sale key remove drop 1 --yes
+    line put drop --rate 100/s --wave 500ms
+    line show drop
+    line join drop --user 3
+    ? line value drop 00000000000000000000000000000000000000000000000000000000000000ff
+    sale show drop
+    ? sale check drop
+    sale list
+    sale open drop
+    line claim drop --user 3 --place $place --wait 2m
+    line export drop --file line.txt
+    ? line verify drop --user 3
+    sale close drop
+    line remove drop --yes
+    sale product remove drop 2 --yes
+    sale remove drop --yes
+    product seal 1
+    ? product retire 2
+    ? status
+    digest
+    node list
+    node invite
+    ? node transfer 9
+    ? node promote 9
+    ? node replace 9 --by 8
+    ? node remove 9";
+
+/// The commands that need another server. A test of its own runs them.
+const CONNECTORS: [&str; 3] = ["postgres-sink", "reconcile", "relay"];
+
+/// Returns the grants that each allow a command line. The set is empty if it needs no account.
+fn documented_grants(line: &str) -> u8 {
+    let lines = include_str!("../../../docs/operations/security.md").lines();
+    let mut rows = (lines.skip_while(|line| *line != "| commands | need |").skip(2))
+        .map_while(|row| row.trim_matches(['|', ' ']).split_once(" | "));
+    let is_named = |name: &str| format!("{line} ").starts_with(&format!("{name} "));
+    let row = rows.find(|(names, _)| {
+        names.starts_with("all others") || names.split('`').skip(1).step_by(2).any(is_named)
+    });
+    let bit = |words| 1 << GRANTS.iter().position(|grant| grant.0 == words).unwrap();
+    row.unwrap().1.split(", or ").filter(|words| *words != "no account").map(bit).sum()
+}
+
+fn token(grants: u8) -> AccessToken {
+    AccessToken::from_secret(&[grants; 32])
+}
+
+fn account(grants: u8) -> AccountEntry {
+    let mut entry = AccountEntry { tokens: vec![token(grants).hash()], ..AccountEntry::default() };
+    for (_, (_, role, group)) in (0..).zip(GRANTS).filter(|(bit, _)| grants >> bit & 1 == 1) {
+        entry.roles.push(role);
+        entry.groups.extend(group.map(str::to_owned));
+    }
+    entry
+}
+
+/// A node with a peer port, and with an account for each set of grants.
+struct NodeWithAccounts {
+    server: ServingProcess,
+    peer: String,
+    accounts: AccountsFile,
+    directory: tempfile::TempDir,
+}
+
+impl NodeWithAccounts {
+    fn start() -> Self {
+        let (directory, peer) = (tempfile::tempdir().unwrap(), free_address().unwrap().to_string());
+        let accounts = (1..2 * OPERATE).map(|grants| (format!("a{grants}"), account(grants)));
+        let accounts = AccountsFile(accounts.collect());
+        let [file, data] = ["accounts.toml", "data"].map(|name| directory.path().join(name));
+        fs::write(&file, accounts.to_text()).unwrap();
+        let flags = ["--peer-listen", &peer, "--accounts", file.to_str().unwrap()];
+        let flags = [FREE_PORTS, &flags].concat();
+        let init = [&["init", "--data", data.to_str().unwrap()][..], &flags].concat();
+        assert_eq!(run_sluice_text(&init).0, 0);
+        let server = ServingProcess::wait_until_ready(spawn_server(&data, &flags));
+        Self { server, peer, accounts, directory }
+    }
+
+    /// Returns the exit code of a command, and the last JSON object that it has printed.
+    fn run_as(&self, grants: u8, line: &str) -> (i32, Value) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
+        command.args(line.split(' ')).args(["--json", "--deadline", "60s"]).stdin(Stdio::null());
+        command.env("SLUICE_SERVER", &self.server.url).env("SLUICE_OPS", &self.server.ops);
+        command.env("SLUICE_CLUSTER", &self.peer).env("SLUICE_TOKEN", token(grants).reveal());
+        let output = command.current_dir(&self.directory).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stdout);
+        let json = text.lines().last().and_then(|line| serde_json::from_str(line).ok());
+        let errors = || String::from_utf8_lossy(&output.stderr).into();
+        (output.status.code().unwrap(), json.unwrap_or_else(errors))
+    }
+
+    /// Checks that all grants together, except these and `operate`, do not allow a command.
+    fn assert_needs(&self, grants: u8, line: &str) {
+        let implied = if grants & OWN_GROUP == 0 { 0 } else { ALL_GROUPS };
+        let (code, json) = self.run_as((OPERATE - 1) & !(grants | implied), line);
+        assert!(code == 2 && json["error"] == "forbidden", "{line}: {code} {json}");
+    }
+
+    fn change_account(&mut self, grants: u8, change: impl FnOnce(&mut AccountEntry)) {
+        change(self.accounts.0.get_mut(&format!("a{grants}")).unwrap());
+        let [new, file] = ["new", "accounts.toml"].map(|name| self.directory.path().join(name));
+        fs::write(&new, self.accounts.to_text()).unwrap();
+        fs::rename(new, file).unwrap();
+    }
+}
+
+#[test]
+fn each_command_needs_exactly_its_documented_roles() {
+    let node = NodeWithAccounts::start();
+    fs::write(node.directory.path().join("drop.key"), "5a".repeat(32)).unwrap();
+    let mut values = [("id", String::new()), ("place", String::new())];
+    for example in EXAMPLES.trim().lines().map(str::trim) {
+        let fill =
+            |line: String, (name, value): &(&str, String)| line.replace(&format!("${name}"), value);
+        let line = values.iter().fold(example.trim_start_matches("? ").to_owned(), fill);
+        let grants = documented_grants(&line);
+        node.assert_needs(grants, &line);
+        for grant in (0..GRANTS.len()).map(|bit| 1 << bit).filter(|grant| grants & grant != 0) {
+            let (code, json) = node.run_as(grant, &line);
+            assert!(code == 0 || code == 1 && example.starts_with('?'), "{line}: {code} {json}");
+            for (name, value) in &mut values {
+                *value = json[*name].as_str().unwrap_or(value).to_owned();
+            }
+        }
+    }
+}
+
+#[test]
+fn each_command_that_needs_an_account_has_an_example() {
+    let manual = tempfile::tempdir().unwrap();
+    assert_eq!(run_sluice_text(&["man", "--dir", manual.path().to_str().unwrap()]).0, 0);
+    let files = fs::read_dir(&manual).unwrap().map(|file| file.unwrap().path());
+    let pages: Vec<String> =
+        files.map(|file| format!("{}-", file.file_stem().unwrap().display())).collect();
+    let examples = EXAMPLES.lines().map(|line| line.trim_start_matches([' ', '?']));
+    let examples: Vec<String> =
+        examples.chain(CONNECTORS).map(|line| format!("{}-", line.replace(' ', "-"))).collect();
+    let is_command = |page: &&String| pages.iter().filter(|p| p.starts_with(*page)).count() == 1;
+    assert!(pages.len() > examples.len());
+    for page in pages.iter().filter(is_command) {
+        let name = page.strip_prefix("sluice-").unwrap();
+        let spellings = [name.trim_end_matches('-').to_owned(), name.replace('-', " ")];
+        let needs_account = spellings.iter().all(|line| documented_grants(line) != 0);
+        assert!(!needs_account || examples.iter().any(|line| line.starts_with(name)), "{name}");
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and NATS: apt-get install --no-install-recommends postgresql nats-server"]
+fn the_sink_the_relay_and_reconcile_work_with_their_documented_roles() {
+    let (node, postgres, nats) =
+        (NodeWithAccounts::start(), PostgresServer::start(), NatsServer::start());
+    assert_eq!(node.run_as(OPERATE, "product put 1 --stock 9").0, 0);
+    let [token_file, log] = ["token", "log"].map(|name| node.directory.path().join(name));
+    for (line, group) in [
+        (format!("relay --group orders --nats {}", nats.url()), "orders"),
+        (format!("postgres-sink --postgres {}", postgres.url()), "postgres-sink"),
+    ] {
+        let grants = documented_grants(&line);
+        node.assert_needs(grants, &line);
+        fs::write(&token_file, token(grants).reveal()).unwrap();
+        let line =
+            format!("{line} --server {} --token-file {}", node.server.url, token_file.display());
+        let _process = CommandProcess::start(&line.split(' ').collect::<Vec<_>>(), &log);
+        let group = || node.run_as(OPERATE, &format!("group show {group}")).1;
+        run(until("the events to be stored", async || group()["lag"] == 0));
+    }
+    let line = format!("reconcile --postgres {}", postgres.url());
+    node.assert_needs(documented_grants(&line), &line);
+    let (code, json) = node.run_as(documented_grants(&line), &line);
+    assert_eq!(code, 0, "{json}");
+}
+
+#[test]
+fn a_join_token_ends_when_its_inviter_loses_the_role() {
+    let mut node = NodeWithAccounts::start();
+    let [kept, revoked, demoted] = [OPERATE, OPERATE | 1, OPERATE | 2];
+    let [valid, invalid @ ..] = [kept, revoked, demoted].map(|grants| {
+        let token = node.run_as(grants, "node invite").1["token"].as_str().unwrap().to_owned();
+        let listen = free_address().unwrap();
+        format!("join --data new{grants} --peer-listen {listen} --join-token {token}")
+    });
+    node.change_account(revoked, |account| account.tokens.clear());
+    node.change_account(demoted, |account| account.roles = vec![Role::Observe]);
+    run(until("the change", async || node.run_as(demoted, "node invite").0 == 2));
+    for join in invalid {
+        let (code, json) = node.run_as(kept, &join);
+        assert!(code == 1 && json.to_string().contains("no longer has the role"), "{json}");
+    }
+    assert_eq!(node.run_as(kept, &valid).1["node"], 2);
+}
