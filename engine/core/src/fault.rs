@@ -62,6 +62,8 @@ mutants! {
     IndexBeforeProductStates = "index_before_product_states";
     /// A request is refused because other requests in flight hold the tokens.
     GateRefuses = "gate_refuses";
+    /// Units keep returning although requests wait long, so these requests queue for them.
+    ReturnsNeverPause = "returns_never_pause";
     /// The user's units still count towards the limit after a hold has ended.
     LimitNotReleased = "limit_not_released";
     /// The log is compacted up to the newest snapshot instead of the older one.

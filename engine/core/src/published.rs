@@ -73,6 +73,10 @@ pub struct PublishedState {
     /// The ledger clock minus the monotonic clock, in milliseconds. The subtraction wraps.
     clock_offset_ms: AtomicU64,
     voters_offset_ms: AtomicI64,
+    /// The time at which the ledger clock has stopped, or `u64::MAX`.
+    clock_stop_ms: AtomicU64,
+    /// The number of frontends in which a request has waited long for its decision.
+    long_waits: AtomicU64,
     /// The ReadIndex requests of the net threads, and which of them are confirmed.
     pub read_indexes: ReadIndexes,
     /// Committed events, and the consumer groups that read them.
@@ -116,6 +120,8 @@ impl PublishedState {
             clock_offset_ms: AtomicU64::new(0),
             voters_offset_ms: AtomicI64::new(0),
             write_level: AtomicU8::new(WriteLevel::AllRequests as u8),
+            clock_stop_ms: AtomicU64::new(u64::MAX),
+            long_waits: AtomicU64::new(0),
             applied: AppliedCell::new(AppliedPosition::default()),
             read_indexes: ReadIndexes::default(),
             stream: EventStream::new(recent_events, hash_key),
@@ -206,7 +212,26 @@ impl PublishedState {
 
     /// The time that a log entry would get now. It is valid only while the gate is open.
     pub fn ledger_clock_ms(&self, now: Moment) -> u64 {
-        now.mono_ms.wrapping_add(self.clock_offset_ms.load(Ordering::Relaxed))
+        let running_ms = now.mono_ms.wrapping_add(self.clock_offset_ms.load(Ordering::Relaxed));
+        running_ms.min(self.clock_stop_ms.load(Ordering::Relaxed))
+    }
+
+    /// Stops the ledger clock at this time, or lets it run again.
+    pub(crate) fn stop_ledger_clock(&self, at_ms: Option<u64>) {
+        self.clock_stop_ms.store(at_ms.unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
+    /// Whether a request has waited long for its decision in any frontend.
+    pub(crate) fn has_long_waits(&self) -> bool {
+        self.long_waits.load(Ordering::Relaxed) > 0
+    }
+
+    /// Records that a frontend now has such a request, or no longer has one.
+    pub(crate) fn count_long_wait(&self, has_begun: bool) {
+        match has_begun {
+            true => self.long_waits.fetch_add(1, Ordering::Relaxed),
+            false => self.long_waits.fetch_sub(1, Ordering::Relaxed),
+        };
     }
 
     /// Publishes the current value of the ledger clock.

@@ -53,6 +53,10 @@ const BANK: &[(&str, BugCheck)] = &[
         Test("failpoints", "crashes::a_crash_while_the_log_is_written_makes_no_answer_wrong"),
     ),
     (
+        "returns_never_pause",
+        Test("nodes", "returning_units::a_crowd_is_answered_while_holds_expire_all_the_time"),
+    ),
+    (
         "sync_mark_never_written",
         Test("storage", "log_store::the_sync_mark_lags_by_at_most_its_limit"),
     ),

@@ -114,6 +114,8 @@ pub struct Frontend {
     published: Arc<PublishedState>,
     pending_frames: Slab<PendingFrame>,
     deferred: VecDeque<DeferredRequest>,
+    /// Whether the replica knows that the first deferred request has waited long.
+    has_long_wait: bool,
     event_fetches: EventFetches,
     outgoing: Vec<Box<ReplicaRequest>>,
     replies: Vec<FrameReply>,
@@ -144,6 +146,7 @@ impl Frontend {
             published,
             pending_frames: Slab::new(),
             deferred: VecDeque::new(),
+            has_long_wait: false,
             event_fetches: EventFetches::default(),
             outgoing: Vec::new(),
             replies: Vec::new(),

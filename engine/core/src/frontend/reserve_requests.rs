@@ -14,6 +14,7 @@ use super::pending_frames::PendingFrame;
 use super::reserve_decision::{self, DecisionContext, ReserveDecision};
 use super::routing::RoutedRequests;
 use super::{BUSY_RETRY_MS, Frontend, ReplyTarget};
+use crate::fault::{self, Mutant};
 use crate::ledger::command::CommandBatch;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin};
 use crate::time::Moment;
@@ -21,6 +22,10 @@ use crate::time::Moment;
 /// While the frontend decides request `n` of a frame, it prefetches the memory for request
 /// `n + PREFETCH_DISTANCE`.
 const PREFETCH_DISTANCE: usize = 6;
+
+/// A deferred request has waited long after this many applied entries and milliseconds. Normally
+/// the entries that were in flight at its arrival decide it.
+const LONG_WAIT: (u64, u64) = (4, 20);
 
 /// An item of a frame that reserves units.
 pub(super) trait ReserveRequest {
@@ -51,6 +56,8 @@ pub(super) struct DeferredRequest {
     /// number is valid only in the Raft term `term`.
     read_index: u64,
     term: u64,
+    /// The applied index and the monotonic clock when the request arrived.
+    arrival: (u64, u64),
 }
 
 impl Frontend {
@@ -109,6 +116,15 @@ impl Frontend {
         if let Some(frame) = routed.frame {
             self.dispatch(&mut routed, frame);
         }
+        let has_long_wait = self.deferred.front().is_some_and(|first| {
+            let (index, mono_ms) = first.arrival;
+            applied.index >= index + LONG_WAIT.0 && now.mono_ms >= mono_ms + LONG_WAIT.1
+        });
+        if std::mem::replace(&mut self.has_long_wait, has_long_wait) != has_long_wait
+            && !fault::is_on(Mutant::ReturnsNeverPause)
+        {
+            self.published.count_long_wait(has_long_wait);
+        }
     }
 
     /// Decides each reserve request of a frame.
@@ -147,6 +163,7 @@ impl Frontend {
                         ticket: ticket.copied().map(Box::new),
                         read_index,
                         term,
+                        arrival: (applied.index, now.mono_ms),
                     });
                 }
                 ReserveDecision::Defer => frame.set_answer(item_index, Answer::busy(BUSY_RETRY_MS)),

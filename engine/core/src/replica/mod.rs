@@ -98,6 +98,7 @@ mod recovery;
 mod release_entries;
 mod removed_nodes;
 mod reports;
+mod return_pause;
 mod role_change;
 mod session_timeouts;
 mod snapshot;
@@ -198,6 +199,7 @@ pub struct Replica {
     durability: Durability,
 
     proposal_queue: ProposalQueue,
+    return_pause: return_pause::ReturnPause,
     pending_entries: PendingEntries,
     session_timeouts: SessionTimeouts,
 

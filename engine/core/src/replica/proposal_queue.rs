@@ -23,6 +23,8 @@ pub(super) struct ProposalQueue {
     requests: VecDeque<Box<ReplicaRequest>>,
     /// The encoded size of all commands in `requests`.
     bytes: usize,
+    /// Cancels that must not be proposed yet (see `return_pause`).
+    held_cancels: Vec<Box<ReplicaRequest>>,
 }
 
 /// The commands of a request.
@@ -45,17 +47,39 @@ impl ProposalQueue {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.requests.len()
+        self.requests.len() + self.held_cancels.len()
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.requests.is_empty()
+        self.len() == 0
+    }
+
+    pub(super) fn has_next_entry(&self) -> bool {
+        !self.requests.is_empty()
+    }
+
+    /// Sets the waiting cancels aside, or puts them back at the front of the queue.
+    pub(super) fn hold_cancels(&mut self, holds: bool) {
+        if holds {
+            self.bytes = 0;
+            for request in std::mem::take(&mut self.requests) {
+                match command_batch(&request) {
+                    CommandBatch::Cancel(_) => self.held_cancels.push(request),
+                    _ => self.push(request),
+                }
+            }
+        } else {
+            while let Some(request) = self.held_cancels.pop() {
+                self.bytes += command_batch(&request).encoded_len();
+                self.requests.push_front(request);
+            }
+        }
     }
 
     /// Removes all requests, which the caller then answers without the log.
     pub(super) fn drain(&mut self) -> impl Iterator<Item = Box<ReplicaRequest>> + '_ {
         self.bytes = 0;
-        self.requests.drain(..)
+        self.held_cancels.drain(..).chain(self.requests.drain(..))
     }
 
     /// Returns the commands of the next entry, and the requests to which they belong.

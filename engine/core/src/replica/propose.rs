@@ -27,14 +27,14 @@ impl Replica {
     /// busy.
     pub(super) fn propose(&mut self, now: Moment, actions: &mut ReplicaActions) {
         // The ledger clock runs only on a leader that has applied the first entry of its term.
-        let Some(clock_ms) = self.ledger_clock.read(now) else {
+        let Some(clock_ms) = self.pause_returns(now) else {
             if !self.proposal_queue.is_empty() {
                 self.reject_unproposed(actions);
             }
             return;
         };
         let mut proposed = 0;
-        while proposed < ENTRIES_PER_LOG_STEP_MAX && !self.proposal_queue.is_empty() {
+        while proposed < ENTRIES_PER_LOG_STEP_MAX && self.proposal_queue.has_next_entry() {
             let is_disk_idle = self.durability.is_idle();
             let can_queue_full_entry = self.proposal_queue.bytes() >= ENTRY_BYTES_MAX
                 && self.durability.can_queue_full_entry();
@@ -158,6 +158,10 @@ impl Replica {
 
     /// Time until [`Replica::drive`] has work to do without any input, in milliseconds.
     pub fn next_action_in_ms(&self, now: Moment) -> u64 {
+        if self.return_pause.clock_ms().is_some() {
+            // The frontends do not wake the replica when their long waits have ended.
+            return 1;
+        }
         // Only an idle leader with an open gate and with disk space proposes time entries. In all
         // other cases, return a long time. If a log step is in progress, the report of the disk
         // wakes the caller earlier.

@@ -28,6 +28,7 @@ use super::read_index::LeaderReadIndexes;
 use super::read_queue::ReadQueue;
 use super::recovery::{RecoveredState, StartError, entries_after_snapshot};
 use super::removed_nodes::RemovedNodes;
+use super::return_pause::ReturnPause;
 use super::session_timeouts::SessionTimeouts;
 use super::snapshot::SnapshotSchedule;
 use super::snapshot_transfer::SnapshotTransfers;
@@ -90,6 +91,7 @@ impl Replica {
             voter_clocks: VoterClocks::new(config.identity.node),
             election_timer: ElectionTimer::new(config.identity.node, config.seed),
             proposal_queue: ProposalQueue::default(),
+            return_pause: ReturnPause::NONE,
             pending_entries: PendingEntries::default(),
             read_queue: ReadQueue::default(),
             read_indexes: LeaderReadIndexes::default(),

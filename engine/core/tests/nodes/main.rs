@@ -28,6 +28,7 @@ mod replica_status;
 mod replication;
 mod requests;
 mod restart;
+mod returning_units;
 mod session;
 mod snapshot_transfer;
 mod stream;

@@ -1,0 +1,68 @@
+//! Requests do not queue for units that return one after the other.
+
+use sluice_core::session::RequestItems;
+use sluice_protocol::request::{ProductTerms, ReservationIdItem};
+use sluice_protocol::{FrameKind, ReservationId, Status};
+
+use crate::support::{TestNode, reserve_item, status};
+
+const UNITS: u128 = 60;
+const WAITING: u128 = 200;
+const HOLD_MS: u32 = 1_000;
+/// The time of one commit. One unit returns in this time.
+const COMMIT_MS: u64 = 10;
+
+/// A node whose units were reserved at intervals of `COMMIT_MS`.
+fn node_without_free_units() -> TestNode {
+    let mut node = TestNode::new();
+    node.put(7, UNITS as u64, ProductTerms { hold_ms: HOLD_MS, ..ProductTerms::default() });
+    for id in 1..=UNITS {
+        assert_eq!(status(node.reserve(id, 7, id as u64, 1)), Status::Reserved);
+        node.pass_ms(COMMIT_MS);
+    }
+    node
+}
+
+/// Lets a crowd ask while units return. `before_commit` gets the number of the commit.
+fn check_crowd(node: &mut TestNode, mut before_commit: impl FnMut(&mut TestNode, u128)) {
+    let mut commit = |node: &mut TestNode, number| {
+        node.pass_ms(COMMIT_MS);
+        before_commit(node, number);
+        node.sync();
+        node.drive();
+    };
+    (1..=3).for_each(|number| commit(node, number));
+    let crowd: Vec<_> =
+        (1000..1000 + WAITING).map(|id| reserve_item(id, 7, id as u64, 1)).collect();
+    let frame = node.send(FrameKind::Reserve, RequestItems::Reserve(&crowd));
+    node.proposed_sizes.clear();
+    (4..=15).for_each(|number| commit(node, number));
+    let statuses: Vec<_> = node.answers(frame).into_iter().map(status).collect();
+    let count = |wanted| statuses.iter().filter(|status| **status == wanted).count();
+    assert!(count(Status::Reserved) > 1, "the crowd has got the units that returned");
+    assert_eq!(count(Status::Reserved) + count(Status::Insufficient), WAITING as usize);
+    let logged: usize = node.proposed_sizes.iter().map(|(commands, _)| commands).sum();
+    assert!(logged <= count(Status::Reserved) + 13, "refusals are in the log: {logged}");
+    node.run_until_idle();
+    let product = node.product(7);
+    assert_eq!(
+        node.free(7) + count(Status::Reserved) as u64,
+        15,
+        "all returns arrive: {product:?}"
+    );
+}
+
+#[test]
+fn a_crowd_is_answered_while_holds_expire_all_the_time() {
+    let mut node = node_without_free_units();
+    node.pass_ms(u64::from(HOLD_MS) - (UNITS as u64 + 1) * COMMIT_MS);
+    check_crowd(&mut node, |_, _| {});
+}
+
+#[test]
+fn a_crowd_is_answered_while_holds_are_cancelled_all_the_time() {
+    check_crowd(&mut node_without_free_units(), |node, id| {
+        let item = ReservationIdItem::new(ReservationId(id));
+        node.send(FrameKind::Cancel, RequestItems::Cancel(&[item]));
+    });
+}
