@@ -4,6 +4,7 @@
 //! been done. Deliberately not here: retries. The client has already retried before it returns an
 //! error.
 
+use sluice_protocol::limits::{GROUP_MEMBERS_MAX, GROUPS_MAX};
 use sluice_protocol::{Answer, ClusterId, FaultCode, FrameKind, ReservationId, Status};
 use thiserror::Error;
 
@@ -62,23 +63,31 @@ pub enum Error {
         /// The kind of the request. One call can send requests of several kinds.
         request: FrameKind,
     },
-    /// The server was overloaded until the deadline. Nothing was done.
-    #[error(
-        "the server was busy until the deadline; nothing was done; try again in {retry_after_ms} ms"
-    )]
+    /// The server was overloaded until the deadline, or its [disk is nearly
+    /// full](Error::is_disk_full). Nothing was done.
+    #[error("{}", busy_text(*.retry_after_ms))]
     Busy {
         /// When the server expects to have capacity again, in milliseconds.
         retry_after_ms: u32,
     },
-    /// A table of the server was full until the deadline. Nothing was done.
+    /// A table of the server was full until the deadline. Nothing was done. The request determines
+    /// which table it is: see [`Error::full_explanation`].
     #[error(
-        "the server has no space for another record; nothing was done; try again in {retry_after_ms} ms, \
-         and run `sluice limits` if this persists"
+        "a table of the server is full; nothing was done; for records, tombstones and bans, raise \
+        `sluice limits --records-max`; the numbers of products, hold times of a product, groups \
+        and members of a group have fixed limits"
     )]
     Full {
-        /// When the server expects to have space again, in milliseconds.
+        /// The shortest useful pause before another attempt, in milliseconds. The table can stay
+        /// full for much longer.
         retry_after_ms: u32,
     },
+    /// The request needs a newer release than a member of the cluster may run. Nothing was done.
+    #[error(
+        "a node of the cluster runs an older release, or has not been reached yet; nothing was \
+        done; upgrade, start or remove this node"
+    )]
+    NeedsUpgrade,
     /// The only server of the URL was not the leader, and did not become it before the deadline.
     /// Nothing was done. If the URL has several addresses, the error is [`Error::NoServer`].
     #[error("no leader was found before the deadline; nothing was done; try again")]
@@ -163,7 +172,8 @@ pub enum Error {
     /// The reply was lost, and the client could not resolve the id in time. The request may have
     /// been executed.
     #[error(
-        "the outcome of {id} is unknown: it may have been done; call resolve({id}) to find out"
+        "the outcome of {id} is unknown: it may have been done; send the request again with this id, \
+        or after a reserve or a stock change, call resolve({id})"
     )]
     Unresolved {
         /// The id to resolve.
@@ -215,6 +225,7 @@ impl Error {
         match self {
             Self::Busy { .. }
             | Self::Full { .. }
+            | Self::NeedsUpgrade
             | Self::NotLeader
             | Self::NotSent
             | Self::Disconnected { .. }
@@ -242,12 +253,56 @@ impl Error {
         }
     }
 
+    /// Returns whether the leader has done nothing because its disk is nearly full, or too slow.
+    pub fn is_disk_full(&self) -> bool {
+        matches!(self, Self::Busy { retry_after_ms: Answer::DISK_FULL_RETRY_MS })
+    }
+
+    /// Says which limit has caused [`Error::Full`] for a request of this kind, and what helps.
+    pub fn full_explanation(request: FrameKind) -> String {
+        const RAISE: &str = "raise `sluice limits --records-max`, and send the same request again";
+        match request {
+            FrameKind::PutProduct => "the product has holds with too many different hold times, \
+                so wait until some have ended; or, for a new product, the cluster has its maximum \
+                of products, so use another cluster"
+                .to_owned(),
+            FrameKind::PutGroup => {
+                format!("the cluster has its maximum of {GROUPS_MAX} consumer groups: remove one")
+            }
+            FrameKind::Join => format!(
+                "the group has its maximum of {GROUP_MEMBERS_MAX} members: let one leave, or wait \
+                until the session of a silent one ends"
+            ),
+            FrameKind::AddBan => {
+                format!("the cluster has no space for another ban: remove bans, or {RAISE}")
+            }
+            FrameKind::Cancel | FrameKind::Resolve => format!(
+                "the cluster has no space for another tombstone, because they may use only half \
+                of the records: {RAISE}"
+            ),
+            _ => format!("the cluster has no space for another record: {RAISE}"),
+        }
+    }
+
     /// Returns the id if its outcome is unknown.
     pub fn unresolved_id(&self) -> Option<ReservationId> {
         match self {
             Self::Unresolved { id } => Some(*id),
             _ => None,
         }
+    }
+}
+
+fn busy_text(retry_after_ms: u32) -> String {
+    match retry_after_ms {
+        Answer::DISK_FULL_RETRY_MS => {
+            "the disk of the leader is nearly full, or too slow; nothing \
+            was done; see `sluice status`, free space if needed, and try again"
+                .to_owned()
+        }
+        ms => format!(
+            "the server was busy until the deadline; nothing was done; try again in {ms} ms"
+        ),
     }
 }
 

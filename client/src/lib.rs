@@ -166,8 +166,8 @@ pub use line_cache::LineCache;
 pub use outcome::{
     BanOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, DeadLetterOutcome, GroupOutcome,
     HoldOutcome, InvalidField, JoinLineOutcome, LedgerPosition, LimitsOutcome, LineOutcome,
-    PutProductOutcome, ReserveOutcome, Resolution, RetireOutcome, SaleOutcome, SaleProductOutcome,
-    SealOutcome, StockChangeOutcome, TierOutcome,
+    PutProductOutcome, PutReport, ReserveOutcome, Resolution, RetireOutcome, SaleOutcome,
+    SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use products::Products;
 pub use read_router::ReadFrom;
@@ -182,6 +182,7 @@ pub use sluice_protocol::line::{
     PlaceClaims, TierProgress, WaitEstimate, WaitStage,
 };
 pub use sluice_protocol::request::{ProductTerms, TermsChange};
+pub use sluice_protocol::response::ExistingStock;
 pub use sluice_protocol::sale::{
     KeyView, NOT_SCHEDULED, RateLimit, RateScope, SaleChange, SaleName, SaleSettings,
 };

@@ -21,6 +21,7 @@ mod admin;
 mod groups;
 mod invalid_field;
 mod line;
+mod put_report;
 mod reserve;
 
 pub use access::{BanOutcome, SaleOutcome, SaleProductOutcome, TierOutcome};
@@ -28,6 +29,7 @@ pub use admin::{LimitsOutcome, PutProductOutcome, RetireOutcome, SealOutcome, St
 pub use groups::{DeadLetterOutcome, GroupOutcome};
 pub use invalid_field::InvalidField;
 pub use line::{ClaimOutcome, JoinLineOutcome, LineOutcome};
+pub use put_report::PutReport;
 pub use reserve::ReserveOutcome;
 
 #[doc(hidden)]
@@ -40,7 +42,8 @@ pub enum HoldOutcome {
     Confirmed,
     /// The reservation was cancelled.
     Cancelled,
-    /// The hold expired.
+    /// The hold expired. A late confirm may still sell the units, so cancel the reservation before
+    /// you refund its payment.
     Expired,
 }
 
@@ -78,7 +81,7 @@ pub enum ConfirmOutcome {
         /// The log index and ledger time at which this was true.
         at: LedgerPosition,
     },
-    /// The hold had expired, and its units were no longer available.
+    /// The hold had expired, and a late confirm was not possible. This is final.
     Expired {
         /// The sequence of the expiry event.
         sequence: u64,
@@ -288,6 +291,18 @@ pub enum Resolution {
 }
 
 impl Resolution {
+    /// Whether this resolution proves that no confirm, cancel or expiry can change the outcome. It
+    /// is `false` for a hold, and for an expiry, because a late confirm may follow. So cancel
+    /// before you refund a payment, or ask [`crate::Client::is_expiry_final`].
+    pub fn is_final(&self) -> bool {
+        !matches!(
+            self,
+            Self::Held { .. }
+                | Self::Ended { outcome: HoldOutcome::Expired, .. }
+                | Self::Invalid(_)
+        )
+    }
+
     pub(crate) fn from_answer(answer: &Answer) -> Option<Self> {
         let (at, sequence) = (answer.as_of(), answer.sequence());
         Some(match (answer.status()?, answer.state()) {

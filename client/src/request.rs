@@ -200,6 +200,7 @@ pub struct ProductPut {
     stock: Option<u64>,
     unlimited: bool,
     terms: TermsChange,
+    late_confirms: Option<bool>,
 }
 
 impl ProductPut {
@@ -211,6 +212,7 @@ impl ProductPut {
             stock: Some(stock),
             unlimited: false,
             terms: TermsChange::default(),
+            late_confirms: None,
         }
     }
 
@@ -230,9 +232,17 @@ impl ProductPut {
         self
     }
 
+    /// Allows or forbids late confirms of the holds that start from now on. A new product allows
+    /// them. With `None`, the setting does not change. All nodes must know this setting.
+    pub fn late_confirms(mut self, are_allowed: impl Into<Option<bool>>) -> Self {
+        self.late_confirms = are_allowed.into();
+        self
+    }
+
     /// Encodes the request.
     pub(crate) fn item(&self) -> PutProductItem {
-        PutProductItem::change(self.product, self.stock, self.unlimited, self.terms)
+        let item = PutProductItem::change(self.product, self.stock, self.unlimited, self.terms);
+        self.late_confirms.map_or(item, |are_allowed| item.with_late_confirms(are_allowed))
     }
 }
 

@@ -82,6 +82,7 @@ pub(crate) enum RetryDecision {
 pub(crate) enum NotDoneReason {
     Busy { retry_after_ms: u32 },
     Full { retry_after_ms: u32 },
+    NeedsUpgrade,
     Forbidden,
     NotLeader,
     NotSent,
@@ -152,6 +153,12 @@ impl Attempts {
         self.found_follower = answer.status() == Some(Status::NotLeader);
         let retry_after_ms = answer.retry_after_ms();
         match answer.status() {
+            Some(Status::Busy) if answer.needs_upgrade() => self.pause_for_server(
+                NotDoneReason::NeedsUpgrade,
+                retry_after_ms,
+                time_left,
+                jitter,
+            ),
             Some(Status::Busy) => self.pause_for_server(
                 NotDoneReason::Busy { retry_after_ms },
                 retry_after_ms,

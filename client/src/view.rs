@@ -3,6 +3,7 @@
 //! The field `at` of a result contains this index. Later changes are not included. Deliberately not
 //! here: sending the reads.
 
+use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::{
     LedgerPosition, ProductReply, ProductView, ReservationReply, ReservationView,
@@ -21,7 +22,8 @@ pub use line::Line;
 pub use crate::first_release::in_view::*;
 
 /// A product as of `at`. For a limited product `stock = free + held + sold`. For an unlimited
-/// product, `stock` and `free` are 0, and only `held` and `sold` contain units.
+/// product, `stock` and `free` are 0, and only `held` and `sold` contain units. So use
+/// [`Product::available`] to decide whether units are left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Product {
@@ -37,6 +39,8 @@ pub struct Product {
     pub sold: u64,
     /// The terms on which the product is sold.
     pub terms: ProductTerms,
+    /// Whether a hold that starts now can be confirmed after it has expired.
+    pub late_confirms: bool,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,
     /// Whether the product is retired, so that its counters are final.
@@ -48,6 +52,17 @@ pub struct Product {
 }
 
 impl Product {
+    /// The free units. For an unlimited product, this is the largest possible stock, 2^40.
+    pub fn available(&self) -> u64 {
+        if self.terms.unlimited { STOCK_MAX } else { self.free }
+    }
+
+    /// The sum of the [available](Self::available), held and sold units. For a limited product,
+    /// this is `stock`.
+    pub fn total(&self) -> u64 {
+        self.available().saturating_add(self.held).saturating_add(self.sold)
+    }
+
     /// Decodes the reply. Returns `None` if the product does not exist.
     pub(crate) fn from_reply(reply: &ProductReply) -> Option<Self> {
         if reply.answer.status() != Some(Status::Done) {
@@ -72,6 +87,7 @@ impl Product {
             held,
             sold,
             terms,
+            late_confirms: reply.record.late_confirms(),
             sealed,
             retired,
             earliest_return_ms,
@@ -88,6 +104,9 @@ pub struct Reservation {
     pub id: ReservationId,
     /// The state of the reservation.
     pub state: ReservationState,
+    /// Whether no confirm, cancel or expiry can change `state`. It is `false` for a hold, and for
+    /// an expired hold while a late confirm is possible. Then cancel before you refund a payment.
+    pub is_final: bool,
     /// The reserved product.
     pub product: ProductId,
     /// The user who reserved the units.
@@ -126,6 +145,7 @@ impl Reservation {
         Some(Self {
             id,
             state,
+            is_final: reply.answer.is_final(),
             product,
             user,
             quantity,

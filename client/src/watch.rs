@@ -90,8 +90,9 @@ impl ReservationWatch {
         }
     }
 
-    /// Waits until the reservation has ended, and returns its final state. Returns `None` if
-    /// [`Self::next`] has already returned this state.
+    /// Waits until the reservation has ended, and returns its last state. Returns `None` if
+    /// [`Self::next`] has already returned this state. An expiry may not be
+    /// [final](Reservation::is_final).
     ///
     /// # Errors
     /// The same as for [`Client::reservation`].

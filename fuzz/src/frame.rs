@@ -186,6 +186,8 @@ fn reencode_products(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
         PutProductItem::new(item.product(), item.stock(), item.terms()).keeping(item.kept())
     })?;
     for (reencoded, original) in out.chunks_mut(48).zip(body.chunks(48)) {
+        // The encoder never sets both flags about late confirms.
+        reencoded[40] |= original[40] & 0xc0;
         if reference::number(&original[40..44]) & u64::from(PUT_MUST_EXIST) != 0 {
             reencoded[8..16].copy_from_slice(&original[8..16]);
         }

@@ -247,7 +247,7 @@ pub fn check_body(header: &ReferenceHeader, frame: &[u8]) -> Result<(), u16> {
 /// of this kind have no flags.
 pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
     match kind {
-        0x20 => Some((40, 63)), // PutProduct
+        0x20 => Some((40, 255)), // PutProduct
         0x30 => Some((44, 1)),  // PutGroup
         0x3a => Some((32, 1)),  // Nak
         0x40 => Some((72, 63)), // PutSale

@@ -11,6 +11,9 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 use crate::error::DecodeError;
 use crate::ids::{ProductId, ReservationId, UserId};
 
+mod late_confirms;
+
+pub use self::late_confirms::{PUT_ALLOW_LATE_CONFIRMS, PUT_FORBID_LATE_CONFIRMS};
 #[doc(hidden)]
 pub use crate::first_release::in_request::*;
 
@@ -284,7 +287,7 @@ impl TermsChange {
 /// 36  4 hold_ms
 /// 40  4 flags            bit 0: unlimited stock; bit 1: the product must exist, only its terms
 ///                        change; bits 2 to 5: an existing product keeps its opens_ms, closes_ms,
-///                        per_user_limit, hold_ms; others zero
+///                        per_user_limit, hold_ms; bits 6, 7: forbid, allow late confirms
 /// 44  4 reserved         zero
 /// ```
 #[derive(
@@ -388,7 +391,7 @@ impl PutProductItem {
 
 impl RequestItem for PutProductItem {
     fn check(&self) -> Result<(), DecodeError> {
-        if self.flags.get() & !(PUT_UNLIMITED | PUT_MUST_EXIST | PUT_KEEP_TERMS) != 0 {
+        if self.flags.get() > u8::MAX.into() {
             return Err(DecodeError::ReservedNotZero { offset: 40 });
         }
         check_zero(&self.reserved, 44)

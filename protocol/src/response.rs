@@ -9,8 +9,10 @@
 use zerocopy::little_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
+mod details;
 mod record;
 
+pub use self::details::ExistingStock;
 pub use self::record::{
     PRODUCT_REPLY_LEN, ProductRecord, ProductReply, ProductView, RESERVATION_REPLY_LEN,
     ReservationRecord, ReservationReply, ReservationView,
@@ -33,7 +35,8 @@ pub struct LedgerPosition {
 /// ```text
 ///  0  1 status
 ///  1  1 state      the state of the reservation; 0 if the status has none
-///  2  2 reserved   zero
+///  2  1 flags      bit 0: the state is Expired, and no late confirm can succeed
+///  3  1 reserved   zero
 ///  4  4 aux        depends on the status
 ///  8  8 index      log index at which the answer was true; 0 if it has none, as in Busy
 /// 16  8 time_ms    ledger time at which the answer was true; 0 if it has none
@@ -46,7 +49,8 @@ pub struct LedgerPosition {
 pub struct Answer {
     status: u8,
     state: u8,
-    reserved: [u8; 2],
+    flags: u8,
+    reserved: u8,
     aux: U32,
     index: U64,
     time_ms: U64,
@@ -60,7 +64,8 @@ impl Answer {
         Self {
             status: status as u8,
             state: ReservationState::None as u8,
-            reserved: [0; 2],
+            flags: 0,
+            reserved: 0,
             aux: U32::ZERO,
             index: U64::new(at.index),
             time_ms: U64::new(at.time_ms),
@@ -439,6 +444,9 @@ impl std::fmt::Debug for Answer {
         }
         if self.state() != ReservationState::None {
             write!(f, "/{:?}", self.state())?;
+        }
+        if self.flags != 0 {
+            write!(f, "/flags{}", self.flags)?;
         }
         let LedgerPosition { index, time_ms } = self.as_of();
         write!(f, "@{index}t{time_ms}(aux {} a {} b {} c {})", self.aux, self.a, self.b, self.c)

@@ -12,6 +12,9 @@
 //! | `deadline_ms` | end of the hold | reserved |
 //! | `reason` | number | cancelled |
 //! | `line_id` | number | joined |
+//! | `product_str`, `user_str`, `line_id_str` | the same ids as strings | those with the number |
+//!
+//! JavaScript and many other readers of JSON round numbers above 2^53. So use the strings.
 //!
 //! Deliberately not here: the human-readable form, and the binary form
 //! ([`crate::PayloadFormat::Binary`]).
@@ -45,9 +48,11 @@ pub fn event_json(event: &EventView) -> Json {
         "time_ms": event.time_ms,
         "kind": kind_name(event.kind),
         "product": event.product.0,
+        "product_str": event.product.0.to_string(),
     });
     if event.kind.has_user() {
         object["user"] = json!(event.user.0);
+        object["user_str"] = json!(event.user.0.to_string());
     }
     if event.id.0 != 0 {
         object["id"] = json!(event.id.to_string());
@@ -58,7 +63,10 @@ pub fn event_json(event: &EventView) -> Json {
     match event.kind {
         EventKind::Reserved => object["deadline_ms"] = json!(event.detail),
         EventKind::Cancelled => object["reason"] = json!(event.detail),
-        EventKind::Joined => object["line_id"] = json!(event.detail),
+        EventKind::Joined => {
+            object["line_id"] = json!(event.detail);
+            object["line_id_str"] = json!(event.detail.to_string());
+        }
         _ => {}
     }
     object
@@ -96,8 +104,12 @@ mod tests {
             ..reserved
         };
         let keys: Vec<String> = event_json(&sealed).as_object().unwrap().keys().cloned().collect();
-        assert_eq!(keys, ["index", "kind", "product", "sequence", "time", "time_ms"]);
+        assert_eq!(
+            keys,
+            ["index", "kind", "product", "product_str", "sequence", "time", "time_ms"]
+        );
         let joined = event_json(&EventView { kind: EventKind::Joined, detail: 5, ..sealed });
         assert_eq!([&joined["line_id"], &joined["user"]], [&json!(5), &json!(0)]);
+        assert_eq!([&joined["line_id_str"], &joined["user_str"]], ["5", "0"]);
     }
 }

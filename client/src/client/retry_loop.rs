@@ -218,6 +218,7 @@ impl Client {
         match reason {
             NotDoneReason::Busy { retry_after_ms } => Error::Busy { retry_after_ms },
             NotDoneReason::Full { retry_after_ms } => Error::Full { retry_after_ms },
+            NotDoneReason::NeedsUpgrade => Error::NeedsUpgrade,
             NotDoneReason::Forbidden => Error::Forbidden { request },
             NotDoneReason::NotLeader => match failures() {
                 failures if failures.is_empty() => Error::NotLeader,

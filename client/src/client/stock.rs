@@ -9,14 +9,16 @@ use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::request::{
     ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, TermsChange,
 };
-use sluice_protocol::{FrameKind, ProductId, RefusedField, ReservationId, UserId};
+use sluice_protocol::{
+    FrameKind, ProductId, RefusedField, ReservationId, ReservationState, UserId,
+};
 
 use super::Client;
 use crate::call::{CallReply, RequestBody};
 use crate::error::{Error, check_remembered};
 use crate::outcome::{
-    CancelOutcome, ConfirmOutcome, LimitsOutcome, PutProductOutcome, ReserveOutcome, Resolution,
-    RetireOutcome, SealOutcome, StockChangeOutcome,
+    CancelOutcome, ConfirmOutcome, LimitsOutcome, PutProductOutcome, PutReport, ReserveOutcome,
+    Resolution, RetireOutcome, SealOutcome, StockChangeOutcome,
 };
 use crate::request::{ProductPut, Reserve, StockChange, StockChangeRequest};
 use crate::view::{Product, Reservation};
@@ -115,8 +117,9 @@ impl Client {
         CancelOutcome::from_answer(&check_remembered(id, answer)?).ok_or(Error::Unresolved { id })
     }
 
-    /// Returns the final outcome of an id. If the id has no outcome yet, it becomes a tombstone and
-    /// can never reserve units.
+    /// Returns the outcome of an id. If the id has no outcome yet, it becomes a tombstone and can
+    /// never reserve units. An expiry is not [final](Resolution::is_final): cancel before you
+    /// refund a payment.
     ///
     /// ```
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -160,6 +163,15 @@ impl Client {
             }
             _ => Err(Error::Unanswered),
         }
+    }
+
+    /// Returns whether the hold of this id has expired, and no late confirm can succeed.
+    ///
+    /// # Errors
+    /// As [`Client::reservation`].
+    pub async fn is_expiry_final(&self, id: ReservationId) -> Result<bool, Error> {
+        let found = self.reservation(id).await?;
+        Ok(found.is_some_and(|found| found.state == ReservationState::Expired && found.is_final))
     }
 
     /// Returns a product, or `None` if it does not exist.
@@ -226,7 +238,8 @@ impl Client {
         stock: u64,
         terms: ProductTerms,
     ) -> Result<PutProductOutcome, Error> {
-        self.send_put_product(PutProductItem::new(product.into(), Some(stock), terms)).await
+        let item = PutProductItem::new(product.into(), Some(stock), terms);
+        Ok(self.send_put_product(item).await?.outcome)
     }
 
     /// Creates a product, or changes a part of its terms. The other terms stay unchanged. The
@@ -236,6 +249,15 @@ impl Client {
     /// # Errors
     /// As [`Client::put_product`].
     pub async fn put_product_with(&self, put: ProductPut) -> Result<PutProductOutcome, Error> {
+        Ok(self.put_product_with_report(put).await?.outcome)
+    }
+
+    /// As [`Client::put_product_with`], and also returns the present stock if the put has not set
+    /// it.
+    ///
+    /// # Errors
+    /// As [`Client::put_product`].
+    pub async fn put_product_with_report(&self, put: ProductPut) -> Result<PutReport, Error> {
         self.send_put_product(put.item()).await
     }
 
@@ -269,13 +291,15 @@ impl Client {
         self.put_product_with(ProductPut::existing(product).terms(terms)).await
     }
 
-    async fn send_put_product(&self, item: PutProductItem) -> Result<PutProductOutcome, Error> {
+    async fn send_put_product(&self, item: PutProductItem) -> Result<PutReport, Error> {
         let reply =
             self.send_repeatable(FrameKind::PutProduct, &RequestBody::PutProduct(item)).await?;
-        reply
-            .answer()
-            .and_then(|answer| PutProductOutcome::from_answer(&answer))
-            .ok_or(Error::Unanswered)
+        let answer = reply.answer().ok_or(Error::Unanswered)?;
+        Ok(PutReport {
+            outcome: PutProductOutcome::from_answer(&answer).ok_or(Error::Unanswered)?,
+            existing: answer.existing_stock(),
+            wants_unlimited: item.terms().unlimited,
+        })
     }
 
     /// Adds units to the stock, under a new id. [`Client::restock_with`] has more options.

@@ -12,7 +12,8 @@ use super::invalid_field::InvalidField;
 #[non_exhaustive]
 #[must_use = "the product may differ from the request"]
 pub enum PutProductOutcome {
-    /// The product has the requested terms.
+    /// The product has the requested terms. If it existed, its stock has not changed, and can
+    /// differ from the stock in the put. A [`crate::PutReport`] contains it.
     Done {
         /// The sequence of the event. 0 if nothing had to change.
         sequence: u64,

@@ -19,6 +19,43 @@ pub struct InvalidField {
 }
 
 impl InvalidField {
+    /// Says what is wrong and what to do. `None` if the range from `low` to `high` says it.
+    pub fn explanation(&self) -> Option<String> {
+        let high = self.high;
+        Some(match self.field {
+            RefusedField::Unlimited => "An unlimited product has no stock to set, add, write off \
+                or set aside, and no product changes between limited and unlimited. Use a new \
+                product id."
+                .to_owned(),
+            RefusedField::PerUserLimit => "The product cannot get a limit for each user, because \
+                its earlier buyers are forgotten. Use a new product id."
+                .to_owned(),
+            RefusedField::IdTimeMs => {
+                "The id is a UUID of version 7 from the future. Check the clocks.".to_owned()
+            }
+            RefusedField::ClosesMs => "The closing time must be after the opening time.".to_owned(),
+            RefusedField::BanUntilMs => "The end of the ban has passed.".to_owned(),
+            RefusedField::RateBurst if self.value > high && high > 0 => {
+                format!("An empty bucket must fill within one day. Use a burst of at most {high}.")
+            }
+            RefusedField::KeySecret => {
+                "A secret must be random bytes, and the two keys of a line must differ.".to_owned()
+            }
+            RefusedField::SaleKeys => format!("A sale has at most {high} keys. Remove an old key."),
+            RefusedField::SaleProducts => {
+                format!("A sale has at most {high} products. Remove one, or use another sale.")
+            }
+            RefusedField::Sales => {
+                format!("A cluster has at most {high} sales. Remove a finished sale.")
+            }
+            RefusedField::ProductTiers => format!(
+                "A product has at most {high} tiers. Remove one. It counts as long as its \
+                set-aside units are held or sold."
+            ),
+            _ => return None,
+        })
+    }
+
     pub(crate) fn from_answer(answer: &Answer) -> Option<Self> {
         let (field, value, low, high) = answer.refused_field()?;
         Some(Self { field, value, low, high, at: answer.as_of() })

@@ -151,7 +151,7 @@ impl RecordedRequest {
                     terms.closes_ms,
                     u64::from(terms.per_user_limit),
                     u64::from(terms.hold_ms),
-                    u64::from(flags),
+                    u64::from(flags | item.late_confirm_flags()),
                 ];
                 LogCommand::new(kind, u128::from(item.product().0), payload)
             }

@@ -74,6 +74,10 @@ mutants! {
     HeldUntilSwept = "held_until_swept";
     /// A reservation can still be confirmed after the server has answered that it expired.
     ExpiredHoldConfirmed = "expired_hold_confirmed";
+    /// An expiry is reported as final while a late confirm can still succeed.
+    ExpiryAlwaysFinal = "expiry_always_final";
+    /// A late confirm succeeds although the product forbids it.
+    LateConfirmNotForbidden = "late_confirm_not_forbidden";
     /// Cancelling an unknown id leaves no tombstone, so a later reservation with this id still
     /// succeeds.
     NoTombstone = "no_tombstone";

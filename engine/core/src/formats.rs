@@ -10,6 +10,7 @@
 //! | 2 | The same layout. An id whose time is not plausible has none, and can have a record. |
 //! | 2 | A batch can pause the lines. Lines and sales have the rules that protect honest buyers. |
 //! | 2 | A leader can hand its refusals over. No eviction or `NotOpen` ends a single-use ticket. |
+//! | 2 | A product can forbid late confirms. Its flags and its holds store this. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -49,6 +50,9 @@ impl Formats {
 
     /// The first format of entries in which the verdict on a ticket says that it is single-use.
     pub const SINGLE_USE_FROM: u8 = 2;
+
+    /// The first format of entries and snapshots in which a product can forbid late confirms.
+    pub const LATE_CONFIRM_SETTING_FROM: u8 = 2;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -274,15 +274,8 @@ pub(super) fn invalid_output(refused: &InvalidField) -> CommandOutput {
         .field("max", FieldValue::Number(refused.high))
         .at(refused.at);
     let note = match refused.field {
-        RefusedField::IdTimeMs => {
-            "The id is a UUID of version 7 from the future. Check the clocks."
-        }
-        RefusedField::PerUserLimit => "The earlier buyers are forgotten. Use a new product.",
-        RefusedField::ClosesMs => "The closing time must be after the opening time.",
-        RefusedField::RateBurst => "An empty bucket must fill within one day. Use a lower burst.",
         RefusedField::SaleKeys => "Remove an old key with `sluice sale key remove`.",
         RefusedField::Sales => "Remove a finished sale with `sluice sale remove`.",
-        RefusedField::BanUntilMs => "The end of the ban has passed.",
         RefusedField::RecordsMax | RefusedField::RetentionMs => "A limit can only be raised.",
         RefusedField::EarlyUntilMs => "The end of the early list must be in the future.",
         RefusedField::BeaconMs => "The value must appear at least 1s after the early list closes.",
@@ -290,15 +283,15 @@ pub(super) fn invalid_output(refused: &InvalidField) -> CommandOutput {
         RefusedField::WaveMs | RefusedField::TicketMs => "The time must be from 500ms to 1d.",
         RefusedField::LineTiers => "The line has too many tiers. Use a tier that it has already.",
         RefusedField::RequiresTicket => "A sale with a line always requires tickets.",
-        _ => return output,
+        _ => return refused.explanation().into_iter().fold(output, CommandOutput::note),
     };
     output.note(note.into())
 }
 
 /// Describes an outcome that this command does not know, because a newer version of the client
-/// crate has added it.
+/// crate has added it. It is not a final no.
 pub(super) fn unknown_outcome(outcome: impl Debug) -> CommandOutput {
-    CommandOutput::refusal("unknown_outcome")
+    CommandOutput { exit: Exit::Unavailable, ..CommandOutput::success("unknown_outcome") }
         .field("detail", FieldValue::Text(format!("{outcome:?}")))
 }
 

@@ -238,7 +238,12 @@ mod tests {
             hash: "ab".to_owned(),
             reservations: 2,
             totals: units,
-            products: vec![ProductDigest { product: 7, units, hash: "cd".to_owned() }],
+            products: vec![ProductDigest {
+                product: 7,
+                units,
+                hash: "cd".to_owned(),
+                ..Default::default()
+            }],
         }
     }
 

@@ -49,7 +49,10 @@ impl GroupCommand {
         match self {
             Self::List(args) => args.remote.run(async |client| list(&client).await),
             Self::Show(args) => args.remote.run(async |client| show(&client, &args.name).await),
-            Self::Create(args) => args.remote.run(async |client| args.create(&client).await),
+            Self::Create(args) => args.remote.run(async |client| {
+                let result = args.create(&client).await;
+                result.map_err(|error| error.naming_limit(sluice_client::FrameKind::PutGroup))
+            }),
             Self::Seek(args) => args.remote.run(async |client| args.seek(&client).await),
             Self::Remove(args) => args.remote.run(async |client| args.remove(&client).await),
         }

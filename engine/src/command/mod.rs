@@ -4,6 +4,7 @@
 //!
 //! - [`exit`]: exit codes and their meaning
 //! - `command_output`: the result of a command, formatted as text or JSON
+//! - `json_ids`: adds the ids in JSON as strings
 //! - `layout`: lines and tables that fit the terminal
 //! - `input_file`: opens a file or standard input
 //! - `printer`: writes to standard output and standard error
@@ -42,6 +43,7 @@ pub mod exit;
 mod first_release;
 mod group;
 mod input_file;
+mod json_ids;
 mod layout;
 mod limits;
 mod line;

@@ -92,7 +92,7 @@ impl WatchArgs {
                     Exit::Refused
                 };
                 let output = reservation_output(&change);
-                let text = if as_json { format!("{}\n", output.json()) } else { output.text() };
+                let text = if as_json { printer::row_line(output.json()) } else { output.text() };
                 if !printer::try_print(&text)? {
                     break;
                 }

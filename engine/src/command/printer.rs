@@ -4,12 +4,15 @@
 //! standard output as one JSON object.
 
 use std::io::{self, IsTerminal, Write};
+use std::sync::Once;
 
 use serde_json::{Value as Json, json};
+use sluice_client::{Error, FrameKind};
 
 use super::command_output::CommandOutput;
 use super::exit::Exit;
 use super::first_release;
+use super::json_ids::add_id_strings;
 use super::layout::wrap;
 use super::shell_command::ShellCommand;
 
@@ -63,6 +66,19 @@ impl CommandError {
             self.message
         );
         Self { message, ..self }
+    }
+
+    /// Replaces the message if the error has this code. A command that knows its request can give
+    /// better advice than the client crate.
+    #[must_use]
+    pub(super) fn reworded(self, code: &str, message: impl Into<String>) -> Self {
+        if self.is(code) { Self { message: message.into(), ..self } } else { self }
+    }
+
+    /// If a table of the ledger is full, names the limit that this kind of request has reached.
+    #[must_use]
+    pub(super) fn naming_limit(self, request: FrameKind) -> Self {
+        self.reworded("full", format!("nothing was done: {}", Error::full_explanation(request)))
     }
 
     /// Returns whether the error has this code.
@@ -122,6 +138,21 @@ pub(super) fn print_result(result: Result<CommandOutput, CommandError>, as_json:
 /// Formats an object as one line. It also gets the field names of the first release.
 pub(super) fn json_line(mut object: Json) -> String {
     first_release::add_old_fields(&mut object);
+    row_line(object)
+}
+
+/// Formats an object as one line, with each id as a string too. Warns once on standard error if
+/// JavaScript would round an id.
+pub(super) fn row_line(mut object: Json) -> String {
+    static WARNING: Once = Once::new();
+    if let Some(name) = add_id_strings(&mut object) {
+        WARNING.call_once(|| {
+            write_to_stderr(&format!(
+                "sluice: warning: JavaScript and jq may round the number in `{name}` to another \
+                id. Read `{name}_str` instead, and the fields with `_str` for all other ids"
+            ));
+        });
+    }
     format!("{object}\n")
 }
 

@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
+use clap::builder::BoolishValueParser;
 use clap::{ArgGroup, Args, Subcommand};
 use sluice_client::{
-    Client, Product, ProductId, ProductPut, ProductTerms, PutProductOutcome, ReservationId,
-    RetireOutcome, SealOutcome, StockChange, StockChangeOutcome, TermsChange,
+    Client, Error, FrameKind, Product, ProductId, ProductPut, ProductTerms, PutProductOutcome,
+    PutReport, ReservationId, RetireOutcome, SealOutcome, StockChange, StockChangeOutcome,
+    TermsChange,
 };
 
 use super::arguments::{
     parse_count, parse_product, parse_quantity, parse_reservation, parse_stock, parse_user_limit,
 };
-use super::command_output::FieldValue::{Flag, Limit, Number, Span, Text, Time, Units};
+use super::command_output::FieldValue::{Flag, Limit, Named, Number, Span, Text, Time, Units};
 use super::command_output::{
     CommandOutput, OutputFields, grouped, insufficient_output, invalid_output, snake_case_name,
     unknown_outcome,
@@ -62,7 +64,9 @@ pub enum ProductCommand {
 impl ProductCommand {
     pub(super) fn run(&self) -> Exit {
         match self {
-            Self::Put(args) => args.remote.run(async |client| args.put(&client).await),
+            Self::Put(args) => args.remote.run(async |client| {
+                args.put(&client).await.map_err(|error| error.naming_limit(FrameKind::PutProduct))
+            }),
             Self::Show(args) => args.remote.run(async |client| show(&client, args.product).await),
             Self::Tier(command) => command.run(),
             Self::List(args) => args.remote.run(async |client| args.list(&client).await),
@@ -162,6 +166,10 @@ pub struct ProductPutArgs {
     /// [default: never]
     #[arg(long, value_name = "WHEN", value_parser = parse_time)]
     closes: Option<TimeArg>,
+    /// Whether a new hold can be confirmed after it has expired [default: yes]
+    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
+    #[arg(hide_possible_values = true)]
+    late_confirms: Option<bool>,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -170,16 +178,25 @@ impl ProductPutArgs {
     async fn put(&self, client: &Client) -> Result<CommandOutput, CommandError> {
         let change = self.change();
         let before = client.product(self.product).await?.map(|product| product.terms);
-        let outcome = client.put_product_with(self.request(change)).await?;
-        let PutProductOutcome::Done { sequence, at } = outcome else {
-            return Ok(put_refusal_output(&outcome).prepend(self.id_field()));
+        let report = match client.put_product_with_report(self.request(change)).await {
+            Err(error @ Error::Unanswered) if self.late_confirms.is_some() => {
+                let advice = "A leader of an older release never answers --late-confirms";
+                return Err(CommandError::from(error).with_advice(advice));
+            }
+            result => result?,
+        };
+        let PutProductOutcome::Done { sequence, at } = report.outcome else {
+            let output = put_refusal_output(&report.outcome).prepend(self.id_field());
+            return Ok(with_unset_stock(output, &report));
         };
         // The change is one atomic log entry. The reads before and after it only serve to show what
         // has changed. If the second read fails, the output shows the terms that this command has
         // set.
         let after = client.product(self.product).await.ok().flatten().map(|product| product.terms);
         let after = after.unwrap_or_else(|| change.terms(&before.unwrap_or_default()));
-        Ok(put_output(before, after, &change, sequence).at(at).prepend(self.id_field()))
+        let output = put_output(before, after, &change, sequence).at(at).prepend(self.id_field());
+        let late_confirms = self.late_confirms.map(|allowed| ("late_confirms", Flag(allowed)));
+        Ok(with_unset_stock(output.fields(late_confirms.into_iter().collect()), &report))
     }
 
     fn id_field(&self) -> OutputFields {
@@ -192,7 +209,7 @@ impl ProductPutArgs {
             Some(stock) => ProductPut::new(self.product, stock),
             None => ProductPut::unlimited(self.product),
         };
-        put.terms(change)
+        put.terms(change).late_confirms(self.late_confirms)
     }
 
     /// Returns the terms that were given on the command line.
@@ -236,16 +253,24 @@ fn put_output(
     success(word).changes(terms_fields(&before), terms_fields(&after))
 }
 
+/// If a put has not set the stock, adds the present stock and says how it can change.
+fn with_unset_stock(output: CommandOutput, report: &PutReport) -> CommandOutput {
+    let (Some(existing), Some(note)) = (report.existing, report.explanation()) else {
+        return output;
+    };
+    let stock = (!existing.unlimited).then_some(("stock", Units(existing.stock)));
+    let flags = [("unlimited", Flag(existing.unlimited)), ("stock_set", Flag(false))];
+    output.fields(stock.into_iter().chain(flags).collect()).note(note.into())
+}
+
 fn put_refusal_output(outcome: &PutProductOutcome) -> CommandOutput {
     match *outcome {
-        PutProductOutcome::StockDiffers { stock_at_creation, at } => CommandOutput::refusal(
-            "stock_differs",
-        )
-        .field("stock_at_creation", Units(stock_at_creation))
-        .note(
-            "To add units, use `sluice product restock`. To change terms, use --keep-stock.".into(),
-        )
-        .at(at),
+        PutProductOutcome::StockDiffers { stock_at_creation, at } => {
+            CommandOutput::refusal("stock_differs")
+                .field("stock_at_creation", Units(stock_at_creation))
+                .note("No term was changed. To change only terms, use --keep-stock.".into())
+                .at(at)
+        }
         PutProductOutcome::UnknownProduct { at } => {
             CommandOutput::refusal("unknown_product").at(at)
         }
@@ -287,8 +312,8 @@ async fn retire(client: &Client, product: ProductId) -> Result<CommandOutput, Co
         }
         RetireOutcome::InUse { held, at, .. } => {
             let note = format!(
-                "Units are still held. Close the product with `sluice product put {product} \
-                --keep-stock --closes +1s`, and wait until the holds have ended."
+                "Units are still held. Wait until the holds have ended. If the product is still \
+                open, close it with `sluice product put {product} --keep-stock --closes +1s`."
             );
             CommandOutput::refusal("in_use").field("held", Units(held)).note(note).at(at)
         }
@@ -316,7 +341,11 @@ fn product_output(product: &Product) -> CommandOutput {
     let output = CommandOutput::success("product").at(product.at);
     let terms = terms_fields(&product.terms);
     let earliest_return = ("earliest_return", Time(product.earliest_return_ms));
-    output.fields(product_fields(product)).fields(terms).fields(vec![earliest_return])
+    let late_confirms = ("late_confirms", Flag(product.late_confirms));
+    output
+        .fields(product_fields(product))
+        .fields(terms)
+        .fields(vec![late_confirms, earliest_return])
 }
 
 /// Formats terms.
@@ -331,10 +360,14 @@ fn terms_fields(terms: &ProductTerms) -> OutputFields {
 
 /// Formats the stock of a product. This is also one row of a list.
 pub(super) fn product_fields(product: &Product) -> OutputFields {
+    let units = |units| match product.terms.unlimited {
+        true => Named(Box::new(Units(units)), "unlimited".to_owned()),
+        false => Units(units),
+    };
     vec![
         ("product", Number(product.id.0)),
-        ("stock", Units(product.stock)),
-        ("free", Units(product.free)),
+        ("stock", units(product.total())),
+        ("free", units(product.available())),
         ("held", Units(product.held)),
         ("sold", Units(product.sold)),
         ("unlimited", Flag(product.terms.unlimited)),

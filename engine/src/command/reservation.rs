@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use clap::Args;
 use sluice_client::{
-    CancelOutcome, ConfirmOutcome, HoldOutcome, NOT_SCHEDULED, ProductId, RateScope, Reservation,
-    ReservationId, Reserve, ReserveOutcome, Resolution, Ticket, TicketFault, UserId,
+    CancelOutcome, Client, ConfirmOutcome, HoldOutcome, NOT_SCHEDULED, ProductId, RateScope,
+    Reservation, ReservationId, ReservationState, Reserve, ReserveOutcome, Resolution, Ticket,
+    TicketFault, UserId,
 };
 
 use super::arguments::{
@@ -58,9 +59,27 @@ impl ReserveArgs {
                 Err(limited_error(scope, retry_after).field("id", id.to_string()))
             }
             ReserveOutcome::Queueing { id } => Err(queueing_error(id)),
+            outcome @ ReserveOutcome::HoldEnded { outcome: HoldOutcome::Expired, .. } => {
+                let output = reserve_output(&request, &outcome);
+                Ok(with_expiry_finality(&client, request.reservation_id(), output).await)
+            }
             outcome => Ok(reserve_output(&request, &outcome)),
         })
     }
+}
+
+/// The note for an expiry that is not final.
+const CANCEL_FIRST: &str = "A late confirm may still sell the units. Cancel the reservation before you refund its payment.";
+
+/// Adds whether the expiry of an id is final. If the read fails, it counts as not final.
+async fn with_expiry_finality(
+    client: &Client,
+    id: ReservationId,
+    output: CommandOutput,
+) -> CommandOutput {
+    let is_final = client.is_expiry_final(id).await.unwrap_or(false);
+    let output = output.field("final", Flag(is_final));
+    if is_final { output } else { output.note(CANCEL_FIRST.into()) }
 }
 
 /// Creates the error for the outcome `Queueing`. The server has done nothing, and may accept the
@@ -175,7 +194,9 @@ pub struct ConfirmArgs {
 
 impl ConfirmArgs {
     pub(super) fn run(&self) -> Exit {
-        self.remote.run(async |client| Ok(confirm_output(self.id, &client.confirm(self.id).await?)))
+        self.remote.run_repeatable(async |client| {
+            Ok(confirm_output(self.id, &client.confirm(self.id).await?))
+        })
     }
 }
 
@@ -185,9 +206,10 @@ fn confirm_output(id: ReservationId, outcome: &ConfirmOutcome) -> CommandOutput 
             .field("sequence", Number(sequence))
             .field("repeated", Flag(repeated))
             .at(at),
-        ConfirmOutcome::Expired { sequence, at } => {
-            CommandOutput::refusal("expired").field("sequence", Number(sequence)).at(at)
-        }
+        ConfirmOutcome::Expired { sequence, at } => CommandOutput::refusal("expired")
+            .field("sequence", Number(sequence))
+            .field("final", Flag(true))
+            .at(at),
         ConfirmOutcome::Cancelled { sequence, at } => {
             CommandOutput::refusal("cancelled").field("sequence", Number(sequence)).at(at)
         }
@@ -220,7 +242,7 @@ pub struct CancelArgs {
 
 impl CancelArgs {
     pub(super) fn run(&self) -> Exit {
-        self.remote.run(async |client| {
+        self.remote.run_repeatable(async |client| {
             Ok(cancel_output(self.id, &client.cancel(self.id, self.reason).await?))
         })
     }
@@ -236,9 +258,10 @@ fn cancel_output(id: ReservationId, outcome: &CancelOutcome) -> CommandOutput {
             .field("sequence", Number(sequence))
             .field("repeated", Flag(repeated))
             .at(at),
-        CancelOutcome::Expired { sequence, at } => {
-            create_output("expired").field("sequence", Number(sequence)).at(at)
-        }
+        CancelOutcome::Expired { sequence, at } => create_output("expired")
+            .field("sequence", Number(sequence))
+            .field("final", Flag(true))
+            .at(at),
         CancelOutcome::AlreadyConfirmed { sequence, at } => {
             create_output("already_confirmed").field("sequence", Number(sequence)).at(at)
         }
@@ -265,7 +288,17 @@ pub struct ResolveArgs {
 
 impl ResolveArgs {
     pub(super) fn run(&self) -> Exit {
-        self.remote.run(async |client| Ok(resolve_output(self.id, &client.resolve(self.id).await?)))
+        self.remote.run_repeatable(async |client| {
+            let resolution = client.resolve(self.id).await?;
+            let output = resolve_output(self.id, &resolution);
+            Ok(match resolution {
+                Resolution::Ended { outcome: HoldOutcome::Expired, .. } => {
+                    with_expiry_finality(&client, self.id, output).await
+                }
+                Resolution::Invalid(_) => output,
+                _ => output.field("final", Flag(resolution.is_final())),
+            })
+        })
     }
 }
 
@@ -321,9 +354,10 @@ impl ShowArgs {
 }
 
 pub(super) fn reservation_output(reservation: &Reservation) -> CommandOutput {
-    CommandOutput::success("reservation")
+    let output = CommandOutput::success("reservation")
         .field("id", Text(reservation.id.to_string()))
         .field("state", Text(snake_case_name(reservation.state)))
+        .field("final", Flag(reservation.is_final))
         .field("product", Number(reservation.product.0))
         .field("user", Number(reservation.user.0))
         .field("quantity", Units(u64::from(reservation.quantity)))
@@ -331,163 +365,10 @@ pub(super) fn reservation_output(reservation: &Reservation) -> CommandOutput {
         .field("ended", Time(reservation.ended_ms))
         .field("reason", Number(u64::from(reservation.reason)))
         .field("sequence", Number(reservation.sequence))
-        .at(reservation.at)
+        .at(reservation.at);
+    let may_be_confirmed = reservation.state == ReservationState::Expired && !reservation.is_final;
+    if may_be_confirmed { output.note(CANCEL_FIRST.into()) } else { output }
 }
 
 #[cfg(test)]
-mod tests {
-    use sluice_client::{InvalidField, LedgerPosition, RefusedField, Status};
-
-    use super::*;
-
-    const AT: LedgerPosition = LedgerPosition { index: 9, time_ms: 1000 };
-
-    #[test]
-    fn reserve_succeeds_only_if_the_id_has_units() {
-        let request = Reserve::new(7, 42, 2).with_id(ReservationId(1));
-        let invalid =
-            InvalidField { field: RefusedField::Quantity, value: 0, low: 1, high: 9, at: AT };
-        let reserved = ReserveOutcome::Reserved {
-            id: ReservationId(1),
-            sequence: 3,
-            deadline_ms: 2000,
-            repeated: true,
-            at: AT,
-        };
-        let rows = [
-            (reserved, "reserved", Exit::Done),
-            (
-                ReserveOutcome::HoldEnded { outcome: HoldOutcome::Confirmed, sequence: 3, at: AT },
-                "confirmed",
-                Exit::Done,
-            ),
-            (
-                ReserveOutcome::HoldEnded { outcome: HoldOutcome::Cancelled, sequence: 3, at: AT },
-                "cancelled",
-                Exit::Refused,
-            ),
-            (
-                ReserveOutcome::HoldEnded { outcome: HoldOutcome::Expired, sequence: 3, at: AT },
-                "expired",
-                Exit::Refused,
-            ),
-            (
-                ReserveOutcome::RefusedEarlier { status: Status::SoldOut, at: AT },
-                "refused_earlier",
-                Exit::Refused,
-            ),
-            (
-                ReserveOutcome::Insufficient { free: 1, held: 2, earliest_return_ms: 0, at: AT },
-                "insufficient",
-                Exit::Refused,
-            ),
-            (ReserveOutcome::SoldOut { at: AT }, "sold_out", Exit::Refused),
-            (
-                ReserveOutcome::LimitReached { limit: 1, user_units: 1, at: AT },
-                "limit_reached",
-                Exit::Refused,
-            ),
-            (
-                ReserveOutcome::NotOpen { opens_ms: 5, opens_in_ms: 1, at: AT },
-                "not_open",
-                Exit::Refused,
-            ),
-            (ReserveOutcome::Closed { closed_ms: 5, at: AT }, "closed", Exit::Refused),
-            (ReserveOutcome::UnknownProduct { at: AT }, "unknown_product", Exit::Refused),
-            (ReserveOutcome::IdConflict { at: AT }, "id_conflict", Exit::Refused),
-            (ReserveOutcome::Tombstone { at: AT }, "tombstone", Exit::Refused),
-            (ReserveOutcome::Invalid(invalid), "invalid", Exit::Refused),
-        ];
-        for (outcome, word, exit) in rows {
-            let output = reserve_output(&request, &outcome);
-            assert_eq!(
-                (output.exit(), &output.json()["outcome"]),
-                (exit, &word.into()),
-                "{outcome:?}"
-            );
-            assert_eq!(output.json()["id"], format!("{:032x}", 1));
-            assert_eq!(output.json()["index"], 9);
-        }
-    }
-
-    #[test]
-    fn queueing_is_not_a_refusal() {
-        let json = queueing_error(ReservationId(1)).json();
-        assert_eq!((&json["error"], &json["exit"]), (&"queueing".into(), &3.into()));
-        assert!(json["message"].as_str().unwrap().ends_with(&format!("--id {:032x}", 1)), "{json}");
-    }
-
-    #[test]
-    fn cancel_succeeds_if_the_id_has_no_units() {
-        let rows = [
-            (
-                CancelOutcome::Cancelled { sequence: 1, repeated: false, at: AT },
-                "cancelled",
-                Exit::Done,
-            ),
-            (CancelOutcome::Expired { sequence: 1, at: AT }, "expired", Exit::Done),
-            (CancelOutcome::Tombstone { at: AT }, "tombstone", Exit::Done),
-            (
-                CancelOutcome::RefusedEarlier { status: Status::Closed, at: AT },
-                "refused_earlier",
-                Exit::Done,
-            ),
-            (
-                CancelOutcome::AlreadyConfirmed { sequence: 1, at: AT },
-                "already_confirmed",
-                Exit::Refused,
-            ),
-            (CancelOutcome::IdConflict { at: AT }, "id_conflict", Exit::Refused),
-        ];
-        for (outcome, word, exit) in rows {
-            let output = cancel_output(ReservationId(1), &outcome);
-            assert_eq!(
-                (output.exit(), &output.json()["outcome"]),
-                (exit, &word.into()),
-                "{outcome:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn confirm_succeeds_only_if_units_are_sold() {
-        let rows = [
-            (
-                ConfirmOutcome::Confirmed { sequence: 1, repeated: true, at: AT },
-                "confirmed",
-                Exit::Done,
-            ),
-            (ConfirmOutcome::Expired { sequence: 1, at: AT }, "expired", Exit::Refused),
-            (ConfirmOutcome::Cancelled { sequence: 1, at: AT }, "cancelled", Exit::Refused),
-            (ConfirmOutcome::Tombstone { at: AT }, "tombstone", Exit::Refused),
-            (ConfirmOutcome::UnknownReservation { at: AT }, "unknown_reservation", Exit::Refused),
-        ];
-        for (outcome, word, exit) in rows {
-            let output = confirm_output(ReservationId(1), &outcome);
-            assert_eq!(
-                (output.exit(), &output.json()["outcome"]),
-                (exit, &word.into()),
-                "{outcome:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn resolve_always_succeeds() {
-        let rows = [
-            (Resolution::Held { sequence: 1, deadline_ms: 5, at: AT }, "held"),
-            (Resolution::Ended { outcome: HoldOutcome::Expired, sequence: 1, at: AT }, "expired"),
-            (Resolution::Refused { status: Status::SoldOut, at: AT }, "refused"),
-            (Resolution::Applied { sequence: 1, at: AT }, "applied"),
-            (Resolution::Tombstone { at: AT }, "tombstone"),
-        ];
-        for (resolution, word) in rows {
-            let output = resolve_output(ReservationId(1), &resolution);
-            assert_eq!(
-                (output.exit(), &output.json()["outcome"]),
-                (Exit::Done, &word.into()),
-                "{resolution:?}"
-            );
-        }
-    }
-}
+mod tests;

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use sluice_client::{Client, Error, ReservationId};
+use sluice_client::{Client, Error, FrameKind, ReservationId};
 
 use super::command_output::CommandOutput;
 use super::credentials::{CredentialArgs, tls_mismatch, token_refused};
@@ -49,6 +49,20 @@ impl ServerArgs {
         request: impl AsyncFnOnce(Client) -> Result<CommandOutput, CommandError>,
     ) -> Exit {
         printer::print_result(self.connect_and_run(request), self.json)
+    }
+
+    /// Same as `run`, for a confirm, a cancel or a resolve. If its outcome is unknown, a resolve
+    /// would not stop it from being executed later. So the error advises to repeat it.
+    pub(super) fn run_repeatable(
+        &self,
+        request: impl AsyncFnOnce(Client) -> Result<CommandOutput, CommandError>,
+    ) -> Exit {
+        let advice = "no answer arrived in time, and the request may have been executed, or may \
+            still be. Repeat the command until it has an answer";
+        let result = self.connect_and_request(request);
+        let result = result
+            .map_err(|error| error.reworded(UNRESOLVED, advice).naming_limit(FrameKind::Cancel));
+        printer::print_result(result, self.json)
     }
 
     /// Same as `run`, for commands that read or check an input first. If that has failed, the
@@ -155,6 +169,7 @@ impl From<Error> for CommandError {
             }
             Error::Busy { .. } => (Exit::Unavailable, "busy"),
             Error::Full { .. } => (Exit::Unavailable, "full"),
+            Error::NeedsUpgrade => (Exit::Unavailable, "needs_upgrade"),
             Error::NotLeader => (Exit::Unavailable, "not_leader"),
             Error::Disconnected { .. } => (Exit::Unavailable, "disconnected"),
             Error::Fault { .. } => (Exit::Unavailable, "fault"),

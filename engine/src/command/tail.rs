@@ -112,7 +112,7 @@ fn gap_line(from: u64, to: u64, as_json: bool) -> String {
 }
 
 fn event_line(event: &EventView, as_json: bool) -> String {
-    if as_json { format!("{}\n", event_json(event)) } else { event_text(event) }
+    if as_json { printer::row_line(event_json(event)) } else { event_text(event) }
 }
 
 /// Formats an event. The user, the id and the details are on a second line, because one line of a

@@ -37,6 +37,7 @@ mod serve;
 mod shop;
 mod stream;
 mod terminal;
+mod true_answers;
 
 /// Runs asynchronous code to its end.
 fn run<T>(test: impl Future<Output = T>) -> T {

@@ -119,6 +119,11 @@ const BANK: &[(&str, BugCheck)] = &[
             "known_bugs::a_payment_that_was_refused_buys_nothing_when_it_is_delivered_again",
         ),
     ),
+    ("expiry_always_final", Test("ledger", "late_confirms::an_expiry_is_final_after_a_cancel")),
+    (
+        "late_confirm_not_forbidden",
+        Test("ledger", "late_confirms::a_product_forbids_them_for_its_new_holds"),
+    ),
     (
         "no_tombstone",
         Test("nodes", "requests::resolve_returns_the_outcome_of_a_synced_but_unanswered_request"),

@@ -35,7 +35,7 @@ fn with_ids(line: &str, ids: &[ReservationId; 9]) -> String {
 }
 
 /// Runs lines of the form `COMMAND -> status field=value`.
-fn run_script(client: &mut RespClient, script: &str) {
+pub fn run_script(client: &mut RespClient, script: &str) {
     let ids = [(); 9].map(|()| new_reservation_id());
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let (command, expected) = line.split_once(" -> ").unwrap();

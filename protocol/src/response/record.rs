@@ -106,7 +106,7 @@ impl From<ReservationRecord> for ReservationView {
 /// 48  8 closes_ms
 /// 56  4 per_user_limit
 /// 60  4 hold_ms
-/// 64  4 flags              bit 0: unlimited; bit 2: sealed; bit 3: retired
+/// 64  4 flags              bit 0: unlimited; bit 2: sealed; bit 3: retired; bit 4: no late confirms
 /// 68  4 reserved           zero
 /// 72  8 earliest_return_ms the earliest time at which a hold can end; 0 = no units are held
 /// ```
@@ -138,6 +138,23 @@ const FLAG_UNLIMITED: u32 = 1;
 const FLAG_SEALED: u32 = 4;
 /// Flag bit of [`ProductRecord`]: the product is retired.
 const FLAG_RETIRED: u32 = 8;
+/// Flag bit of [`ProductRecord`]: the product forbids late confirms.
+const FLAG_NO_LATE_CONFIRMS: u32 = 16;
+
+impl ProductRecord {
+    /// Adds whether the product allows late confirms. A [`ProductView`] does not contain this.
+    #[must_use]
+    pub fn with_late_confirms(mut self, are_allowed: bool) -> Self {
+        let flag = if are_allowed { 0 } else { FLAG_NO_LATE_CONFIRMS };
+        self.flags = U32::new(self.flags.get() & !FLAG_NO_LATE_CONFIRMS | flag);
+        self
+    }
+
+    /// Whether a hold that starts now can be confirmed after it has expired.
+    pub fn late_confirms(&self) -> bool {
+        self.flags.get() & FLAG_NO_LATE_CONFIRMS == 0
+    }
+}
 
 /// The decoded fields of a [`ProductRecord`]. For an unlimited product, `stock` and `free` are 0,
 /// but `held` and `sold` are counted.

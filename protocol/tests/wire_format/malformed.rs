@@ -318,7 +318,7 @@ fn unknown_flags_of_a_put_are_reserved() {
     for bit in 0..32 {
         let mut row = [0; 48];
         row[40 + bit / 8] = 1 << (bit % 8);
-        let expected = (bit > 5).then_some(DecodeError::ReservedNotZero { offset: 40 });
+        let expected = (bit > 7).then_some(DecodeError::ReservedNotZero { offset: 40 });
         assert_eq!(request::parse_items::<PutProductItem>(&row).err(), expected, "flag bit {bit}");
     }
     for at in 44..48 {

@@ -8,11 +8,15 @@ use futures_util::future::{join, join_all};
 use sluice_access::AUDIT_TARGET;
 use sluice_access::accounts::Login;
 use sluice_access::role::{Account, Permission};
-use sluice_client::{Client, Error, ProductId, ReservationId, Reserve, StockChange};
+use sluice_client::{
+    Client, Error, FrameKind, ProductId, ReservationId, Reserve, RetireOutcome, StockChange,
+};
 
-use super::outcomes::{ToReply, no_product, no_reservation};
+use super::outcomes::{FINAL, ToReply, error_reply, no_product, no_reservation};
 use super::server_time::with_server_time;
-use super::{AdapterCommand, AdapterReply, ProductAction, ReplyStatus, ReservationAction};
+use super::{
+    AdapterCommand, AdapterReply, GroupAction, ProductAction, ReplyStatus, ReservationAction,
+};
 use super::{bans, groups, lines, lists, sales};
 use crate::context::AdapterContext;
 
@@ -32,7 +36,8 @@ pub(crate) async fn execute(
     if is_logged {
         tracing::info!(target: AUDIT_TARGET, %account, ?command, "an operator sent a change");
     }
-    let reply = call(context, command).await.unwrap_or_else(|error| error.to_reply());
+    let result = call(context, command).await;
+    let reply = result.unwrap_or_else(|error| error_reply(&error, growing_request(command)));
     let reply = with_server_time(reply);
     if is_logged {
         let status = reply.status.name();
@@ -90,7 +95,43 @@ pub(crate) async fn execute_all(
         }),
         None => others.next(),
     };
-    commands.iter().map(next_reply).map(|reply| reply.expect("each command has a reply")).collect()
+    let replies = commands.iter().map(next_reply);
+    let replies: Vec<_> = replies.map(|reply| reply.expect("each command has a reply")).collect();
+    if replies.iter().all(|reply| reply.status != ReplyStatus::Expired) {
+        return replies;
+    }
+    let mut completed = Vec::new();
+    for (command, reply) in commands.iter().zip(replies) {
+        completed.push(async move {
+            match *command {
+                AdapterCommand::Reserve { id, .. } => {
+                    with_finality(context.client(), id, reply).await
+                }
+                _ => reply,
+            }
+        });
+    }
+    join_all(completed).await
+}
+
+/// If the reply reports an expiry, adds whether it is final. This is `false` if the read fails.
+async fn with_finality(client: &Client, id: ReservationId, reply: AdapterReply) -> AdapterReply {
+    if reply.status != ReplyStatus::Expired {
+        return reply;
+    }
+    reply.with(FINAL, Box::pin(client.is_expiry_final(id)).await.unwrap_or(false))
+}
+
+/// The request with which a command can find a table of the ledger full.
+fn growing_request(command: &AdapterCommand) -> FrameKind {
+    match command {
+        AdapterCommand::Reservation { .. } => FrameKind::Cancel,
+        AdapterCommand::Product(_, ProductAction::Put(_)) => FrameKind::PutProduct,
+        AdapterCommand::Ban(..) => FrameKind::AddBan,
+        AdapterCommand::Group(_, GroupAction::Create(..)) => FrameKind::PutGroup,
+        AdapterCommand::Group(..) => FrameKind::Join,
+        _ => FrameKind::Reserve,
+    }
 }
 
 fn to_reserve(command: &AdapterCommand) -> Option<Reserve> {
@@ -105,9 +146,10 @@ async fn call(context: &AdapterContext, command: &AdapterCommand) -> Result<Adap
     let client = context.client();
     // The other calls have large futures. In boxes, they do not slow down a reserve.
     match *command {
-        AdapterCommand::Reserve { .. } => {
+        AdapterCommand::Reserve { id, .. } => {
             let request = to_reserve(command).expect("the command is a reserve");
-            Ok(client.reserve_with(request).await?.to_reply())
+            let reply = client.reserve_with(request).await?.to_reply();
+            Ok(with_finality(client, id, reply).await)
         }
         AdapterCommand::Reservation { id, product, action } => {
             Box::pin(call_reservation(client, id, product, action)).await
@@ -148,7 +190,16 @@ async fn call_reservation(
     Ok(match action {
         ReservationAction::Confirm => client.confirm(id).await?.to_reply(),
         ReservationAction::Cancel(reason) => client.cancel(id, reason).await?.to_reply(),
-        ReservationAction::Resolve => client.resolve(id).await?.to_reply(),
+        ReservationAction::Resolve => {
+            let resolution = client.resolve(id).await?;
+            match resolution.to_reply() {
+                reply if reply.status == ReplyStatus::Expired => {
+                    with_finality(client, id, reply).await
+                }
+                reply if reply.is_success => reply.with(FINAL, resolution.is_final()),
+                reply => reply,
+            }
+        }
         ReservationAction::Show => found?.map_or_else(no_reservation, |found| found.to_reply()),
     })
 }
@@ -162,7 +213,7 @@ async fn call_product(
         ProductAction::Show => {
             client.product(product).await?.map_or_else(no_product, |found| found.to_reply())
         }
-        ProductAction::Put(put) => client.put_product_with(put).await?.to_reply(),
+        ProductAction::Put(put) => client.put_product_with_report(put).await?.to_reply(),
         ProductAction::Restock(id, quantity) => {
             client.restock_with(StockChange::unmarked(id, product, quantity)).await?.to_reply()
         }
@@ -170,6 +221,19 @@ async fn call_product(
             client.write_off_with(StockChange::unmarked(id, product, quantity)).await?.to_reply()
         }
         ProductAction::Seal => client.seal(product).await?.to_reply(),
-        ProductAction::Retire => client.retire(product).await?.to_reply(),
+        ProductAction::Retire => retire(client, product).await?,
     })
+}
+
+/// Retires a product. If only a consumer group prevents this, the reply names it.
+async fn retire(client: &Client, product: ProductId) -> Result<AdapterReply, Error> {
+    let outcome = client.retire(product).await?;
+    let RetireOutcome::InUse { held: 0, group: Some(id), .. } = outcome else {
+        return Ok(outcome.to_reply());
+    };
+    let group = client.groups().await?.into_iter().find(|group| group.id == id);
+    let detail = "this consumer group has not acknowledged the last event of the product: let it \
+        catch up, or remove it";
+    let reply = outcome.to_reply().with_optional("group", group.map(|it| it.name.to_string()));
+    Ok(reply.with_detail(detail))
 }

@@ -11,11 +11,11 @@ use sluice_client::{Error, EventKind, Group, GroupName, InvalidField, Utc};
 use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
-use sluice_protocol::{Answer, Status};
+use sluice_protocol::{Answer, FrameKind, Status};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
-use super::outcomes::{ToReply, snake_case, unknown_outcome};
+use super::outcomes::{ToReply, error_reply, snake_case, unknown_outcome};
 use super::{AdapterReply, DeliveryReceipt, ReplyStatus, ReplyValue};
 use crate::context::AdapterContext;
 
@@ -100,7 +100,8 @@ impl GroupReader {
                 Ok(_) => {}
                 Err(failure) if may_join && failure.status == ReplyStatus::NotMember => {
                     let member = self.position.member.member_id();
-                    member_requests::join(context.client(), self.group.name, member).await?;
+                    let joined = member_requests::join(context.client(), self.group.name, member);
+                    joined.await.map_err(|error| error_reply(&error, FrameKind::Join))?;
                 }
                 Err(failure) => return Err(failure),
             }
@@ -230,7 +231,7 @@ fn batch(status: ReplyStatus, receipt: DeliveryReceipt, events: Vec<ReplyValue>)
 /// Converts an event. It has the fields of the relay's JSON, and the state of its delivery.
 fn event_value(record: &EventRecord) -> Option<ReplyValue> {
     let event = record.view()?;
-    let fields: [(_, Option<ReplyValue>); 14] = [
+    let fields: [(_, Option<ReplyValue>); 17] = [
         ("sequence", Some(event.sequence.into())),
         ("index", Some(event.index.into())),
         ("time", Some(Utc(event.time_ms).to_string().into())),
@@ -243,6 +244,10 @@ fn event_value(record: &EventRecord) -> Option<ReplyValue> {
         ("deadline_ms", (event.kind == EventKind::Reserved).then(|| event.detail.into())),
         ("reason", (event.kind == EventKind::Cancelled).then(|| (event.detail as u32).into())),
         ("line_id", (event.kind == EventKind::Joined).then(|| event.detail.into())),
+        // The relay has these names for the strings, so one consumer can read both.
+        ("product_str", Some(event.product.0.into())),
+        ("user_str", event.kind.has_user().then(|| event.user.0.into())),
+        ("line_id_str", (event.kind == EventKind::Joined).then(|| event.detail.into())),
         ("attempts", Some(u32::from(record.attempts()).into())),
         ("redriven", Some(record.is_redriven().into())),
     ];

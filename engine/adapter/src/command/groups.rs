@@ -80,6 +80,11 @@ pub(super) async fn call(
         return Ok(AdapterReply::refusal(ReplyStatus::UnknownGroup));
     };
     Ok(match action {
+        GroupAction::Create(_, settings) if settings != group.settings => {
+            group.to_reply().with("settings_set", false).with_detail(
+                "the group exists with other settings: use `sluice group create --update`",
+            )
+        }
         GroupAction::Show | GroupAction::Create(..) => group.to_reply(),
         GroupAction::Join(id) => member_reply(&member_requests::join(client, name, id).await?),
         GroupAction::Leave(id) => {

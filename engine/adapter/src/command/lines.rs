@@ -177,7 +177,8 @@ impl ToReply for JoinLineOutcome {
             }
             Self::UnknownLine { .. } => no_line(),
             Self::Banned { until_ms, reason, .. } => banned(until_ms, reason),
-            Self::Closed { .. } => AdapterReply::refusal(ReplyStatus::Closed),
+            Self::Closed { .. } => AdapterReply::refusal(ReplyStatus::Closed)
+                .with_detail("the sale has closed, or has no product that is not retired"),
             Self::Limited { retry_after } => limited(RateScope::User, retry_after),
             Self::Invalid(field) => field.to_reply(),
             other => unknown_outcome(other),

@@ -4,14 +4,17 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use sluice_client::{
-    CancelOutcome, ConfirmOutcome, Error, HoldOutcome, InvalidField, Product, PutProductOutcome,
-    RateScope, Reservation, ReservationState, ReserveOutcome, Resolution, RetireOutcome,
-    SealOutcome, Status, StockChangeOutcome, Utc,
+    CancelOutcome, ConfirmOutcome, Error, HoldOutcome, InvalidField, NOT_SCHEDULED, Product,
+    PutProductOutcome, PutReport, RateScope, Reservation, ReservationState, ReserveOutcome,
+    Resolution, RetireOutcome, SealOutcome, Status, StockChangeOutcome, Utc,
 };
-use sluice_protocol::RefusedField;
 use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{FrameKind, RefusedField};
 
 use super::{AdapterReply, ReplyStatus};
+
+/// The name of the field that says whether the state of an id can still change.
+pub(super) const FINAL: &str = "final";
 
 /// A result of the client that has a reply.
 pub(super) trait ToReply {
@@ -45,9 +48,7 @@ impl ToReply for ReserveOutcome {
             Self::LimitReached { limit, user_units, .. } => refusal(ReplyStatus::LimitReached)
                 .with("limit", limit)
                 .with("user_units", user_units),
-            Self::NotOpen { opens_ms, opens_in_ms, .. } => refusal(ReplyStatus::NotOpen)
-                .with("opens_ms", opens_ms)
-                .with("opens_in_ms", opens_in_ms),
+            Self::NotOpen { opens_ms, opens_in_ms, .. } => not_open(opens_ms, opens_in_ms),
             Self::Closed { closed_ms, .. } => {
                 refusal(ReplyStatus::Closed).with("closes_ms", closed_ms)
             }
@@ -72,7 +73,7 @@ impl ToReply for ConfirmOutcome {
                 ended(HoldOutcome::Confirmed, sequence).with("repeated", repeated)
             }
             Self::Expired { sequence, .. } => {
-                refusal(ReplyStatus::Expired).with("sequence", sequence)
+                refusal(ReplyStatus::Expired).with("sequence", sequence).with(FINAL, true)
             }
             Self::Cancelled { sequence, .. } => {
                 refusal(ReplyStatus::Cancelled).with("sequence", sequence)
@@ -95,7 +96,9 @@ impl ToReply for CancelOutcome {
             Self::Cancelled { sequence, repeated, .. } => {
                 ended(HoldOutcome::Cancelled, sequence).with("repeated", repeated)
             }
-            Self::Expired { sequence, .. } => ended(HoldOutcome::Expired, sequence),
+            Self::Expired { sequence, .. } => {
+                ended(HoldOutcome::Expired, sequence).with(FINAL, true)
+            }
             Self::AlreadyConfirmed { sequence, .. } => {
                 AdapterReply::refusal(ReplyStatus::Confirmed).with("sequence", sequence)
             }
@@ -133,13 +136,16 @@ impl ToReply for Reservation {
             }
             ReservationState::Refused => AdapterReply::success(ReplyStatus::Refused),
             ReservationState::Applied => done(self.sequence),
-            ReservationState::Tombstone => return AdapterReply::success(ReplyStatus::Tombstone),
+            ReservationState::Tombstone => {
+                return AdapterReply::success(ReplyStatus::Tombstone).with(FINAL, self.is_final);
+            }
             ReservationState::None => return no_reservation(),
         };
         reply
             .with("product", self.product.0)
             .with("user", self.user.0)
             .with("quantity", self.quantity)
+            .with(FINAL, self.is_final)
     }
 }
 
@@ -147,8 +153,8 @@ impl ToReply for Product {
     fn to_reply(&self) -> AdapterReply {
         AdapterReply::success(ReplyStatus::Done)
             .with("product", self.id.0)
-            .with("stock", self.stock)
-            .with("free", self.free)
+            .with("stock", self.total())
+            .with("free", self.available())
             .with("held", self.held)
             .with("sold", self.sold)
             .with("unlimited", self.terms.unlimited)
@@ -158,6 +164,21 @@ impl ToReply for Product {
             .with("closes_ms", self.terms.closes_ms)
             .with("sealed", self.sealed)
             .with("retired", self.retired)
+            .with("late_confirms", self.late_confirms)
+    }
+}
+
+impl ToReply for PutReport {
+    fn to_reply(&self) -> AdapterReply {
+        let reply = self.outcome.to_reply();
+        let (Some(existing), Some(detail)) = (self.existing, self.explanation()) else {
+            return reply;
+        };
+        reply
+            .with_optional("stock", (!existing.unlimited).then_some(existing.stock))
+            .with("unlimited", existing.unlimited)
+            .with("stock_set", false)
+            .with_detail(detail)
     }
 }
 
@@ -248,7 +269,9 @@ impl ToReply for InvalidField {
             RefusedField::RequiresTicket => {
                 "a sale with a line always requires tickets: remove the line first".to_owned()
             }
-            _ => format!("{field} is {value}, but must be from {low} to {high}"),
+            _ => self
+                .explanation()
+                .unwrap_or_else(|| format!("{field} is {value}, but must be from {low} to {high}")),
         };
         AdapterReply::error(ReplyStatus::Invalid, detail).with("field", field)
     }
@@ -273,23 +296,44 @@ impl ToReply for Error {
             ),
             Self::MaybeForgotten { .. } => (ReplyStatus::MaybeForgotten, self.to_string()),
             Self::InvalidSetting { .. } => (ReplyStatus::Invalid, self.to_string()),
-            Self::Busy { .. } | Self::NotSent => (
-                ReplyStatus::Unavailable,
-                "the leader is overloaded: send the same request again".to_owned(),
-            ),
-            Self::Full { .. } => (
-                ReplyStatus::Unavailable,
-                "the cluster has no space for another record: run `sluice limits`, and send the \
-                 same request again"
-                    .to_owned(),
-            ),
-            _ => (
-                ReplyStatus::Unavailable,
-                format!("this node has no leader: send the same request again ({self})"),
-            ),
+            Self::Full { .. } => return full(FrameKind::Reserve),
+            _ => {
+                let cause = unavailable_cause(self);
+                (ReplyStatus::Unavailable, format!("{cause}: send the same request again"))
+            }
         };
         AdapterReply::error(status, detail)
     }
+}
+
+fn unavailable_cause(error: &Error) -> String {
+    match error {
+        _ if error.is_disk_full() => "the disk of the leader is nearly full or too slow, see \
+            `sluice status`"
+            .into(),
+        Error::Busy { .. } => "the leader is overloaded".into(),
+        Error::NotSent => "this node could not forward the request in time".into(),
+        Error::NotLeader => "this node has no leader".into(),
+        Error::NeedsUpgrade => "a node runs an older release or has not been reached yet, and an \
+            operator must upgrade, start or remove it"
+            .into(),
+        // The error knows only this copy of the request.
+        _ => format!("this node cannot reach a leader ({error})").replace("; nothing was done", ""),
+    }
+}
+
+/// The reply if a table is full. Products and groups are never forgotten, so waiting does not help.
+pub(super) fn full(request: FrameKind) -> AdapterReply {
+    let status = match request {
+        FrameKind::PutProduct | FrameKind::PutGroup => ReplyStatus::Full,
+        _ => ReplyStatus::Unavailable,
+    };
+    AdapterReply::error(status, Error::full_explanation(request))
+}
+
+/// The reply to the error of a request of this kind.
+pub(super) fn error_reply(error: &Error, request: FrameKind) -> AdapterReply {
+    if matches!(error, Error::Full { .. }) { full(request) } else { error.to_reply() }
 }
 
 pub(super) fn done(sequence: u64) -> AdapterReply {
@@ -338,6 +382,17 @@ fn ended(outcome: HoldOutcome, sequence: u64) -> AdapterReply {
         HoldOutcome::Expired => ReplyStatus::Expired,
     };
     AdapterReply::success(status).with("sequence", sequence)
+}
+
+fn not_open(opens_ms: u64, opens_in_ms: u64) -> AdapterReply {
+    let reply = AdapterReply::refusal(ReplyStatus::NotOpen)
+        .with("opens_ms", opens_ms)
+        .with("opens_in_ms", opens_in_ms)
+        .with("scheduled", opens_ms != NOT_SCHEDULED);
+    match opens_ms {
+        NOT_SCHEDULED => reply.with_detail("the sale has no opening time yet: ignore opens_in_ms"),
+        _ => reply,
+    }
 }
 
 fn insufficient(free: u64, held: u64, earliest_return_ms: u64) -> AdapterReply {

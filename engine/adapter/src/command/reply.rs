@@ -57,7 +57,12 @@ impl AdapterReply {
 
     /// Creates an error. `detail` says what is wrong, and what the client should do.
     pub(crate) fn error(status: ReplyStatus, detail: impl std::fmt::Display) -> Self {
-        Self::refusal(status).with(DETAIL, detail.to_string())
+        Self::refusal(status).with_detail(detail)
+    }
+
+    /// Adds an explanation for people, which replaces that of the status.
+    pub(crate) fn with_detail(self, detail: impl std::fmt::Display) -> Self {
+        self.with(DETAIL, detail.to_string())
     }
 
     /// Adds a field.

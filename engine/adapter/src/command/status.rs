@@ -52,13 +52,13 @@ statuses! {
         Confirmed = "confirmed",
         /// The reservation was cancelled, and its units are free again.
         Cancelled = "cancelled",
-        /// The hold has expired, and its units are free again.
+        /// The hold has expired. Unless `final` is true, cancel it before you refund a payment.
         Expired = "expired",
         /// The change was made, or the read has succeeded.
         Done = "done",
-        /// Too few units are free. More may become free when holds end.
+        /// Too few units are free. Only the `held` units can return without a restock.
         Insufficient = "insufficient",
-        /// All units are sold, and the product will never be restocked.
+        /// No unit is free or held, and the product will never be restocked.
         SoldOut = "sold_out",
         /// The user would have more units than the limit for each user allows.
         LimitReached = "limit_reached",
@@ -78,7 +78,7 @@ statuses! {
         Refused = "refused",
         /// The id was cancelled or resolved before it took units, and can never take any.
         Tombstone = "tombstone",
-        /// The id belongs to a request with another product, user or quantity.
+        /// The id belongs to a request of another kind, product, user or quantity.
         IdConflict = "id_conflict",
         /// The product does not exist.
         UnknownProduct = "unknown_product",
@@ -132,7 +132,9 @@ statuses! {
         TooOld = "too_old",
         /// The id contains no time, and has taken no units in the time that the nodes remember.
         MaybeForgotten = "maybe_forgotten",
-        /// There is no leader, or it is overloaded. Send the same request again.
+        /// The cluster has reached a fixed limit. Nothing was done, and `detail` says what helps.
+        Full = "full",
+        /// There is no leader, or it lacks capacity. Send the same request again.
         Unavailable = "unavailable",
         /// The request may have been executed. Send the same request again.
         OutcomeUnknown = "outcome_unknown",

@@ -66,11 +66,13 @@ pub(super) fn put_product(values: &RouteArguments) -> HttpCall {
         UNLIMITED => ProductPut::unlimited(id),
         _ => ProductPut::new(id, values.value(STOCK)),
     };
+    let put = put.late_confirms(values.flag(LATE_CONFIRMS));
     product(values, ProductAction::Put(put.terms(terms(values))))
 }
 
 pub(super) fn change_terms(values: &RouteArguments) -> HttpCall {
     let put = ProductPut::existing(values.value::<ProductId>(PRODUCT));
+    let put = put.late_confirms(values.flag(LATE_CONFIRMS));
     product(values, ProductAction::Put(put.terms(terms(values))))
 }
 

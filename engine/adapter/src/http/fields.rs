@@ -46,8 +46,12 @@ pub(super) const HOLD: HttpField =
     field("hold_ms", Number(1, HOLD_MS_MAX), "How long a hold lasts.");
 pub(super) const OPENS: HttpField = field("opens_ms", Long, "When selling starts.");
 pub(super) const CLOSES: HttpField = field("closes_ms", Long, "When selling ends. 0 = never.");
-pub(super) const FREE: HttpField = field("free", Long, "The units that can be reserved.");
-pub(super) const HELD: HttpField = field("held", Long, "The units in holds.");
+pub(super) const LATE_CONFIRMS: HttpField =
+    field("late_confirms", Flag, "Whether a new hold can be confirmed after it has expired.");
+pub(super) const FREE: HttpField =
+    field("free", Long, "The units that can be reserved. 2^40 if the stock is unlimited.");
+pub(super) const HELD: HttpField =
+    field("held", Long, "The units in holds. In a refusal, also those set aside for other tiers.");
 pub(super) const FROM: HttpField =
     field("from", Long, "The smallest product number to return.").optional();
 pub(super) const PAGE_LIMIT: HttpField =
@@ -161,6 +165,17 @@ const ATTEMPTS: HttpField = field("attempts", ANY_NUMBER, "The failed deliveries
 const RETRY_AFTER: HttpField =
     field("retry_after_ms", ANY_NUMBER, "When to try again, from now.").optional();
 const TIME: HttpField = field("time_ms", Long, "The ledger time.");
+const DETAIL: HttpField = field("detail", Text, "What has happened and what to do, for people.");
+const FINAL: HttpField = field(
+    "final",
+    Flag,
+    "Whether no confirm, cancel or expiry can change the status. If not, cancel before you refund.",
+)
+.optional();
+const IS_UNLIMITED: HttpField = field("unlimited", Flag, "Whether the stock has no limit.");
+const PRESENT_STOCK: HttpField = field("stock", Long, "All units: free, held and sold.");
+const STOCK_SET: HttpField =
+    field("stock_set", Flag, "False if the product existed, and so has kept its stock.").optional();
 
 pub(super) const RESERVATION_REPLY: &[HttpField] = &[
     SEQUENCE.optional(),
@@ -171,23 +186,34 @@ pub(super) const RESERVATION_REPLY: &[HttpField] = &[
     PRODUCT.optional(),
     USER.optional(),
     QUANTITY.optional(),
+    FINAL,
+];
+
+pub(super) const PUT_PRODUCT_REPLY: &[HttpField] = &[
+    SEQUENCE,
+    REPEATED,
+    PRESENT_STOCK.optional(),
+    IS_UNLIMITED.optional(),
+    STOCK_SET,
+    DETAIL.optional(),
 ];
 
 pub(super) const PRODUCT_CHANGE_REPLY: &[HttpField] = &[SEQUENCE, REPEATED];
 
 pub(super) const PRODUCT_REPLY: &[HttpField] = &[
     PRODUCT,
-    field("stock", Long, "All units: free, held and sold."),
+    PRESENT_STOCK,
     FREE,
     HELD,
     field("sold", Long, "The confirmed units."),
-    field("unlimited", Flag, "Whether the stock has no limit."),
+    IS_UNLIMITED,
     PER_USER_LIMIT,
     HOLD,
     OPENS,
     CLOSES,
     field("sealed", Flag, "Whether the product can never be restocked."),
     field("retired", Flag, "Whether the product can never change again."),
+    LATE_CONFIRMS,
 ];
 
 pub(super) const PRODUCTS_REPLY: &[HttpField] = &[
@@ -308,6 +334,9 @@ pub(super) const GROUP_REPLY: &[HttpField] = &[
     RETRY_DELAY,
     RETRY_DELAY_MAX,
     SESSION_TIMEOUT,
+    field("settings_set", Flag, "False if a put has found the group with other settings.")
+        .optional(),
+    DETAIL.optional(),
 ];
 
 const EVENT: &[HttpField] = &[
@@ -323,6 +352,9 @@ const EVENT: &[HttpField] = &[
     DEADLINE,
     REASON.optional(),
     LINE_ID.optional(),
+    HttpField { name: "product_str", ..PRODUCT },
+    HttpField { name: "user_str", ..USER.optional() },
+    HttpField { name: "line_id_str", ..LINE_ID.optional() },
     ATTEMPTS,
     field("redriven", Flag, "Whether this is a dead letter that is delivered again."),
 ];
@@ -341,18 +373,19 @@ pub(super) const PROBLEM: &[HttpField] = &[
     field("type", Text, "`urn:sluice:problem:` and the code."),
     field("title", Text, "The code as words."),
     field("status", Number(400, 599), "The HTTP status."),
-    field("detail", Text, "What has happened and what to do, for people."),
+    DETAIL,
     field("field", Text, "The field that is invalid.").optional(),
     SEQUENCE.optional(),
     REPEATED,
     REFUSAL,
     FREE.optional(),
     HELD.optional(),
-    field("earliest_return_ms", Long, "When the first hold expires.").optional(),
+    field("earliest_return_ms", Long, "When the first held unit can return. 0 = never.").optional(),
     field("limit", Long, "The most units for one user.").optional(),
     field("user_units", Long, "The units that the user has.").optional(),
     OPENS.optional(),
-    field("opens_in_ms", Long, "The time until selling starts.").optional(),
+    field("opens_in_ms", Long, "The time until selling starts, if it is scheduled.").optional(),
+    field("scheduled", Flag, "Whether the sale has an opening time.").optional(),
     CLOSES.optional(),
     field("until_ms", Long, "When the ban ends.").optional(),
     REASON.optional(),
@@ -362,6 +395,11 @@ pub(super) const PROBLEM: &[HttpField] = &[
     RETRY_AFTER,
     field("stock_at_creation", Long, "The stock with which the product was created.").optional(),
     field("server_time_ms", Long, "The time that a new id should contain.").optional(),
+    PRESENT_STOCK.optional(),
+    IS_UNLIMITED.optional(),
+    STOCK_SET,
+    FINAL,
+    GROUP.optional(),
 ];
 
 /// Creates a required field.

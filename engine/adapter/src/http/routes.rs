@@ -80,11 +80,18 @@ pub(super) const ROUTES: &[HttpRoute] = &[
             HOLD.optional(),
             OPENS.optional(),
             CLOSES.optional(),
+            LATE_CONFIRMS.optional(),
         ])
-        .reply(PRODUCT_CHANGE_REPLY),
+        .reply(PUT_PRODUCT_REPLY),
     route("PATCH", "/v1/products/{product}", "changeTerms", calls::change_terms)
         .summary("Change the terms of a product")
-        .body(&[PER_USER_LIMIT.optional(), HOLD.optional(), OPENS.optional(), CLOSES.optional()])
+        .body(&[
+            PER_USER_LIMIT.optional(),
+            HOLD.optional(),
+            OPENS.optional(),
+            CLOSES.optional(),
+            LATE_CONFIRMS.optional(),
+        ])
         .reply(PRODUCT_CHANGE_REPLY),
     route("POST", "/v1/products/{product}/restock", "restock", |values| {
         change_stock(values, ProductAction::Restock)

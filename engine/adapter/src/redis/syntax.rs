@@ -17,7 +17,7 @@ use crate::command::{AdapterCommand, LineAction, ProductAction, ReservationActio
 /// The arguments of `SLUICE.PRODUCT`, for an error.
 const PRODUCT_USAGE: &str = "SHOW, PUT stock|UNLIMITED [terms], TERMS terms, RESTOCK id quantity, \
     WRITEOFF id quantity, SEAL or RETIRE; the terms are PER_USER_LIMIT, HOLD_MS, OPENS_MS and \
-    CLOSES_MS, each with a number";
+    CLOSES_MS, each with a number, and LATE_CONFIRMS with 0 or 1";
 
 /// The arguments of `SLUICE.LINE`, for an error.
 const LINE_USAGE: &str = "SHOW, PUT [settings], BEACONVALUE value or REMOVE; the settings are \
@@ -99,7 +99,7 @@ fn parse_product_action(
         b"TERMS" => ProductPut::existing(product),
         _ => return Err(format!("unknown action {}", quote(action))),
     };
-    let mut terms = TermsChange::default();
+    let (mut terms, mut late_confirms) = (TermsChange::default(), None);
     loop {
         if terms.per_user_limit.is_none() && words.keyword("PER_USER_LIMIT") {
             terms.per_user_limit = Some(words.number("PER_USER_LIMIT")?);
@@ -109,8 +109,16 @@ fn parse_product_action(
             terms.opens_ms = Some(words.number("OPENS_MS")?);
         } else if terms.closes_ms.is_none() && words.keyword("CLOSES_MS") {
             terms.closes_ms = Some(words.number("CLOSES_MS")?);
+        } else if late_confirms.is_none() && words.keyword("LATE_CONFIRMS") {
+            late_confirms = Some(match words.word("LATE_CONFIRMS")? {
+                b"0" => false,
+                b"1" => true,
+                word => {
+                    return Err(format!("LATE_CONFIRMS is {}, but must be 0 or 1", quote(word)));
+                }
+            });
         } else {
-            return Ok(ProductAction::Put(put.terms(terms)));
+            return Ok(ProductAction::Put(put.terms(terms).late_confirms(late_confirms)));
         }
     }
 }

@@ -57,7 +57,7 @@ impl Claim {
                 sequence: answer.sequence(),
                 deadline_ms: answer.deadline_ms(),
                 is_final: answer.state() == ReservationState::Expired
-                    && matches!(call.request, RecordedRequest::Cancel(_)),
+                    && (answer.is_final() || matches!(call.request, RecordedRequest::Cancel(_))),
                 ..claim
             },
             Status::Confirmed | Status::Cancelled | Status::AlreadyConfirmed => {
@@ -81,7 +81,8 @@ impl Claim {
             }
             (_, RecordedReply::Reservation(reply)) => {
                 let view = sluice_protocol::response::ReservationView::from(reply.record);
-                Self { sequence: view.sequence, deadline_ms: view.deadline_ms, ..claim }
+                let is_final = answer.state() == ReservationState::Expired && answer.is_final();
+                Self { sequence: view.sequence, deadline_ms: view.deadline_ms, is_final, ..claim }
             }
             _ => claim,
         }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use sluice_core::ledger::command::TicketVerdict;
 use sluice_protocol::response::{
-    LedgerPosition, ReservationRecord, ReservationReply, ReservationView,
+    LedgerPosition, ProductView, ReservationRecord, ReservationReply, ReservationView,
 };
 use sluice_protocol::{Answer, Status};
 
@@ -157,7 +157,7 @@ fn matches_read(state: &ModelState, call: &SequentialCall) -> bool {
             let expected = state.product_view(item.product().0);
             let status = if expected.is_some() { Status::Done } else { Status::UnknownProduct };
             received.answer.status() == Some(status)
-                && expected.is_none_or(|view| received.record == view.into())
+                && expected.is_none_or(|view| ProductView::from(received.record) == view)
         }
         _ => true,
     }

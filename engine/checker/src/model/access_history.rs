@@ -8,7 +8,7 @@ use sluice_core::ledger::Ledger;
 use sluice_core::ledger::command::TicketVerdict;
 use sluice_protocol::ban::BanReply;
 use sluice_protocol::limits::{ITEMS_MAX, SALES_PAGE_MAX};
-use sluice_protocol::response::{LedgerPosition, ProductReply, ProductView};
+use sluice_protocol::response::{LedgerPosition, ProductView};
 use sluice_protocol::sale::{SaleName, SaleReply};
 use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, ProductId, RefusedField, Status, UserId};
@@ -72,7 +72,7 @@ impl Timeline {
                 let products = self.sale_products(item.name, item.first_product().0, index);
                 products.ok_or(Answer::status_only(at, Status::UnknownSale)).and_then(|products| {
                     let page = products.take(page_len(at, item.limit(), ITEMS_MAX)?);
-                    let page = page.map(|view| ProductReply::from((done, Some(view))));
+                    let page = page.map(|view| self.found_product_reply(view, at));
                     Ok(RecordedReply::Products(page.collect()))
                 })
             }

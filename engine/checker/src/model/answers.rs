@@ -3,7 +3,9 @@
 
 use sluice_protocol::request::ListProductsItem;
 use sluice_protocol::request::ReserveItem;
-use sluice_protocol::response::{LedgerPosition, ProductReply, RefusedField, ReservationReply};
+use sluice_protocol::response::{
+    LedgerPosition, ProductRecord, ProductReply, ProductView, RefusedField, ReservationReply,
+};
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, ReservationState, Status, limits};
 
@@ -148,7 +150,12 @@ impl Timeline {
         if actual == expected { Ok(()) } else { Err(format!("{actual:?}, expected {expected:?}")) }
     }
 
-    fn reservation_reply(&self, id: u128, at: LedgerPosition) -> ReservationReply {
+    fn is_retired(&self, product: u64, at: LedgerPosition) -> bool {
+        self.product(product, at.index).is_some_and(|view| view.retired)
+    }
+
+    /// The correct reply to a query for an id.
+    pub fn reservation_reply(&self, id: u128, at: LedgerPosition) -> ReservationReply {
         match self.record(id, at.index) {
             None => (self.horizon(at.index).unknown_answer(at, id), None).into(),
             Some(record) => {
@@ -159,7 +166,9 @@ impl Timeline {
                 } else {
                     0
                 };
-                (Answer::reservation_found(at, state).with_id_horizon(from_ms), Some(view)).into()
+                let is_final = record.is_final || self.is_retired(record.product, at);
+                let found = Answer::reservation_found(at, state).with_final_expiry(is_final);
+                (found.with_id_horizon(from_ms), Some(view)).into()
             }
         }
     }
@@ -167,8 +176,15 @@ impl Timeline {
     fn product_reply(&self, product: u64, at: LedgerPosition) -> ProductReply {
         match self.product(product, at.index) {
             None => (Answer::status_only(at, Status::UnknownProduct), None).into(),
-            Some(view) => (Answer::done(at, 0), Some(*view)).into(),
+            Some(view) => self.found_product_reply(*view, at),
         }
+    }
+
+    /// The correct reply to a query that has found this product.
+    pub fn found_product_reply(&self, view: ProductView, at: LedgerPosition) -> ProductReply {
+        let late_confirms = self.late_confirms(view.product.0, at.index);
+        let record = ProductRecord::from(view).with_late_confirms(late_confirms);
+        ProductReply { answer: Answer::done(at, 0), record }
     }
 
     /// Checks a page of products. An empty page contains no index, so it is not checked here.
@@ -187,8 +203,7 @@ impl Timeline {
         self.check_position(&first.answer)?;
         let at = first.answer.as_of();
         let expected = self.products_from(item.first_id().0, at.index).take(item.limit() as usize);
-        let expected: Vec<_> =
-            expected.map(|view| ProductReply::from((Answer::done(at, 0), Some(*view)))).collect();
+        let expected: Vec<_> = expected.map(|view| self.found_product_reply(*view, at)).collect();
         self.check_equal(&page, &expected.as_slice())?;
         Ok(AnswerSource::State)
     }
@@ -211,7 +226,10 @@ impl Timeline {
         let is_same = record.kind == RecordKind::Reservation
             && (record.product, record.user, record.quantity) == payload;
         Ok(match is_same || record.kind == RecordKind::Tombstone {
-            true => record.outcome(at, self.horizon(at.index).remembered_from_ms(at, item.id().0)),
+            true => {
+                let horizon_ms = self.horizon(at.index).remembered_from_ms(at, item.id().0);
+                record.outcome(at, horizon_ms, self.is_retired(record.product, at))
+            }
             false => Answer::status_only(at, Status::IdConflict),
         })
     }

@@ -52,6 +52,7 @@ impl ModelApplier<'_> {
         }
         let hold_ms = self.state.products[&item.product].terms.hold_ms;
         record.state = ReservationState::Held;
+        record.is_final = !self.state.products[&item.product].late_confirms;
         record.expiry_order.0 = hold_ms;
         record.deadline_ms = self.at.time_ms.saturating_add(u64::from(hold_ms));
         let quantity_and_deadline = (u64::from(item.quantity), record.deadline_ms);
@@ -196,7 +197,9 @@ impl ModelApplier<'_> {
     /// Returns the stored outcome of an id. If its hold is due or revoked, ends the hold first.
     fn existing_outcome(&mut self, id: u128) -> Answer {
         self.update_hold(id);
-        self.state.records[&id].outcome(self.at, self.state.horizon.remembered_from_ms(self.at, id))
+        let record = &self.state.records[&id];
+        let is_retired = self.state.products.get(&record.product).is_some_and(|it| it.retired);
+        record.outcome(self.at, self.state.horizon.remembered_from_ms(self.at, id), is_retired)
     }
 
     /// Confirms a reservation. If the hold has expired, takes the units again if enough units are
@@ -243,6 +246,7 @@ impl ModelApplier<'_> {
             };
         if is_refused {
             self.state.records.get_mut(&id).expect("the record must exist").is_final = true;
+            self.changed.ids.insert(id);
             return expired;
         }
         self.take_set_aside(product, record.tier, units);
@@ -286,6 +290,7 @@ impl ModelApplier<'_> {
             ReservationState::Confirmed => Answer::already_confirmed(self.at, record.sequence),
             ReservationState::Expired => {
                 record.is_final = true;
+                self.changed.ids.insert(id);
                 self.existing_outcome(id)
             }
             _ => self.pin_outcome(id),

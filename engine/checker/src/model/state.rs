@@ -31,6 +31,8 @@ pub struct ModelProduct {
     pub terms: ProductTerms,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,
+    /// Whether a hold that starts now can be confirmed after its expiry.
+    pub late_confirms: bool,
     /// Whether the product is retired.
     pub retired: bool,
     /// Whether a reservation was folded without a buyer total. Then the model no longer knows how
@@ -61,6 +63,7 @@ impl Hash for ModelProduct {
         let ProductTerms { opens_ms, closes_ms, per_user_limit, hold_ms, unlimited } = self.terms;
         (opens_ms, closes_ms, per_user_limit, hold_ms, unlimited).hash(hasher);
         (self.stock_at_creation, self.stock, self.held, self.sold, self.sealed).hash(hasher);
+        self.late_confirms.hash(hasher);
     }
 }
 
@@ -98,7 +101,7 @@ pub struct ModelRecord {
     pub deadline_ms: u64,
     /// The time at which the current state began, unless it is `Held`.
     pub ended_ms: u64,
-    /// Whether an expired reservation can never be confirmed, or a refusal is pinned.
+    /// Whether the reservation can never be confirmed after its expiry, or a refusal is pinned.
     pub is_final: bool,
     /// The status with which the request was refused.
     pub refused_with: Option<Status>,
@@ -121,14 +124,16 @@ impl ModelRecord {
     }
 
     /// The answer to a repeated request. `horizon_ms` is the id horizon for this id.
-    pub(super) fn outcome(&self, at: LedgerPosition, horizon_ms: u64) -> Answer {
+    /// `is_retired` says whether its product is retired.
+    pub(super) fn outcome(&self, at: LedgerPosition, horizon_ms: u64, is_retired: bool) -> Answer {
         match (self.state, self.refused_with) {
             (ReservationState::Tombstone, _) => Answer::tombstone(at).with_id_horizon(horizon_ms),
             (_, Some(status)) => Answer::already_refused(at, status).with_id_horizon(horizon_ms),
             (ReservationState::Held, _) => {
                 Answer::already(at, self.state, self.sequence, self.deadline_ms)
             }
-            (state, _) => Answer::already(at, state, self.sequence, 0),
+            (state, _) => Answer::already(at, state, self.sequence, 0)
+                .with_final_expiry(self.is_final || is_retired),
         }
     }
 

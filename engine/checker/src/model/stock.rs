@@ -33,13 +33,20 @@ impl ModelApplier<'_> {
             if let Some(answer) = self.invalid_terms(stock, &terms) {
                 return answer;
             }
-            return self.create_product(put.product, stock, terms);
+            let late_confirms = self.late_confirms_after(put, true);
+            return self.create_product(put.product, stock, terms, late_confirms);
         };
         if product.retired {
             return Answer::status_only(self.at, Status::Retired);
         }
+        let with_stock = |answer: Answer| match put.stock {
+            Some(_) => {
+                answer.with_existing_stock(product.stock, product.terms.unlimited, product.sealed)
+            }
+            None => answer,
+        };
         if put.stock.is_some_and(|stock| stock != product.stock_at_creation) {
-            return Answer::stock_differs(self.at, product.stock_at_creation);
+            return with_stock(Answer::stock_differs(self.at, product.stock_at_creation));
         }
         if put.stock.is_some() && product.terms.unlimited != terms.unlimited {
             let (value, allowed) = (u64::from(terms.unlimited), u64::from(product.terms.unlimited));
@@ -62,14 +69,28 @@ impl ModelApplier<'_> {
             let limit = u64::from(terms.per_user_limit);
             return Answer::invalid(self.at, RefusedField::PerUserLimit, limit, 0, 0);
         }
-        if product.terms == terms {
-            return Answer::done(self.at, 0);
+        let late_confirms = self.late_confirms_after(put, product.late_confirms);
+        let changed = ModelProduct { terms, late_confirms, ..product };
+        if changed == product {
+            return with_stock(Answer::done(self.at, 0));
         }
-        self.state.products.get_mut(&put.product).expect("the product must exist").terms = terms;
-        self.record_terms_change(put.product)
+        self.state.products.insert(put.product, changed);
+        with_stock(self.record_terms_change(put.product))
     }
 
-    fn create_product(&mut self, id: u64, stock: u64, terms: ProductTerms) -> Answer {
+    /// From format 2 on, bit 6 of the flags forbids late confirms, or else bit 7 allows them.
+    fn late_confirms_after(&self, put: &PutProductCommand, before: bool) -> bool {
+        let has_bit = |bit: u8| self.format >= 2 && put.flags & 1 << bit != 0;
+        !has_bit(6) && (has_bit(7) || before)
+    }
+
+    fn create_product(
+        &mut self,
+        id: u64,
+        stock: u64,
+        terms: ProductTerms,
+        late_confirms: bool,
+    ) -> Answer {
         let product = ModelProduct {
             stock_at_creation: stock,
             stock,
@@ -77,6 +98,7 @@ impl ModelApplier<'_> {
             sold: 0,
             terms,
             sealed: false,
+            late_confirms,
             retired: false,
             has_forgotten_buyers: false,
             last_sequence: 0,

@@ -95,6 +95,7 @@ pub struct Timeline {
     /// The results of all entries. The first element belongs to index 1.
     entries: Vec<AppliedEntry>,
     products: BTreeMap<u64, ValueHistory<ProductView>>,
+    late_confirms: BTreeMap<u64, ValueHistory<bool>>,
     tiers: BTreeMap<u64, ValueHistory<Vec<TierView>>>,
     /// The sales and bans before the first entry: there are none.
     initial_access: Arc<ModelAccess>,
@@ -130,6 +131,7 @@ impl Timeline {
             state,
             entries: Vec::new(),
             products: BTreeMap::new(),
+            late_confirms: BTreeMap::new(),
             tiers: BTreeMap::new(),
             ids: BTreeMap::new(),
             users: BTreeMap::new(),
@@ -192,6 +194,10 @@ impl Timeline {
         for product in &changed.products {
             let view = self.state.product_view(*product).expect("a changed product exists");
             self.products.entry(*product).or_default().push((index, view));
+            let late_confirms = self.state.products[product].late_confirms;
+            if late_confirms != self.late_confirms(*product, index) {
+                self.late_confirms.entry(*product).or_default().push((index, late_confirms));
+            }
             let tiers = self.state.tiers(*product);
             if tiers != self.tiers(*product, index) {
                 self.tiers.entry(*product).or_default().push((index, tiers.to_vec()));
@@ -281,6 +287,11 @@ impl Timeline {
     /// The products as of this index, sorted by id.
     pub fn products_from(&self, from: u64, index: u64) -> impl Iterator<Item = &ProductView> {
         self.products.range(from..).filter_map(move |(_, changes)| at_or_before(changes, index))
+    }
+
+    /// Whether a product allows late confirms as of this index.
+    pub(super) fn late_confirms(&self, product: u64, index: u64) -> bool {
+        self.late_confirms.get(&product).and_then(|all| at_or_before(all, index)) != Some(&false)
     }
 
     /// The tiers of a product as of this index.

@@ -67,7 +67,7 @@ pub const BUSY_RETRY_MS: u32 = 5;
 
 /// How long clients should wait before they try again when the disk has too little space for their
 /// request, in milliseconds.
-const DISK_FULL_RETRY_MS: u32 = 1000;
+const DISK_FULL_RETRY_MS: u32 = Answer::DISK_FULL_RETRY_MS;
 
 /// Limits of one frontend.
 #[derive(Clone, Copy, Debug)]

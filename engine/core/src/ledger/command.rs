@@ -24,7 +24,7 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ban::AddBanItem;
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::line::JoinLineItem;
-use sluice_protocol::request::{PUT_UNLIMITED, PutProductItem};
+use sluice_protocol::request::{PUT_FORBID_LATE_CONFIRMS, PUT_UNLIMITED, PutProductItem};
 use sluice_protocol::tier::PutTierItem;
 use thiserror::Error;
 
@@ -189,7 +189,7 @@ pub struct PutProductCommand {
     pub hold_ms: u32,
     /// Flag bits. [`PUT_UNLIMITED`] means that a new product has unlimited stock, and is used only
     /// together with `stock`. The bits of [`sluice_protocol::request::PUT_KEEP_TERMS`] select the
-    /// terms that an existing product keeps.
+    /// terms that an existing product keeps. The two highest bits forbid and allow late confirms.
     pub flags: u8,
 }
 
@@ -213,6 +213,7 @@ impl From<&RaiseLimitsItem> for RaiseLimitsCommand {
 impl From<&PutProductItem> for PutProductCommand {
     fn from(item: &PutProductItem) -> Self {
         let terms = item.terms();
+        let unlimited = if terms.unlimited { PUT_UNLIMITED } else { 0 };
         Self {
             product: item.product().0,
             stock: item.stock(),
@@ -220,7 +221,7 @@ impl From<&PutProductItem> for PutProductCommand {
             closes_ms: terms.closes_ms,
             per_user_limit: terms.per_user_limit,
             hold_ms: terms.hold_ms,
-            flags: (if terms.unlimited { PUT_UNLIMITED } else { 0 } | item.kept()) as u8,
+            flags: (unlimited | item.kept() | item.late_confirm_flags()) as u8,
         }
     }
 }
@@ -308,6 +309,18 @@ impl CommandBatch {
     /// Whether the batch has no commands.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// The oldest format of entries in which these commands have their whole effect.
+    pub(crate) fn format_min(&self) -> u8 {
+        let forbids =
+            |put: &PutProductCommand| u32::from(put.flags) & PUT_FORBID_LATE_CONFIRMS != 0;
+        match self {
+            Self::PutProduct(puts) if puts.iter().any(forbids) => {
+                Formats::LATE_CONFIRM_SETTING_FROM
+            }
+            _ => Formats::OLDEST.entries,
+        }
     }
 
     /// Number of bytes that the batch needs in an encoded entry, including its header.

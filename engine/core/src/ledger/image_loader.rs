@@ -136,6 +136,7 @@ impl Ledger {
                 ));
             }
             if product.stock() > STOCK_MAX
+                || !product.has_valid_flags()
                 || first_out_of_range(product.stock_at_creation, &product.terms()).is_some()
             {
                 return Err(Damaged("the stock or the terms of a product are out of range"));

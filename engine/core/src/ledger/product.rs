@@ -40,6 +40,10 @@ pub(super) const PRODUCTS_PER_CHUNK: usize = 2;
 /// a million products, a shard has about 2,000 entries.
 const SHARD_BITS: u32 = 9;
 
+/// The bits of [`LedgerProduct::flags`]. Format 1 has a boolean there, which is the first bit.
+const UNLIMITED: u8 = 1;
+const NO_LATE_CONFIRMS: u8 = 2;
+
 /// One product, as the ledger stores it.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 pub(super) struct LedgerProduct {
@@ -53,7 +57,7 @@ pub(super) struct LedgerProduct {
     closes_ms: u64,
     per_user_limit: u32,
     hold_ms: u32,
-    unlimited: bool,
+    flags: u8,
     pub(super) sealed: bool,
     /// The held reservations of the product, in one queue for each hold time.
     pub(super) holds: ProductHolds,
@@ -110,7 +114,7 @@ impl LedgerProduct {
             stock,
             free: stock,
             stock_at_creation: stock,
-            unlimited: terms.unlimited,
+            flags: if terms.unlimited { UNLIMITED } else { 0 },
             ..Self::default()
         };
         product.set_terms(terms);
@@ -124,14 +128,15 @@ impl LedgerProduct {
             closes_ms: self.closes_ms,
             per_user_limit: self.per_user_limit,
             hold_ms: self.hold_ms,
-            unlimited: self.unlimited,
+            unlimited: self.is_unlimited(),
         }
     }
 
     /// Changes the terms. `unlimited` must stay the same.
     pub(super) fn set_terms(&mut self, terms: ProductTerms) {
         assert_eq!(
-            self.unlimited, terms.unlimited,
+            self.is_unlimited(),
+            terms.unlimited,
             "`unlimited` cannot change after a product is created"
         );
         self.opens_ms = terms.opens_ms;
@@ -157,7 +162,20 @@ impl LedgerProduct {
     }
 
     pub(super) fn is_unlimited(&self) -> bool {
-        self.unlimited
+        self.flags & UNLIMITED != 0
+    }
+
+    /// Whether a hold that starts now can be confirmed after it has expired.
+    pub(super) fn allows_late_confirms(&self) -> bool {
+        self.flags & NO_LATE_CONFIRMS == 0
+    }
+
+    pub(super) fn set_late_confirms(&mut self, are_allowed: bool) {
+        self.flags = self.flags & UNLIMITED | if are_allowed { 0 } else { NO_LATE_CONFIRMS };
+    }
+
+    pub(super) fn has_valid_flags(&self) -> bool {
+        self.flags & !(UNLIMITED | NO_LATE_CONFIRMS) == 0
     }
 
     /// Whether a user of this tier can take this many units at this ledger time.
@@ -165,7 +183,7 @@ impl LedgerProduct {
     pub(super) fn has_free(&self, tier: u8, time_ms: u64, units: u64) -> bool {
         let is_ignored = fault::is_on(Mutant::SetAsideUnitsSoldToAll);
         let set_aside = if is_ignored { 0 } else { self.tiers.set_aside_for_others(tier, time_ms) };
-        self.unlimited || self.free >= units + set_aside
+        self.is_unlimited() || self.free >= units + set_aside
     }
 
     /// The limit for each user of this tier. 0 = none.
@@ -265,7 +283,7 @@ impl LedgerProduct {
         };
         self.held = add(self.held, delta.held);
         self.sold = add(self.sold, delta.sold);
-        if !self.unlimited {
+        if !self.is_unlimited() {
             self.free = add(self.free, delta.free);
             self.stock = add(self.stock, delta.stock);
         }
@@ -280,7 +298,7 @@ impl LedgerProduct {
     /// Whether `free + held + sold = stock`. For an unlimited product, whether stock and free are
     /// both 0.
     pub(super) fn is_balanced(&self) -> bool {
-        if self.unlimited {
+        if self.is_unlimited() {
             return self.stock == 0 && self.free == 0;
         }
         let taken = self.held.checked_add(self.sold);
@@ -303,7 +321,7 @@ impl LedgerProduct {
             opens_ms,
             closes_ms,
             per_user_limit: self.per_user_limit,
-            unlimited: self.unlimited,
+            unlimited: self.is_unlimited(),
             sealed: self.sealed,
         }
     }

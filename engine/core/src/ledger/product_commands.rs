@@ -10,7 +10,9 @@
 use std::mem::take;
 
 use sluice_protocol::limits::{HOLD_MS_MAX, STOCK_MAX};
-use sluice_protocol::request::{PUT_UNLIMITED, ProductTerms, TermsChange};
+use sluice_protocol::request::{
+    PUT_ALLOW_LATE_CONFIRMS, PUT_FORBID_LATE_CONFIRMS, PUT_UNLIMITED, ProductTerms, TermsChange,
+};
 use sluice_protocol::{
     Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
 };
@@ -23,6 +25,7 @@ use super::product::LedgerProduct;
 use super::record_row::{IdPayload, IdUse, OutcomeRecord};
 use super::settings::{PRODUCTS_MAX, SWEEP_RETRY_MS};
 use crate::fault::{self, Mutant};
+use crate::formats::Formats;
 
 /// The user in events that concern only a product.
 const NO_USER: UserId = UserId(0);
@@ -41,20 +44,41 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             (Some(slot), _) if self.ledger.products.get(slot).retired => {
                 Answer::status_only(self.at, Status::Retired)
             }
-            (Some(slot), stock) => self.change_terms(slot, stock, put),
-            (None, Some(stock)) => self.create_product(id, stock, terms_of(put)),
+            (Some(slot), stock) => {
+                let answer = self.change_terms(slot, stock, put);
+                let product = self.ledger.products.get(slot);
+                match (stock, answer.status()) {
+                    (Some(_), Some(Status::Done | Status::StockDiffers)) => answer
+                        .with_existing_stock(
+                            product.stock(),
+                            product.is_unlimited(),
+                            product.sealed,
+                        ),
+                    _ => answer,
+                }
+            }
+            (None, Some(stock)) => self.create_product(id, stock, put),
             (None, None) => Answer::status_only(self.at, Status::UnknownProduct),
         }
     }
 
-    fn create_product(&mut self, id: u64, stock: u64, terms: ProductTerms) -> Answer {
+    /// Whether a put allows late confirms. `None` if it keeps the setting.
+    fn late_confirms_of(&self, put: &ArchivedPutProductCommand) -> Option<bool> {
+        let flags = u32::from(put.flags) & (PUT_FORBID_LATE_CONFIRMS | PUT_ALLOW_LATE_CONFIRMS);
+        (flags != 0 && self.format >= Formats::LATE_CONFIRM_SETTING_FROM)
+            .then_some(flags == PUT_ALLOW_LATE_CONFIRMS)
+    }
+
+    fn create_product(&mut self, id: u64, stock: u64, put: &ArchivedPutProductCommand) -> Answer {
+        let terms = terms_of(put);
         if let Some((field, value, low, high)) = first_out_of_range(stock, &terms) {
             return Answer::invalid(self.at, field, value, low, high);
         }
         if self.ledger.products.len() as usize == PRODUCTS_MAX {
             return self.full_answer();
         }
-        let product = LedgerProduct::new(id, stock, terms);
+        let mut product = LedgerProduct::new(id, stock, terms);
+        product.set_late_confirms(self.late_confirms_of(put).unwrap_or(true));
         let slot = self.ledger.products.insert(product);
         self.ledger.deadlines.add_windows(slot, self.ledger.products.get(slot));
         let mut sequence = self.emit_terms_changed(slot);
@@ -96,7 +120,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
                 0,
             );
         }
-        if terms == current {
+        let late_confirms = self.late_confirms_of(put).unwrap_or(product.allows_late_confirms());
+        if terms == current && late_confirms == product.allows_late_confirms() {
             return Answer::done(self.at, 0);
         }
         if !product.holds.can_add(terms.hold_ms) {
@@ -105,6 +130,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         self.ledger.deadlines.remove_windows(slot, product);
         let product = self.ledger.products.get_mut(slot);
         product.set_terms(terms);
+        product.set_late_confirms(late_confirms);
         self.ledger.deadlines.add_windows(slot, product);
         let sequence = self.emit_terms_changed(slot);
         Answer::done(self.at, sequence)

@@ -69,7 +69,7 @@ pub(super) struct OutcomeRecord {
     /// For a refusal, its status. For a reservation, the tier of its ticket. Otherwise 0.
     code: u8,
     kind: u8,
-    /// 1 if an expired hold can no longer be confirmed, or if a refusal is pinned.
+    /// 1 if the hold cannot be confirmed after its expiry, or if a refusal is pinned.
     pub(super) is_final: u8,
 }
 
@@ -238,10 +238,8 @@ impl OutcomeRecord {
                 || (self.has_state(ReservationState::Held) && self.detail <= self.quantity))
             && (self.is_final == 0
                 || (self.is_final == 1
-                    && matches!(
-                        self.state(),
-                        ReservationState::Expired | ReservationState::Refused
-                    )))
+                    && (self.kind() == IdUse::Reserve
+                        || self.has_state(ReservationState::Refused))))
     }
 
     /// Decodes an archived record. `None` if its state, kind or status is unknown.

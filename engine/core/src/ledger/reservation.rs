@@ -19,7 +19,8 @@
 //!
 //! An expired hold can still be confirmed if the payment arrives late. This is no longer possible
 //! after a client has cancelled the hold, or has received the answer that the confirmation failed.
-//! The shop may have refunded the payment by then, so a later retry must not sell the units.
+//! The shop may have refunded the payment by then, so a later retry must not sell the units. It
+//! is never possible if the product forbade late confirms when the hold started.
 //!
 //! Deliberately not here: whether a user may have the units (`admission`), deadlines and sweeps
 //! (`expiry`), and counters (`product`).
@@ -94,7 +95,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             ReservationState::Confirmed => Answer::already_confirmed(self.at, record.sequence),
             ReservationState::Expired => {
                 self.forbid_confirm(slot);
-                self.ledger.outcome_answer(&record)
+                self.ledger.outcome_answer(self.ledger.records.get(slot))
             }
             _ => self.pin_outcome(slot, &record),
         }
@@ -154,13 +155,16 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         product.hold(payload.quantity);
         self.ledger.lines.use_ticket(product.sale, payload.user);
         let set_aside_units = product.tiers.take(tier, self.at.time_ms, payload.quantity);
-        let record = OutcomeRecord::new(
+        let mut record = OutcomeRecord::new(
             payload,
             ReservationState::Held,
             product_slot,
             sequence,
             deadline_ms,
         );
+        if !product.allows_late_confirms() && !fault::is_on(Mutant::LateConfirmNotForbidden) {
+            record.is_final = 1;
+        }
         let slot = self.ledger.records.insert(record.with_tier(tier, set_aside_units));
         let previous_ms = product.holds.first_deadline_ms();
         product.holds.push(&mut self.ledger.records, hold_ms, slot);

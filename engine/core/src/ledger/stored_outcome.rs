@@ -67,8 +67,17 @@ impl Ledger {
                 record.sequence,
                 record.time_ms,
             ),
-            state => Answer::already(self.position(), state, record.sequence, 0),
+            state => Answer::already(self.position(), state, record.sequence, 0)
+                .with_final_expiry(self.forbids_late_confirm(record)),
         }
+    }
+
+    /// Whether no late confirm of this reservation can ever succeed. A ban does not count, because
+    /// it can end. The record must have a product.
+    pub(super) fn forbids_late_confirm(&self, record: &OutcomeRecord) -> bool {
+        record.is_final == 1
+            || self.products.get(record.product).retired
+            || fault::is_on(Mutant::ExpiryAlwaysFinal)
     }
 
     /// The contents of the request that created a record.

@@ -11,7 +11,9 @@
 use std::sync::Arc;
 
 use sluice_protocol::folded::FoldedSales;
-use sluice_protocol::response::{LedgerPosition, ProductView, ReservationReply, ReservationView};
+use sluice_protocol::response::{
+    LedgerPosition, ProductRecord, ProductReply, ProductView, ReservationReply, ReservationView,
+};
 use sluice_protocol::sale::{SaleName, SaleSettings, SaleView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
 
@@ -161,6 +163,14 @@ impl Ledger {
         self.products.find(product.0).map(|slot| self.products.get(slot).view(self.grace))
     }
 
+    /// The reply to a query that has found this product.
+    pub fn product_reply(&self, view: ProductView) -> ProductReply {
+        let product = self.products.find(view.product.0).map(|slot| self.products.get(slot));
+        let late_confirms = product.is_none_or(LedgerProduct::allows_late_confirms);
+        let record = ProductRecord::from(view).with_late_confirms(late_confirms);
+        ProductReply { answer: Answer::done(self.position(), 0), record }
+    }
+
     /// The products from this id on, sorted by id.
     pub fn products_from(&self, from: ProductId) -> impl Iterator<Item = ProductView> {
         self.products.starting_at(from.0).map(|product| product.view(self.grace))
@@ -192,8 +202,10 @@ impl Ledger {
         let Some((state, view)) = self.reservation(id) else {
             return (self.horizon.unknown_answer(self.position(), id.0), None).into();
         };
-        let found = Answer::reservation_found(self.position(), state);
-
+        let is_final = |slot| self.forbids_late_confirm(self.records.get(slot));
+        let found = Answer::reservation_found(self.position(), state).with_final_expiry(
+            state == ReservationState::Expired && self.records.find(id.0).is_some_and(is_final),
+        );
         (
             if state.took_nothing() { self.horizon.add_to_answer(found, id.0) } else { found },
             Some(view),

@@ -7,7 +7,7 @@ use sluice_protocol::ban::{BanReply, ListBansItem};
 use sluice_protocol::consumer_response::{DeadLetterReply, GroupReply, MemberReply};
 use sluice_protocol::group::GroupName;
 use sluice_protocol::line::LineReply;
-use sluice_protocol::response::{ProductReply, ProductView, RefusedField};
+use sluice_protocol::response::{ProductView, RefusedField};
 use sluice_protocol::sale::{SalePageItem, SaleReply};
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::tier::TierReply;
@@ -29,7 +29,7 @@ pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
         }
         ReplicaOperation::ReadProducts(ids) => {
             let replies = ids.iter().map(|id| match ledger.product(*id) {
-                Some(view) => (Answer::done(at, 0), Some(view)).into(),
+                Some(view) => ledger.product_reply(view),
                 None => (Answer::status_only(at, Status::UnknownProduct), None).into(),
             });
             ReplyItems::Products(replies.collect())
@@ -74,9 +74,7 @@ fn product_page(
     limit: usize,
 ) -> ReplyItems {
     invalid_limit(ledger, limit, limits::ITEMS_MAX).unwrap_or_else(|| {
-        let done = Answer::done(ledger.position(), 0);
-        let page = products.take(limit).map(|view| ProductReply::from((done, Some(view))));
-        ReplyItems::Products(page.collect())
+        ReplyItems::Products(products.take(limit).map(|view| ledger.product_reply(view)).collect())
     })
 }
 

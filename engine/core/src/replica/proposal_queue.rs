@@ -82,6 +82,18 @@ impl ProposalQueue {
         self.held_cancels.drain(..).chain(self.requests.drain(..))
     }
 
+    /// Removes the requests that an entry of this format cannot contain.
+    pub(super) fn remove_newer_than(&mut self, format: u8) -> VecDeque<Box<ReplicaRequest>> {
+        let is_newer = |request: &ReplicaRequest| command_batch(request).format_min() > format;
+        if !self.requests.iter().any(|request| is_newer(request)) {
+            return VecDeque::new();
+        }
+        let (newer, others): (VecDeque<_>, VecDeque<_>) =
+            self.drain().partition(|request| is_newer(request));
+        others.into_iter().for_each(|request| self.push(request));
+        newer
+    }
+
     /// Returns the commands of the next entry, and the requests to which they belong.
     pub(super) fn next_entry(&mut self) -> (Vec<CommandBatch>, Vec<Box<ReplicaRequest>>) {
         let mut batches: Vec<CommandBatch> = Vec::new();

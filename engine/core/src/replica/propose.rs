@@ -41,6 +41,10 @@ impl Replica {
             if !(is_disk_idle || can_queue_full_entry) {
                 break;
             }
+            self.reject_newer_commands(actions);
+            if self.proposal_queue.is_empty() {
+                break;
+            }
             let (batches, requests) = self.proposal_queue.next_entry();
             self.propose_entry(clock_ms, batches, requests, actions);
             proposed += 1;
@@ -51,6 +55,18 @@ impl Replica {
             && self.needs_time_entry(clock_ms)
         {
             self.propose_entry(clock_ms, Vec::new(), Vec::new(), actions);
+        }
+    }
+
+    /// Answers the requests that not all members understand. Nothing was done for them.
+    fn reject_newer_commands(&mut self, actions: &mut ReplicaActions) {
+        if self.applied.ledger().format_min() >= Formats::LATE_CONFIRM_SETTING_FROM {
+            return;
+        }
+        let format = self.shared_formats().entries;
+        for mut request in self.proposal_queue.remove_newer_than(format) {
+            request.answer_all(Answer::busy_until_upgrade());
+            actions.completed.push(request);
         }
     }
 

@@ -20,6 +20,7 @@ mod honest_buyers;
 mod image;
 mod image_reader;
 mod known_bugs;
+mod late_confirms;
 mod limits;
 mod line_draw;
 mod line_support;

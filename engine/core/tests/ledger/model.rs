@@ -169,7 +169,9 @@ fn change() -> impl Strategy<Value = StockChangeCommand> {
 
 /// The bits of the terms that a put leaves unchanged in an existing product.
 fn kept_terms() -> impl Strategy<Value = u8> {
-    prop_oneof![3 => Just(0), 1 => any::<u8>().prop_map(|bits| bits & PUT_KEEP_TERMS as u8)]
+    // The two highest bits forbid and allow late confirms.
+    let mask = PUT_KEEP_TERMS as u8 | 0xc0;
+    prop_oneof![3 => Just(0), 1 => any::<u8>().prop_map(move |bits| bits & mask)]
 }
 
 fn put() -> impl Strategy<Value = PutProductCommand> {

@@ -197,6 +197,10 @@ impl ModelComparison {
         let index = observed.index;
         for product in 0..=PRODUCTS {
             assert_eq!(ledger.product(ProductId(product)), model.product(product, index).copied());
+            if let Some(view) = ledger.product(ProductId(product)) {
+                let expected = model.found_product_reply(view, ledger.position());
+                assert_eq!(ledger.product_reply(view), expected);
+            }
             for user in 0..USERS {
                 let units = ledger.user_units(ProductId(product), UserId(user));
                 assert_eq!(units, model.units(product, user, index));
@@ -208,6 +212,8 @@ impl ModelComparison {
         }
         for id in 0..=IDS {
             model.compare_record(id, ledger).unwrap();
+            let expected = model.reservation_reply(id, ledger.position());
+            assert_eq!(ledger.reservation_reply(id.into()), expected);
         }
         for (group, expected) in ledger.groups().iter().zip(model.groups_at(index)) {
             for sequence in 0..=ledger.sequence() {

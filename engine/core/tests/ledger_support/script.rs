@@ -20,6 +20,8 @@
 //! A product is created or changed with `put p1 stock=10 limit=2 hold=1000 opens=1 closes=2
 //! unlimited`. Without `stock`, the command only changes the terms. With `keep`, the terms that it
 //! does not name stay as they are. Otherwise they get their defaults, such as `hold=1000`.
+//! `late=0` forbids late confirms, and `late=1` allows them. `final r1` says whether a read
+//! reports the state of an id as final.
 //!
 //! The text after ` = ` is the expected result. `r1` is a reservation id, `p1` a product, and `u1`
 //! a user. `#n` is the sequence of an event, and `#0` means that there was no event. In an answer,
@@ -96,6 +98,10 @@ pub(crate) fn run(name: &str, script: &str) {
                 .ledger
                 .next_time_entry_ms()
                 .map_or("never".to_owned(), |due| due.to_string()),
+            "final" => {
+                let id = ReservationId(parse_number(words[1]).into());
+                observed.ledger.reservation_reply(id).answer.is_final().to_string()
+            }
             "now" => observed.ledger.now_ms().to_string(),
             _ => match group_commands::read(observed, &words)
                 .or_else(|| access_commands::read(observed, &words))
@@ -195,6 +201,7 @@ fn parse_command(observed: &ObservedLedger, command: &str) -> CommandBatch {
             per_user_limit: parse_field(&words, "limit").unwrap_or(0) as u32,
             hold_ms: parse_field(&words, "hold").unwrap_or(1000) as u32,
             flags: u8::from(words.contains(&"unlimited"))
+                | parse_field(&words, "late").map_or(0, |is_allowed| 64 << is_allowed)
                 | unnamed_bits(&words, &[("opens", 4), ("closes", 8), ("limit", 16), ("hold", 32)])
                     as u8,
         }]),

@@ -19,6 +19,7 @@ mod full_disk;
 mod gate;
 mod hand_over;
 mod hostile_peers;
+mod late_confirms;
 mod membership;
 mod memory;
 mod peer_messages;

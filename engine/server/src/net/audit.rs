@@ -79,7 +79,11 @@ fn describe_change(items: RequestItems<'_>) -> Option<String> {
         R::PutProducts(items) => join(items, |item| {
             let (product, stock, terms) = (item.product(), item.stock(), item.terms());
             let change = TermsChange::new(&terms, item.kept());
-            format!("product {product} stock {stock:?} unlimited {} {change:?}", terms.unlimited)
+            format!(
+                "product {product} stock {stock:?} unlimited {} {change:?} late_confirms {:?}",
+                terms.unlimited,
+                item.late_confirms()
+            )
         }),
         R::Restock(items) | R::WriteOff(items) => join(items, |item| {
             format!("product {} quantity {} id {}", item.product(), item.quantity(), item.id())

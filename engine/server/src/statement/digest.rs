@@ -53,6 +53,9 @@ pub struct UnitTotals {
 pub struct ProductDigest {
     /// The product's id.
     pub product: u64,
+    /// The same id as text, because JavaScript rounds large numbers. Empty from an older node.
+    #[serde(default)]
+    pub product_str: String,
     /// The product's units.
     #[serde(flatten)]
     pub units: UnitTotals,
@@ -91,7 +94,8 @@ impl StatementDigest {
             sum.sold = sum.sold.saturating_add(units.sold);
             if only.is_none_or(|only| only == product.product) {
                 let hash = hexadecimal(product.hash);
-                digest.products.push(ProductDigest { product: product.product.0, units, hash });
+                let (product, product_str) = (product.product.0, product.product.0.to_string());
+                digest.products.push(ProductDigest { product, product_str, units, hash });
             }
         }
         digest

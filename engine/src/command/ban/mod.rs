@@ -237,7 +237,7 @@ fn ban_output(ban: &Ban) -> CommandOutput {
 
 fn ban_line(ban: &Ban, as_json: bool) -> String {
     if as_json {
-        return format!("{}\n", ban_output(ban).json());
+        return printer::row_line(ban_output(ban).json());
     }
     let BanTerms { until_ms, reason, cancels_holds } = ban.terms;
     let until = if until_ms == 0 { "never".to_owned() } else { Utc(until_ms).to_string() };

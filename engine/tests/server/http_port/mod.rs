@@ -13,6 +13,7 @@ mod lines;
 mod openapi;
 mod random_ids;
 mod shop;
+mod true_answers;
 
 use sluice_client::new_reservation_id;
 use sluice_server::config::ConfigArgs;

@@ -1,0 +1,140 @@
+//! The answers of commands are true, and their advice works.
+
+use std::io::{self, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::thread;
+
+use serde_json::{Value, json};
+use sluice_client::new_reservation_id;
+use sluice_testkit::until;
+
+use crate::run;
+use crate::shop::TestShop;
+
+/// JavaScript reads this id as 8202450611648206000.
+const LARGE_ID: &str = "8202450611648205453";
+
+/// Reserves a unit of product 7, and waits until the hold has expired.
+fn expired_hold(shop: &TestShop) -> String {
+    let id = new_reservation_id().to_string();
+    // The exit code is 1 if the hold has already expired.
+    shop.shell(&format!("sluice reserve 7 --user 1 --id {id} --deadline 60s"));
+    let show = format!("sluice show {id}");
+    run(until("the expiry", async || shop.expect(&show, 0, "reservation")["state"] == "expired"));
+    id
+}
+
+#[test]
+fn an_expiry_is_final_after_a_cancel_or_without_late_confirms() {
+    let shop = TestShop::start();
+    shop.run("sluice product put 7 --stock 5 --hold 1ms --deadline 60s");
+    let id = expired_hold(&shop);
+    assert!(shop.run(&format!("sluice resolve {id}")).contains("before you refund"));
+    for is_final in [false, true] {
+        for (command, exit, word) in [
+            ("resolve", 0, "expired"),
+            ("show", 0, "reservation"),
+            ("reserve 7 --user 1 --id", 1, "expired"),
+        ] {
+            assert_eq!(
+                shop.expect(&format!("sluice {command} {id}"), exit, word)["final"],
+                is_final
+            );
+        }
+        assert_eq!(shop.expect(&format!("sluice cancel {id}"), 0, "expired")["final"], true);
+    }
+
+    shop.expect("sluice product put 7 --keep-stock --late-confirms no", 0, "done");
+    let shop = shop.restart();
+    assert_eq!(
+        shop.expect("sluice product show 7 --deadline 60s", 0, "product")["late_confirms"],
+        false
+    );
+    let id = expired_hold(&shop);
+    assert_eq!(shop.expect(&format!("sluice resolve {id}"), 0, "expired")["final"], true);
+    shop.expect(&format!("sluice confirm {id}"), 1, "expired");
+}
+
+#[test]
+fn a_put_shows_the_stock_that_it_has_not_set() {
+    let shop = TestShop::start();
+    shop.run("sluice product put 7 --stock 0 --deadline 60s; sluice product restock 7 20");
+    let again = shop.expect("sluice product put 7 --stock 0", 0, "unchanged");
+    assert_eq!(json!([again["stock"], again["stock_set"]]), json!([20, false]));
+
+    shop.run("sluice product put 8 --unlimited");
+    assert_eq!(shop.expect("sluice product show 8", 0, "product")["free"], 1_u64 << 40);
+    assert!(!shop.run("sluice product show 8").contains("1,099"));
+    for command in ["put 8 --stock 5", "restock 8 5"] {
+        let text =
+            String::from_utf8(shop.shell(&format!("sluice product {command}")).stdout).unwrap();
+        let text = text.replace('\n', " ");
+        assert!(text.contains("a new product id") && !text.contains("restock"), "{text}");
+    }
+}
+
+#[test]
+fn ids_are_strings_too_and_a_large_one_causes_one_warning() {
+    let shop = TestShop::start();
+    let small = shop.shell("sluice product put 7 --stock 1 --deadline 60s --json");
+    assert_eq!((small.status.code(), &small.stderr[..]), (Some(0), &b""[..]));
+    shop.run(&format!("sluice product put {LARGE_ID} --stock 5; sluice ban add {LARGE_ID}"));
+    shop.run(&format!("sluice sale put drop; sluice sale product add drop {LARGE_ID}"));
+    for (command, pointer) in [
+        (&format!("reserve 7 --user {LARGE_ID}")[..], "/user_str"),
+        ("ban list", "/user_str"),
+        ("tail --from beginning --no-follow", "/product_str"),
+        ("product list", "/products/1/product_str"),
+        ("digest", "/products/1/product_str"),
+        ("sale check drop", "/problems/ANY/products_str/0"),
+    ] {
+        let output = shop.shell(&format!("sluice {command} --json"));
+        let last = String::from_utf8(output.stdout).unwrap().lines().last().unwrap().to_owned();
+        let json: Value = serde_json::from_str(&last).unwrap();
+        let problems = json["problems"].as_array().map_or(1, Vec::len);
+        let has_id = |at: usize| {
+            json.pointer(&pointer.replace("ANY", &at.to_string())) == Some(&json!(LARGE_ID))
+        };
+        assert!((0..problems).any(has_id), "{command}: {json}");
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(stderr.matches("JavaScript").count(), 1, "{command}: {stderr}");
+    }
+    let mut ops = TcpStream::connect(shop.server.ops.trim_start_matches("http://")).unwrap();
+    ops.write_all(b"GET /digest HTTP/1.0\r\nHost: localhost\r\n\r\n").unwrap();
+    let digest = io::read_to_string(ops).unwrap();
+    assert!(digest.contains(&format!(r#""product_str":"{LARGE_ID}""#)), "{digest}");
+}
+
+/// Forwards the handshake of each connection to the server, and drops all requests.
+fn start_request_dropper(server: String) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let serve = move |mut client: TcpStream| -> io::Result<u64> {
+        let (mut server, mut bytes) = (TcpStream::connect(&server)?, [0; 4096]);
+        let len = client.read(&mut bytes)?;
+        server.write_all(&bytes[..len])?;
+        let len = server.read(&mut bytes)?;
+        client.write_all(&bytes[..len])?;
+        io::copy(&mut client, &mut io::sink())
+    };
+    thread::spawn(move || listener.incoming().flatten().for_each(|client| drop(serve(client))));
+    address
+}
+
+#[test]
+fn an_unanswered_confirm_must_be_repeated_and_not_resolved() {
+    let shop = TestShop::start();
+    shop.run("sluice product put 7 --stock 1 --deadline 60s");
+    let dropper = start_request_dropper(shop.server.url.trim_start_matches("sluice://").to_owned());
+    let confirm = format!(
+        "sluice confirm {} --server {dropper} --deadline 500ms --json",
+        new_reservation_id()
+    );
+    let mut error = Value::Null;
+    // On a slow machine, the deadline can pass before the request is sent.
+    run(until("an unknown outcome", async || {
+        error = serde_json::from_slice(&shop.shell(&confirm).stdout).unwrap();
+        error["error"] == "unresolved"
+    }));
+    assert!(error["message"].as_str().unwrap().contains("Repeat the command"), "{error}");
+}

@@ -1,0 +1,94 @@
+//! Details that an answer has beside its status: whether its state is final, the stock that a put
+//! has not set, and why the server is busy.
+//!
+//! An older server sends zeros in their place. So zero never promises anything.
+
+use zerocopy::little_endian::U64;
+
+use super::{Answer, ReservationState, Status};
+
+/// Flag bit of an [`Answer`]: no late confirm of the expired hold can succeed.
+const FLAG_FINAL_EXPIRY: u8 = 1;
+
+/// The bits of the number `c` in the answer to a put.
+const PRODUCT_EXISTED: u64 = 1;
+const PRODUCT_UNLIMITED: u64 = 2;
+const PRODUCT_SEALED: u64 = 4;
+
+/// The number `a` of `Busy` if not all members of the cluster know the request.
+const BUSY_NEEDS_UPGRADE: u64 = 1;
+
+/// The wait in such an answer, in milliseconds. A member that has only not introduced itself yet
+/// does so within a few of these waits.
+const UPGRADE_RETRY_MS: u32 = 200;
+
+/// The stock of a product that a put has found, and has therefore not set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ExistingStock {
+    /// The present stock: free, held and sold units. 0 if the product is unlimited.
+    pub stock: u64,
+    /// Whether the product has unlimited stock.
+    pub unlimited: bool,
+    /// Whether the product is sealed, so that its stock can never grow.
+    pub sealed: bool,
+}
+
+impl Answer {
+    /// The wait in `Busy` if the disk of the leader is nearly full or too slow, in milliseconds. No
+    /// other cause has this wait.
+    pub const DISK_FULL_RETRY_MS: u32 = 1000;
+
+    /// Adds whether a late confirm is impossible. This has an effect only on the state `Expired`.
+    #[must_use]
+    pub fn with_final_expiry(mut self, is_final: bool) -> Self {
+        if is_final && self.state() == ReservationState::Expired {
+            self.flags |= FLAG_FINAL_EXPIRY;
+        }
+        self
+    }
+
+    /// Whether no confirm, cancel or expiry can change the state in this answer. It is `false` for
+    /// a hold, for an answer without a state, and for an expiry while a late confirm is possible.
+    pub fn is_final(&self) -> bool {
+        match self.state() {
+            ReservationState::None | ReservationState::Held => false,
+            ReservationState::Expired => {
+                self.status() == Some(Status::Expired) || self.flags & FLAG_FINAL_EXPIRY != 0
+            }
+            _ => true,
+        }
+    }
+
+    /// Adds the present stock to the answer to a put that has named the stock of an existing
+    /// product (for `Done` and `StockDiffers`).
+    #[must_use]
+    pub fn with_existing_stock(mut self, stock: u64, unlimited: bool, sealed: bool) -> Self {
+        let unlimited = if unlimited { PRODUCT_UNLIMITED } else { 0 };
+        let sealed = if sealed { PRODUCT_SEALED } else { 0 };
+        (self.b, self.c) = (U64::new(stock), U64::new(PRODUCT_EXISTED | unlimited | sealed));
+        self
+    }
+
+    /// The stock that a put has not set, because the product existed. `None` if the put has created
+    /// the product or has named no stock. Call it only for the answer to a put.
+    pub fn existing_stock(&self) -> Option<ExistingStock> {
+        let [_, stock, bits] = self.numbers();
+        let has_stock = matches!(self.status(), Some(Status::Done | Status::StockDiffers));
+        (has_stock && bits & PRODUCT_EXISTED != 0).then_some(ExistingStock {
+            stock,
+            unlimited: bits & PRODUCT_UNLIMITED != 0,
+            sealed: bits & PRODUCT_SEALED != 0,
+        })
+    }
+
+    /// Nothing was done, because a member of the cluster may run a release without this request.
+    pub fn busy_until_upgrade() -> Self {
+        Self::busy(UPGRADE_RETRY_MS).with_numbers(BUSY_NEEDS_UPGRADE, 0, 0)
+    }
+
+    /// Whether this is the answer of [`Answer::busy_until_upgrade`].
+    pub fn needs_upgrade(&self) -> bool {
+        self.status() == Some(Status::Busy) && self.a.get() == BUSY_NEEDS_UPGRADE
+    }
+}
