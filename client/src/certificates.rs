@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::pki_types::pem::{self, PemObject};
+use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{CertificateError, ClientConfig, RootCertStore};
 use thiserror::Error;
@@ -80,9 +80,8 @@ pub fn client_config(
         return Ok(builder.with_no_client_auth());
     };
     let chain = read_certificates(certificate)?;
-    let key = PrivateKeyDer::from_pem_file(key_path).map_err(|error| match error {
-        pem::Error::Io(error) => file_error(key_path, &error.to_string()),
-        _ => file_error(key_path, "there is no unencrypted private key in the format PEM"),
+    let key = PrivateKeyDer::from_pem_slice(read_pem(key_path)?.as_bytes()).map_err(|_| {
+        file_error(key_path, "there is no unencrypted private key in the format PEM")
     })?;
     builder.with_client_auth_cert(chain, key).map_err(|error| {
         let why = format!("it is not a valid key for {} ({error})", certificate.display());
@@ -129,11 +128,15 @@ pub fn explain_handshake(error: &(dyn Error + 'static), names: TlsSettingNames) 
 const NO_CERTIFICATE: &str = "there is no valid certificate in the format PEM";
 
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, CertificateFileError> {
-    match CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+    match CertificateDer::pem_slice_iter(read_pem(path)?.as_bytes()).collect::<Result<Vec<_>, _>>()
+    {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-        Err(pem::Error::Io(error)) => Err(file_error(path, &error.to_string())),
         _ => Err(file_error(path, NO_CERTIFICATE)),
     }
+}
+
+fn read_pem(path: &Path) -> Result<String, CertificateFileError> {
+    sluice_input::read_pem_file(path).map_err(|error| file_error(path, &error.to_string()))
 }
 
 fn file_error(path: &Path, why: &str) -> CertificateFileError {

@@ -333,6 +333,14 @@ impl Client {
     /// # Errors
     /// No answer arrived in time. You can repeat the call, because it changes nothing.
     pub async fn sequence_at(&self, time_ms: u64) -> Result<u64, Error> {
+        if sluice_input::check_time_ms(time_ms).is_err() {
+            let allowed = "a time in milliseconds since 1970, and not in another unit";
+            return Err(Error::InvalidSetting {
+                setting: "time_ms",
+                got: time_ms.to_string(),
+                allowed,
+            });
+        }
         // With time 0, the server would return only the bounds of the stream.
         let request = RequestBody::Stream(QueryStreamItem::new(time_ms.max(1)));
         let answer = self.send_repeatable(FrameKind::QueryStream, &request).await?.answer();

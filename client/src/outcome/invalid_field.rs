@@ -34,6 +34,9 @@ impl InvalidField {
                 "The id is a UUID of version 7 from the future. Check the clocks.".to_owned()
             }
             RefusedField::ClosesMs => "The closing time must be after the opening time.".to_owned(),
+            RefusedField::SaleName | RefusedField::GroupName => {
+                "A new name cannot start with '-', and cannot be '.' or '..'.".to_owned()
+            }
             RefusedField::BanUntilMs => "The end of the ban has passed.".to_owned(),
             RefusedField::RateBurst if self.value > high && high > 0 => {
                 format!("An empty bucket must fill within one day. Use a burst of at most {high}.")
@@ -54,6 +57,16 @@ impl InvalidField {
             ),
             _ => return None,
         })
+    }
+
+    /// Advice if the value is a time in seconds, microseconds or nanoseconds. The protocol has no
+    /// name for an opening time, so such an opening time has the field `ClosesMs`.
+    pub fn time_unit_hint(&self) -> Option<&'static str> {
+        use RefusedField::{BanUntilMs, BeaconMs, ClosesMs, EarlyUntilMs, SetAsideUntilMs};
+        let is_time =
+            matches!(self.field, ClosesMs | SetAsideUntilMs | BanUntilMs | EarlyUntilMs | BeaconMs);
+        (is_time && sluice_input::check_time_ms(self.value).is_err())
+            .then_some(sluice_input::TIME_UNIT_HINT)
     }
 
     pub(crate) fn from_answer(answer: &Answer) -> Option<Self> {

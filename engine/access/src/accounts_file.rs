@@ -60,7 +60,8 @@ impl AccountsFile {
     pub fn read(path: &Path) -> Result<Self, AccountsFileError> {
         // The file may contain a token by mistake, and the error goes to the log.
         let failure = |why: String| AccountsFileError { path: path.to_owned(), why: redact(&why) };
-        let text = std::fs::read_to_string(path).map_err(|error| failure(error.to_string()))?;
+        let text =
+            sluice_input::read_text_file(path).map_err(|error| failure(error.to_string()))?;
         let file: Self = toml::from_str(&text).map_err(|error| {
             let before = &text.as_bytes()[..error.span().map_or(0, |span| span.start)];
             let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();

@@ -67,7 +67,7 @@ impl NodeTls {
     /// [`TlsFileError`], which names the file.
     pub fn load(files: &TlsFiles) -> Result<Self, TlsFileError> {
         let chain = read_certificates(&files.certificate)?;
-        let key = PrivateKeyDer::from_pem_file(&files.key)
+        let key = PrivateKeyDer::from_pem_slice(read_pem(&files.key)?.as_bytes())
             .map_err(pem_error(&files.key, "private key without a password"))?;
         let bad_key = |error| TlsFileError {
             path: files.key.clone(),
@@ -170,8 +170,8 @@ fn provider() -> Arc<CryptoProvider> {
 }
 
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
-    let certificates: Vec<_> = CertificateDer::pem_file_iter(path)
-        .and_then(Iterator::collect)
+    let certificates: Vec<_> = CertificateDer::pem_slice_iter(read_pem(path)?.as_bytes())
+        .collect::<Result<_, _>>()
         .map_err(pem_error(path, "certificate"))?;
     if certificates.is_empty() {
         return Err(pem_error(path, "certificate")(pem::Error::NoItemsFound));
@@ -181,10 +181,11 @@ fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsFil
 
 /// Replaces the errors of the PEM parser. They quote the file, which may contain a private key.
 fn pem_error(path: &Path, expected: &'static str) -> impl Fn(pem::Error) -> TlsFileError {
-    move |error| match error {
-        pem::Error::Io(error) => file_error(path)(error),
-        _ => file_error(path)(format!("it contains no valid {expected} in the format PEM")),
-    }
+    move |_| file_error(path)(format!("it contains no valid {expected} in the format PEM"))
+}
+
+fn read_pem(path: &Path) -> Result<String, TlsFileError> {
+    sluice_input::read_pem_file(path).map_err(file_error(path))
 }
 
 fn file_error<E: ToString>(path: &Path) -> impl Fn(E) -> TlsFileError {

@@ -256,6 +256,11 @@ impl PublishedState {
         }
     }
 
+    /// Whether a sale exists, as of the applied index of this node.
+    pub fn has_sale(&self, name: SaleName) -> bool {
+        self.sales.load().iter().any(|sale| sale.name == name)
+    }
+
     /// A key of a sale, as of the applied index of this node.
     pub fn ticket_key(&self, sale: SaleName, key_id: u32) -> Option<TicketKey> {
         self.sales.load().iter().find_map(|entry| entry.issuing_key(sale, key_id))

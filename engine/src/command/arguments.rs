@@ -4,26 +4,59 @@
 //! ([`sluice_server::config`]).
 
 use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
 
+use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
+use clap::{Arg, Command};
 use sluice_client::{ProductId, ReservationId, SaleName, Ticket, UserId};
+use sluice_input::{InputError, read_count, read_id, read_path, trim};
 use sluice_protocol::IdError;
 use sluice_protocol::group::GroupName;
 use sluice_protocol::limits::{GROUP_NAME_MAX, QUANTITY_MAX, SALE_NAME_MAX, STOCK_MAX};
 use sluice_server::config::address::split_host_and_port;
 
-/// Parses a whole number without a sign. If the text is not a number, the error is `rule`. If the
-/// number is too small or too large, the error also contains the range.
+/// Lets each argument of a command and of its subcommands that is a path have a `~`, and refuses
+/// what a shell has not replaced.
+pub(super) fn read_paths(command: Command) -> Command {
+    let is_path = |arg: &Arg| arg.get_value_parser().type_id() == ValueParser::path_buf().type_id();
+    let parser = || PathBufValueParser::new().try_map(|path| parse_path(&path));
+    command
+        .mut_args(|arg| if is_path(&arg) { arg.value_parser(parser()) } else { arg })
+        .mut_subcommands(read_paths)
+}
+
+pub(super) fn parse_path(path: &Path) -> Result<PathBuf, String> {
+    read_path(path).map_err(|error| error.explain("expected a path"))
+}
+
+/// Parses a count. If the text is not a number, the error is `rule` and the cause. If the number is
+/// too small or too large, the error also contains the range.
 pub(super) fn parse_number(
     text: &str,
     range: RangeInclusive<u64>,
     rule: &str,
 ) -> Result<u64, String> {
-    // The number parser accepts a sign, so the digits are checked first.
-    if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(rule.to_owned());
+    check_range(read_count(text), &range, rule)
+}
+
+fn check_range(
+    number: Result<u64, InputError>,
+    range: &RangeInclusive<u64>,
+    rule: &str,
+) -> Result<u64, String> {
+    match number {
+        Ok(number) if range.contains(&number) => Ok(number),
+        Ok(_) | Err(InputError::TooLarge) => {
+            Err(format!("{rule}. Allowed is {} to {}", range.start(), range.end()))
+        }
+        Err(error) => Err(error.explain(rule)),
     }
-    let number = text.parse().ok().filter(|number| range.contains(number));
-    number.ok_or_else(|| format!("{rule}. Allowed is {} to {}", range.start(), range.end()))
+}
+
+/// Removes the word after a number of units, as the commands print it.
+fn without_units(text: &str) -> &str {
+    let text = trim(text);
+    text.strip_suffix(" units").or_else(|| text.strip_suffix(" unit")).unwrap_or(text)
 }
 
 /// Same as [`parse_number`], for numbers of 32 bits.
@@ -38,31 +71,36 @@ pub(super) fn parse_small(
 
 pub(super) fn parse_product(text: &str) -> Result<ProductId, String> {
     let rule = "a product is a number, for example 42";
-    parse_number(text, 0..=u64::MAX, rule).map(ProductId)
+    check_range(read_id(text), &(0..=u64::MAX), rule).map(ProductId)
 }
 
 pub(super) fn parse_user(text: &str) -> Result<UserId, String> {
-    parse_number(text, 0..=u64::MAX, "a user is a number, for example 7").map(UserId)
+    check_range(read_id(text), &(0..=u64::MAX), "a user is a number, for example 7").map(UserId)
 }
 
 /// Parses the id of a node. No node has the id 0.
 pub(super) fn parse_node(text: &str) -> Result<u64, String> {
     let rule = "a node is a number, for example 2; `sluice node list` shows all nodes";
-    parse_number(text, 1..=u64::MAX, rule)
+    check_range(read_id(text), &(1..=u64::MAX), rule)
 }
 
 /// Parses the number of units in a reservation, a restock or a write-off.
 pub(super) fn parse_quantity(text: &str) -> Result<u32, String> {
-    parse_small(text, 1..=QUANTITY_MAX, "the quantity is a number of units, for example 2")
+    let rule = "the quantity is a number of units, for example 2";
+    parse_small(without_units(text), 1..=QUANTITY_MAX, rule)
 }
 
 pub(super) fn parse_stock(text: &str) -> Result<u64, String> {
-    parse_number(text, 0..=STOCK_MAX, "the stock is a number of units, for example 10000")
+    let rule = "the stock is a number of units, for example 10000";
+    parse_number(without_units(text), 0..=STOCK_MAX, rule)
 }
 
 pub(super) fn parse_user_limit(text: &str) -> Result<u32, String> {
     let rule = "the limit is a number of units, for example 2, or 0 for no limit";
-    parse_small(text, 0..=u32::MAX, rule)
+    match without_units(text) {
+        "none" | "as product" => Ok(0),
+        number => parse_small(number, 0..=u32::MAX, rule),
+    }
 }
 
 pub(super) fn parse_reason(text: &str) -> Result<u32, String> {
@@ -87,7 +125,7 @@ pub(super) fn parse_small_count(text: &str) -> Result<u32, String> {
 
 /// Parses the id of a reservation, a restock or a write-off.
 pub(super) fn parse_reservation(text: &str) -> Result<ReservationId, String> {
-    let problem = match text.parse() {
+    let problem = match trim(text).parse() {
         Ok(id) => return Ok(id),
         Err(IdError::Digits { got }) => format!("has {got}"),
         Err(IdError::Character { found }) => format!("contains {found:?}"),
@@ -124,7 +162,7 @@ pub(super) fn parse_tier(text: &str) -> Result<u8, String> {
 }
 
 pub(super) fn parse_ticket(text: &str) -> Result<Ticket, String> {
-    text.parse().map_err(|error| format!("{error}; `sluice sale ticket` prints one"))
+    trim(text).parse().map_err(|error| format!("{error}; `sluice sale ticket` prints one"))
 }
 
 /// The address of an ops port.

@@ -14,6 +14,7 @@ use super::arguments::parse_peer_address;
 use super::command_output::CommandOutput;
 use super::command_output::FieldValue::{Command, Number, Text};
 use super::exit::Exit;
+use super::input_file::read_secret_text;
 use super::printer::{self, CommandError};
 use super::shell_command::ShellCommand;
 use super::time::parse_duration;
@@ -103,9 +104,11 @@ impl JoinArgs {
     fn read_token(&self) -> Result<JoinToken, CommandError> {
         let to_error = |why: String| CommandError::new(Exit::Usage, "join_token", why);
         let text = match (&self.join_token_file, &self.join_token) {
-            (Some(path), _) => std::fs::read_to_string(path).map_err(|error| {
-                to_error(format!("cannot read the join token from {}: {error}", path.display()))
-            })?,
+            (Some(path), _) => {
+                std::fs::File::open(path).and_then(read_secret_text).map_err(|error| {
+                    to_error(format!("cannot read the join token from {}: {error}", path.display()))
+                })?
+            }
             (None, Some(text)) => text.clone(),
             (None, None) => {
                 let why = "a new node needs --join-token. To get a token, run";

@@ -364,7 +364,8 @@ fn format_value(value: &FieldValue, now_ms: Option<u64>) -> String {
             Some(now_ms) => format!("{} ({} ago)", Utc(*ms), HumanDuration { ms: now_ms - ms }),
             None => Utc(*ms).to_string(),
         },
-        FieldValue::Span(ms) | FieldValue::Age(ms) => HumanDuration { ms: *ms }.to_string(),
+        FieldValue::Span(ms) => format!("{:#}", HumanDuration { ms: *ms }),
+        FieldValue::Age(ms) => HumanDuration { ms: *ms }.to_string(),
         FieldValue::Rate(per_second) => format!("{per_second:.1}/s"),
         FieldValue::Flag(flag) => if *flag { "yes" } else { "no" }.to_owned(),
     }

@@ -4,12 +4,15 @@
 //! of a process.
 
 use std::fmt::Display;
+use std::fs::File;
 use std::path::PathBuf;
 
 use clap::Args;
 use sluice_client::ClientTls;
+use sluice_input::read_secret;
 
 use super::exit::Exit;
+use super::input_file::read_secret_text;
 use super::printer::CommandError;
 
 /// The environment variable with the token.
@@ -29,14 +32,13 @@ pub(super) struct CredentialArgs {
 impl CredentialArgs {
     /// Returns the token. It is empty if there is none.
     pub(super) fn token(&self) -> Result<String, CommandError> {
-        let text = match &self.token_file {
-            None => std::env::var(TOKEN_VARIABLE).unwrap_or_default(),
-            Some(path) => std::fs::read_to_string(path).map_err(|error| {
-                let why = format!("cannot read the token from {}: {error}", path.display());
-                CommandError::new(Exit::Usage, "token_file", why)
-            })?,
+        let Some(path) = &self.token_file else {
+            return Ok(read_secret(&std::env::var(TOKEN_VARIABLE).unwrap_or_default()).to_owned());
         };
-        Ok(text.trim().to_owned())
+        File::open(path).and_then(read_secret_text).map_err(|error| {
+            let why = format!("cannot read the token from {}: {error}", path.display());
+            CommandError::new(Exit::Usage, "token_file", why)
+        })
     }
 
     /// Returns the flags for a suggested command that needs the same credentials.

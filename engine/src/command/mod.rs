@@ -226,7 +226,8 @@ impl SluiceCli {
     }
 
     fn parse_with_old_names() -> Result<Self, clap::Error> {
-        let matches = first_release::accept_old_names(Self::command()).try_get_matches()?;
+        let command = arguments::read_paths(first_release::accept_old_names(Self::command()));
+        let matches = command.try_get_matches()?;
         let mut cli = Self::from_arg_matches(&matches)?;
         first_release::read_old_flags(&mut cli.command, &matches);
         Ok(cli)

@@ -6,11 +6,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use sluice_client::Start;
 pub use sluice_client::Utc;
-use sluice_server::config::SettingValue;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
+use sluice_input::{InputError, check_time_ms, read_count, read_date_time, read_duration, trim};
 
-/// A duration, formatted with its two largest units, such as `14m 3s`.
+/// A duration, formatted with its two largest units, such as `14m 3s`. With `{:#}`, the smaller
+/// units follow if they are not 0, so that a setting can be read back exactly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HumanDuration {
     /// Length in milliseconds.
@@ -27,7 +26,18 @@ impl fmt::Display for HumanDuration {
             (0, 0, m, s) => write!(f, "{m}m {s}s"),
             (0, h, m, _) => write!(f, "{h}h {m}m"),
             (d, h, ..) => write!(f, "{d}d {h}h"),
+        }?;
+        let smaller = [
+            (days > 0, minutes, "m"),
+            (seconds >= 3600, seconds % 60, "s"),
+            (seconds > 0, self.ms % 1000, "ms"),
+        ];
+        for (is_left_out, number, unit) in smaller {
+            if f.alternate() && is_left_out && number > 0 {
+                write!(f, " {number}{unit}")?;
+            }
         }
+        Ok(())
     }
 }
 
@@ -59,7 +69,8 @@ impl TimeArg {
     pub fn resolve_ms(self, now_ms: u64) -> u64 {
         match self {
             Self::Never => 0,
-            Self::At(ms) => ms,
+            // The start of 1970 has passed, and 0 would mean that it never comes.
+            Self::At(ms) => ms.max(1),
             Self::After(span) => {
                 now_ms.saturating_add(u64::try_from(span.as_millis()).unwrap_or(u64::MAX))
             }
@@ -67,47 +78,53 @@ impl TimeArg {
     }
 }
 
-/// Parses `never`, `+10m`, `2026-11-27T20:00Z` or `2026-11-27T20:00:00.000+08:00`.
+/// Parses `never`, `now`, `+10m`, a date with a time, or milliseconds since 1970.
 pub(super) fn parse_time(text: &str) -> Result<TimeArg, String> {
-    if text == "never" {
-        return Ok(TimeArg::Never);
+    let rule = "a time is `never`, `+10m` for ten minutes from now, or for example \
+        2026-11-27T20:00Z or 2026-11-28T04:00+08:00";
+    let text = without_distance(text);
+    match &text.to_lowercase()[..] {
+        // Commands print a missing time in the last two ways.
+        "never" | "–" | "not scheduled" => return Ok(TimeArg::Never),
+        "now" => return Ok(TimeArg::After(Duration::ZERO)),
+        _ => {}
     }
     if let Some(span) = text.strip_prefix('+') {
         return parse_duration(span).map(TimeArg::After);
     }
-    parse_utc(text).map(TimeArg::At).ok_or_else(|| {
-        missing_zone_error(text).unwrap_or_else(|| {
-            "a time is `never`, `+10m` for ten minutes from now, or for example 2026-11-27T20:00Z or \
-            2026-11-28T04:00+08:00"
-                .to_owned()
-        })
-    })
+    let time_ms = match read_count(text) {
+        // A small number may be a year, or a duration without its unit.
+        Ok(0..=999_999_999) | Err(_) => read_date_time(text),
+        Ok(ms) => check_time_ms(ms),
+    };
+    time_ms.map(TimeArg::At).map_err(|error| cause_or(error, rule))
 }
 
 /// Parses a position in the event stream: `beginning`, `end`, a sequence, a time, or a duration
 /// before now.
 pub(super) fn parse_start(text: &str) -> Result<Start, String> {
-    match text {
-        "beginning" => return Ok(Start::Beginning),
-        "end" => return Ok(Start::End),
-        _ => {}
-    }
-    let all_digits = text.bytes().all(|byte| byte.is_ascii_digit());
-    if let Some(sequence) = text.parse::<u64>().ok().filter(|_| all_digits) {
+    let rule = "a position in the event stream is `beginning`, `end`, a sequence such as 1200, a \
+        time such as 2026-11-27T20:00Z, or 10m for ten minutes ago";
+    let text = without_distance(text);
+    match (text, read_count(text)) {
+        ("beginning", _) => return Ok(Start::Beginning),
+        ("end", _) => return Ok(Start::End),
         // The given sequence is the first event to deliver.
-        return Ok(Start::After(sequence.saturating_sub(1)));
+        (_, Ok(sequence)) => return Ok(Start::After(sequence.saturating_sub(1))),
+        (_, Err(InputError::Malformed)) => {}
+        (_, Err(error)) => return Err(error.explain(rule)),
     }
-    if let Some(span) = SettingValue::parse_duration(text) {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        return Ok(Start::At(now.saturating_sub(span).as_millis() as u64));
+    match read_duration(text.strip_suffix(" ago").unwrap_or(text)) {
+        Ok(span) => {
+            let time_ms = now_ms().saturating_sub(span.as_millis() as u64);
+            // No event is from the 1970s, and the client would refuse such a time.
+            Ok(Start::At(check_time_ms(time_ms).unwrap_or(0)))
+        }
+        Err(InputError::Malformed) => {
+            read_date_time(text).map(Start::At).map_err(|error| cause_or(error, rule))
+        }
+        Err(error) => Err(error.explain(rule)),
     }
-    parse_utc(text).map(Start::At).ok_or_else(|| {
-        missing_zone_error(text).unwrap_or_else(|| {
-            "a position in the event stream is `beginning`, `end`, a sequence such as 1200, a time such as \
-            2026-11-27T20:00Z, or 10m for ten minutes ago"
-                .to_owned()
-        })
-    })
 }
 
 /// Parses a duration, in the same format as in the configuration.
@@ -115,35 +132,26 @@ pub(super) fn parse_start(text: &str) -> Result<Start, String> {
 /// # Errors
 /// A message that says how to write a duration.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    SettingValue::parse_duration(text).ok_or_else(|| {
-        if text.parse::<u32>().is_ok() {
-            return format!("a duration needs a unit: {text}s for seconds, {text}m for minutes");
+    read_duration(text).map_err(|error| match read_count(text) {
+        Ok(_) => format!("a duration needs a unit: {text}s for seconds, {text}m for minutes"),
+        Err(_) => {
+            error.explain("a duration is a number with a unit, for example 200ms, 15s, 1h30m or 7d")
         }
-        "a duration is a number with a unit, for example 200ms, 15s, 10m, 24h or 7d".to_owned()
     })
 }
 
-/// Returns the error for a time that is correct except that its time zone is missing.
-fn missing_zone_error(text: &str) -> Option<String> {
-    let utc = format!("{text}Z");
-    parse_utc(&utc).map(|_| format!("a time needs a time zone: {utc} for UTC, or {text}+08:00"))
+/// Removes what the commands print after a time, such as `(in 15m 0s)`.
+fn without_distance(text: &str) -> &str {
+    let is_distance =
+        |rest: &str| rest == "now)" || rest.starts_with("in ") || rest.ends_with(" ago)");
+    trim(text)
+        .split_once(" (")
+        .filter(|(_, rest)| is_distance(rest))
+        .map_or(trim(text), |(time, _)| time)
 }
 
-/// Parses a time in the format of RFC 3339, and returns milliseconds since 1970. Seconds are
-/// optional, and a space can replace the `T`.
-fn parse_utc(text: &str) -> Option<u64> {
-    let (date_and_minute, rest) = text.split_at_checked("2026-11-27T20:00".len())?;
-    if !matches!(date_and_minute.as_bytes()["2026-11-27".len()], b'T' | b' ') {
-        return None;
-    }
-    let time = match rest.as_bytes().first()? {
-        b':' => OffsetDateTime::parse(text, &Rfc3339),
-        b'Z' | b'+' | b'-' => {
-            OffsetDateTime::parse(&format!("{date_and_minute}:00{rest}"), &Rfc3339)
-        }
-        _ => return None,
-    };
-    u64::try_from(time.ok()?.unix_timestamp_nanos().div_euclid(1_000_000)).ok()
+fn cause_or(error: InputError, rule: &str) -> String {
+    if let InputError::Unclear(cause) = error { cause } else { rule.to_owned() }
 }
 
 #[cfg(test)]
@@ -170,7 +178,7 @@ mod tests {
 
     #[test]
     fn time_zones_and_short_forms_are_parsed() {
-        let noon = parse_utc("2026-11-27T12:00:00Z").unwrap();
+        let noon = read_date_time("2026-11-27T12:00:00Z").unwrap();
         for text in [
             "2026-11-27T12:00Z",
             "2026-11-27 12:00Z",
@@ -179,7 +187,7 @@ mod tests {
         ] {
             assert_eq!(parse_time(text), Ok(TimeArg::At(noon)), "{text}");
         }
-        assert_eq!(parse_utc("2026-11-27T12:00:00.5Z"), Some(noon + 500));
+        assert_eq!(read_date_time("2026-11-27T12:00:00.5Z"), Ok(noon + 500));
         assert_eq!(parse_time("never").unwrap().resolve_ms(5), 0);
         assert_eq!(parse_time("+10m").unwrap().resolve_ms(5), 600_005);
     }
@@ -218,7 +226,8 @@ mod tests {
     fn invalid_times_are_rejected() {
         for text in [
             "",
-            "now",
+            "2027",
+            "1800043200",
             "2026-11-27",
             "2026-11-27T12:00",
             "2026-02-29T00:00Z",

@@ -8,6 +8,7 @@ use sluice_protocol::ticket::{KeySecret, TicketKey};
 
 use crate::lines::{PLANNED_SALE, join, text_of, wait_for_state};
 use crate::sale_check::assert_problems;
+use crate::saved_forms::saved_forms;
 use crate::shop::TestShop;
 
 /// The early list. Two users join twice.
@@ -100,6 +101,10 @@ fn close_list(shop: &TestShop, margin_ms: u64) -> Option<(Vec<String>, Value)> {
 #[test]
 fn an_honest_draw_is_proven_and_each_change_is_found() {
     let line = DrawnLine::new();
+    for form in saved_forms(&line.shop.read("list")) {
+        fs::write(line.shop.dir.path().join("changed"), form).unwrap();
+        line.verify(&format!("--file changed --user 11 {}", knowledge()), "");
+    }
     check_exact_places(&line);
     check_limits_of_the_proof(&line);
     check_replaced_value(&line);

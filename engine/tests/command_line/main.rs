@@ -15,6 +15,8 @@ mod command;
 mod command_process;
 #[path = "../process/mod.rs"]
 mod process;
+#[path = "../harness/saved_forms.rs"]
+mod saved_forms;
 
 mod accounts;
 mod arguments;
@@ -22,6 +24,8 @@ mod bans;
 mod capacity;
 mod destination_tls;
 mod http_tools;
+mod input_files;
+mod input_values;
 mod line_verify;
 mod lines;
 mod postgres_standby;

@@ -17,6 +17,7 @@ use crate::command::{CommandResult, run_sluice, run_sluice_text};
 use crate::command_process::CommandProcess;
 use crate::process::{FREE_PORTS, ServingProcess, kill_and_read_stderr, spawn_server};
 use crate::run;
+use crate::saved_forms::saved_forms;
 
 /// Certificates, and an accounts file with the account `monitor`.
 struct SecurityFiles {
@@ -80,6 +81,27 @@ fn tokens_rotate_without_a_restart() {
     run(until("the revocation", async || digest(&files.token).code != 0));
     assert_eq!(digest(&files.token).code_and_outcome(), (2, "token_refused"));
     assert_eq!(digest(&new).code, 0);
+}
+
+#[test]
+fn accounts_tokens_and_certificates_may_be_saved_in_any_form() {
+    let files = SecurityFiles::create();
+    let token = files.directory.path().join("token");
+    fs::write(&token, format!("{}\n", files.token)).unwrap();
+    let token = token.display().to_string();
+    let paths = files.node_flags.iter().filter(|flag| !flag.starts_with("--")).chain([&token]);
+    let forms: Vec<_> =
+        paths.map(|path| (path, saved_forms(&fs::read_to_string(path).unwrap()))).collect();
+    let mut server = None;
+    for form in 0..forms[0].1.len() {
+        forms.iter().for_each(|(path, forms)| fs::write(path, &forms[form]).unwrap());
+        assert_eq!(run_sluice(&files.flags(&["check-config"])).code, 0, "form {form}");
+        let ops = &server.get_or_insert_with(|| files.serve()).ops;
+        let digest = ["digest", "--ops", ops, "--deadline", "60s", "--wait", "60s"];
+        let result =
+            run_sluice(&[&digest[..], &["--trust", &files.ca, "--token-file", &token]].concat());
+        assert_eq!(result.code, 0, "form {form}: {result:?}");
+    }
 }
 
 #[test]

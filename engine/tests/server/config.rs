@@ -140,7 +140,7 @@ fn each_error_names_its_setting_and_place() {
             &["line 1 cluster.outcome_retention: out of range"],
         ),
         ("node.data = ''", &[], &["line 1 node.data: unreadable"]),
-        ("node.insecure_plaintext = 'yes'", &[], &["line 1 node.insecure_plaintext: unreadable"]),
+        ("node.insecure_plaintext = 'maybe'", &[], &["line 1 node.insecure_plaintext: unreadable"]),
         ("node.log_filter = 'info=='", &[], &["line 1 node.log_filter: unreadable"]),
         ("node.net_threads = 0", &[], &["line 1 node.net_threads: out of range"]),
         ("node.listen = 'localhost'", &[], &["line 1 node.listen: unreadable"]),
@@ -290,4 +290,43 @@ fn a_missing_configuration_file_is_an_error() {
         errors.errors().iter().map(describe_error).collect::<Vec<_>>(),
         ["line 0 : no file"]
     );
+}
+
+#[test]
+fn a_log_filter_cannot_switch_the_log_off_by_mistake() {
+    let filter =
+        |text: &str| load("", &["--log-filter", text]).map(|config| config.node.log_filter);
+    for (text, read) in [
+        ("warning", "warn"),
+        ("WARNING, sluice-server = debug", "warn,sluice_server=debug"),
+        ("info,other=debug", "info,other=debug"),
+        ("sluice_storage::wal", "sluice_storage::wal=trace"),
+        ("off", "off"),
+    ] {
+        assert_eq!(filter(text).unwrap(), read);
+    }
+    for (text, word) in [("inof", "inof"), ("sluce=info", "sluce"), ("raft=debug,inof", "inof")] {
+        let error = filter(text).unwrap_err().to_string();
+        assert!(error.contains(&format!("\"{word}\" is neither")), "{error}");
+    }
+}
+
+#[test]
+fn settings_are_read_as_people_write_them() {
+    let typed = "\u{feff}[node]\rlisten = 'sluice://127.0.0.1:1'\rinsecure_plaintext = 'Yes'\r\
+        [access]\rhost_names = ['a.example', 'b.example']\r\
+        [limits]\rconnections_max = '10,000'\ridle_timeout = '1h30m'\r\
+        [stream]\rretention_bytes = '16GB'\r";
+    let clean = "node.listen = '127.0.0.1:1'\nnode.insecure_plaintext = true\n\
+        access.host_names = 'a.example,b.example'\nlimits.connections_max = 10000\n\
+        limits.idle_timeout = '90m'\nstream.retention_bytes = '16000000000B'";
+    assert_eq!(load(typed, &[]).unwrap(), load(clean, &[]).unwrap());
+    for data in ["'$HOME/sluice'", "'~ann/sluice'", "'C:\\sluice'", "'data '", "['a']", "true"] {
+        assert_eq!(
+            errors_in(&format!("node.data = {data}"), &[]),
+            ["line 1 node.data: unreadable"]
+        );
+    }
+    let error = load("limits.connections_max = 16.000", &[]).unwrap_err().to_string();
+    assert!(error.contains("16.000") && error.contains("unclear"), "{error}");
 }

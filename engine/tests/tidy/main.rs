@@ -51,11 +51,12 @@ const TOP_LEVEL: &[&str] = &[
 const LEFTOVERS: &[&str] = &["target", "sluice-data"];
 
 /// The packages in the order of dependency, and those that each package may use. A package may use
-/// only packages above it in this list.
+/// only packages above it in this list. Each may use `sluice-input`, which uses no other.
 const MAY_USE: &[(&str, &[&str])] = &[
     ("sluice-protocol", &[]),
     ("sluice-core", &["sluice-protocol"]),
     ("sluice-storage", &["sluice-protocol", "sluice-core"]),
+    ("sluice-input", &[]),
     ("sluice-client", &["sluice-protocol"]),
     ("sluice-postgres", &["sluice-protocol", "sluice-client"]),
     ("tryhard", &[]),
@@ -380,7 +381,7 @@ fn packages_depend_only_on_allowed_packages() {
         let tables = per_target.filter_map(|(_, target)| target.get("dependencies"));
         for table in tables.chain(manifest.get("dependencies")).filter_map(toml::Value::as_table) {
             for used in table.keys().filter(|name| name.starts_with("sluice-")) {
-                if !allowed.contains(&used.as_str()) {
+                if !allowed.contains(&used.as_str()) && used != "sluice-input" {
                     complaints.push(format!("{path}: {package} must not use {used}"));
                 }
             }

@@ -193,6 +193,31 @@ describe("the dashboard of a follower", () => {
     await sees("#check", "125 stock");
   });
 
+  it("reads a typed number as the command line does", LIMIT, async () => {
+    const { stock } = await sluice("product", "show", "1");
+    for (const [name, field] of [
+      ["Restock product 1", "quantity"],
+      ["User limit of product 1", "limit"],
+      ["Line rate of the sale drop", "rate"],
+      ["Rate limits of the sale drop", "user_requests"],
+    ]) {
+      for (const [typed, result] of [
+        ["1.000", /^Refused: .*"1\.000"; it is unclear/],
+        ["1,5", /^Refused: .*"1,5"; this is a fraction/],
+      ]) {
+        await button(name).click();
+        await page.fill(`[name=${field}]`, "");
+        // A browser drops some keys in a field for numbers, which `fill` would not show.
+        await page.locator(`[name=${field}]`).pressSequentially(typed);
+        await confirm(result);
+      }
+    }
+    const product = () => sluice("product", "show", "1");
+    assert.equal((await product()).stock, stock);
+    await change("User limit of product 1", { limit: " 1,000 " }, /^Done.* limit of 1,000 /);
+    assert.equal((await product()).per_user_limit, 1000);
+  });
+
   it("bans, unbans and changes the limits", LIMIT, async () => {
     await change("Ban a user", { user: "18446744073709551616" }, /^Refused: user must be/);
     await change("Ban a user", { user: "18446744073709551615" }, /^Done/);

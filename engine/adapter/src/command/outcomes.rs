@@ -255,6 +255,7 @@ impl ToReply for InvalidField {
             RefusedField::LineTiers => {
                 format!("a line can have at most {high} different tiers: use one that it has")
             }
+            RefusedField::SaleName | RefusedField::GroupName => sluice_input::NEW_NAME_RULE.into(),
             RefusedField::BeaconSource => {
                 "the line has announced no beacon: announce one before the early list closes".into()
             }

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use serde_json::{Map, Value as Json};
 
-use super::field::{FieldType, HttpField, check_object, unquote};
+use super::field::{FieldType, HttpField, read_object, unquote};
 use super::problem::HttpProblem;
 
 /// Values that their fields have accepted. The methods panic if the route does not have the field.
@@ -22,9 +22,10 @@ impl RouteArguments {
         fields: &[HttpField],
         mut values: Map<String, Json>,
     ) -> Result<(), HttpProblem> {
-        check_object(fields, &values)?;
+        read_object(fields, &mut values)?;
         for field in fields {
-            let value = values.remove(field.name).unwrap_or_else(|| field.default.into());
+            let value = values.remove(field.name).filter(|value| !value.is_null());
+            let value = value.unwrap_or_else(|| field.default.into());
             let earlier = self.values.insert(field.name.to_owned(), value);
             assert!(earlier.is_none(), "the route has two fields with the name {}", field.name);
         }

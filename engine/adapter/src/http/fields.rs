@@ -8,8 +8,8 @@ use sluice_protocol::limits::{
 };
 
 use super::field::FieldType::{
-    Count, Flag, Hex, Id, List, Long, Name, Number, Object, Place, PositiveLong, QuotedId, Receipt,
-    Stock, Text, Ticket,
+    Count, Flag, Hex, Id, List, Long, Millis, Name, Number, Object, Place, PositiveLong, QuotedId,
+    Receipt, Stock, Text, Ticket, Time,
 };
 use super::field::{FieldType, HttpField};
 
@@ -43,9 +43,9 @@ pub(super) const STOCK: HttpField = field("stock", Stock(STOCK_MAX), "The units 
 pub(super) const PER_USER_LIMIT: HttpField =
     field("per_user_limit", ANY_NUMBER, "The most units for one user. 0 = no limit.");
 pub(super) const HOLD: HttpField =
-    field("hold_ms", Number(1, HOLD_MS_MAX), "How long a hold lasts.");
-pub(super) const OPENS: HttpField = field("opens_ms", Long, "When selling starts.");
-pub(super) const CLOSES: HttpField = field("closes_ms", Long, "When selling ends. 0 = never.");
+    field("hold_ms", Millis(1, HOLD_MS_MAX), "How long a hold lasts.");
+pub(super) const OPENS: HttpField = field("opens_ms", Time, "When selling starts.");
+pub(super) const CLOSES: HttpField = field("closes_ms", Time, "When selling ends. 0 = never.");
 pub(super) const LATE_CONFIRMS: HttpField =
     field("late_confirms", Flag, "Whether a new hold can be confirmed after it has expired.");
 pub(super) const FREE: HttpField =
@@ -64,7 +64,7 @@ pub(super) const REQUIRES_TICKET: HttpField =
 pub(super) const RATE_REQUESTS: HttpField =
     field("requests", ANY_NUMBER, "The requests in each period.");
 pub(super) const RATE_PERIOD: HttpField =
-    field("period_ms", Number(0, RATE_PERIOD_MS_MAX), "The length of the period.");
+    field("period_ms", Millis(0, RATE_PERIOD_MS_MAX), "The length of the period.");
 pub(super) const RATE_BURST: HttpField =
     field("burst", ANY_NUMBER, "The requests that may arrive at once.");
 pub(super) const USER_RATE: HttpField =
@@ -76,18 +76,18 @@ pub(super) const SECRET: HttpField = field("secret", Hex, "32 random bytes.");
 pub(super) const TIER: HttpField =
     field("tier", Number(0, 255), "The tier of the user. 0 = none.").or(0);
 pub(super) const VALID: HttpField =
-    field("valid_ms", Number(1000, 3_600_000), "How long the ticket is valid.").or(60_000);
+    field("valid_ms", Millis(1000, 3_600_000), "How long the ticket is valid.").or(60_000);
 pub(super) const SINGLE_USE: HttpField =
     field("single_use", Flag, "Whether the ticket names a new reservation id.").optional();
 
 // Bans.
 pub(super) const BAN_END: HttpField =
-    field("until_ms", Long, "When the ban ends. Default: 0 = never.").optional();
+    field("until_ms", Time, "When the ban ends. Default: 0 = never.").optional();
 pub(super) const CANCELS_HOLDS: HttpField =
     field("cancels_holds", Flag, "Whether the ban cancels the holds of the user.").optional();
 
 // Lines.
-const LINE_PERIOD: FieldType = Number(LINE_PERIOD_MS_MIN, LINE_PERIOD_MS_MAX);
+const LINE_PERIOD: FieldType = Millis(LINE_PERIOD_MS_MIN, LINE_PERIOD_MS_MAX);
 pub(super) const LINE_RATE: HttpField =
     field("rate_per_minute", Number(1, u32::MAX), "The most users who get a ticket in a minute.");
 pub(super) const WAVE: HttpField =
@@ -101,7 +101,7 @@ pub(super) const ANNOUNCEMENT: HttpField = field(
 )
 .optional();
 pub(super) const EARLY_UNTIL: HttpField =
-    field("early_until_ms", Long, "When the early list closes. 0 = at the start.");
+    field("early_until_ms", Time, "When the early list closes. 0 = at the start.");
 pub(super) const BEACON: HttpField = field(
     "beacon",
     Object(&[BEACON_SOURCE, BEACON_ROUND, BEACON_TIME]),
@@ -113,7 +113,7 @@ pub(super) const BEACON_SOURCE: HttpField =
 pub(super) const BEACON_ROUND: HttpField =
     field("round", Long, "The number of the beacon's value at its source.");
 pub(super) const BEACON_TIME: HttpField =
-    field("time_ms", Long, "When the source publishes the beacon's value.");
+    field("time_ms", Time, "When the source publishes the beacon's value.");
 pub(super) const BEACON_VALUE: HttpField =
     field("value", Hex, "The value that the beacon's source has published.");
 pub(super) const PLACE: HttpField = field("place", Place, "The signed proof of a join.");
@@ -130,17 +130,17 @@ pub(super) const ATTEMPTS_MAX: HttpField =
     field("attempts_max", ANY_NUMBER, "The failed deliveries that make a dead letter. 0 = never.");
 pub(super) const RETRY_DELAY: HttpField = field(
     "retry_delay_ms",
-    Number(1, RETRY_DELAY_MS_MAX),
+    Millis(1, RETRY_DELAY_MS_MAX),
     "The delay after the first failed delivery.",
 );
 pub(super) const RETRY_DELAY_MAX: HttpField = field(
     "retry_delay_ms_max",
-    Number(1, RETRY_DELAY_MS_MAX),
+    Millis(1, RETRY_DELAY_MS_MAX),
     "The longest delay after a failed delivery.",
 );
 pub(super) const SESSION_TIMEOUT: HttpField = field(
     "session_timeout_ms",
-    Number(SESSION_TIMEOUT_MS_MIN, SESSION_TIMEOUT_MS_MAX),
+    Millis(SESSION_TIMEOUT_MS_MIN, SESSION_TIMEOUT_MS_MAX),
     "The group removes a member that is silent for this time.",
 );
 pub(super) const MEMBER: HttpField =
@@ -148,9 +148,9 @@ pub(super) const MEMBER: HttpField =
 pub(super) const BATCH_LIMIT: HttpField =
     field("limit", Number(1, 1000), "The most events in a batch.").or(100);
 pub(super) const WAIT: HttpField =
-    field("wait_ms", Number(0, 30_000), "How long to wait if there is no event.").or(10_000);
+    field("wait_ms", Millis(0, 30_000), "How long to wait if there is no event.").or(10_000);
 pub(super) const DURATION: HttpField =
-    field("duration_ms", Number(0, 600_000), "The server ends the stream after this time.")
+    field("duration_ms", Millis(0, 600_000), "The server ends the stream after this time.")
         .or(60_000);
 pub(super) const RECEIPT: HttpField = field("receipt", Receipt, "Identifies a batch.");
 pub(super) const UPTO: HttpField =

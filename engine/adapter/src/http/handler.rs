@@ -37,8 +37,8 @@ async fn try_respond(
     let is_json = check_web_guard(&context, &head)?;
     if head.uri.path() == OPENAPI_PATH {
         return match head.method {
-            Method::GET => Ok(response(JSON, OPENAPI.as_str())),
-            _ => Err(HttpProblem::wrong_method(&["GET"])),
+            Method::GET | Method::HEAD => Ok(response(JSON, OPENAPI.as_str())),
+            _ => Err(HttpProblem::wrong_method(&["GET", "HEAD"])),
         };
     }
     // A wrong path or method is reported first, because no other correction would help.

@@ -7,6 +7,7 @@
 //! - `routes`: all routes; `calls`: creates the call of a route from its arguments
 //! - `fields`: the fields of requests and responses
 //! - `arguments`: the checked values of a request; `field`: the types of fields
+//! - `number_pattern`: a range of numbers as a regular expression
 //! - `connection`: the limits of a connection; `timed_stream`: its timeouts
 //! - `problem`: the responses for errors and refusals
 //!
@@ -19,6 +20,7 @@ mod event_stream;
 mod field;
 mod fields;
 mod handler;
+mod number_pattern;
 mod openapi;
 mod problem;
 mod request;

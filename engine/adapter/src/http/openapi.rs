@@ -1,13 +1,14 @@
 //! Generates the OpenAPI document from the routes and their fields.
 //!
-//! The schema of a request is as strict as the port. The schema of a response also allows what a
-//! later version may add: fields, statuses and kinds of events.
+//! The schema of a request has the forms that programs write, and leaves out those that only people
+//! type, such as `10,000`. The schema of a response also allows what a later version may add:
+//! fields, statuses and kinds of events.
 
 use std::sync::LazyLock;
 
 use serde_json::{Value as Json, json};
 
-use super::field::{HttpField, object_schema};
+use super::field::{HttpField, body_schema, object_schema};
 use super::fields::PROBLEM;
 use super::problem::{CACHEABLE, EVENT_STREAM, JSON, PROBLEM_JSON};
 use super::routes::{HttpRoute, ROUTES};
@@ -89,7 +90,7 @@ fn operation(route: &HttpRoute) -> Json {
     }
     if route.has_body() {
         // Even a body without fields is required, so that generated clients send its Content-Type.
-        let content = json!({ JSON: { "schema": object_schema(route.body) } });
+        let content = json!({ JSON: { "schema": body_schema(route.body) } });
         operation["requestBody"] = json!({ "required": true, "content": content });
     }
     operation

@@ -3,17 +3,19 @@
 //! Deliberately not here: tokens, and the checks against web pages (`handler`).
 
 use std::cell::RefCell;
+use std::fmt;
 use std::time::Duration;
 
-use hyper::StatusCode;
 use hyper::http::request::Parts;
+use hyper::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
+use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Map, Value as Json};
 
 use super::arguments::RouteArguments;
 use super::calls::HttpCall;
 use super::connection;
-use super::field::{FieldType, HttpField};
+use super::field::HttpField;
 use super::problem::HttpProblem;
 use super::routes::{HttpRoute, ROUTES};
 
@@ -81,10 +83,13 @@ pub(super) fn find_route(head: &Parts) -> Result<&'static HttpRoute, HttpProblem
     };
     let mut methods = Vec::new();
     for route in ROUTES.iter().filter(has_path) {
-        if route.method == head.method.as_str() {
+        // A stream takes events from its group, so it has no HEAD. hyper omits the body.
+        let has_head = route.method == "GET" && !route.is_stream;
+        if route.method == head.method.as_str() || has_head && head.method == Method::HEAD {
             return Ok(route);
         }
         methods.push(route.method);
+        methods.extend(has_head.then_some("HEAD"));
     }
     if methods.is_empty() {
         let detail = "this path does not exist: /openapi.json lists all paths";
@@ -93,21 +98,15 @@ pub(super) fn find_route(head: &Parts) -> Result<&'static HttpRoute, HttpProblem
     Err(HttpProblem::wrong_method(&methods))
 }
 
-/// Converts the names and texts from a path, a query or headers to the values that JSON would have.
+/// Converts the names and texts from a path, a query or headers to strings of JSON.
 fn to_values(
     fields: &[HttpField],
     texts: impl Iterator<Item = (String, String)>,
 ) -> Result<Map<String, Json>, HttpProblem> {
     let mut values = Map::new();
     for (name, text) in texts {
-        let kind = fields.iter().find(|field| field.name == name).map(|field| field.kind);
-        let value = match (kind, text.parse::<u32>()) {
-            (Some(FieldType::Number(..)), Ok(number)) if number.to_string() == text => {
-                number.into()
-            }
-            _ => text.into(),
-        };
-        if values.insert(name.clone(), value).is_some() && kind.is_some() {
+        let is_known = fields.iter().any(|field| field.name == name);
+        if values.insert(name.clone(), text.into()).is_some() && is_known {
             return Err(HttpProblem::invalid_field(&name, "must occur only once"));
         }
     }
@@ -115,12 +114,51 @@ fn to_values(
 }
 
 fn parse_body(body: &[u8]) -> Result<Map<String, Json>, HttpProblem> {
-    let invalid = |detail: &str| Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, detail));
-    match serde_json::from_slice(body) {
-        _ if body.is_empty() => Ok(Map::new()),
-        Ok(Json::Object(object)) => Ok(object),
-        Ok(_) => invalid("the body must be a JSON object"),
-        Err(error) => invalid(&format!("the body is not valid JSON: {error}")),
+    let invalid = |detail: String| HttpProblem::invalid(StatusCode::BAD_REQUEST, detail);
+    if body.is_empty() {
+        return Ok(Map::new());
+    }
+    if let Ok(RequestObject(object)) = serde_json::from_slice(body) {
+        return Ok(object);
+    }
+    // The body may be a file, with a byte order mark or in UTF-16.
+    let text = sluice_input::decode(body)
+        .map_err(|error| invalid(format!("the body cannot be read: {error}")))?;
+    match serde_json::from_str(&text) {
+        Ok(RequestObject(object)) => Ok(object),
+        Err(_) if text.trim().is_empty() => Ok(Map::new()),
+        Err(error) if error.is_data() && !text.trim_start().starts_with('{') => {
+            Err(invalid("the body must be a JSON object".to_owned()))
+        }
+        Err(error) => Err(invalid(format!("the body is not valid JSON: {error}"))),
+    }
+}
+
+/// The object in a body. Unlike a [`Map`], it refuses a field with two different values.
+struct RequestObject(Map<String, Json>);
+
+impl<'de> Deserialize<'de> for RequestObject {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Self(Map::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for RequestObject {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut fields: A) -> Result<Self, A::Error> {
+        while let Some((name, value)) = fields.next_entry::<String, Json>()? {
+            if self.0.get(&name).is_some_and(|earlier| *earlier != value) {
+                let name = sluice_input::quote(&name);
+                return Err(de::Error::custom(format!("the field {name} has two values")));
+            }
+            self.0.insert(name, value);
+        }
+        Ok(self)
     }
 }
 

@@ -9,6 +9,7 @@ use sluice_client::{
     Beacon, BeaconSource, LineAnnouncement, LineChange, ProductId, ProductPut, SaleName,
     TermsChange,
 };
+use sluice_input::{InputError, plain_digits, read_count, read_id, read_millis, read_time_ms};
 
 use super::catalog::{CatalogEntry, RedisVerb};
 use super::encoder::{ReplyForm, quote};
@@ -56,14 +57,14 @@ fn parse_command(
         let sale = words.name("sale", SaleName::new)?;
         return Ok(AdapterCommand::Line(sale, parse_line_action(verb, words)?));
     }
-    let product = ProductId(words.number("product")?);
+    let product = ProductId(words.id("product")?);
     if verb == RedisVerb::Product {
         return Ok(AdapterCommand::Product(product, parse_product_action(product, words)?));
     }
     let id = words.value("id")?;
     let action = match verb {
         RedisVerb::Reserve => {
-            let (user, quantity) = (words.number::<u64>("user")?.into(), words.number("quantity")?);
+            let (user, quantity) = (words.id("user")?.into(), words.number("quantity")?);
             let ticket = words.keyword("TICKET").then(|| words.value("ticket")).transpose()?;
             return Ok(AdapterCommand::Reserve { id, product, user, quantity, ticket });
         }
@@ -104,11 +105,11 @@ fn parse_product_action(
         if terms.per_user_limit.is_none() && words.keyword("PER_USER_LIMIT") {
             terms.per_user_limit = Some(words.number("PER_USER_LIMIT")?);
         } else if terms.hold_ms.is_none() && words.keyword("HOLD_MS") {
-            terms.hold_ms = Some(words.number("HOLD_MS")?);
+            terms.hold_ms = Some(words.read("HOLD_MS", read_millis)?);
         } else if terms.opens_ms.is_none() && words.keyword("OPENS_MS") {
-            terms.opens_ms = Some(words.number("OPENS_MS")?);
+            terms.opens_ms = Some(words.time("OPENS_MS")?);
         } else if terms.closes_ms.is_none() && words.keyword("CLOSES_MS") {
-            terms.closes_ms = Some(words.number("CLOSES_MS")?);
+            terms.closes_ms = Some(words.time("CLOSES_MS")?);
         } else if late_confirms.is_none() && words.keyword("LATE_CONFIRMS") {
             late_confirms = Some(match words.word("LATE_CONFIRMS")? {
                 b"0" => false,
@@ -137,7 +138,7 @@ fn parse_line_action(
             _ => Err(format!("unknown action {}", quote(action))),
         };
     }
-    let user = words.number::<u64>("user")?.into();
+    let user = words.id("user")?.into();
     if verb == RedisVerb::Join {
         let tier = if words.keyword("TIER") { words.number("tier")? } else { 0 };
         return Ok(LineAction::Join(user, tier));
@@ -153,11 +154,11 @@ fn parse_line_change(words: &mut ArgumentReader<'_>) -> Result<LineChange, Strin
         if change.rate_per_minute.is_none() && words.keyword("RATE_PER_MINUTE") {
             change.rate_per_minute = Some(words.number("RATE_PER_MINUTE")?);
         } else if change.wave_ms.is_none() && words.keyword("WAVE_MS") {
-            change.wave_ms = Some(words.number("WAVE_MS")?);
+            change.wave_ms = Some(words.read("WAVE_MS", read_millis)?);
         } else if change.ticket_ms.is_none() && words.keyword("TICKET_MS") {
-            change.ticket_ms = Some(words.number("TICKET_MS")?);
+            change.ticket_ms = Some(words.read("TICKET_MS", read_millis)?);
         } else if change.announcement.is_none() && words.keyword("ANNOUNCE") {
-            let early_until_ms = words.number("early_until_ms")?;
+            let early_until_ms = words.time("early_until_ms")?;
             let beacon = words.keyword("BEACON").then(|| parse_beacon(words)).transpose()?;
             change.announcement = Some(LineAnnouncement { early_until_ms, beacon });
         } else {
@@ -168,7 +169,7 @@ fn parse_line_change(words: &mut ArgumentReader<'_>) -> Result<LineChange, Strin
 
 fn parse_beacon(words: &mut ArgumentReader<'_>) -> Result<Beacon, String> {
     let source = words.name("source", BeaconSource::new)?;
-    Ok(Beacon { source, round: words.number("round")?, time_ms: words.number("time")? })
+    Ok(Beacon { source, round: words.number("round")?, time_ms: words.time("time")? })
 }
 
 /// The arguments that were not read yet.
@@ -203,15 +204,37 @@ impl<'a> ArgumentReader<'a> {
     }
 
     fn number<T: TryFrom<u64>>(&mut self, name: &str) -> Result<T, String> {
+        self.read(name, read_count)
+    }
+
+    fn id(&mut self, name: &str) -> Result<u64, String> {
+        self.read(name, read_id)
+    }
+
+    fn time(&mut self, name: &str) -> Result<u64, String> {
         let word = self.word(name)?;
-        let add_digit = |sum: u64, byte: &u8| {
-            sum.checked_mul(10)?.checked_add(char::from(*byte).to_digit(10)?.into())
-        };
-        let number = word.iter().try_fold(0, add_digit).filter(|_| !word.is_empty());
-        number.and_then(|number| number.try_into().ok()).ok_or_else(|| {
-            let high = u64::MAX >> (64 - 8 * size_of::<T>());
-            format!("{name} is {}, but must be a whole number of at most {high}", quote(word))
+        read_time_ms(&String::from_utf8_lossy(word)).map_err(|error| {
+            let rule = "milliseconds since 1970, or a time such as 2026-11-27T20:00:00Z";
+            error.explain(&format!("{name} is {}, but must be {rule}", quote(word)))
         })
+    }
+
+    /// Reads a number. Only a word with other characters than digits needs the `reader`.
+    fn read<T: TryFrom<u64>>(
+        &mut self,
+        name: &str,
+        reader: fn(&str) -> Result<u64, InputError>,
+    ) -> Result<T, String> {
+        let word = self.word(name)?;
+        let number = plain_digits(word).map_or_else(|| reader(&String::from_utf8_lossy(word)), Ok);
+        number.and_then(|number| number.try_into().map_err(|_| InputError::TooLarge)).map_err(
+            |error| {
+                let (word, high) = (quote(word), u64::MAX >> (64 - 8 * size_of::<T>()));
+                error.explain(&format!(
+                    "{name} is {word}, but must be a whole number of at most {high}"
+                ))
+            },
+        )
     }
 
     fn end(&self) -> Result<(), String> {

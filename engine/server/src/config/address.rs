@@ -21,6 +21,16 @@ pub fn split_host_and_port(text: &str) -> Option<(&str, u16)> {
     Some((host, port.parse().ok()?)).filter(|_| is_host && is_number)
 }
 
+/// Returns the `host:port` of a URL without TLS, as `sluice serve` prints it. A scheme with TLS
+/// stays, and is refused, because it would not switch TLS on.
+pub(super) fn without_scheme(text: &str) -> &str {
+    let text = sluice_input::trim(text);
+    match text.split_once("://") {
+        Some(("sluice" | "tcp" | "redis" | "http", address)) => address.trim_end_matches('/'),
+        _ => text,
+    }
+}
+
 /// Looks up the IP address of `host:port`. A listener has only one address, so this function
 /// prefers IPv4 if the name has several.
 pub(super) fn look_up(text: &str) -> io::Result<SocketAddr> {

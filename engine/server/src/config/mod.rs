@@ -5,7 +5,7 @@
 //! 1. `source` reads the flags and the file. A flag takes precedence over the file, and the file
 //!    takes precedence over the default.
 //! 2. `value` parses the text into a typed value and checks its range, as declared in `settings`.
-//!    `address` parses addresses.
+//!    `address` parses addresses, and `log_filter` the filter for log messages.
 //! 3. `checks` finds values that contradict each other, and ports that lack protection.
 //! 4. `error` collects all errors, each with its key, its value, where it was set, and what is
 //!    allowed.
@@ -20,6 +20,7 @@
 pub mod address;
 mod checks;
 mod error;
+mod log_filter;
 mod settings;
 mod source;
 mod value;

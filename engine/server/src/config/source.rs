@@ -7,6 +7,7 @@
 use std::path::{self, Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, ValueHint};
+use sluice_input::{read_path, read_text_file};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -57,7 +58,8 @@ impl ConfigArgs {
     pub fn to_absolute_arguments(&self, data: &Path) -> Vec<String> {
         // If a path cannot be made absolute, it is used unchanged.
         let absolute = |path: &Path| {
-            path::absolute(path).unwrap_or_else(|_| path.to_owned()).display().to_string()
+            let path = read_path(path).unwrap_or_else(|_| path.to_owned());
+            path::absolute(&path).unwrap_or(path).display().to_string()
         };
         let mut arguments = Vec::new();
         if let Some(file) = &self.file {
@@ -159,7 +161,7 @@ pub(super) fn collect(args: &ConfigArgs) -> (Vec<ConfiguredValue>, Vec<ConfigErr
     let mut configured: Vec<ConfiguredValue> = args.flags.iter().map(from_flag).collect();
     let mut errors = Vec::new();
     if let Some(path) = &args.file {
-        match std::fs::read_to_string(path) {
+        match read_text_file(path) {
             Ok(text) => ConfigFile { path, text: &text }.read(&mut configured, &mut errors),
             Err(error) => {
                 let origin = SettingOrigin::File { path: path.clone(), line: 0 };
@@ -214,6 +216,27 @@ impl ConfigFile<'_> {
                     let problem = SettingProblem::Conflict { why };
                     let origin = self.origin(name.span().start);
                     errors.push(ConfigError::new(&key, &self.plain_text(value), origin, problem));
+                }
+                // Otherwise `["a"]` or `true` would become the name of a folder.
+                (
+                    Some(SettingDeclaration {
+                        kind: SettingKind::Path | SettingKind::FileOrOff,
+                        ..
+                    }),
+                    DeValue::Array(_) | DeValue::Table(_) | DeValue::Boolean(_),
+                ) => {
+                    let problem =
+                        SettingProblem::Unreadable { expected: "a path in quotes".into() };
+                    let origin = self.origin(name.span().start);
+                    errors.push(ConfigError::new(&key, &self.plain_text(value), origin, problem));
+                }
+                (Some(setting), DeValue::Array(names))
+                    if matches!(setting.kind, SettingKind::HostNames) =>
+                {
+                    let names: Vec<_> = names.iter().map(|name| self.plain_text(name)).collect();
+                    let text = if names.is_empty() { OFF.to_owned() } else { names.join(",") };
+                    let origin = self.origin(name.span().start);
+                    configured.push(ConfiguredValue { key: setting.key, text, origin });
                 }
                 (Some(setting), _) => configured.push(ConfiguredValue {
                     key: setting.key,

@@ -1,24 +1,24 @@
 //! Parses and formats the values of settings: addresses, counts, sizes ("64MiB") and durations
 //! ("15s"). It also checks their ranges.
 //!
-//! A size or a duration without a unit is an error, because its meaning would be ambiguous. Only 0
-//! needs no unit.
+//! `sluice_input` reads the numbers, the units and the paths.
 //!
 //! Deliberately not here: the list of settings.
 
 use std::fmt;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use sluice_input::{InputError, read_count, read_duration, read_flag, read_path, read_size, trim};
 use sluice_protocol::DEFAULT_PORT;
 use sluice_protocol::limits::ADDRESS_MAX;
 use sluice_storage::wal::Backend;
-use tracing_subscriber::EnvFilter;
 
-use super::address::{look_up, split_host_and_port};
+use super::address::{look_up, split_host_and_port, without_scheme};
 use super::error::SettingProblem;
+use super::log_filter::read_log_filter;
 
 /// Units in bytes. The largest is first, so that the formatter finds the largest unit that divides
 /// a value.
@@ -142,14 +142,6 @@ pub enum SettingValue {
     Backend(Backend),
 }
 
-impl SettingValue {
-    /// Parses a duration without a range check, such as `15s`. Returns `None` if the text is not a
-    /// duration.
-    pub fn parse_duration(text: &str) -> Option<Duration> {
-        parse_with_unit(text, &DURATION_UNITS).map(Duration::from_millis)
-    }
-}
-
 impl SettingKind {
     pub(super) const fn count(low: u64, high: u64) -> Self {
         Self::Count { low, high }
@@ -166,50 +158,59 @@ impl SettingKind {
     /// Parses a value of this type, and checks its range.
     pub(super) fn parse(&self, text: &str) -> Result<SettingValue, SettingProblem> {
         let unreadable = || SettingProblem::Unreadable { expected: self.expected() };
+        let refused = |error: InputError| SettingProblem::Unreadable {
+            expected: error.explain(&self.expected()),
+        };
+        // Upper case makes no difference, except in paths and in the targets of a filter.
+        let word = &trim(text).to_ascii_lowercase()[..];
         match self {
-            Self::AddressOrOff | Self::AdapterAddress | Self::FileOrOff | Self::HostNames
-                if text == OFF =>
-            {
+            Self::FileOrOff if text == OFF => Ok(SettingValue::Off),
+            Self::AddressOrOff | Self::AdapterAddress | Self::HostNames if word == OFF => {
                 Ok(SettingValue::Off)
             }
-            Self::AdapterAddress if text == AUTO => Ok(SettingValue::Text(text.to_owned())),
+            Self::AdapterAddress | Self::Advertised if word == AUTO => {
+                Ok(SettingValue::Text(AUTO.to_owned()))
+            }
             Self::HostNames => {
-                let is_name = |name| split_host_and_port(&format!("{name}:1")).is_some();
-                let is_valid = text.split(',').all(is_name);
-                is_valid.then(|| SettingValue::Text(text.to_owned())).ok_or_else(unreadable)
+                let names: Vec<&str> = text.split(',').map(trim).collect();
+                let is_name = |name: &&str| split_host_and_port(&format!("{name}:1")).is_some();
+                let is_valid = names.iter().all(is_name);
+                is_valid.then(|| SettingValue::Text(names.join(","))).ok_or_else(unreadable)
             }
             Self::Address | Self::AddressOrOff | Self::AdapterAddress => {
+                let text = without_scheme(text);
                 split_host_and_port(text).ok_or_else(unreadable)?;
                 let unknown =
                     |error: io::Error| SettingProblem::UnknownHost { why: error.to_string() };
                 look_up(text).map(SettingValue::Address).map_err(unknown)
             }
             Self::Advertised => {
+                let text = without_scheme(text);
                 let is_address = split_host_and_port(text).is_some_and(|(_, port)| port != 0);
-                let is_valid = text == AUTO || (is_address && text.len() <= ADDRESS_MAX);
+                let is_valid = is_address && text.len() <= ADDRESS_MAX;
                 is_valid.then(|| SettingValue::Text(text.to_owned())).ok_or_else(unreadable)
             }
-            Self::Path | Self::FileOrOff if text.is_empty() => Err(unreadable()),
-            Self::Path | Self::FileOrOff => Ok(SettingValue::Path(PathBuf::from(text))),
-            Self::Bool => text.parse().map(SettingValue::Bool).map_err(|_| unreadable()),
-            Self::Threads if text == AUTO => Ok(SettingValue::Count(threads_auto())),
-            Self::Threads | Self::Count { .. } => {
-                self.check_range(parse_count(text).ok_or_else(unreadable)?).map(SettingValue::Count)
+            Self::Path | Self::FileOrOff => {
+                read_path(Path::new(text)).map(SettingValue::Path).map_err(refused)
             }
-            Self::Size { .. } => self
-                .check_range(parse_with_unit(text, &SIZE_UNITS).ok_or_else(unreadable)?)
-                .map(SettingValue::Size),
-            Self::Duration { .. } => self
-                .check_range(parse_with_unit(text, &DURATION_UNITS).ok_or_else(unreadable)?)
-                .map(|ms| SettingValue::Duration(Duration::from_millis(ms))),
-            Self::Filter => match EnvFilter::try_new(text) {
-                Ok(_) => Ok(SettingValue::Text(text.to_owned())),
-                Err(_) => Err(unreadable()),
-            },
-            Self::Io => IoChoice::parse(text)
-                .map(|_| SettingValue::Text(text.to_owned()))
-                .ok_or_else(unreadable),
-            Self::Backend => text.parse().map(SettingValue::Backend).map_err(|()| unreadable()),
+            Self::Bool => read_flag(text).map(SettingValue::Bool).map_err(refused),
+            Self::Threads if word == AUTO => Ok(SettingValue::Count(threads_auto())),
+            Self::Threads | Self::Count { .. } => {
+                self.check_range(read_count(text).map_err(refused)?).map(SettingValue::Count)
+            }
+            Self::Size { .. } => {
+                self.check_range(read_size(text).map_err(refused)?).map(SettingValue::Size)
+            }
+            Self::Duration { .. } => {
+                let span = read_duration(text).map_err(refused)?;
+                self.check_range(span.as_millis() as u64).map(|_| SettingValue::Duration(span))
+            }
+            Self::Filter => read_log_filter(text).map(SettingValue::Text).map_err(refused),
+            Self::Io => {
+                let word = word.replace('-', "_");
+                IoChoice::parse(&word).map(|_| SettingValue::Text(word)).ok_or_else(unreadable)
+            }
+            Self::Backend => word.parse().map(SettingValue::Backend).map_err(|()| unreadable()),
         }
     }
 
@@ -273,27 +274,6 @@ impl SettingKind {
 fn threads_auto() -> u64 {
     let processors = std::thread::available_parallelism().map_or(1, |n| n.get() as u64);
     (processors / 2).clamp(1, THREADS_MAX)
-}
-
-/// Parses digits. As in TOML, `_` may separate them.
-fn parse_count(text: &str) -> Option<u64> {
-    let digits: String = text.chars().filter(|c| *c != '_').collect();
-    let all_digits = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
-    if all_digits { digits.parse().ok() } else { None }
-}
-
-/// Parses digits and a unit. The unit is required, except for 0.
-fn parse_with_unit(text: &str, units: &[(&str, u64)]) -> Option<u64> {
-    let text = text.trim();
-    let split = text.find(|c: char| !c.is_ascii_digit() && c != '_').unwrap_or(text.len());
-    let (digits, unit) = text.split_at(split);
-    let number = parse_count(digits)?;
-    let unit = unit.trim_start();
-    if unit.is_empty() && number == 0 {
-        return Some(0);
-    }
-    let (_, factor) = units.iter().find(|(name, _)| *name == unit)?;
-    number.checked_mul(*factor)
 }
 
 fn write_with_unit(f: &mut fmt::Formatter<'_>, number: u64, units: &[(&str, u64)]) -> fmt::Result {
@@ -425,7 +405,7 @@ mod tests {
             "s",
             "15 parsecs",
             "-1s",
-            "1.5s",
+            "1.500s",
             "",
             "99999999999999999999s",
             "18446744073709551615d",

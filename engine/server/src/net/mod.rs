@@ -9,6 +9,7 @@
 //! - `admission`: which connections must wait when capacity or memory is short
 //! - `requests`: the frontend, and its queues to the other threads
 //! - `permissions`: which frames an account may send; `audit`: logs the changes of operators
+//! - `mistakes`: refuses times in a wrong unit, and unusable names
 //! - `driver`: waits for sockets with epoll or io_uring
 //!
 //! Deliberately not here: the protocol, and decisions about requests.
@@ -20,6 +21,7 @@ mod connection;
 mod driver;
 mod event_loop;
 mod handshakes;
+mod mistakes;
 mod permissions;
 mod requests;
 mod session;

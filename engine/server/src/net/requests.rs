@@ -21,6 +21,7 @@ use sluice_protocol::{FrameKind, NodeId};
 use sluice_storage::failpoint::{self, Point};
 
 use super::audit::ChangeAudit;
+use super::mistakes::refuse_mistakes;
 use super::permissions::{FrameVerdict, check_frame};
 use crate::config::LimitsConfig;
 use crate::events::read_queue::EventReadRequest;
@@ -39,8 +40,8 @@ pub(super) struct RequestExchange {
     index: usize,
     shared: Arc<NodeShared>,
     frontend: Frontend,
-    /// The replies to frames with unknown consumer groups, since the last flush.
-    unknown_group_replies: Vec<FrameReply>,
+    /// The replies to frames that have not reached the frontend, since the last flush.
+    own_replies: Vec<FrameReply>,
     /// `None` if the node has no accounts, so that there is no name to log.
     audit: Option<ChangeAudit>,
     /// The number of items that were submitted since the last flush.
@@ -75,7 +76,7 @@ impl RequestExchange {
         Self {
             index,
             frontend: Frontend::new(index as u16, Arc::clone(&shared.published), frontend_limits),
-            unknown_group_replies: Vec::new(),
+            own_replies: Vec::new(),
             audit: (!shared.access.accounts.is_open()).then(ChangeAudit::default),
             unflushed_items: 0,
             last_recheck: now,
@@ -141,8 +142,12 @@ impl RequestExchange {
             }
             FrameVerdict::UnknownGroup(answers) => {
                 let items = ReplyItems::from_answers(target.kind, answers);
-                return self.unknown_group_replies.push(FrameReply { target, items });
+                return self.own_replies.push(FrameReply { target, items });
             }
+        }
+        if let Some(answers) = refuse_mistakes(items, &self.shared.published) {
+            let items = ReplyItems::from_answers(target.kind, answers);
+            return self.own_replies.push(FrameReply { target, items });
         }
         // The Redis port and the HTTP port log their changes themselves, with the real account.
         if let Some(audit) = self.audit.as_mut().filter(|_| !login.is_node()) {
@@ -215,7 +220,7 @@ impl RequestExchange {
             self.own_handle().waker.wake();
         }
         replies.extend(self.frontend.drain_replies());
-        replies.append(&mut self.unknown_group_replies);
+        replies.append(&mut self.own_replies);
         if let Some(audit) = &mut self.audit {
             replies.iter().for_each(|reply| audit.record_reply(reply));
         }

@@ -92,10 +92,14 @@ fn parse_query(
     let (mut request, mut product) = (StatementRequest::default(), None);
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let all_digits = value.bytes().all(|byte| byte.is_ascii_digit());
-        let number = value.parse::<u64>().ok().filter(|_| all_digits);
-        let number =
-            number.ok_or_else(|| format!("parameter {name} must be a number, not {value:?}"))?;
+        let number = match name {
+            "wait_ms" => sluice_input::read_millis(value),
+            "at" => sluice_input::read_count(value),
+            _ => sluice_input::read_id(value),
+        };
+        let number = number.map_err(|error| {
+            error.explain(&format!("parameter {name} must be a number, not {value:?}"))
+        })?;
         match name {
             "at" => request.at = Some(number),
             "wait_ms" => request.wait = Duration::from_millis(number).min(WAIT_MAX),

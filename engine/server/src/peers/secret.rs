@@ -14,6 +14,7 @@ use std::path::Path;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use sluice_access::token::AccessToken;
+use sluice_input::{read_secret, read_text_file};
 use sluice_storage::data_dir::DataDirError;
 use sluice_storage::names::{SECRET_FILE, SECRET_TEMP_FILE};
 
@@ -33,8 +34,9 @@ impl ClusterSecret {
     /// Reads the file. Returns `None` if it is missing, or does not contain 64 hexadecimal digits.
     pub(crate) fn load(dir: &Path) -> Result<Option<Self>, DataDirError> {
         let file = dir.join(SECRET_FILE);
-        match fs::read(&file) {
-            Ok(text) => Ok(Self::parse(text.trim_ascii())),
+        match read_text_file(&file) {
+            Ok(text) => Ok(Self::parse(read_secret(&text).as_bytes())),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(None),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(source) => Err(DataDirError::Io { file, doing: "reading", source }),
         }

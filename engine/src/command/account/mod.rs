@@ -5,7 +5,7 @@
 
 mod editor;
 
-use std::path::PathBuf;
+use std::path::Path;
 
 use clap::{Args, Subcommand, ValueHint};
 use sluice_access::accounts_file::{ANONYMOUS_ACCOUNT, AccountEntry, AccountsFile};
@@ -13,6 +13,7 @@ use sluice_access::role::Role;
 use sluice_access::token::AccessToken;
 
 use self::editor::{AccountsEditor, read_accounts};
+use super::arguments::parse_path;
 use super::command_output::FieldValue::{Number, Text};
 use super::command_output::{CommandOutput, FieldValue, OutputFields};
 use super::exit::Exit;
@@ -42,7 +43,7 @@ pub enum AccountCommand {
 pub struct AccountsFileArgs {
     /// The accounts file, which nodes get with --accounts
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, value_parser = parse_file)]
-    file: PathBuf,
+    file: Box<Path>,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
@@ -105,6 +106,9 @@ impl AddAccountArgs {
                 change its roles, edit the file"
             );
             return Err(CommandError::new(Exit::Refused, "exists", message));
+        }
+        if !sluice_input::is_usable_name(name) {
+            return Err(usage_error(format!("{name:?}: {}", sluice_input::NEW_NAME_RULE)));
         }
         let token = (name != ANONYMOUS_ACCOUNT).then(AccessToken::generate);
         let tokens = token.iter().map(AccessToken::hash).collect();
@@ -200,7 +204,8 @@ fn account_fields(name: &str, entry: &AccountEntry) -> OutputFields {
     ]
 }
 
-fn parse_file(text: &str) -> Result<PathBuf, &'static str> {
-    let path = Some(PathBuf::from(text)).filter(|path| !is_standard_input(path));
-    path.ok_or("the accounts are in a file, for example accounts.toml, and not on standard input")
+fn parse_file(text: &str) -> Result<Box<Path>, String> {
+    let path = Some(parse_path(Path::new(text))?).filter(|path| !is_standard_input(path));
+    let rule = "the accounts are in a file, for example accounts.toml, and not on standard input";
+    Ok(path.ok_or(rule)?.into())
 }

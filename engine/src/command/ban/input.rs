@@ -1,22 +1,28 @@
 //! Reads a list of bans, and checks all of it before anything is sent.
 //!
-//! Each line has a user, and optionally the end and the reason of the ban. Blanks or commas
-//! separate them. Empty lines, and the text after a `#`, are ignored.
+//! Each row has a user, and optionally the end and the reason of the ban. `columns` finds them in
+//! a row.
 
-use std::io::{self, BufRead, Read};
+use std::io::{self, BufRead};
 use std::path::Path;
 
 use serde_json::{Value as Json, json};
 use sluice_client::{BanTerms, UserId};
+use sluice_input::{
+    ListReader, ListRow, cell_text, find_rounded_ids, quote, read_count, read_flag,
+};
 
+use super::columns::{BanCells, BanColumns};
 use crate::command::arguments::{parse_reason, parse_user};
 use crate::command::command_output::count_of;
 use crate::command::input_file::{input_name, read_input, usage_error};
-use crate::command::printer::CommandError;
+use crate::command::printer::{self, CommandError};
 use crate::command::time::{TimeArg, parse_time};
 
-/// The longest line in bytes. A longer one means that the input is not a list of bans.
-const LINE_LEN_MAX: u64 = 4096;
+/// A list is refused if intact ids would look rounded only in one of 2^20 lists, and gets a warning
+/// if they would in one of 2^9.
+const ROUNDED_BITS_REFUSED: u32 = 20;
+const ROUNDED_BITS_WARNED: u32 = 9;
 
 /// The number of wrong lines that an error describes.
 const ERRORS_SHOWN_MAX: usize = 10;
@@ -44,6 +50,21 @@ pub(super) fn read_bans(
     // An empty input often means that the program which should have written it has failed.
     if bans.is_empty() {
         return Err(usage_error(format!("{name} contains no users; nothing was done")));
+    }
+    // Bans of rounded ids must be removable.
+    let rounded = find_rounded_ids(bans.iter().map(|(user, _)| user.0));
+    if let (BanListUse::Add { .. }, Some((id, bits @ ROUNDED_BITS_WARNED..))) = (list_use, rounded)
+    {
+        let message = format!(
+            "the long ids in {name}, such as {id}, look rounded by a spreadsheet or by JavaScript"
+        );
+        if bits >= ROUNDED_BITS_REFUSED {
+            return Err(usage_error(format!(
+                "{message}; nothing was done. Export them as text. If they are right, give them \
+                as arguments"
+            )));
+        }
+        printer::report(&format!("warning: {message}"));
     }
     Ok(bans)
 }
@@ -88,20 +109,30 @@ fn parse_lines(
     list_use: BanListUse,
     errors: &mut LineErrors,
 ) -> io::Result<Vec<(UserId, BanTerms)>> {
-    let (mut bans, mut bytes) = (Vec::new(), Vec::new());
-    for line in 1.. {
-        bytes.clear();
-        match input.take(LINE_LEN_MAX + 1).read_until(b'\n', &mut bytes)? as u64 {
-            0 => break,
-            1..=LINE_LEN_MAX => {}
-            _ => {
-                errors.push(line, format!("the line has more than {LINE_LEN_MAX} bytes"));
-                break;
+    let (mut bans, mut rows) = (Vec::new(), ListReader::new(input));
+    let (mut columns, mut may_be_title) = (BanColumns::default(), true);
+    while let Some(row) = rows.next_row()? {
+        // A header may follow a title, and may be repeated if files were joined.
+        if let Some(header) =
+            BanColumns::from_header(&row).filter(|h| may_be_title || *h == columns)
+        {
+            if std::mem::take(&mut may_be_title) {
+                let titles = std::mem::take(errors).count;
+                header.notes(titles).iter().for_each(|note| printer::report(note));
             }
+            rows.set_header(&row);
+            columns = header;
+            continue;
         }
-        match parse_line(&String::from_utf8_lossy(&bytes), list_use) {
-            Ok(ban) => bans.extend(ban.map(|(user, terms)| (user, line, terms))),
-            Err(message) => errors.push(line, message),
+        may_be_title &= !row.text.trim_start_matches('"').starts_with(|c: char| {
+            c.is_ascii_digit() || matches!(c, '#' | '{' | '-' | '+' | '\'' | '=')
+        });
+        match parse_row(&row, &columns, list_use) {
+            Ok((user, terms)) => bans.push((user, row.line, terms)),
+            Err(message) if may_be_title && errors.count == 0 => {
+                errors.push(row.line, format!("{message}. A header needs a column `user`"));
+            }
+            Err(message) => errors.push(row.line, message),
         }
     }
     // The servers may execute the items in any order, so it would be unknown which terms apply.
@@ -115,28 +146,46 @@ fn parse_lines(
     Ok(bans.into_iter().map(|(user, _, terms)| (user, terms)).collect())
 }
 
-/// Returns `None` for a line without a user.
-fn parse_line(line: &str, list_use: BanListUse) -> Result<Option<(UserId, BanTerms)>, String> {
-    let line = line.split('#').next().unwrap_or_default().trim();
-    if line.is_empty() {
+fn parse_row(
+    row: &ListRow,
+    columns: &BanColumns,
+    list_use: BanListUse,
+) -> Result<(UserId, BanTerms), String> {
+    let BanCells { user, until, reason, cancels_holds, has_names } = columns.cells(row)?;
+    let user = parse_cell(&user, parse_user)?;
+    let user = user.ok_or_else(|| format!("the user is missing in {}", quote(&row.text)))?;
+    let until = parse_cell(&until, |text| match read_count(text) {
+        Ok(0) if has_names => Ok(TimeArg::Never),
+        // Without a header, a number may be a second user.
+        Ok(_) if !has_names => Err("expected one user in a line, and then an end such as +24h or \
+            2026-12-01T00:00Z"
+            .to_owned()),
+        _ => parse_time(text),
+    })?;
+    let reason = parse_cell(&reason, parse_reason)?;
+    let cancels_holds = parse_cell(&cancels_holds, |text| {
+        read_flag(text).map_err(|error| error.explain("`cancels holds` is yes or no"))
+    })?;
+    let BanListUse::Add { defaults, now_ms } = list_use else {
+        return Ok((user, BanTerms::default()));
+    };
+    let terms = BanTerms {
+        until_ms: until.map_or(Ok(defaults.until_ms), |until| resolve_end(until, now_ms))?,
+        reason: reason.unwrap_or(defaults.reason),
+        cancels_holds: cancels_holds.unwrap_or(defaults.cancels_holds),
+    };
+    Ok((user, terms))
+}
+
+/// Returns `None` for an empty cell. The error quotes the cell.
+fn parse_cell<T>(
+    cell: &str,
+    parse: impl FnOnce(&str) -> Result<T, String>,
+) -> Result<Option<T>, String> {
+    if cell.is_empty() {
         return Ok(None);
     }
-    let fields: Vec<&str> = match line.contains(',') {
-        true => line.split(',').map(str::trim).collect(),
-        false => line.split_whitespace().collect(),
-    };
-    if fields.len() > 3 {
-        return Err("a line has at most three fields: user, end and reason".to_owned());
-    }
-    let optional = |at: usize| fields.get(at).copied().filter(|field| !field.is_empty());
-    let user = parse_user(fields[0])?;
-    let until = optional(1).map(parse_time).transpose()?;
-    let reason = optional(2).map(parse_reason).transpose()?;
-    let BanListUse::Add { defaults, now_ms } = list_use else {
-        return Ok(Some((user, BanTerms::default())));
-    };
-    let until_ms = until.map_or(Ok(defaults.until_ms), |until| resolve_end(until, now_ms))?;
-    Ok(Some((user, BanTerms { until_ms, reason: reason.unwrap_or(defaults.reason), ..defaults })))
+    parse(cell_text(cell)?).map(Some).map_err(|why| format!("{}: {why}", quote(cell)))
 }
 
 #[cfg(test)]

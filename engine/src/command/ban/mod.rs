@@ -5,6 +5,7 @@
 //! A long list is sent in several calls, so it does not take effect at one log index. Repeating a
 //! command is safe.
 
+mod columns;
 mod input;
 
 use std::path::PathBuf;
@@ -32,8 +33,9 @@ const USERS_PER_REPORT: usize = 50_000;
 /// The end of `sluice ban add --help`.
 const ADD_EXAMPLES: &str = "\
 Each line of a file has a user, and optionally the end and the reason, which
-override the flags. Blanks or commas separate them, and # starts a comment. If
-a line is wrong, no user is banned.
+override the flags. Blanks, commas or semicolons separate them, and # starts a
+comment. A header may name the columns user, until and reason. If a line is
+wrong, no user is banned.
 
 Examples:
   sluice ban add 7 8 --until +24h --reason 3 --cancel

@@ -11,6 +11,7 @@ use clap::{Args, ValueHint};
 use serde_json::Value as Json;
 use sluice_client::line_audit::{EarlyListHasher, LineEvidence};
 use sluice_client::{Client, Error, EventKind, LineView, Start, TailBatch, UserId};
+use sluice_input::{quote, read_id, trim};
 use tempfile::NamedTempFile;
 
 use super::state::{hash_value, state_output};
@@ -141,12 +142,14 @@ pub(super) async fn read_events(
     }
 }
 
-/// Reads the first line of an exported file.
+/// Reads the state at the start of an exported file. An editor may have given it several lines.
 pub(super) fn read_header(input: &mut dyn BufRead) -> io::Result<Json> {
-    let mut header = String::new();
-    input.read_line(&mut header)?;
-    let state = serde_json::from_str(&header).ok().filter(Json::is_object);
-    state.ok_or_else(|| io::Error::other("it is not a file that `sluice line export` has written"))
+    let state = serde_json::Deserializer::from_reader(input).into_iter::<Json>().next();
+    match state {
+        Some(Ok(state)) if state.is_object() => Ok(state),
+        Some(Err(error)) if error.is_io() => Err(error.into()),
+        _ => Err(io::Error::other("it is not a file that `sluice line export` has written")),
+    }
 }
 
 /// Passes each user after the header of an exported file to `visit`. `joins` is the expected number
@@ -157,11 +160,21 @@ pub(super) fn read_users(
     mut visit: impl FnMut(UserId),
 ) -> io::Result<()> {
     let (mut progress, mut text) = (ListProgress::new(joins), String::new());
-    while input.read_line(&mut text)? > 0 {
-        let invalid = |_| io::Error::other(format!("line {} is not a user id", progress.joins + 2));
-        visit(UserId(text.trim_end().parse().map_err(invalid)?));
-        progress.count_join();
+    // The rest of the line with the state is the first that is read here.
+    for line in 1_u64.. {
         text.clear();
+        if input.read_line(&mut text)? == 0 {
+            break;
+        }
+        let user = trim(&text);
+        if user.is_empty() {
+            continue;
+        }
+        visit(UserId(read_id(user).map_err(|error| {
+            let rule = format!("line {line} is not a user id, but {}", quote(user));
+            io::Error::other(error.explain(&rule))
+        })?));
+        progress.count_join();
     }
     Ok(())
 }

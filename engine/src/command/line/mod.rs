@@ -164,9 +164,13 @@ fn outcome_output(name: &str, word: &'static str, outcome: &LineOutcome) -> Comm
 }
 
 fn parse_value(text: &str) -> Result<Bytes32, String> {
-    text.parse().map_err(|_| "the value of a beacon has 64 hexadecimal digits".to_owned())
+    sluice_input::trim(text)
+        .parse()
+        .map_err(|_| "the value of a beacon has 64 hexadecimal digits".to_owned())
 }
 
 fn parse_place(text: &str) -> Result<Place, String> {
-    text.parse().map_err(|error| format!("{error}; `sluice line join` prints one"))
+    sluice_input::trim(text)
+        .parse()
+        .map_err(|error| format!("{error}; `sluice line join` prints one"))
 }

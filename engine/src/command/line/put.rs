@@ -174,14 +174,19 @@ fn parse_line_rate(text: &str) -> Result<u32, String> {
 /// Parses the end of the early list. The protocol encodes `start` like `never`.
 fn parse_early_until(text: &str) -> Result<TimeArg, String> {
     match text {
-        "start" => Ok(TimeArg::Never),
+        "start" | "the start" => Ok(TimeArg::Never),
         _ => parse_moment(text).map_err(|error| format!("{error}, or `start`")),
     }
 }
 
 fn parse_moment(text: &str) -> Result<TimeArg, String> {
-    let time = parse_time(text).ok().filter(|time| *time != TimeArg::Never);
-    time.ok_or_else(|| "expected a time such as +10m or 2026-11-27T19:55Z".to_owned())
+    let rule = "expected a time such as +10m or 2026-11-27T19:55Z";
+    match parse_time(text) {
+        Ok(TimeArg::Never) => Err(rule.to_owned()),
+        // The rule of other times would advise `never`.
+        Err(error) if error.contains("`never`") => Err(rule.to_owned()),
+        time => time,
+    }
 }
 
 fn parse_beacon(text: &str) -> Result<BeaconChoice, String> {

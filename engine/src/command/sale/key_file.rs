@@ -4,26 +4,21 @@
 
 use std::fmt::Write as _;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use sluice_client::{KeySecret, new_key_secret};
 
-use crate::command::input_file::{input_name, read_input, usage_error};
+use crate::command::input_file::{input_name, read_input, read_secret_text, usage_error};
 use crate::command::printer::CommandError;
-
-/// The number of bytes that are read. It leaves space for blanks around the secret.
-const FILE_LEN_MAX: u64 = 1024;
 
 /// Only the owner may read and write a new file.
 const FILE_MODE: u32 = 0o600;
 
 /// Reads a secret from a file, or from standard input.
 pub(super) fn read_secret(path: &Path) -> Result<KeySecret, CommandError> {
-    let mut bytes = Vec::new();
-    read_input(path, |input| input.take(FILE_LEN_MAX).read_to_end(&mut bytes))?;
-    let secret = String::from_utf8_lossy(&bytes).trim().parse();
+    let secret = read_input(path, |input| read_secret_text(input))?.parse();
     secret.map_err(|error| usage_error(format!("{}: {error}", input_name(path))))
 }
 

@@ -2,11 +2,11 @@
 
 use serde_json::{Value as Json, json};
 use sluice_client::RateLimit;
+use sluice_input::read_duration;
 use sluice_protocol::limits::RATE_PERIOD_MS_MAX;
 
 use crate::command::arguments::parse_small;
 use crate::command::command_output::FieldValue::{self, Named, Structure};
-use crate::command::time::parse_duration;
 
 /// The periods that have a name, and their lengths in milliseconds.
 const NAMED_PERIODS: [(&str, u32); 4] =
@@ -14,21 +14,25 @@ const NAMED_PERIODS: [(&str, u32); 4] =
 
 const RULE: &str = "a rate is `none`, or for example 5/s, 100/min, 20/h or 3/10m";
 
-/// Parses a rate. Its burst is the number of requests in one period.
+/// Parses a rate. Its burst is the number of requests in one period, unless the text names it.
 pub(in crate::command) fn parse_rate(text: &str) -> Result<RateLimit, String> {
     if text == "none" {
         return Ok(RateLimit::NONE);
     }
+    let (text, burst) = text.split_once(", burst ").map_or((text, None), |(a, b)| (a, Some(b)));
     let (requests, period) = text.split_once('/').ok_or(RULE)?;
     let requests = parse_small(requests, 1..=u32::MAX, RULE)?;
-    let period_ms = match NAMED_PERIODS.iter().find(|(name, _)| *name == period) {
-        Some((_, period_ms)) => u128::from(*period_ms),
-        None => parse_duration(period).map_err(|_| RULE)?.as_millis(),
-    };
+    let one = if period.trim_start().starts_with(char::is_alphabetic) { "1" } else { "" };
+    let period = read_duration(&format!("{one}{period}"));
+    let period_ms = period.map_err(|error| error.explain(RULE))?.as_millis();
     if !(1..=RATE_PERIOD_MS_MAX.into()).contains(&period_ms) {
         return Err("the period of a rate is at least 1ms and at most 1d".to_owned());
     }
-    Ok(RateLimit { requests, period_ms: period_ms as u32, burst: requests })
+    Ok(RateLimit {
+        requests,
+        period_ms: period_ms as u32,
+        burst: burst.map_or(Ok(requests), parse_burst)?,
+    })
 }
 
 pub(super) fn parse_burst(text: &str) -> Result<u32, String> {
@@ -76,6 +80,7 @@ mod tests {
             assert_eq!(rate, RateLimit { requests, period_ms, burst: requests });
             let Named(_, printed) = rate_value(rate) else { panic!("{text} has no text") };
             assert_eq!(printed, format!("{text}, burst {requests}"));
+            assert_eq!(parse_rate(&format!("{text}, burst 9")), Ok(RateLimit { burst: 9, ..rate }));
         }
         assert_eq!(parse_rate("none"), Ok(RateLimit::NONE));
     }

@@ -7,6 +7,7 @@ mod consumers;
 mod dashboard;
 mod gap;
 mod hostile;
+mod input;
 #[path = "../../harness/line_port.rs"]
 mod line_port;
 mod lines;

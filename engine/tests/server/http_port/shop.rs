@@ -145,11 +145,11 @@ fn a_malformed_request_names_its_field() {
     let (_server, http) = start();
     for (request, field) in [
         (&reserve(7, 1)[..], Some("Idempotency-Key")),
-        (r#"PUT /v1/products/1 {"stock":5}"#, Some("stock")),
+        (r#"PUT /v1/products/1 {"stock":5.5}"#, Some("stock")),
         (r#"PUT /v1/products/1 {"stock":"1099511627777"}"#, Some("stock")),
         (r#"PUT /v1/products/1 {"stock":"5","hold":1}"#, Some("hold")),
         (r#"PUT /v1/products/1 {"stock":"5","hold_ms":1.5}"#, Some("hold_ms")),
-        (r#"PUT /v1/products/1 {"stock":"5","hold_ms":null}"#, Some("hold_ms")),
+        (r#"PUT /v1/products/1 {"stock":null}"#, Some("stock")),
         (r#"PUT /v1/products/1 {"stock":"5""#, None),
         ("PUT /v1/products/1 []", None),
         ("GET /v1/products/0", Some("product")),
@@ -165,7 +165,7 @@ fn a_malformed_request_names_its_field() {
     http.expect("GET /v2/products", 404, "invalid");
     let answer = http.send("DELETE /v1/products/1");
     assert!(
-        answer.status == 405 && answer.head.contains("allow: get, put, patch\r\n"),
+        answer.status == 405 && answer.head.contains("allow: get, head, put, patch\r\n"),
         "{answer:?}"
     );
     assert_eq!(http.done("GET /v1/products")["products"], json!([]));

@@ -47,7 +47,7 @@ fn parse_query(text: &str) -> Option<CatalogQuery<'_>> {
     let mut query = CatalogQuery::default();
     for pair in text.split('&').filter(|pair| !pair.is_empty()) {
         match pair.split_once('=')? {
-            ("product", number) => query.product = number.parse().ok()?,
+            ("product", number) => query.product = sluice_input::read_id(number).ok()?,
             ("sale", name) => query.sale = name,
             _ => return None,
         }

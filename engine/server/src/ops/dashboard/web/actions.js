@@ -4,7 +4,6 @@
 import { newId, send } from "./api.js";
 import { count, h, plural } from "./dom.js";
 
-const NUMBER_MAX = 2 ** 32 - 1;
 const DAY_MS = 86_400_000;
 
 /**
@@ -47,42 +46,45 @@ const ACTIONS = {
     title: `Change the line rate of the sale ${sale}?`,
     effect: "The line issues at most this many tickets. No buyer loses a place.",
     confirm: "Change the rate",
-    fields: numberField("rate", "Tickets a minute", line.rate_per_minute, 1),
+    fields: numberField("rate", "Tickets a minute", line.rate_per_minute),
     request: ({ rate }) => ({
       method: "PUT",
       path: `sales/${sale}/line`,
-      body: { rate_per_minute: Number(rate) },
+      body: { rate_per_minute: rate },
     }),
-    done: (body) => `The line issues up to ${plural(body.rate_per_minute, "ticket")} a minute.`,
+    done: (_, { rate }) => `The line issues up to ${plural(accepted(rate), "ticket")} a minute.`,
   }),
   limit: ({ product, per_user_limit }) => ({
     title: `Change the user limit of product ${product}?`,
     effect: "The limit applies to new reservations. 0 means no limit.",
     confirm: "Change the limit",
-    fields: numberField("limit", "Units for each user", per_user_limit, 0),
+    fields: numberField("limit", "Units for each user", per_user_limit),
     request: ({ limit }) => ({
       method: "PATCH",
       path: `products/${product}`,
-      body: { per_user_limit: Number(limit) },
+      body: { per_user_limit: limit },
     }),
-    done: ({ per_user_limit: limit }) =>
-      `Product ${product} has ${limit > 0 ? `a limit of ${count(limit)}` : "no limit"} for each user.`,
+    done: (_, values) => {
+      const limit = accepted(values.limit);
+      const text = limit > 0 ? `a limit of ${count(limit)}` : "no limit";
+      return `Product ${product} has ${text} for each user.`;
+    },
   }),
   restock: ({ product, stock }) => ({
     title: `Restock product ${product}?`,
     effect: `Its stock is ${count(stock)}. The new units are free at once.`,
     confirm: "Add the units",
-    fields: numberField("quantity", "Units to add", "", 1, 1_000_000_000),
+    fields: numberField("quantity", "Units to add", ""),
     // A second id would add the units twice. So the page keeps the request until it has an outcome.
     storageKey: `sluice-restock-${product}`,
     request: ({ quantity }, nowMs) => ({
       method: "POST",
       path: `products/${product}/restock`,
-      body: { quantity: Number(quantity) },
+      body: { quantity },
       id: newId(nowMs),
     }),
     done: ({ quantity }) =>
-      `The restock has added ${plural(quantity, "unit")} to product ${product}.`,
+      `The restock has added ${plural(accepted(quantity), "unit")} to product ${product}.`,
   }),
   ban: () => ({
     title: "Ban a user?",
@@ -160,7 +162,9 @@ form.addEventListener("submit", async (event) => {
   const started = current;
   const { action, leaderNow } = started;
   const isRepeat = started.pending !== null;
-  const values = Object.fromEntries(new FormData(form));
+  const values = Object.fromEntries(
+    [...new FormData(form)].map(([name, text]) => [name, unpadded(text)]),
+  );
   const pending = started.pending ?? { values, request: action.request(values, leaderNow()) };
   setPending(started, pending);
   show({ text: "Waiting for the leader…", close: "Close" });
@@ -211,19 +215,24 @@ function show({ level = "", text = "", confirm, close, isEditable = false }) {
   if (dialog.open && !confirm) part("close").focus();
 }
 
-function numberField(name, label, value, min, max = NUMBER_MAX) {
-  return h(
-    "label",
-    {},
-    label,
-    h("input", { type: "number", name, value, min, max, required: true }),
-  );
+/**
+ * The node reads the text. A field of the type `number` would turn `1.000` into 1, and `1,5` into 15.
+ */
+function numberField(name, label, value, rules = { required: true }) {
+  const input = h("input", { name, value, inputmode: "numeric", autocomplete: "off", ...rules });
+  return h("label", {}, label, input);
 }
+
+/** Removes the blanks around a number, and the zeros before one that has only digits. */
+const unpadded = (text) => text.trim().replace(/^0+(?=\d+$)/, "");
+
+/** The value of a count that the node has accepted. Its other characters separate groups. */
+const accepted = (text) => Number(String(text).replace(/\D/g, ""));
 
 /** The id of a user has 64 bits, so it is a text. */
 function userField() {
-  const rules = { inputmode: "numeric", pattern: "0|[1-9][0-9]{0,19}", required: true };
-  return h("label", {}, "User id", h("input", { name: "user", autocomplete: "off", ...rules }));
+  const rules = { pattern: "\\s*[0-9]{1,20}\\s*", title: "One id, with digits only", required: true };
+  return numberField("user", "User id", "", rules);
 }
 
 function rateFields(scope, title, { requests, period_ms, burst }) {
@@ -231,28 +240,17 @@ function rateFields(scope, title, { requests, period_ms, burst }) {
     "fieldset",
     { class: "row" },
     h("legend", {}, title),
-    numberField(`${scope}_requests`, "Requests", requests, 0),
-    numberField(`${scope}_period`, "Period in ms", period_ms || 1000, 1, DAY_MS),
-    h(
-      "label",
-      {},
-      "Burst",
-      h("input", {
-        type: "number",
-        name: `${scope}_burst`,
-        min: 1,
-        value: burst || "",
-        placeholder: "same",
-      }),
-    ),
+    numberField(`${scope}_requests`, "Requests", requests),
+    numberField(`${scope}_period`, "Period in ms", period_ms || 1000),
+    numberField(`${scope}_burst`, "Burst", burst || "", { placeholder: "same" }),
   );
 }
 
 function readRate(scope, values) {
-  const [requests, period_ms, burst] = ["requests", "period", "burst"].map((name) =>
-    Number(values[`${scope}_${name}`]),
+  const [requests, period_ms, burst] = ["requests", "period", "burst"].map(
+    (name) => values[`${scope}_${name}`],
   );
-  return requests > 0
-    ? { requests, period_ms, burst: burst || requests }
-    : { requests: 0, period_ms: 0, burst: 0 };
+  return requests === "0"
+    ? { requests: 0, period_ms: 0, burst: 0 }
+    : { requests, period_ms, burst: burst || requests };
 }

@@ -1,0 +1,54 @@
+//! Why a text was refused, and how a message quotes it.
+
+/// A message quotes at most this many characters.
+const QUOTE_CHARS_MAX: usize = 40;
+
+/// A word of this length may be a secret. Ids and times are shorter.
+const SECRET_LEN_MIN: usize = 32;
+
+/// Why a text is not a value. The caller knows what it has expected, and says so with
+/// [`Self::explain`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InputError {
+    /// The text does not look like such a value.
+    Malformed,
+    /// The value does not fit into 64 bits.
+    TooLarge,
+    /// The text looks like such a value, but it is unclear or damaged. This is the cause.
+    Unclear(String),
+}
+
+impl InputError {
+    /// Returns the rule for the value, and after it the cause if there is one.
+    pub fn explain(&self, rule: &str) -> String {
+        match self {
+            Self::Malformed | Self::TooLarge => rule.to_owned(),
+            Self::Unclear(cause) => format!("{rule}; {cause}"),
+        }
+    }
+
+    pub(crate) fn unclear(cause: impl Into<String>) -> Self {
+        Self::Unclear(cause.into())
+    }
+}
+
+/// Quotes the start of a text for a message. Invisible characters are escaped. It leaves out a text
+/// that may have a key or a token, because people name the wrong file.
+pub fn quote(text: &str) -> String {
+    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '-' | '_'));
+    if words.any(|word| word.len() >= SECRET_LEN_MIN) {
+        return "a text that may be a secret".to_owned();
+    }
+    let start: String = text.chars().take(QUOTE_CHARS_MAX).collect();
+    format!("{start:?}{}", if start.len() < text.len() { "…" } else { "" })
+}
+
+/// Removes the blanks around a text, and the invisible characters that are copied with it: byte
+/// order marks, marks of the writing direction, and the end-of-file character of DOS.
+pub fn trim(text: &str) -> &str {
+    text.trim_matches(|c: char| {
+        c.is_whitespace()
+            || matches!(c, '\u{1a}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}')
+            || matches!(c, '\u{2060}' | '\u{feff}')
+    })
+}

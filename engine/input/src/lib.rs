@@ -1,0 +1,39 @@
+//! One reader for each kind of value, and one for files. The command line, the configuration, the
+//! Redis port, the HTTP port and the dashboard all use them.
+//!
+//! A reader accepts what Sluice prints, and each usual spelling that has only one meaning. It never
+//! guesses: text with two meanings is an [`InputError`] that names the cause.
+//!
+//! - `number`: counts and ids
+//! - `measure`: durations and sizes
+//! - `moment`: points in time
+//! - `word`: flags and names
+//! - `path`: paths
+//! - `text_file`: the encodings and line endings of files
+//! - `list`: the rows and cells of lists
+//! - `error`: why a text was refused
+//!
+//! Deliberately not here: the range of each value, and the values that only programs make, such as
+//! tickets and the ids of reservations (`sluice-protocol`).
+
+#![forbid(unsafe_code)]
+
+mod error;
+mod list;
+mod measure;
+mod moment;
+mod number;
+mod path;
+mod text_file;
+mod word;
+
+pub use error::{InputError, quote, trim};
+pub use list::{ListReader, ListRow, cell_text, find_rounded_ids};
+pub use measure::{read_duration, read_millis, read_size};
+pub use moment::{
+    TIME_RANGES_MS, TIME_UNIT_HINT, allowed_time_range, check_time_ms, read_date_time, read_time_ms,
+};
+pub use number::{plain_digits, read_count, read_id};
+pub use path::read_path;
+pub use text_file::{TextReader, decode, read_pem_file, read_secret, read_text_file};
+pub use word::{NEW_NAME_RULE, is_usable_name, read_flag};

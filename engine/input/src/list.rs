@@ -1,0 +1,215 @@
+//! Lists as people type them and as spreadsheets save them.
+//!
+//! Without a header, each line has its own separator: semicolons, commas, or else blanks. A `#`
+//! starts a comment. After a header, all lines have the separator of the header. If this is not a
+//! blank, they are CSV, and a comment must have its own line.
+//!
+//! Deliberately not here: the meaning of the columns, and so which line is the header.
+
+use std::io::{self, BufRead, Read};
+
+use csv_core::{ReadFieldResult, ReaderBuilder};
+
+use crate::error::{quote, trim};
+use crate::number::{has_exponent, is_digits};
+
+/// The longest row in bytes. A longer one means that the input is not a list.
+const ROW_LEN_MAX: usize = 4096;
+
+/// What spreadsheets write in place of a value, in English, German, French and Spanish.
+const SPREADSHEET_ERRORS: &str = "#N/A #REF! #VALUE! #DIV/0! #NAME? #NUM! #NULL! #SPILL! #CALC! \
+    #ERROR! #NV #BEZUG! #WERT! #ZAHL! #VALEUR! #NOM? #NOMBRE! #N/D #¡REF! #¡VALOR! #¿NOMBRE?";
+
+/// A spreadsheet keeps this many digits of a number.
+const SPREADSHEET_DIGITS: usize = 15;
+
+/// One row with at least one cell that is not empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListRow {
+    /// The number of its first line, from 1.
+    pub line: u64,
+    /// The row as it was read, without its comment.
+    pub text: String,
+    /// Its cells without the empty ones at the end, or why it has none.
+    pub cells: Result<Vec<String>, String>,
+    /// The separator. It is `None` for blanks, which may also be inside a value.
+    pub separator: Option<char>,
+}
+
+/// Reads the rows of a text that a [`crate::TextReader`] has converted.
+#[derive(Debug)]
+pub struct ListReader<R> {
+    /// `None` after a row that was too long.
+    input: Option<R>,
+    lines: u64,
+    /// The separator of the header.
+    separator: Option<char>,
+    /// The parser for the last separator. It costs more to create than a row costs to parse.
+    parser: Option<(char, csv_core::Reader)>,
+}
+
+impl<R: BufRead> ListReader<R> {
+    /// Starts at the first line.
+    pub fn new(input: R) -> Self {
+        Self { input: Some(input), lines: 0, separator: None, parser: None }
+    }
+
+    /// Reads the further rows with the separator of this one.
+    pub fn set_header(&mut self, header: &ListRow) {
+        self.separator = header.separator;
+    }
+
+    /// Returns the next row, or `None` at the end.
+    ///
+    /// # Errors
+    /// The input cannot be read.
+    pub fn next_row(&mut self) -> io::Result<Option<ListRow>> {
+        let (mut text, mut line) = (String::new(), self.lines + 1);
+        loop {
+            let has_line = self.append_line(&mut text)?;
+            let mut row = self.split(line, trim_line(&text));
+            match &row.cells {
+                _ if text.len() > ROW_LEN_MAX => {
+                    self.input = None;
+                    row.cells = Err(format!("the line has more than {ROW_LEN_MAX} bytes"));
+                }
+                // In CSV, a cell in quotes may have several lines.
+                Err(_) if has_line && self.separator.is_some() => continue,
+                Ok(cells) if cells.is_empty() && !has_line => return Ok(None),
+                Ok(cells) if cells.is_empty() => {
+                    (text, line) = (String::new(), self.lines + 1);
+                    continue;
+                }
+                _ => {}
+            }
+            return Ok(Some(row));
+        }
+    }
+
+    /// Returns whether there was another line. Only comments and notes have other characters than
+    /// ASCII, so their encoding does not matter.
+    fn append_line(&mut self, text: &mut String) -> io::Result<bool> {
+        let (Some(input), mut bytes) = (&mut self.input, Vec::new()) else { return Ok(false) };
+        input.take(ROW_LEN_MAX as u64 + 1).read_until(b'\n', &mut bytes)?;
+        text.push_str(&String::from_utf8_lossy(&bytes));
+        self.lines += 1;
+        Ok(!bytes.is_empty())
+    }
+
+    fn split(&mut self, line: u64, whole: &str) -> ListRow {
+        if is_digits(whole) || whole.starts_with('{') {
+            let cells = Ok(vec![whole.to_owned()]);
+            return ListRow { line, text: whole.to_owned(), cells, separator: self.separator };
+        }
+        let comment = outside_quotes(whole).find(|&(at, c)| {
+            c == '#'
+                && !starts_with_error(&whole[at..])
+                && (self.separator.is_none() || trim(&whole[..at]).is_empty())
+        });
+        // Excel reads the separator from a line such as `sep=;`.
+        let is_hint = whole.starts_with("sep=") && whole.len() <= "sep=;".len();
+        let text = if is_hint { "" } else { comment.map_or(whole, |(at, _)| &whole[..at]) };
+        let separator = self.separator.or_else(|| find_separator(text));
+        let cells = match separator {
+            Some(separator) => self.split_csv(text, separator),
+            None => self.split_csv(&trim(text).replace(char::is_whitespace, " "), ' '),
+        };
+        let cells = cells.ok_or_else(|| "a quote is not closed".to_owned()).map(|mut cells| {
+            cells.retain(|cell| separator.is_some() || !cell.is_empty());
+            while cells.pop_if(|cell| cell.is_empty()).is_some() {}
+            cells
+        });
+        ListRow { line, text: trim(text).to_owned(), cells, separator }
+    }
+
+    /// Returns the cells of one row, or `None` if it ends inside quotes.
+    fn split_csv(&mut self, text: &str, separator: char) -> Option<Vec<String>> {
+        if !text.contains('"') {
+            return Some(text.split(separator).map(|cell| trim(cell).to_owned()).collect());
+        }
+        self.parser.take_if(|(other, _)| *other != separator);
+        let (_, parser) = self.parser.get_or_insert_with(|| {
+            (separator, ReaderBuilder::new().delimiter(separator as u8).build())
+        });
+        parser.reset();
+        // The parser knows quotes only at the start of a cell.
+        let text = text.replace(&format!("{separator} \""), &format!("{separator}\"")) + "\n";
+        let (mut rest, mut output, mut cells) = (text.as_bytes(), vec![0; text.len()], Vec::new());
+        while !rest.is_empty() {
+            let (result, read, written) = parser.read_field(rest, &mut output);
+            let ReadFieldResult::Field { .. } = result else { return None };
+            cells.push(trim(&String::from_utf8_lossy(&output[..written])).to_owned());
+            rest = &rest[read..];
+        }
+        Some(cells)
+    }
+}
+
+/// Returns the value in a cell, without what spreadsheets add: `'7` and `="7"` keep a number from
+/// being rounded, and `7.0` comes from a column with gaps.
+///
+/// # Errors
+/// The cell has the error of a formula, such as `#N/A`.
+pub fn cell_text(cell: &str) -> Result<&str, String> {
+    if is_digits(cell) {
+        return Ok(cell);
+    }
+    if starts_with_error(cell) {
+        let cell = quote(cell);
+        return Err(format!("{cell} is an error of a spreadsheet: correct the cell, or delete it"));
+    }
+    let formula = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
+    let marked = cell.strip_prefix('\'').map(|rest| rest.trim_end_matches('\''));
+    let whole = cell.strip_suffix(".0").filter(|whole| whole.len() <= SPREADSHEET_DIGITS);
+    Ok(formula.or(marked).or(whole.filter(|whole| is_digits(whole))).unwrap_or(cell))
+}
+
+/// Looks for ids that a spreadsheet or JavaScript has rounded, such as 8202450611648200000. If all
+/// long ids look rounded, returns one of them, and n: intact ids look so in one of 2^n lists.
+pub fn find_rounded_ids(ids: impl IntoIterator<Item = u64>) -> Option<(u64, u32)> {
+    let (mut example, mut spreadsheet_bits, mut float_bits) = (None, Some(0_u32), 0_u32);
+    for id in ids.into_iter().filter(|id| *id >= 10_u64.pow(SPREADSHEET_DIGITS as u32)) {
+        // Both programs print the shortest number that has the same floating-point value.
+        if (id as f64).to_string() != id.to_string() {
+            return None;
+        }
+        let lost_digits = id.ilog10() + 1 - SPREADSHEET_DIGITS as u32;
+        let bits = spreadsheet_bits.filter(|_| id.is_multiple_of(10_u64.pow(lost_digits)));
+        spreadsheet_bits = bits.map(|bits| bits.saturating_add(3 * lost_digits));
+        float_bits =
+            float_bits.saturating_add((id.ilog2() + 1).saturating_sub(f64::MANTISSA_DIGITS));
+        example.get_or_insert(id);
+    }
+    example.map(|id| (id, float_bits.max(spreadsheet_bits.unwrap_or(0))))
+}
+
+/// Keeps the tabs at both ends, because they separate empty cells.
+fn trim_line(line: &str) -> &str {
+    line.trim_matches(['\n', ' ', '\u{feff}'])
+}
+
+fn starts_with_error(text: &str) -> bool {
+    let word = text.split([',', ';', '|', '\t', ' ']).next().unwrap_or_default();
+    SPREADSHEET_ERRORS.split(' ').any(|error| error == word)
+}
+
+fn outside_quotes(text: &str) -> impl Iterator<Item = (usize, char)> {
+    let mut is_inside = false;
+    text.char_indices().filter(move |(_, c)| {
+        is_inside ^= *c == '"';
+        !is_inside
+    })
+}
+
+fn find_separator(text: &str) -> Option<char> {
+    let has = |separator: &char| outside_quotes(text).any(|(_, c)| c == *separator);
+    let separator = [';', ',', '|'].into_iter().find(has);
+    // People also align columns with tabs. So they are separators only in a header, and around a
+    // cell that is empty.
+    let is_tab_separated = match trim(text).split('\t').collect::<Vec<_>>()[..] {
+        [first, _, ..] if !first.contains(|c: char| c.is_ascii_digit()) => true,
+        [_, "", last] => is_digits(last),
+        _ => false,
+    };
+    separator.filter(|_| !has_exponent(trim(text))).or(is_tab_separated.then_some('\t'))
+}

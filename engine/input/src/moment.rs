@@ -1,0 +1,121 @@
+//! Points in time, as milliseconds since 1970.
+//!
+//! Deliberately not here: times relative to now. A repeated request must mean the same time, so
+//! only the command line has them.
+
+use std::ops::RangeInclusive;
+
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::error::{InputError, trim};
+use crate::number::{is_digits, read_count};
+
+/// The numbers that can be a time in milliseconds. The gaps are the present in seconds (2001 to
+/// 9999), in microseconds and in nanoseconds (2020 to 2096). The smallest and the largest numbers
+/// are allowed, because programs write "always" and "never" with them.
+pub const TIME_RANGES_MS: [RangeInclusive<u64>; 4] = [
+    0..=999_999_999,
+    300_000_000_000..=1_599_999_999_999_999,
+    4_000_000_000_000_000..=1_599_999_999_999_999_999,
+    4_000_000_000_000_000_000..=u64::MAX,
+];
+
+/// The advice for a number outside of [`TIME_RANGES_MS`].
+pub const TIME_UNIT_HINT: &str =
+    "times are in milliseconds since 1970, not in seconds, microseconds or nanoseconds";
+
+/// The range of times from 1979 on that a refusal names.
+pub fn allowed_time_range() -> RangeInclusive<u64> {
+    TIME_RANGES_MS[1].clone()
+}
+
+/// Checks that a number can be a time in milliseconds, and returns it.
+///
+/// # Errors
+/// The number is a time in another unit.
+pub fn check_time_ms(ms: u64) -> Result<u64, InputError> {
+    let (unit, meant_ms) = match TIME_RANGES_MS.iter().position(|range| ms <= *range.end()) {
+        Some(at) if TIME_RANGES_MS[at].contains(&ms) => return Ok(ms),
+        Some(1) => ("seconds", ms * 1000),
+        Some(2) => ("microseconds", ms / 1000),
+        _ => ("nanoseconds", ms / 1_000_000),
+    };
+    Err(InputError::Unclear(format!(
+        "{ms} looks like {unit} since 1970, and in milliseconds this time is {meant_ms}"
+    )))
+}
+
+/// Reads a field whose name says that it is in milliseconds since 1970: the number, or a date.
+///
+/// # Errors
+/// As [`check_time_ms`] and [`read_date_time`].
+pub fn read_time_ms(text: &str) -> Result<u64, InputError> {
+    match read_count(text) {
+        Ok(ms) => check_time_ms(ms),
+        Err(InputError::Malformed) => match read_date_time(text)? {
+            0 => Err(InputError::unclear("the start of 1970 can mean no time: write 0 or 1")),
+            ms => Ok(ms),
+        },
+        Err(error) => Err(error),
+    }
+}
+
+/// Reads a date with a time and a time zone. It has the format of RFC 3339, or one of its usual
+/// variants: without seconds, with blanks, or with the zone `+01`, `+0100` or `UTC`.
+///
+/// # Errors
+/// A part is missing, or the date does not exist, or it is a number of seconds that a program has
+/// formatted as milliseconds.
+pub fn read_date_time(text: &str) -> Result<u64, InputError> {
+    let text = trim(text);
+    // Sluice prints a time after the year 9999 in this form.
+    if let Some(number) = text.strip_suffix(" ms after 1970") {
+        return read_count(number).and_then(check_time_ms);
+    }
+    let (date, rest) = text.split_once(['T', 't', ' ']).unwrap_or((text, ""));
+    let parts: Vec<&str> = date.split(['-', '/', '.']).collect();
+    if parts.len() != 3 || !parts.iter().all(|part| is_digits(part)) {
+        return Err(InputError::Malformed);
+    }
+    if !parts.iter().map(|part| part.len()).eq([4, 2, 2]) {
+        return Err(InputError::unclear("write the date as year-month-day, such as 2026-11-27"));
+    }
+    let (date, rest) = (parts.join("-"), trim(rest));
+    let is_clock = |c: char| c.is_ascii_digit() || matches!(c, ':' | '.' | ',');
+    let (clock, zone) = rest.split_at(rest.find(|c| !is_clock(c)).unwrap_or(rest.len()));
+    if rest.is_empty() {
+        let cause = format!("the time of day and its zone are missing: {date}T00:00Z for UTC");
+        return Err(InputError::Unclear(cause));
+    }
+    let hour_padding = if clock.find(':') == Some(1) { "0" } else { "" };
+    let seconds = if clock.matches(':').count() == 1 { ":00" } else { "" };
+    let local = format!("{date}T{hour_padding}{}{seconds}", clock.replace(',', "."));
+    let parse = |zone: &str| {
+        OffsetDateTime::parse(&format!("{local}{zone}"), &Rfc3339)
+            .map_err(|_| InputError::unclear("this date, time of day or zone does not exist"))
+    };
+    let Some(offset) = zone_offset(trim(zone)) else {
+        parse("Z")?;
+        let typed = trim(&text[..text.len() - zone.len()]);
+        let cause = format!("a time needs a time zone: {typed}Z for UTC, or {typed}+08:00");
+        return Err(InputError::Unclear(cause));
+    };
+    let ms = u64::try_from(parse(&offset)?.unix_timestamp_nanos().div_euclid(1_000_000));
+    check_time_ms(ms.map_err(|_| InputError::unclear("this time is before 1970"))?).map_err(|_| {
+        InputError::unclear("a date in the 1970s comes from seconds that were read as milliseconds")
+    })
+}
+
+/// Returns a zone as RFC 3339 writes it. Names such as `CST` stand for several zones.
+fn zone_offset(zone: &str) -> Option<String> {
+    if ["Z", "UTC", "GMT"].iter().any(|name| zone.eq_ignore_ascii_case(name)) {
+        return Some("Z".to_owned());
+    }
+    let digits = zone.strip_prefix(['+', '-']).filter(|digits| digits.is_ascii())?;
+    Some(match digits.len() {
+        2 => format!("{zone}:00"),
+        4 if is_digits(digits) => format!("{}:{}", &zone[..3], &zone[3..]),
+        _ => zone.to_owned(),
+    })
+}

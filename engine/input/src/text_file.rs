@@ -1,0 +1,165 @@
+//! Text files as editors and shells save them: in UTF-8 or UTF-16, with or without a byte order
+//! mark, and with any line ending.
+//!
+//! The standard library decodes UTF-16. Deliberately not here: code pages, because a file does not
+//! say which one it has. No message quotes a file, because it may contain a secret.
+
+use std::fs::File;
+use std::io::{self, BufRead, Chain, Cursor, Read};
+use std::path::Path;
+
+use crate::error::trim;
+
+/// The number of bytes that show the encoding.
+const START_LEN: u64 = 4;
+
+/// The number of bytes that are converted at a time.
+const CHUNK_LEN: u64 = 64 << 10;
+
+/// Converts a text to UTF-8 with line feeds while it is read, so that a file may be larger than the
+/// memory. Bytes that are invalid in UTF-8 pass unchanged.
+#[derive(Debug)]
+pub struct TextReader<R> {
+    input: Chain<Cursor<Vec<u8>>, R>,
+    /// Joins two bytes of UTF-16. `None` for UTF-8.
+    utf16_unit: Option<fn([u8; 2]) -> u16>,
+    /// The first half of a surrogate pair at the end of the last chunk.
+    surrogate: Option<u16>,
+    /// Whether the last chunk has ended with a carriage return.
+    is_after_return: bool,
+    converted: Cursor<Vec<u8>>,
+}
+
+impl<R: Read> TextReader<R> {
+    /// Reads the first bytes to find the encoding.
+    ///
+    /// # Errors
+    /// The input cannot be read, or is not such a text.
+    pub fn new(mut input: R) -> io::Result<Self> {
+        let mut start = Vec::new();
+        input.by_ref().take(START_LEN).read_to_end(&mut start)?;
+        let (mark_len, utf16_unit): (usize, Option<fn([u8; 2]) -> u16>) = match start[..] {
+            [0xFF, 0xFE, 0, 0] | [0, 0, 0xFE, 0xFF] => {
+                return Err(invalid("it is in UTF-32: save it as UTF-8"));
+            }
+            [b'P', b'K', 3, 4] | [0xD0, 0xCF, 0x11, 0xE0] => {
+                return Err(invalid("it is a workbook or an archive: save it as CSV or as text"));
+            }
+            [0x1F, 0x8B, ..] => return Err(invalid("it is compressed: unpack it first")),
+            [0xEF, 0xBB, 0xBF, ..] => (3, None),
+            [0xFF, 0xFE, ..] => (2, Some(u16::from_le_bytes)),
+            [0xFE, 0xFF, ..] => (2, Some(u16::from_be_bytes)),
+            [1..=0xFF, 0, ..] => (0, Some(u16::from_le_bytes)),
+            [0, 1..=0xFF, ..] => (0, Some(u16::from_be_bytes)),
+            _ => (0, None),
+        };
+        let input = Cursor::new(start.split_off(mark_len)).chain(input);
+        let converted = Cursor::default();
+        Ok(Self { input, utf16_unit, surrogate: None, is_after_return: false, converted })
+    }
+
+    /// Returns the next chunk in UTF-8. It is empty only at the end.
+    fn read_chunk(&mut self) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.input.by_ref().take(CHUNK_LEN).read_to_end(&mut bytes)?;
+        let Some(unit) = self.utf16_unit else { return Ok(bytes) };
+        let damaged = || invalid("it starts in UTF-16, but a later part has another encoding");
+        let (pairs, []) = bytes.as_chunks::<2>() else { return Err(damaged()) };
+        let mut units: Vec<u16> =
+            self.surrogate.take().into_iter().chain(pairs.iter().copied().map(unit)).collect();
+        if bytes.len() as u64 == CHUNK_LEN {
+            self.surrogate = units.pop_if(|last| (0xD800..0xDC00).contains(last));
+        }
+        String::from_utf16(&units).map(String::into_bytes).map_err(|_| damaged())
+    }
+}
+
+impl<R: Read> BufRead for TextReader<R> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        while self.converted.fill_buf()?.is_empty() {
+            let mut bytes = self.read_chunk()?;
+            if bytes.is_empty() {
+                break;
+            }
+            if self.is_after_return || bytes.contains(&b'\r') {
+                bytes.retain_mut(|byte| {
+                    let is_second_half = self.is_after_return && *byte == b'\n';
+                    self.is_after_return = *byte == b'\r';
+                    *byte = if self.is_after_return { b'\n' } else { *byte };
+                    !is_second_half
+                });
+            }
+            self.converted = Cursor::new(bytes);
+        }
+        self.converted.fill_buf()
+    }
+
+    fn consume(&mut self, len: usize) {
+        self.converted.consume(len);
+    }
+}
+
+impl<R: Read> Read for TextReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.fill_buf()?;
+        self.converted.read(buffer)
+    }
+}
+
+/// Reads a whole text.
+///
+/// # Errors
+/// The input cannot be read, or is neither UTF-8 nor UTF-16.
+pub fn decode(input: impl Read) -> io::Result<String> {
+    String::from_utf8(read_all(input)?).map_err(|error| {
+        let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        let line = before.split(|byte| *byte == b'\n').count();
+        invalid(&format!("line {line} is neither UTF-8 nor UTF-16: save the file as UTF-8"))
+    })
+}
+
+/// Reads a whole text file.
+///
+/// # Errors
+/// As [`decode`].
+pub fn read_text_file(path: &Path) -> io::Result<String> {
+    decode(File::open(path)?)
+}
+
+/// Reads a file with sections such as `-----BEGIN CERTIFICATE-----`, without blank lines and
+/// indentation. A parser would skip a section after the byte order mark of an appended file.
+///
+/// # Errors
+/// The file cannot be read.
+pub fn read_pem_file(path: &Path) -> io::Result<String> {
+    let bytes = read_all(File::open(path)?)?;
+    let text = String::from_utf8_lossy(&bytes);
+    Ok(text.lines().map(trim).filter(|line| !line.is_empty()).flat_map(|l| [l, "\n"]).collect())
+}
+
+/// Returns the token or the key in a text, without quotes, blank lines and comments. A text with
+/// several values is returned whole, so that the check of the value refuses it.
+pub fn read_secret(text: &str) -> &str {
+    let mut lines: Vec<&str> = text.lines().map(trim).filter(|line| !line.is_empty()).collect();
+    if lines.len() > 1 {
+        lines.retain(|line| !line.starts_with('#'));
+    }
+    match lines[..] {
+        [] => "",
+        [line] => {
+            let inside = |quote: char| line.strip_prefix(quote)?.strip_suffix(quote);
+            inside('"').or_else(|| inside('\'')).unwrap_or(line)
+        }
+        _ => trim(text),
+    }
+}
+
+fn read_all(input: impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    TextReader::new(input)?.read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+fn invalid(why: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why)
+}
