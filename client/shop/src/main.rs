@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use sluice_engine::command::SluiceCli;
 use sluice_shop::crowd::{self, CrowdArgs};
 use sluice_shop::settings::{ShopError, ShopSettings};
@@ -55,7 +55,8 @@ fn main() -> ExitCode {
         Some("sluice") => return SluiceCli::parse_from(std::env::args_os().skip(1)).run().into(),
         _ => {}
     }
-    let cli = ShopCli::parse();
+    let matches = sluice_engine::command::read_paths(ShopCli::command()).get_matches();
+    let cli = ShopCli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(io::stderr().is_terminal()).init();
     run(cli).unwrap_or_else(|error| {
         eprintln!("{}", textwrap::fill(&format!("error: {error}"), 80));

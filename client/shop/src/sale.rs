@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use sluice_client::{Client, LineChange, ProductTerms, RateLimit, SaleChange};
+use sluice_engine::command::parse_stock;
 use sluice_engine::command::time::parse_duration;
 
 use crate::settings::{PRODUCT, SALE, ShopError, now_ms};
@@ -14,7 +15,7 @@ use crate::settings::{PRODUCT, SALE, ShopError, now_ms};
 #[command(next_help_heading = "Sale")]
 pub(crate) struct SaleArgs {
     /// Number of units to sell
-    #[arg(long, value_name = "UNITS", default_value_t = 100)]
+    #[arg(long, value_name = "UNITS", default_value_t = 100, value_parser = parse_stock)]
     pub(crate) stock: u64,
     /// Open the sale after this time
     #[arg(long, value_name = "DURATION", default_value = "45s", value_parser = parse_duration)]

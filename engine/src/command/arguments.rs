@@ -17,7 +17,7 @@ use sluice_server::config::address::split_host_and_port;
 
 /// Lets each argument of a command and of its subcommands that is a path have a `~`, and refuses
 /// what a shell has not replaced.
-pub(super) fn read_paths(command: Command) -> Command {
+pub fn read_paths(command: Command) -> Command {
     let is_path = |arg: &Arg| arg.get_value_parser().type_id() == ValueParser::path_buf().type_id();
     let parser = || PathBufValueParser::new().try_map(|path| parse_path(&path));
     command
@@ -90,7 +90,11 @@ pub(super) fn parse_quantity(text: &str) -> Result<u32, String> {
     parse_small(without_units(text), 1..=QUANTITY_MAX, rule)
 }
 
-pub(super) fn parse_stock(text: &str) -> Result<u64, String> {
+/// Parses a number of units in stock.
+///
+/// # Errors
+/// A message that says how to write one.
+pub fn parse_stock(text: &str) -> Result<u64, String> {
     let rule = "the stock is a number of units, for example 10000";
     parse_number(without_units(text), 0..=STOCK_MAX, rule)
 }

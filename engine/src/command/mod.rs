@@ -70,6 +70,7 @@ mod tier;
 pub mod time;
 mod usage;
 
+pub use arguments::{parse_stock, read_paths};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 pub use account::AccountCommand;
@@ -226,7 +227,7 @@ impl SluiceCli {
     }
 
     fn parse_with_old_names() -> Result<Self, clap::Error> {
-        let command = arguments::read_paths(first_release::accept_old_names(Self::command()));
+        let command = read_paths(first_release::accept_old_names(Self::command()));
         let matches = command.try_get_matches()?;
         let mut cli = Self::from_arg_matches(&matches)?;
         first_release::read_old_flags(&mut cli.command, &matches);

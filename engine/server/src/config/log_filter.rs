@@ -41,6 +41,9 @@ pub(super) fn read_log_filter(text: &str) -> Result<String, InputError> {
     if let Some(target) = foreign.filter(|_| !has_effect) {
         return Err(unknown(target));
     }
+    if directives.is_empty() {
+        return Err(InputError::Malformed);
+    }
     let filter = directives.join(",");
     EnvFilter::try_new(&filter).map_err(|_| InputError::Malformed)?;
     Ok(filter)
