@@ -21,6 +21,9 @@ pub struct InvalidField {
 impl InvalidField {
     /// Says what is wrong and what to do. `None` if the range from `low` to `high` says it.
     pub fn explanation(&self) -> Option<String> {
+        if let Some(hint) = self.time_unit_hint() {
+            return Some(hint.to_owned());
+        }
         let high = self.high;
         Some(match self.field {
             RefusedField::Unlimited => "An unlimited product has no stock to set, add, write off \

@@ -86,14 +86,14 @@ impl ModelApplier<'_> {
             self.check_count(RefusedField::Sales, self.state.access.sales.len() + 1, SALES_MAX)?;
             self.state.sales_and_lines_made += u64::from(self.state.assigns_numbers);
         }
-        let has_changed = self.store_sale(sale);
+        let has_changed = self.store_sale(&sale);
         Ok(Answer::done_without_event(self.at, has_changed))
     }
 
     /// Returns whether the sale is new or has changed.
-    fn store_sale(&mut self, sale: ModelSale) -> bool {
+    fn store_sale(&mut self, sale: &ModelSale) -> bool {
         let sales = &mut Arc::make_mut(&mut self.state.access).sales;
-        let has_changed = sales.insert(sale.name, sale.clone()).as_ref() != Some(&sale);
+        let has_changed = sales.insert(sale.name, sale.clone()).as_ref() != Some(sale);
         self.changed.sales.extend(has_changed.then_some(sale.name));
         has_changed
     }
@@ -158,7 +158,7 @@ impl ModelApplier<'_> {
             return Ok(Answer::done(self.at, 0));
         }
         self.check_count(RefusedField::SaleProducts, sale.products.len(), SALE_PRODUCTS_MAX)?;
-        self.store_sale(sale);
+        self.store_sale(&sale);
         Ok(self.record_terms_change(product))
     }
 
@@ -167,7 +167,7 @@ impl ModelApplier<'_> {
         self.check_no_other_sale(&sale, product)?;
         sale.products.remove(&product);
         // A retired product has no further events.
-        if self.store_sale(sale) && !is_retired {
+        if self.store_sale(&sale) && !is_retired {
             return Ok(self.record_terms_change(product));
         }
         Ok(Answer::done(self.at, 0))
