@@ -22,7 +22,7 @@ impl InvalidField {
     /// Says what is wrong and what to do. `None` if the range from `low` to `high` says it.
     pub fn explanation(&self) -> Option<String> {
         if let Some(hint) = self.time_unit_hint() {
-            return Some(hint.to_owned());
+            return Some(format!("The value is no valid time: {hint}."));
         }
         let high = self.high;
         Some(match self.field {

@@ -13,6 +13,9 @@ use crate::error::trim;
 /// The number of bytes that show the encoding.
 const START_LEN: u64 = 4;
 
+/// Reads two bytes of UTF-16 in their byte order.
+type Utf16Unit = fn([u8; 2]) -> u16;
+
 /// The number of bytes that are converted at a time.
 const CHUNK_LEN: u64 = 64 << 10;
 
@@ -22,7 +25,7 @@ const CHUNK_LEN: u64 = 64 << 10;
 pub struct TextReader<R> {
     input: Chain<Cursor<Vec<u8>>, R>,
     /// Joins two bytes of UTF-16. `None` for UTF-8.
-    utf16_unit: Option<fn([u8; 2]) -> u16>,
+    utf16_unit: Option<Utf16Unit>,
     /// The first half of a surrogate pair at the end of the last chunk.
     surrogate: Option<u16>,
     /// Whether the last chunk has ended with a carriage return.
@@ -38,7 +41,7 @@ impl<R: Read> TextReader<R> {
     pub fn new(mut input: R) -> io::Result<Self> {
         let mut start = Vec::new();
         input.by_ref().take(START_LEN).read_to_end(&mut start)?;
-        let (mark_len, utf16_unit): (usize, Option<fn([u8; 2]) -> u16>) = match start[..] {
+        let (mark_len, utf16_unit): (usize, Option<Utf16Unit>) = match start[..] {
             [0xFF, 0xFE, 0, 0] | [0, 0, 0xFE, 0xFF] => {
                 return Err(invalid("it is in UTF-32: save it as UTF-8"));
             }

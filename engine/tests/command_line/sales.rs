@@ -108,9 +108,9 @@ fn each_product_of_a_command_has_its_own_outcome() {
     let shop = TestShop::start();
     shop.run(&format!("{OPEN_SALE}; sluice sale put other; sluice product put 43 --unlimited"));
     let rows = json!([
-        { "product": 42, "outcome": "in_other_sale" },
-        { "product": 43, "outcome": "added" },
-        { "product": 44, "outcome": "unknown_product" },
+        { "product": 42, "product_str": "42", "outcome": "in_other_sale" },
+        { "product": 43, "product_str": "43", "outcome": "added" },
+        { "product": 44, "product_str": "44", "outcome": "unknown_product" },
     ]);
     assert_eq!(
         shop.expect("sluice sale product add other 42 43 44", 1, "incomplete")["products"],

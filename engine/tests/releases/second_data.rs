@@ -4,7 +4,7 @@
 //! `recorder/scenario.sh` lists the data and the commands. `recorder/record.sh` says why the
 //! answers do not depend on the date. Deliberately not here: PostgreSQL and NATS (`destinations`).
 
-use serde_json::json;
+use serde_json::{Value, json};
 use sluice_testkit::until;
 
 use crate::recorded::{assert_subset, is_subset, json_lines, read};
@@ -55,7 +55,8 @@ async fn replay(release: &str, name: &str) {
         }
         let command = step["command"].as_str().unwrap();
         let what = format!("{name}.jsonl:{line}: {command}");
-        let recorded = json!({ "code": step["code"], "lines": step["lines"] });
+        let mut recorded = json!({ "code": step["code"], "lines": step["lines"] });
+        correct_unlimited_stock(&mut recorded);
         if step["wait"] == true {
             until(&what, async || is_subset(&recorded, &nodes.run(command))).await;
         } else {
@@ -63,4 +64,19 @@ async fn replay(release: &str, name: &str) {
         }
     }
     nodes.stop();
+}
+
+/// That release showed no free units for an unlimited product, which looks like a sold-out one.
+fn correct_unlimited_stock(value: &mut Value) {
+    if value.get("unlimited") == Some(&json!(true)) && value.get("free") == Some(&json!(0)) {
+        let free = 1_u64 << 40;
+        value["stock"] =
+            json!(free + value["held"].as_u64().unwrap() + value["sold"].as_u64().unwrap());
+        value["free"] = json!(free);
+    }
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(correct_unlimited_stock),
+        Value::Object(fields) => fields.values_mut().for_each(correct_unlimited_stock),
+        _ => {}
+    }
 }

@@ -106,7 +106,7 @@ impl From<ReservationRecord> for ReservationView {
 /// 48  8 closes_ms
 /// 56  4 per_user_limit
 /// 60  4 hold_ms
-/// 64  4 flags              bit 0: unlimited; bit 2: sealed; bit 3: retired; bit 4: no late confirms
+/// 64  4 flags              bits: 0 unlimited, 2 sealed, 3 retired, 4 no late confirms
 /// 68  4 reserved           zero
 /// 72  8 earliest_return_ms the earliest time at which a hold can end; 0 = no units are held
 /// ```

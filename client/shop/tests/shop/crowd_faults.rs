@@ -87,7 +87,7 @@ async fn sell_with_kills(mut postgres: Option<PostgresServer>, victims: &[&str])
     until("the shop", async || !shop.is_running() || read("shop.out").ends_with('\n')).await;
     assert!(shop.is_running(), "{}", read("shop.err"));
     let settings = ShopSettings::read(&folder.join("data")).unwrap();
-    let mode = std::os::unix::fs::MetadataExt::mode(&std::fs::metadata(&settings.data).unwrap());
+    let mode = std::os::unix::fs::MetadataExt::mode(&fs::metadata(&settings.data).unwrap());
     assert_eq!(mode & 0o777, 0o700, "the directory contains secrets");
     let client = settings.connect("test").await.unwrap().with_deadline(TIMEOUT);
     let other_order = open_and_hold_one_unit(&client).await;

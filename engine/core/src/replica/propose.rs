@@ -42,7 +42,7 @@ impl Replica {
                 break;
             }
             self.reject_newer_commands(actions);
-            if self.proposal_queue.is_empty() {
+            if !self.proposal_queue.has_next_entry() {
                 break;
             }
             let (batches, requests) = self.proposal_queue.next_entry();

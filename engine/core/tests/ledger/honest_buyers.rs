@@ -335,7 +335,7 @@ fn run_random_sale(stock: u64, format_1_entries: usize, entries: &[(u64, bool, V
                         places.push(sale.place(items[at].user().0, items[at].tier, answer));
                     }
                     (CommandBatch::Reserve(items), Some(Status::Reserved)) => {
-                        ids.push(items[at].id)
+                        ids.push(items[at].id);
                     }
                     _ => {}
                 }

@@ -138,7 +138,7 @@ impl EventLoop {
         let has_replica_work = self.context.requests.flush(&mut replies);
         for reply in replies.drain(..) {
             self.change(reply.target.connection, |connection, context| {
-                connection.queue_reply(&reply, context)
+                connection.queue_reply(&reply, context);
             });
         }
         self.replies = replies;
