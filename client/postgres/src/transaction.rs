@@ -103,6 +103,9 @@ pub(crate) struct TransactionContext<'a> {
     pub(crate) group: &'a str,
     /// The cursors that the database must have at least.
     pub(crate) acknowledged: &'a Cursors,
+    /// The gaps that were recorded since a cursor has last moved. No cursor would show that a
+    /// failover has lost them, so each transaction records them again.
+    pub(crate) recent_gaps: &'a [(u64, u64)],
     /// How long the transaction may wait for its next statement.
     pub(crate) idle_timeout: Duration,
 }
@@ -117,10 +120,13 @@ pub(crate) async fn run_transaction<E: EventHandler>(
     handler: &mut E,
     job: TransactionJob<'_>,
 ) -> Result<AppliedCounts, SinkFailure> {
-    let TransactionContext { tables, group, acknowledged, idle_timeout } = context;
+    let TransactionContext { tables, group, acknowledged, recent_gaps, idle_timeout } = context;
     let transaction = begin(client).await?;
     let started = SinkTransaction { transaction: &transaction, tables, group, acknowledged };
     let work = async {
+        for (from, to) in recent_gaps {
+            tables.record_gap(&transaction, group, *from, *to).await?;
+        }
         match job {
             TransactionJob::Apply(events) => started.apply(handler, events).await,
             TransactionJob::Skip(event, cause) => started.skip(event, cause).await,

@@ -75,6 +75,13 @@ impl<R: BufRead> ListReader<R> {
                 }
                 // In CSV, a cell in quotes may have several lines.
                 Err(_) if has_line && self.separator.is_some() => continue,
+                // Otherwise a stray quote would hide the rows up to the next quote.
+                Ok(_)
+                    if self.lines > line
+                        && has_text_after_quote(trim_line(&text), self.separator) =>
+                {
+                    row.cells = Err("a quote is not closed".to_owned());
+                }
                 Ok(cells) if cells.is_empty() && !has_line => return Ok(None),
                 Ok(cells) if cells.is_empty() => {
                     (text, line) = (String::new(), self.lines + 1);
@@ -178,7 +185,7 @@ pub fn find_rounded_ids(ids: impl IntoIterator<Item = u64>) -> Option<(u64, u32)
         spreadsheet_bits = bits.map(|bits| bits.saturating_add(3 * lost_digits));
         float_bits =
             float_bits.saturating_add((id.ilog2() + 1).saturating_sub(f64::MANTISSA_DIGITS));
-        example.get_or_insert(id);
+        example = example.max(Some(id));
     }
     example.map(|id| (id, float_bits.max(spreadsheet_bits.unwrap_or(0))))
 }
@@ -199,6 +206,20 @@ fn outside_quotes(text: &str) -> impl Iterator<Item = (usize, char)> {
         is_inside ^= *c == '"';
         !is_inside
     })
+}
+
+/// Whether a quote ends a cell that has several lines, and the cell continues.
+fn has_text_after_quote(row: &str, separator: Option<char>) -> bool {
+    let (mut has_lines, mut parts) = (false, row.split('"').skip(1));
+    while let (Some(inside), Some(after)) = (parts.next(), parts.next()) {
+        has_lines |= inside.contains('\n');
+        match after.trim_start_matches(' ').chars().next() {
+            None => {}
+            next if has_lines && next != separator => return true,
+            _ => has_lines = false,
+        }
+    }
+    false
 }
 
 fn find_separator(text: &str) -> Option<char> {

@@ -76,6 +76,17 @@ fn split_measure(text: &str) -> Result<(String, &str, &str), InputError> {
     let (number, rest) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
     let (unit, rest) = rest.split_at(rest.find(|c: char| !c.is_alphabetic()).unwrap_or(rest.len()));
     let number = trim(number);
+    // Milliseconds and bytes have no fractions. Before other units, the comma may be a decimal one.
+    if let Some((whole, fraction)) = number.split_once(',')
+        && is_digits(whole)
+        && is_digits(fraction)
+        && may_be_thousands(whole, fraction)
+        && !["", "ms", "b"].contains(&&unit.to_lowercase()[..])
+    {
+        return Err(InputError::Unclear(format!(
+            "the comma is unclear: write {whole}{fraction}{unit}, or a fraction with a point"
+        )));
+    }
     let number = match (without_groups(number), number.split_once('.')) {
         (Some(digits), _) if digits.parse::<u64>().is_err() => return Err(InputError::TooLarge),
         (Some(digits), _) => digits,

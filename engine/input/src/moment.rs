@@ -11,11 +11,11 @@ use time::format_description::well_known::Rfc3339;
 use crate::error::{InputError, trim};
 use crate::number::{is_digits, read_count};
 
-/// The numbers that can be a time in milliseconds. The gaps are the present in seconds (2001 to
-/// 9999), in microseconds and in nanoseconds (2020 to 2096). The smallest and the largest numbers
-/// are allowed, because programs write "always" and "never" with them.
+/// The numbers that can be a time in milliseconds. The gaps are durations, the present in seconds
+/// (2001 to 9999), in microseconds and in nanoseconds (2020 to 2096). The smallest and the largest
+/// numbers are allowed, because programs write "always" and "never" with them.
 pub const TIME_RANGES_MS: [RangeInclusive<u64>; 4] = [
-    0..=999_999_999,
+    0..=9_999,
     300_000_000_000..=1_599_999_999_999_999,
     4_000_000_000_000_000..=1_599_999_999_999_999_999,
     4_000_000_000_000_000_000..=u64::MAX,
@@ -37,6 +37,10 @@ pub fn allowed_time_range() -> RangeInclusive<u64> {
 pub fn check_time_ms(ms: u64) -> Result<u64, InputError> {
     let (unit, meant_ms) = match TIME_RANGES_MS.iter().position(|range| ms <= *range.end()) {
         Some(at) if TIME_RANGES_MS[at].contains(&ms) => return Ok(ms),
+        Some(1) if ms < 1_000_000_000 => {
+            let cause = format!("{ms} ms after 1970 looks like a duration, or a date as a number");
+            return Err(InputError::Unclear(cause));
+        }
         Some(1) => ("seconds", ms * 1000),
         Some(2) => ("microseconds", ms / 1000),
         _ => ("nanoseconds", ms / 1_000_000),
@@ -96,6 +100,13 @@ pub fn read_date_time(text: &str) -> Result<u64, InputError> {
             .map_err(|_| InputError::unclear("this date, time of day or zone does not exist"))
     };
     let Some(offset) = zone_offset(trim(zone)) else {
+        if ["AM", "PM"].iter().any(|half| zone.to_uppercase().replace('.', "").contains(half)) {
+            return Err(InputError::unclear("write the hour from 0 to 23, without AM or PM"));
+        }
+        if zone.contains(['+', '-']) {
+            // People and POSIX give the sign after `UTC` opposite meanings.
+            return Err(InputError::unclear("write the zone as +01:00 for one hour ahead of UTC"));
+        }
         parse("Z")?;
         let typed = trim(&text[..text.len() - zone.len()]);
         let cause = format!("a time needs a time zone: {typed}Z for UTC, or {typed}+08:00");

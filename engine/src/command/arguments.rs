@@ -95,6 +95,9 @@ pub(super) fn parse_quantity(text: &str) -> Result<u32, String> {
 /// # Errors
 /// A message that says how to write one.
 pub fn parse_stock(text: &str) -> Result<u64, String> {
+    if trim(text) == "unlimited" {
+        return Err("an unlimited product has no stock: use --unlimited".to_owned());
+    }
     let rule = "the stock is a number of units, for example 10000";
     parse_number(without_units(text), 0..=STOCK_MAX, rule)
 }
@@ -120,6 +123,23 @@ pub(super) fn parse_sequence(text: &str) -> Result<u64, String> {
 /// Parses a number of events, rows or attempts.
 pub(super) fn parse_count(text: &str) -> Result<u64, String> {
     parse_number(text, 0..=u64::MAX, "expected a whole number, for example 10")
+}
+
+/// Parses a limit. 0 means that there is none, which the commands print as a word.
+pub(super) fn parse_limit(text: &str) -> Result<u64, String> {
+    parse_count(zero_for_no_limit(text))
+}
+
+/// Same as [`parse_limit`], for numbers of 32 bits.
+pub(super) fn parse_small_limit(text: &str) -> Result<u32, String> {
+    parse_small_count(zero_for_no_limit(text))
+}
+
+fn zero_for_no_limit(text: &str) -> &str {
+    match trim(text) {
+        "none" | "all" | "unlimited" => "0",
+        text => text.strip_suffix(" events").unwrap_or(text),
+    }
 }
 
 /// Same as [`parse_count`], for numbers of 32 bits.

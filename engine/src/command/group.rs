@@ -12,7 +12,7 @@ use sluice_client::{
 };
 use sluice_protocol::limits::GROUP_PRODUCTS_MAX;
 
-use super::arguments::{parse_count, parse_group, parse_product, parse_reason, parse_small_count};
+use super::arguments::{parse_group, parse_limit, parse_product, parse_reason, parse_small_limit};
 use super::command_output::FieldValue::{Age, Number, Rate, Span, Text};
 use super::command_output::{
     CommandOutput, OutputFields, invalid_output, snake_case_name, unknown_outcome,
@@ -101,7 +101,7 @@ pub struct GroupCreateArgs {
     #[arg(long, value_name = "PRODUCT", value_parser = parse_product_or_all)]
     product: Vec<ProductId>,
     /// Failed deliveries after which an event becomes a dead letter. 0 = no limit [default: 5]
-    #[arg(long, value_name = "N", value_parser = parse_small_count)]
+    #[arg(long, value_name = "N", value_parser = parse_small_limit)]
     max_attempts: Option<u32>,
     /// Delay before the first retry, such as 500ms. It doubles with each further retry
     /// [default: 1s]
@@ -119,10 +119,10 @@ pub struct GroupCreateArgs {
     dead_letter_cancel_reason: Option<DeadLetterCancelReason>,
     /// Accept no new reservations while the group lags by this number or more. 0 disables the check
     /// [default: 0]
-    #[arg(long, value_name = "EVENTS", value_parser = parse_count)]
+    #[arg(long, value_name = "EVENTS", value_parser = parse_limit)]
     max_lag: Option<u64>,
     /// Keep at most this many unacknowledged events for the group. 0 keeps all [default: 0]
-    #[arg(long, value_name = "EVENTS", value_parser = parse_count)]
+    #[arg(long, value_name = "EVENTS", value_parser = parse_limit)]
     max_backlog: Option<u64>,
     /// Change an existing group. Its position, and all settings that are not given, stay unchanged
     #[arg(long)]

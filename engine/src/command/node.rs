@@ -349,6 +349,12 @@ pub(super) fn check_response(
         }
         Ok(answer) => Ok(answer),
         Err(error) if TlsMismatch::is_cause_of(&error) => Err(tls_mismatch(error)),
+        Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
+            let message = format!(
+                "{error}. Check that a majority of the voters runs, and repeat the command"
+            );
+            Err(CommandError::new(Exit::Unavailable, "unavailable", message))
+        }
         Err(error) => Err(unavailable(&error.to_string())),
     }
 }

@@ -21,9 +21,9 @@ impl QuestionArgs {
     /// Whether a person has typed this command, and has not answered in advance.
     pub(super) fn must_ask(&self) -> bool {
         // A script that runs in a terminal inherits it. But a shell gives each typed command its
-        // own process group, and the commands of a script share that of the script.
-        let is_in_script = getpgrp() != getpid() && tcgetpgrp(io::stdin()) == Ok(getpgrp());
-        !self.yes && io::stdin().is_terminal() && io::stderr().is_terminal() && !is_in_script
+        // own process group in the foreground. The commands of a script share that of the script.
+        let is_typed = getpgrp() == getpid() && tcgetpgrp(io::stdin()) == Ok(getpgrp());
+        !self.yes && io::stderr().is_terminal() && is_typed
     }
 
     /// States the effect of a change and asks, if [`Self::must_ask`]. Fails unless the answer is

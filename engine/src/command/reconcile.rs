@@ -366,11 +366,19 @@ impl From<PostgresConnectError> for CommandError {
             PostgresConnectError::Tls(error) => {
                 Self::new(Exit::Usage, "database_tls", error.to_string())
             }
-            PostgresConnectError::Postgres(_) => {
-                let message = format!("cannot connect to the database: {error}");
-                Self::new(Exit::Unavailable, "database_unavailable", message)
+            PostgresConnectError::Postgres(ref cause) => {
+                database_error(cause, format!("cannot connect to the database: {error}"))
             }
         }
+    }
+}
+
+/// A person must act if the login, the database or a permission is wrong.
+fn database_error(cause: &sluice_postgres::tokio_postgres::Error, message: String) -> CommandError {
+    let is_wrong = |code: &str| ["28", "3D", "42501"].iter().any(|start| code.starts_with(start));
+    match cause.code().is_some_and(|state| is_wrong(state.code())) {
+        true => CommandError::new(Exit::Usage, "database_refused", message),
+        false => CommandError::new(Exit::Unavailable, "database_unavailable", message),
     }
 }
 
@@ -399,6 +407,7 @@ impl From<ReconcileError> for CommandError {
             {
                 Self::new(Exit::Refused, "constraint", message)
             }
+            ReconcileError::Postgres(error) => database_error(&error, message),
             _ => Self::new(Exit::Unavailable, "database_unavailable", message),
         }
     }

@@ -27,6 +27,8 @@ fn a_list_of_bans_is_read_as_the_clean_one() {
         "user;until;reason\n\"7\";;\n;;\n\"8202450611648205453\";\"2097-01-15 20:00:00+01\";\"3\"",
         "Bans\n\nReason,Note,User ID,Expires\n,\"a, \"\"b\"\"\n#c\",7.0,\n\
          3.0,order #5,\"=\"\"8202450611648205453\"\"\",4009114800000\n",
+        "{\"user\":7}\n{\"user\":8202450611648206000,\"user_str\":\"8202450611648205453\",\
+         \"until_ms\":4009114800000,\"reason\":3}",
         "user\tuntil\treason\n7\t\t0\n'8202450611648205453\t2097-01-15 19:00 UTC\t3\n",
         "sep=;\n# \"ids\n7\t\t0 # again; no, really\n\u{feff}8202450611648205453 2097-01-15 20:00 +01 3",
     ];
@@ -57,6 +59,7 @@ fn a_damaged_list_is_refused_with_the_text_and_the_cause() {
         ("1,234,567", "one user in a line"),
         ("id,account\n1,700", "A header needs a column `user`"),
         ("user,note\n7,\"open\n8,x", "line 2: a quote is not closed"),
+        ("user,name\n7,\"Bob\n8,Al\n9,\"Cy\"\n", "line 2: a quote is not closed"),
         ("reason,user\n1,7,8", "more fields than the header"),
         ("7,01/02/2097 20:00Z", "year-month-day"),
         ("PK\u{3}\u{4}", "save it as CSV"),

@@ -64,7 +64,7 @@ fn a_duration_may_have_several_units() {
     let rows = [
         ("15|1h30", "unit is missing"),
         ("15M|1month|1y", "months"),
-        ("1.500s", "unclear"),
+        ("1.500s|1,500s|1,500h", "unclear"),
         ("1,5h", "point"),
         ("0.5ms|10us", "whole milliseconds"),
         ("|s|-1s|1 5s|00:15:00|15 parsecs|1e3s|18446744073709551615d", ""),
@@ -76,13 +76,13 @@ fn a_duration_may_have_several_units() {
 
 #[test]
 fn a_size_has_decimal_or_binary_units() {
-    assert_read(read_size, "16GB|16 gb|16,000MB|16000000000B", 16_000_000_000);
-    assert_read(read_size, "1.5GiB|1536 MiB|1,536mib|1536Mi", 1536 << 20);
+    assert_read(read_size, "16GB|16 gb|16 000MB|16000000000B", 16_000_000_000);
+    assert_read(read_size, "1.5GiB|1536 MiB|1536mib|1536Mi", 1536 << 20);
     let rows = [
         ("16", "unit is missing"),
         ("16G|16g", "1000 or of 1024"),
         ("100Mb", "bits"),
-        ("1.500GB", "unclear"),
+        ("1.500GB|1,500GB", "unclear"),
         ("|GB|1.5B|1e3B|1eB|1GB 1MB|16 parsecs|99999999999TB", ""),
     ];
     assert_refused(read_size, &rows);
@@ -98,7 +98,10 @@ fn a_time_needs_a_zone_or_milliseconds() {
     assert_read(read_time_ms, "18446744073709551615", u64::MAX);
     let rows = [
         ("1800039600|1800039600000000|1800039600000000000", "this time is 1800039600000"),
-        ("2027-01-15 20:00|2027-01-15 20:00 CST|2027-01-15 8:00 PM", "time zone"),
+        ("2027-01-15 20:00|2027-01-15 20:00 CST", "time zone"),
+        ("2027-01-15 8:00 PM|2027-01-15 8:00am UTC", "from 0 to 23"),
+        ("2027-01-15 20:00 UTC+1", "ahead of UTC"),
+        ("600000|20270115", "like a duration"),
         ("2027-01-15", "time of day"),
         ("01/02/2027 20:00Z|15.01.2027", "year-month-day"),
         ("2027-02-29T20:00Z|2027-01-15T20:00+1", "does not exist"),
@@ -200,4 +203,15 @@ fn a_name_that_some_port_cannot_use_is_not_created() {
         assert!(!output.status.success() && text.contains("cannot start with '-'"), "{text}");
     }
     shop.run("sluice sale put ...; sluice group create a-");
+}
+
+#[test]
+fn the_words_for_no_limit_of_a_group_are_read_back() {
+    let shop = TestShop::start();
+    shop.run("sluice group create g --max-lag 5 --max-backlog 5 --deadline 60s");
+    shop.run(
+        "sluice group create g --update --max-lag none --max-backlog all --max-attempts unlimited",
+    );
+    let text = shop.run("sluice group show g");
+    assert!([" none\n", " all\n", " unlimited\n"].iter().all(|it| text.contains(it)), "{text}");
 }

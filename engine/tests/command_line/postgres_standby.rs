@@ -27,7 +27,12 @@ struct DatabaseShop {
 impl DatabaseShop {
     async fn open() -> Self {
         let server = TestServer::start();
-        let client = Client::connect(&server.url()).await.unwrap();
+        let client = Client::builder()
+            .deadline(TIMEOUT)
+            .connect_deadline(TIMEOUT)
+            .connect(&server.url())
+            .await
+            .unwrap();
         let terms = ProductTerms {
             opens_ms: 0,
             closes_ms: 0,
@@ -63,7 +68,7 @@ impl DatabaseShop {
     fn reconcile(&self, database: &str, flags: &[&str]) -> CommandResult {
         let (url, ops) = (self.server.url(), self.server.ops_address().to_string());
         let command = ["reconcile", "--server", &url, "--ops", &ops, "--postgres", database];
-        run_sluice(&[&command[..], &["--limit", "0"], flags].concat())
+        run_sluice(&[&command[..], &["--limit", "0", "--deadline", "60s"], flags].concat())
     }
 
     fn assert_equal(&self, database: &str, flags: &[&str], orders: u64) {
@@ -109,7 +114,11 @@ fn the_command_that_the_sink_prints_after_a_failover_brings_back_each_order() {
         let log = sink.log_output();
         let advice = log.split('`').nth(1).unwrap();
         let url = shop.server.url();
-        let words: Vec<_> = advice.split_whitespace().skip(1).chain(["--server", &url]).collect();
+        let words: Vec<_> = advice
+            .split_whitespace()
+            .skip(1)
+            .chain(["--server", &url, "--deadline", "60s"])
+            .collect();
         // On a primary, these orders are lost and do not lag.
         let report = shop.reconcile(&database, &["--at", &acknowledged]);
         assert_eq!((report.code, report.json["missing"].as_u64()), (1, Some(10)), "{report:?}");
@@ -217,6 +226,8 @@ fn reconcile_ends_if_the_database_is_silent_or_ahead_but_not_by_its_statement_ti
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("postgres://{}?connect_timeout=1", silent.local_addr().unwrap());
         assert_eq!(shop.reconcile(&url, &[]).code_and_outcome(), (3, "database_unavailable"));
+        let stranger = format!("host={} user=stranger", shop.primary.host());
+        assert_eq!(shop.reconcile(&stranger, &[]).code_and_outcome(), (2, "database_refused"));
 
         let reconciliation = Reconciliation {
             client: shop.client.clone(),

@@ -62,7 +62,8 @@ fn seal_and_retire_ask_in_a_terminal() {
 fn a_script_in_a_terminal_is_not_asked() {
     let shop = TestShop::start();
     shop.run("sluice product put 1 --stock 5; sluice product put 2 --stock 5");
-    let script = ["sh", "-ec", "\"$0\" product seal 1; \"$0\" product retire 1; true", SLUICE];
+    let script =
+        ["sh", "-ec", "\"$0\" product seal 1; timeout 100 \"$0\" product retire 1; true", SLUICE];
     for words in [&script[..], &[SLUICE, "product", "retire", "2", "--yes"]] {
         let (exit, screen) = in_terminal(&shop, words, "n\nn\n");
         assert!(exit == 0 && screen.contains("retired") && !screen.contains(QUESTION), "{screen}");

@@ -29,7 +29,8 @@ fn an_expiry_is_final_after_a_cancel_or_without_late_confirms() {
     let shop = TestShop::start();
     shop.run("sluice product put 7 --stock 5 --hold 1ms --deadline 60s");
     let id = expired_hold(&shop);
-    assert!(shop.run(&format!("sluice resolve {id}")).contains("before you refund"));
+    let text = shop.run(&format!("sluice resolve {id}")).replace('\n', " ");
+    assert!(text.contains("before you refund"), "{text}");
     for is_final in [false, true] {
         for (command, exit, word) in [
             ("resolve", 0, "expired"),
@@ -105,17 +106,22 @@ fn ids_are_strings_too_and_a_large_one_causes_one_warning() {
     assert!(digest.contains(&format!(r#""product_str":"{LARGE_ID}""#)), "{digest}");
 }
 
-/// Forwards the handshake of each connection to the server, and drops all requests.
+/// Forwards requests and their replies, until a request has 16 times the byte 0x4b.
+/// It drops this request and all later ones.
 fn start_request_dropper(server: String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let serve = move |mut client: TcpStream| -> io::Result<u64> {
         let (mut server, mut bytes) = (TcpStream::connect(&server)?, [0; 4096]);
-        let len = client.read(&mut bytes)?;
-        server.write_all(&bytes[..len])?;
-        let len = server.read(&mut bytes)?;
-        client.write_all(&bytes[..len])?;
-        io::copy(&mut client, &mut io::sink())
+        let (mut replies, mut to_client) = (server.try_clone()?, client.try_clone()?);
+        thread::spawn(move || io::copy(&mut replies, &mut to_client));
+        loop {
+            let len = client.read(&mut bytes)?;
+            if len == 0 || bytes[..len].windows(16).any(|window| window == [0x4b; 16]) {
+                return io::copy(&mut client, &mut io::sink());
+            }
+            server.write_all(&bytes[..len])?;
+        }
     };
     thread::spawn(move || listener.incoming().flatten().for_each(|client| drop(serve(client))));
     address
@@ -126,10 +132,8 @@ fn an_unanswered_confirm_must_be_repeated_and_not_resolved() {
     let shop = TestShop::start();
     shop.run("sluice product put 7 --stock 1 --deadline 60s");
     let dropper = start_request_dropper(shop.server.url.trim_start_matches("sluice://").to_owned());
-    let confirm = format!(
-        "sluice confirm {} --server {dropper} --deadline 500ms --json",
-        new_reservation_id()
-    );
+    let id = "4b".repeat(16);
+    let confirm = format!("sluice confirm {id} --server {dropper} --deadline 500ms --json");
     let mut error = Value::Null;
     // On a slow machine, the deadline can pass before the request is sent.
     run(until("an unknown outcome", async || {

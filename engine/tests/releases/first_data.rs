@@ -19,7 +19,7 @@ use sluice_testkit::until;
 use crate::first_data_files::{RELEASE, contents};
 use crate::harness::command::run_sluice_text;
 use crate::harness::{TIMEOUT, run};
-use crate::recorded::{assert_subset, json_lines, unpack};
+use crate::recorded::{assert_subset, correct_unlimited_stock, json_lines, unpack};
 
 /// An id of random bits that looks like a UUID from the year 9000. It is confirmed.
 const FUTURE_ID: &str = "c9d2f41a77e07c3b9a51d0e6f8b24c17";
@@ -99,6 +99,7 @@ fn reports(dir: &Path) -> Vec<(String, Value)> {
     assert_eq!(reports.len(), 48);
     let split = |mut report: Value| {
         remove_circumstances(&mut report);
+        correct_unlimited_stock(&mut report);
         let args = report.as_object_mut().unwrap().remove("args").unwrap();
         (args.as_str().unwrap().to_owned(), report)
     };

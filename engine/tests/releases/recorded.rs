@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// The path of a recorded file, such as `path("71fa258f", "stopped.tar.gz")`.
@@ -79,5 +79,20 @@ fn only_additional_fields_are_no_difference() {
     ] {
         let found = serde_json::from_str(found).unwrap();
         assert_eq!(differences(&recorded, &found, ""), Vec::from_iter(expected));
+    }
+}
+
+/// The releases showed no free units for an unlimited product, which looks like a sold-out one.
+pub fn correct_unlimited_stock(value: &mut Value) {
+    if value.get("unlimited") == Some(&json!(true)) && value.get("free") == Some(&json!(0)) {
+        let free = 1_u64 << 40;
+        value["stock"] =
+            json!(free + value["held"].as_u64().unwrap() + value["sold"].as_u64().unwrap());
+        value["free"] = json!(free);
+    }
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(correct_unlimited_stock),
+        Value::Object(fields) => fields.values_mut().for_each(correct_unlimited_stock),
+        _ => {}
     }
 }

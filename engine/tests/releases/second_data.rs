@@ -4,10 +4,10 @@
 //! `recorder/scenario.sh` lists the data and the commands. `recorder/record.sh` says why the
 //! answers do not depend on the date. Deliberately not here: PostgreSQL and NATS (`destinations`).
 
-use serde_json::{Value, json};
+use serde_json::json;
 use sluice_testkit::until;
 
-use crate::recorded::{assert_subset, is_subset, json_lines, read};
+use crate::recorded::{assert_subset, correct_unlimited_stock, is_subset, json_lines, read};
 use crate::recorded_nodes::RecordedNodes;
 
 const RELEASE: &str = "71fa258f";
@@ -64,19 +64,4 @@ async fn replay(release: &str, name: &str) {
         }
     }
     nodes.stop();
-}
-
-/// That release showed no free units for an unlimited product, which looks like a sold-out one.
-fn correct_unlimited_stock(value: &mut Value) {
-    if value.get("unlimited") == Some(&json!(true)) && value.get("free") == Some(&json!(0)) {
-        let free = 1_u64 << 40;
-        value["stock"] =
-            json!(free + value["held"].as_u64().unwrap() + value["sold"].as_u64().unwrap());
-        value["free"] = json!(free);
-    }
-    match value {
-        Value::Array(items) => items.iter_mut().for_each(correct_unlimited_stock),
-        Value::Object(fields) => fields.values_mut().for_each(correct_unlimited_stock),
-        _ => {}
-    }
 }

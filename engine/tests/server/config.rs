@@ -306,7 +306,12 @@ fn a_log_filter_cannot_switch_the_log_off_by_mistake() {
         assert_eq!(filter(text).unwrap(), read);
     }
     assert!(filter("").is_err());
-    for (text, word) in [("inof", "inof"), ("sluce=info", "sluce"), ("raft=debug,inof", "inof")] {
+    for (text, word) in [
+        ("inof", "inof"),
+        ("sluce=info", "sluce"),
+        ("sluice_storge=debug", "sluice_storge"),
+        ("raft=debug,inof", "inof"),
+    ] {
         let error = filter(text).unwrap_err().to_string();
         assert!(error.contains(&format!("\"{word}\" is neither")), "{error}");
     }

@@ -32,6 +32,7 @@ const REPLICA_FILES: &[&str] = &[
     "receive.rs",
     "release_entries.rs",
     "reports.rs",
+    "return_pause.rs",
     "role_change.rs",
     "startup.rs",
     "status.rs",

@@ -128,13 +128,20 @@ impl<E: EventHandler> SinkRunner<E> {
             tables,
             group: consumer.group_name(),
             acknowledged: &self.acknowledged,
+            recent_gaps: &self.recent_gaps,
             idle_timeout: *transaction_timeout,
         };
         let connection = self.connection.as_mut().expect("the caller has opened a connection");
         let transaction = run_transaction(&mut connection.client, context, handler, job);
         let result = timeout(time_limit, transaction).await;
         let counts = result.map_err(|_| SinkFailure::timed_out(time_limit))??;
+        let before = self.acknowledged;
         job.raise(&mut self.acknowledged);
+        if let TransactionJob::Gap(from, to) = job {
+            self.recent_gaps.push((from, to));
+        } else if self.acknowledged != before {
+            self.recent_gaps.clear();
+        }
         Ok(counts)
     }
 

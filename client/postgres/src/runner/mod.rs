@@ -95,6 +95,8 @@ struct SinkRunner<E> {
     acknowledged: Cursors,
     /// The number of gaps that the consumer has reported and this sink has recorded.
     recorded_gaps: u64,
+    /// The gaps that were recorded since a cursor has last moved.
+    recent_gaps: Vec<(u64, u64)>,
     counts: SinkCounts,
 }
 
@@ -111,6 +113,7 @@ impl<E: EventHandler> SinkRunner<E> {
             cluster_cursors: None,
             acknowledged: [0; PARTITIONS as usize],
             recorded_gaps: 0,
+            recent_gaps: Vec::new(),
             counts: SinkCounts::default(),
         }
     }

@@ -51,7 +51,12 @@ impl SinkFixture {
 
     pub(crate) async fn open_with(postgres: PostgresServer) -> Self {
         let server = TestServer::start();
-        let client = Client::connect(&server.url()).await.unwrap();
+        let client = Client::builder()
+            .deadline(TIMEOUT)
+            .connect_deadline(TIMEOUT)
+            .connect(&server.url())
+            .await
+            .unwrap();
         let terms = ProductTerms {
             opens_ms: 0,
             closes_ms: 0,

@@ -47,6 +47,12 @@ async fn events_deleted_by_retention_are_recorded_as_a_gap() {
     .await;
     let counts = first.stop().await;
     assert_eq!(counts.gaps, 0);
+    // The first record of a gap disappears without an error, as in a failover behind a pooler.
+    postgres.sql(
+        "CREATE SEQUENCE inserts; CREATE FUNCTION lose_first() RETURNS trigger LANGUAGE plpgsql AS \
+         $$ BEGIN RETURN CASE WHEN nextval('inserts') > 1 THEN NEW END; END $$; \
+         CREATE TRIGGER lose BEFORE INSERT ON sluice_gaps FOR EACH ROW EXECUTE FUNCTION lose_first()",
+    );
     let first_stored = async || client.stream_bounds().await.unwrap().first;
     while first_stored().await <= 100 {
         sell(&client, 2_000).await;

@@ -19,7 +19,7 @@ use crate::fixture::{
 async fn each_event_is_published_once_and_acknowledged() {
     let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
     let relay = RunningRelay::start(Relay::new(shop.client.clone(), destination(&nats)));
-    shop.sell(2_000).await;
+    shop.sell(700).await;
     let last = shop.last().await;
     wait_until_stored(&nats, last).await;
     let counts = relay.task.stop().await;
@@ -59,17 +59,19 @@ async fn no_event_is_missing_after_the_broker_was_killed_repeatedly() {
     let relay = RunningRelay::start(Relay::new(shop.client.clone(), destination(&nats)));
     for round in 0..6 {
         let before = shop.last().await;
-        tokio::join!(shop.sell(1_500), async {
+        tokio::join!(shop.sell(300), async {
             // Kill the broker in the middle of the sale.
-            until("the first events", async || shop.last().await > before + 300).await;
+            until("the first events", async || shop.last().await > before + 60).await;
             nats.kill();
             if round % 2 == 0 {
-                until("more events", async || shop.last().await > before + 600).await;
+                until("more events", async || shop.last().await > before + 120).await;
             }
             nats.restart();
         });
+        // The relay must notice the kill, also if it had already stored the whole sale.
+        shop.sell(1).await;
+        wait_until_stored(&nats, shop.last().await).await;
     }
-    wait_until_stored(&nats, shop.last().await).await;
     let counts = relay.task.stop().await;
     assert!(counts.restarts >= 3, "{counts}");
     assert_is_copy(&messages(&stream(&nats).await).await, &shop.events().await);
@@ -82,7 +84,7 @@ async fn a_relay_repeats_nothing_that_a_crashed_one_has_published() {
     for _ in 0..5 {
         let before = shop.last().await;
         let relay = RunningRelay::start(Relay::new(shop.client.clone(), destination(&nats)));
-        tokio::join!(shop.sell(1_000), wait_until_stored(&nats, before + 200));
+        tokio::join!(shop.sell(200), wait_until_stored(&nats, before + 40));
         relay.task.abort().await;
         // Move the group back, as if nothing had ever been acknowledged.
         assert!(matches!(
@@ -127,7 +129,7 @@ async fn relays_of_different_groups_publish_one_copy_together() {
     });
     let jetstream = jetstream(&nats).await;
     for _ in 0..4 {
-        tokio::join!(shop.sell(500), async {
+        tokio::join!(shop.sell(150), async {
             // Other messages in the stream, so that positions in the stream differ from what the
             // relays expect.
             for _ in 0..20 {

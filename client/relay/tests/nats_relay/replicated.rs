@@ -3,10 +3,11 @@
 //! The replicas of a stream can differ without any error. So the tests read the stream again after
 //! its leader has changed.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use async_nats::jetstream::Context;
 use async_nats::jetstream::message::StreamMessage;
+use async_nats::jetstream::stream::Config;
 use sluice_relay::Relay;
 use sluice_relay::nats::{DUPLICATE_WINDOW_MIN, NatsDestination, NatsTarget};
 use sluice_testkit::{NatsServer, until};
@@ -16,10 +17,26 @@ use crate::fixture::{
     sequence_of,
 };
 
-fn start_cluster() -> [NatsServer; 3] {
+async fn start_cluster() -> [NatsServer; 3] {
     let mut servers = NatsServer::stopped_cluster(3);
     servers.iter_mut().for_each(NatsServer::restart);
+    wait_for_three_peers(&mut servers).await;
     servers
+}
+
+/// Waits until the cluster can store a stream three times. NATS 2.10 sometimes counts only two
+/// peers after its start, until all servers are restarted.
+async fn wait_for_three_peers(servers: &mut [NatsServer]) {
+    let mut started = Instant::now();
+    until("three peers", async || {
+        if started.elapsed() > Duration::from_secs(30) {
+            servers.iter_mut().for_each(NatsServer::restart);
+            started = Instant::now();
+        }
+        let probe = Config { name: "PROBE".to_owned(), num_replicas: 3, ..Config::default() };
+        jetstream(&servers[0]).await.create_stream(probe).await.is_ok()
+    })
+    .await;
 }
 
 fn relay(shop: &RelayFixture, servers: &[NatsServer], window: Duration) -> Relay<NatsDestination> {
@@ -84,7 +101,7 @@ async fn publish_foreign(jetstream: &Context) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn another_publisher_and_a_second_relay_harm_no_replica() {
-    let (shop, servers) = (RelayFixture::open().await, start_cluster());
+    let (shop, servers) = (RelayFixture::open().await, start_cluster().await);
     let relays = ["one", "two"]
         .map(|group| RunningRelay::start(relay(&shop, &servers, LONG_WINDOW).group(group)));
     let jetstream = jetstream(&servers[0]).await;
@@ -108,7 +125,7 @@ async fn another_publisher_and_a_second_relay_harm_no_replica() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn followers_that_restart_after_a_pause_store_the_next_events() {
-    let (shop, mut servers) = (RelayFixture::open().await, start_cluster());
+    let (shop, mut servers) = (RelayFixture::open().await, start_cluster().await);
     let relay = RunningRelay::start(relay(&shop, &servers, DUPLICATE_WINDOW_MIN));
     let leader = wait_for_replicas(&servers, &jetstream(&servers[0]).await).await;
     let jetstream = jetstream(&servers[leader]).await;
@@ -130,7 +147,7 @@ async fn followers_that_restart_after_a_pause_store_the_next_events() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn the_relay_continues_when_the_leader_is_killed_during_a_sale() {
-    let (shop, mut servers) = (RelayFixture::open().await, start_cluster());
+    let (shop, mut servers) = (RelayFixture::open().await, start_cluster().await);
     let relay = RunningRelay::start(relay(&shop, &servers, LONG_WINDOW));
     let leader = wait_for_replicas(&servers, &jetstream(&servers[0]).await).await;
     let jetstream = jetstream(&servers[(leader + 1) % 3]).await;
@@ -152,6 +169,7 @@ async fn a_relay_waits_for_the_third_server_and_leaves_one_that_is_cut_off() {
     let first = RunningRelay::start(relay(&shop, &servers, LONG_WINDOW));
     until("too few servers to be reported", async || first.has_reported("code 10005")).await;
     servers[2].restart();
+    wait_for_three_peers(&mut servers).await;
     let jetstream = jetstream(&servers[1]).await;
     assert_becomes_copy(&shop, &jetstream).await;
     wait_for_replicas(&servers, &jetstream).await;

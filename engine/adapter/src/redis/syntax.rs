@@ -9,7 +9,9 @@ use sluice_client::{
     Beacon, BeaconSource, LineAnnouncement, LineChange, ProductId, ProductPut, SaleName,
     TermsChange,
 };
-use sluice_input::{InputError, plain_digits, read_count, read_id, read_millis, read_time_ms};
+use sluice_input::{
+    InputError, plain_digits, read_count, read_flag, read_id, read_millis, read_time_ms,
+};
 
 use super::catalog::{CatalogEntry, RedisVerb};
 use super::encoder::{ReplyForm, quote};
@@ -111,13 +113,9 @@ fn parse_product_action(
         } else if terms.closes_ms.is_none() && words.keyword("CLOSES_MS") {
             terms.closes_ms = Some(words.time("CLOSES_MS")?);
         } else if late_confirms.is_none() && words.keyword("LATE_CONFIRMS") {
-            late_confirms = Some(match words.word("LATE_CONFIRMS")? {
-                b"0" => false,
-                b"1" => true,
-                word => {
-                    return Err(format!("LATE_CONFIRMS is {}, but must be 0 or 1", quote(word)));
-                }
-            });
+            let word = words.word("LATE_CONFIRMS")?;
+            let refused = |_| format!("LATE_CONFIRMS is {}, but must be 0 or 1", quote(word));
+            late_confirms = Some(read_flag(&String::from_utf8_lossy(word)).map_err(refused)?);
         } else {
             return Ok(ProductAction::Put(put.terms(terms).late_confirms(late_confirms)));
         }

@@ -322,10 +322,13 @@ impl Ledger {
     /// none. The time may already have passed (see [`Ledger::has_due_holds`]).
     pub fn next_time_entry_ms(&self) -> Option<u64> {
         let hold = self.deadlines.first_deadline().map(|(due_ms, _)| self.grace.expiry_ms(due_ms));
-        let window = self.deadlines.next_window_ms(self.now_ms);
-        let others =
-            [window, self.sales.next_window_ms(self.now_ms), self.lines.next_deadline_ms()];
-        hold.into_iter().chain(others.into_iter().flatten()).min()
+        [hold, self.next_window_ms(), self.lines.next_deadline_ms()].into_iter().flatten().min()
+    }
+
+    /// The next time at which a product or a sale opens or closes, also for a tier.
+    pub(crate) fn next_window_ms(&self) -> Option<u64> {
+        let product = self.deadlines.next_window_ms(self.now_ms);
+        product.into_iter().chain(self.sales.next_window_ms(self.now_ms)).min()
     }
 
     /// Whether due holds remain that were not swept yet. Then another time entry should follow at

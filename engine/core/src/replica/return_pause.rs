@@ -39,7 +39,13 @@ impl Replica {
         use ReturnPause::{Off, On};
         let (published, running_ms) = (self.applied.published(), self.ledger_clock.read(now));
         let before = self.return_pause;
-        self.return_pause = match (before, running_ms.filter(|_| published.has_long_waits())) {
+        // The clock is that of all products, and no opening or closing may wait for it.
+        let is_window_near = |clock_ms: u64| {
+            let window_ms = self.applied.ledger().next_window_ms();
+            window_ms.is_some_and(|window_ms| window_ms <= clock_ms.saturating_add(PAUSE_MS_MAX))
+        };
+        let wanted_ms = running_ms.filter(|ms| published.has_long_waits() && !is_window_near(*ms));
+        self.return_pause = match (before, wanted_ms) {
             (On { .. }, None) => ReturnPause::NONE,
             (On { until_ms, .. }, _) if now.mono_ms >= until_ms => {
                 Off { until_ms: now.mono_ms + REST_MS }

@@ -66,3 +66,24 @@ fn a_crowd_is_answered_while_holds_are_cancelled_all_the_time() {
         node.send(FrameKind::Cancel, RequestItems::Cancel(&[item]));
     });
 }
+
+#[test]
+fn another_product_opens_on_time_while_a_crowd_waits() {
+    for commits in 4..12 {
+        let mut node = node_without_free_units();
+        node.pass_ms(u64::from(HOLD_MS) - (UNITS as u64 + 1) * COMMIT_MS);
+        let opens_ms = node.now.system_ms + commits * COMMIT_MS;
+        node.put(8, 1, ProductTerms { opens_ms, ..ProductTerms::default() });
+        let crowd: Vec<_> =
+            (1000..1000 + WAITING).map(|id| reserve_item(id, 7, id as u64, 1)).collect();
+        for number in 1..=commits {
+            node.pass_ms(COMMIT_MS);
+            node.sync();
+            node.drive();
+            if number == 3 {
+                node.send(FrameKind::Reserve, RequestItems::Reserve(&crowd));
+            }
+        }
+        assert_eq!(status(node.reserve(5000, 8, 1, 1)), Status::Reserved, "{commits}");
+    }
+}

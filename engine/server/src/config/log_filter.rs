@@ -5,9 +5,9 @@ use sluice_input::{InputError, quote, trim};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
-/// The starts of the names of the crates that write messages in a node.
-const LOGGING_CRATES: [&str; 8] =
-    ["sluice", "raft", "sled", "rustls", "hyper", "axum", "tokio", "mio"];
+/// The crates that write messages in a node.
+const LOGGING_CRATES: &str = "sluice sluice_access sluice_adapter sluice_client sluice_core \
+    sluice_engine sluice_server sluice_storage raft sled rustls hyper hyper_util axum tokio mio";
 
 /// Returns the filter with the names of levels and modules that `EnvFilter` knows.
 pub(super) fn read_log_filter(text: &str) -> Result<String, InputError> {
@@ -60,5 +60,6 @@ fn read_level(word: &str) -> Option<&str> {
 }
 
 fn is_known(target: &str) -> bool {
-    LOGGING_CRATES.iter().any(|name| target.starts_with(name))
+    let name = target.split("::").next().unwrap_or(target).replace('-', "_");
+    LOGGING_CRATES.split(' ').any(|known| known == name)
 }

@@ -165,7 +165,8 @@ pub(crate) fn repeat_until_leader_answers(
     }
     match result {
         Ok(OperatorResponse::NotLeader { .. }) => {
-            Err(io::Error::other("none of the nodes that answered is the leader"))
+            let why = "none of the nodes that answered is the leader";
+            Err(io::Error::new(io::ErrorKind::ResourceBusy, why))
         }
         // Another node may work later, so the caller must not treat this error as final.
         Err(error) if TlsMismatch::is_cause_of(&error) => Err(io::Error::other(error.to_string())),

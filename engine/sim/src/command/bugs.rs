@@ -26,6 +26,8 @@ const UNDETECTABLE: &[(&str, &str)] = &[
     ("chunk_failure_ignored", "simulated leaders soon replace the blocked snapshot"),
     ("refuses_after_hand_over", "few refusals fall into the milliseconds of a transfer"),
     ("ids_age_by_ledger_time", "the checkers measure the age of an id by ledger time"),
+    ("returns_never_pause", "the bug only delays answers"),
+    ("expiry_always_final", "the checkers do not read whether an expiry is final"),
     ("message_unchecked", "simulated nodes never send invalid messages"),
     (
         "new_members_not_greeted",

@@ -263,7 +263,8 @@ fn draw_terms_change(plan: &RunPlan, random: &mut SimRng) -> PutProductItem {
             ProductId(product),
             None,
             ProductTerms { hold_ms, per_user_limit, ..terms },
-        ),
+        )
+        .with_late_confirms(hold_ms.is_multiple_of(3)),
         // The product keeps its opening and closing time, and sometimes its other terms.
         _ => PutProductItem::new(
             ProductId(product),

@@ -10,6 +10,7 @@ use sluice_input::{ListRow, quote};
 /// has several names of one column, the earlier name counts.
 const COLUMN_NAMES: [&[&str]; 4] = [
     &[
+        "userstr",
         "user",
         "userid",
         "users",
@@ -144,7 +145,7 @@ fn json_cells(line: &str) -> Result<BanCells, String> {
         other => other.to_string(),
     };
     Ok(BanCells {
-        user: cell("user"),
+        user: cell(if ban["user_str"].is_null() { "user" } else { "user_str" }),
         until: cell(if ban["until_ms"].is_null() { "until" } else { "until_ms" }),
         reason: cell("reason"),
         cancels_holds: cell("cancels_holds"),
