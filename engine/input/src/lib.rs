@@ -31,7 +31,8 @@ pub use error::{InputError, quote, trim};
 pub use list::{ListReader, ListRow, cell_text, find_rounded_ids};
 pub use measure::{read_duration, read_millis, read_size};
 pub use moment::{
-    TIME_RANGES_MS, TIME_UNIT_HINT, allowed_time_range, check_time_ms, read_date_time, read_time_ms,
+    TIME_RANGES_MS, TIME_UNIT_HINT, allowed_time_range, check_time_ms, check_written_time_ms,
+    read_date_time, read_time_ms,
 };
 pub use number::{plain_digits, read_count, read_id};
 pub use path::read_path;

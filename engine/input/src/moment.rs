@@ -11,15 +11,18 @@ use time::format_description::well_known::Rfc3339;
 use crate::error::{InputError, trim};
 use crate::number::{is_digits, read_count};
 
-/// The numbers that can be a time in milliseconds. The gaps are durations, the present in seconds
-/// (2001 to 9999), in microseconds and in nanoseconds (2020 to 2096). The smallest and the largest
-/// numbers are allowed, because programs write "always" and "never" with them.
+/// The numbers that a field of text can have as a time in milliseconds. The gaps are durations, the
+/// present in seconds (2001 to 9999), in microseconds and in nanoseconds (2020 to 2096). The
+/// smallest and the largest numbers are allowed, because programs write "always" and "never" so.
 pub const TIME_RANGES_MS: [RangeInclusive<u64>; 4] = [
     0..=9_999,
     300_000_000_000..=1_599_999_999_999_999,
     4_000_000_000_000_000..=1_599_999_999_999_999_999,
     4_000_000_000_000_000_000..=u64::MAX,
 ];
+
+/// The smallest number that is taken for a time in seconds.
+const SECONDS_MIN: u64 = 1_000_000_000;
 
 /// The advice for a number outside of [`TIME_RANGES_MS`].
 pub const TIME_UNIT_HINT: &str =
@@ -30,6 +33,18 @@ pub fn allowed_time_range() -> RangeInclusive<u64> {
     TIME_RANGES_MS[1].clone()
 }
 
+/// Checks a number that someone has written into a field for a time, and returns it.
+///
+/// # Errors
+/// The number looks like a duration, or is a time in another unit.
+pub fn check_written_time_ms(ms: u64) -> Result<u64, InputError> {
+    if ms > *TIME_RANGES_MS[0].end() && ms < SECONDS_MIN {
+        let cause = format!("{ms} ms after 1970 looks like a duration, or a date as a number");
+        return Err(InputError::Unclear(cause));
+    }
+    check_time_ms(ms)
+}
+
 /// Checks that a number can be a time in milliseconds, and returns it.
 ///
 /// # Errors
@@ -37,10 +52,7 @@ pub fn allowed_time_range() -> RangeInclusive<u64> {
 pub fn check_time_ms(ms: u64) -> Result<u64, InputError> {
     let (unit, meant_ms) = match TIME_RANGES_MS.iter().position(|range| ms <= *range.end()) {
         Some(at) if TIME_RANGES_MS[at].contains(&ms) => return Ok(ms),
-        Some(1) if ms < 1_000_000_000 => {
-            let cause = format!("{ms} ms after 1970 looks like a duration, or a date as a number");
-            return Err(InputError::Unclear(cause));
-        }
+        Some(1) if ms < SECONDS_MIN => return Ok(ms),
         Some(1) => ("seconds", ms * 1000),
         Some(2) => ("microseconds", ms / 1000),
         _ => ("nanoseconds", ms / 1_000_000),
@@ -53,10 +65,10 @@ pub fn check_time_ms(ms: u64) -> Result<u64, InputError> {
 /// Reads a field whose name says that it is in milliseconds since 1970: the number, or a date.
 ///
 /// # Errors
-/// As [`check_time_ms`] and [`read_date_time`].
+/// As [`check_written_time_ms`] and [`read_date_time`].
 pub fn read_time_ms(text: &str) -> Result<u64, InputError> {
     match read_count(text) {
-        Ok(ms) => check_time_ms(ms),
+        Ok(ms) => check_written_time_ms(ms),
         Err(InputError::Malformed) => match read_date_time(text)? {
             0 => Err(InputError::unclear("the start of 1970 can mean no time: write 0 or 1")),
             ms => Ok(ms),

@@ -29,8 +29,8 @@ fn an_expiry_is_final_after_a_cancel_or_without_late_confirms() {
     let shop = TestShop::start();
     shop.run("sluice product put 7 --stock 5 --hold 1ms --deadline 60s");
     let id = expired_hold(&shop);
-    let text = shop.run(&format!("sluice resolve {id}")).replace('\n', " ");
-    assert!(text.contains("before you refund"), "{text}");
+    let text = shop.run(&format!("sluice resolve {id}"));
+    assert!(text.contains("Cancel the reservation"), "{text}");
     for is_final in [false, true] {
         for (command, exit, word) in [
             ("resolve", 0, "expired"),

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use serde_json::{Map, Value as Json, json};
 use sluice_client::{EventKind, KeySecret, Place, ReservationId, SaleName, Ticket};
 use sluice_input::{
-    InputError, TIME_RANGES_MS, check_time_ms, plain_digits, quote, read_count, read_id,
+    InputError, TIME_RANGES_MS, check_written_time_ms, plain_digits, quote, read_count, read_id,
     read_millis, read_time_ms, trim,
 };
 
@@ -221,7 +221,7 @@ impl FieldType {
             return Err(InputError::Malformed);
         }
         if matches!(self, Self::Time) {
-            check_time_ms(number)?;
+            check_written_time_ms(number)?;
         }
         if !is_usual_form {
             *value = if is_usually_text { number.to_string().into() } else { number.into() };
