@@ -2,7 +2,7 @@
 //! requests of a consumer, so it cannot use [`crate::consume`].
 //!
 //! Each function repeats its request until it has a final answer, or until the deadline of the
-//! client. Deliberately not here: the meaning of the answers (`docs/PROTOCOL.md`).
+//! client. Deliberately not here: the meaning of the answers (`docs/reference/protocol.md`).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-# Alert rules for Sluice. docs/operations/monitoring.md explains how to install them.
+# Alert rules for Sluice. docs/operate/monitoring.md explains how to install them.
 #
 # The label "job" must have one value for each cluster. "critical" means that buyers or data are
 # affected now or very soon. "runbook" is a path in the repository of Sluice.
@@ -13,7 +13,7 @@ groups:
           summary: >-
             Units were created or lost on {{ $labels.instance }}. Stop selling, keep the data of
             all nodes, and report a bug.
-          runbook: docs/operations/run.md#alarms
+          runbook: docs/operate/run.md#alarms
 
       - alert: SluiceProductsUnbalanced
         expr: sluice_ledger_unbalanced_products > 0
@@ -23,7 +23,7 @@ groups:
           summary: >-
             The stock of a product on {{ $labels.instance }} is not free + held + sold. Stop
             selling, keep the data of all nodes, and report a bug.
-          runbook: docs/operations/run.md#alarms
+          runbook: docs/operate/run.md#alarms
 
       - alert: SluiceReplicasDiffer
         expr: sluice_digest_mismatches_total > 0
@@ -33,7 +33,7 @@ groups:
           summary: >-
             {{ $labels.instance }} and another node have different states. Stop selling, keep the
             data of all nodes, and report a bug.
-          runbook: docs/operations/run.md#alarms
+          runbook: docs/operate/run.md#alarms
 
   - name: sluice-cluster
     rules:
@@ -47,7 +47,7 @@ groups:
           summary: >-
             Prometheus cannot read the metrics of {{ $labels.instance }}. Check the node and the
             token.
-          runbook: docs/operations/cluster.md#check-a-cluster
+          runbook: docs/operate/cluster.md#check-a-cluster
 
       - alert: SluiceNoLeader
         expr: sluice_raft_leader == 0
@@ -58,7 +58,7 @@ groups:
           summary: >-
             {{ $labels.instance }} knows no leader. Check that a majority of the voters can
             communicate.
-          runbook: docs/operations/cluster.md#check-a-cluster
+          runbook: docs/operate/cluster.md#check-a-cluster
 
       - alert: SluiceLeadersAreLost
         expr: |
@@ -70,7 +70,7 @@ groups:
           summary: >-
             {{ $labels.instance }} has seen several elections, and no node has restarted. Check
             the network, and look for paused processes.
-          runbook: docs/operations/run.md#alarms
+          runbook: docs/operate/run.md#alarms
 
       - alert: SluicePeerDisconnected
         expr: sluice_peer_connected == 0
@@ -81,7 +81,7 @@ groups:
           summary: >-
             {{ $labels.instance }} cannot reach node {{ $labels.peer }}. `sluice node list` shows
             the reason.
-          runbook: docs/operations/trouble.md#cannot-connect-to-a-peer
+          runbook: docs/operate/trouble.md#cannot-connect-to-a-peer
 
       - alert: SluicePeerLags
         expr: |
@@ -94,7 +94,7 @@ groups:
           summary: >-
             Node {{ $labels.peer }} of {{ $labels.job }} lags more and more. Check its disk and
             its network.
-          runbook: docs/operations/trouble.md#a-node-lags-and-gets-a-snapshot
+          runbook: docs/operate/trouble.md#a-node-lags-and-gets-a-snapshot
 
       - alert: SluiceLedgerTimeLags
         expr: abs(sluice_ledger_lag_seconds) > 2
@@ -105,7 +105,7 @@ groups:
           summary: >-
             Ledger time on {{ $labels.instance }} differs from the clocks by more than 2 s. Check
             the disk and the clocks.
-          runbook: docs/operations/time.md#a-clock-is-wrong
+          runbook: docs/operate/time.md#a-clock-is-wrong
 
       - alert: SluiceClockIsWrong
         expr: abs(sluice_clock_offset_seconds) > 2
@@ -115,7 +115,7 @@ groups:
         annotations:
           summary: >-
             The clock of {{ $labels.instance }} differs from the other clocks by more than 2 s.
-          runbook: docs/operations/time.md#a-clock-is-wrong
+          runbook: docs/operate/time.md#a-clock-is-wrong
 
       - alert: SluiceIdsAreTooOld
         expr: |
@@ -128,7 +128,7 @@ groups:
           summary: >-
             {{ $labels.job }} rejects purchases because their ids are too old. Check the clocks of
             the application servers.
-          runbook: docs/operations/time.md#the-clock-of-a-client-is-wrong
+          runbook: docs/operate/time.md#the-clock-of-a-client-is-wrong
 
       - alert: SluiceNetworkIsSlow
         expr: histogram_quantile(0.99, rate(sluice_read_index_duration_seconds_bucket[5m])) > 0.05
@@ -139,7 +139,7 @@ groups:
           summary: >-
             {{ $labels.instance }} needs more than 50 ms to confirm its leadership, so refusals
             are slow. Check the network between the nodes.
-          runbook: docs/operations/run.md#alarms
+          runbook: docs/operate/run.md#alarms
 
   - name: sluice-storage
     rules:
@@ -152,7 +152,7 @@ groups:
           summary: >-
             A sync of the log on {{ $labels.instance }} takes more than 50 ms. The disk limits the
             rate of reservations.
-          runbook: docs/operations/run.md#alarms
+          runbook: docs/operate/run.md#alarms
 
       # 4 times log.disk_free_min. Change the rule if you change this setting.
       - alert: SluiceDiskIsNearlyFull
@@ -164,7 +164,7 @@ groups:
           summary: >-
             The disk of {{ $labels.instance }} is nearly full. Soon no reservation will be
             possible.
-          runbook: docs/operations/trouble.md#the-disk-is-nearly-full
+          runbook: docs/operate/trouble.md#the-disk-is-nearly-full
 
       - alert: SluiceLedgerIsNearlyFull
         expr: sluice_ledger_fill_ratio >= 0.8
@@ -174,7 +174,7 @@ groups:
         annotations:
           summary: >-
             A table of the ledger on {{ $labels.instance }} is at least 80 percent full.
-          runbook: docs/operations/capacity.md#the-ledger-is-nearly-full
+          runbook: docs/operate/capacity.md#the-ledger-is-nearly-full
 
       - alert: SluiceEventsAreMissing
         expr: delta(sluice_events_missing[10m]) > 0
@@ -183,7 +183,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} lacks more events than before. Other nodes may still have them.
-          runbook: docs/operations/trouble.md#events-are-missing-on-this-node
+          runbook: docs/operate/trouble.md#events-are-missing-on-this-node
 
       - alert: SluiceEventsAreLost
         expr: sluice_events_lost > 0
@@ -193,7 +193,7 @@ groups:
           summary: >-
             No node of {{ $labels.job }} has some events. Run `sluice reconcile` to find the
             affected orders.
-          runbook: docs/operations/trouble.md#events-are-lost
+          runbook: docs/operate/trouble.md#events-are-lost
 
       - alert: SluiceEventReadsFail
         expr: sluice_events_reads_failed_total > 0
@@ -203,7 +203,7 @@ groups:
           summary: >-
             An event file of {{ $labels.instance }} is damaged, or its disk fails. The log of the
             node names the file.
-          runbook: docs/operations/run.md#alarms
+          runbook: docs/operate/run.md#alarms
 
       # 2 times stream.retention_bytes. Change the rule if you change this setting.
       - alert: SluiceEventsUseTooMuchDisk
@@ -215,7 +215,7 @@ groups:
           summary: >-
             {{ $labels.instance }} keeps too many events, because a consumer group does not
             advance.
-          runbook: docs/operations/consumer-groups.md#limit-the-stored-events
+          runbook: docs/operate/consumer-groups.md#limit-the-stored-events
 
   - name: sluice-clients
     rules:
@@ -228,7 +228,7 @@ groups:
         annotations:
           summary: >-
             Requests wait too long in the queue of {{ $labels.instance }}.
-          runbook: docs/operations/run.md#alarms
+          runbook: docs/operate/run.md#alarms
 
       - alert: SluiceNodeIsOverloaded
         expr: sluice_connections_waiting > 0
@@ -238,7 +238,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} gets more requests than it can decide.
-          runbook: docs/operations/run.md#alarms
+          runbook: docs/operate/run.md#alarms
 
       - alert: SluiceSlowClientsAreClosed
         expr: increase(sluice_faults_total{code="slow_client"}[5m]) > 0
@@ -247,7 +247,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} closes connections that do not read their replies.
-          runbook: docs/operations/trouble.md#hostile-clients
+          runbook: docs/operate/trouble.md#hostile-clients
 
       - alert: SluiceConnectionsAreRefused
         expr: increase(sluice_connections_refused_total[5m]) > 0
@@ -256,7 +256,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} has reached its maximum of connections.
-          runbook: docs/operations/run.md#ports
+          runbook: docs/operate/run.md#ports
 
       - alert: SluiceOutcomesAreUnknown
         expr: |
@@ -267,7 +267,7 @@ groups:
           summary: >-
             Clients of {{ $labels.instance }} must resolve the outcome of their requests. Look for
             restarts of nodes.
-          runbook: docs/operations/trouble.md#a-client-got-no-answer
+          runbook: docs/operate/trouble.md#a-client-got-no-answer
 
       - alert: SluiceOnlyRejections
         expr: |
@@ -280,7 +280,7 @@ groups:
           summary: >-
             {{ $labels.job }} rejects requests, and no reservation succeeds. Check the keys and
             the clock of the gateway.
-          runbook: docs/operations/run.md#rejected-requests
+          runbook: docs/operate/run.md#rejected-requests
 
       - alert: SluiceSaleRateIsReached
         expr: increase(sluice_rejections_total{reason="sale_rate"}[5m]) > 0
@@ -291,7 +291,7 @@ groups:
           summary: >-
             The rate limit of a sale on {{ $labels.instance }} delays buyers who have passed all
             other checks.
-          runbook: docs/SALES.md#rate-limits
+          runbook: docs/guides/sales.md#rate-limits
 
   - name: sluice-access
     rules:
@@ -304,7 +304,7 @@ groups:
           summary: >-
             {{ $labels.instance }} cannot use its changed accounts or certificates. It would not
             start again.
-          runbook: docs/operations/security.md#a-reload-fails
+          runbook: docs/operate/security.md#a-reload-fails
 
       - alert: SluiceLoginsAreRefused
         expr: increase(sluice_logins_refused_total[5m]) > 0
@@ -314,7 +314,7 @@ groups:
         annotations:
           summary: >-
             A client of {{ $labels.instance }} has no token, or a revoked one.
-          runbook: docs/operations/security.md#send-a-token
+          runbook: docs/operate/security.md#send-a-token
 
       - alert: SluiceRequestsAreForbidden
         expr: increase(sluice_requests_forbidden_total[5m]) > 0
@@ -323,7 +323,7 @@ groups:
         annotations:
           summary: >-
             An account on {{ $labels.instance }} lacks a role, or its token has leaked.
-          runbook: docs/operations/security.md#a-token-has-leaked
+          runbook: docs/operate/security.md#a-token-has-leaked
 
       - alert: SluiceTlsHandshakesFail
         expr: increase(sluice_tls_handshakes_failed_total[5m]) > 0
@@ -334,7 +334,7 @@ groups:
           summary: >-
             TLS handshakes with {{ $labels.instance }} fail. Check the certificate and the
             clients.
-          runbook: docs/operations/security.md#tls
+          runbook: docs/operate/security.md#tls
 
   - name: sluice-lines
     rules:
@@ -347,7 +347,7 @@ groups:
           summary: >-
             The line of {{ $labels.sale }} admits no users. A consumer group lags, the disk or the
             ledger is full, or an operator has postponed the sale.
-          runbook: docs/operations/consumer-groups.md#back-pressure
+          runbook: docs/operate/consumer-groups.md#back-pressure
 
       - alert: SluiceBeaconValueIsMissing
         expr: time() - max by (job, sale) (sluice_line_beacon_awaited_time_seconds > 0) > 30
@@ -357,7 +357,7 @@ groups:
           summary: >-
             The beacon of {{ $labels.sale }} has published its value. Pass it in with `sluice line
             value` before the start, or the order is not proven.
-          runbook: docs/WAITING-ROOM.md#add-a-beacon
+          runbook: docs/guides/waiting-room.md#add-a-beacon
 
   - name: sluice-orders
     rules:
@@ -369,7 +369,7 @@ groups:
         annotations:
           summary: >-
             The consumer group {{ $labels.group }} lags.
-          runbook: docs/operations/consumer-groups.md#find-out-why-a-group-lags
+          runbook: docs/operate/consumer-groups.md#find-out-why-a-group-lags
 
       - alert: SluiceGroupHasNoMembers
         expr: sluice_group_members == 0
@@ -379,7 +379,7 @@ groups:
         annotations:
           summary: >-
             No consumer reads the events of the group {{ $labels.group }}.
-          runbook: docs/operations/consumer-groups.md#find-out-why-a-group-lags
+          runbook: docs/operate/consumer-groups.md#find-out-why-a-group-lags
 
       # Only the leader exports groups. The rule also compares values of different leaders.
       - alert: SluiceDeadLettersRise
@@ -392,7 +392,7 @@ groups:
           summary: >-
             The group {{ $labels.group }} cannot process some events. `sluice dead list` shows
             them.
-          runbook: docs/operations/consumer-groups.md#dead-letters
+          runbook: docs/operate/consumer-groups.md#dead-letters
 
       # Several nodes may have a report of a source. Only the newest one counts.
       - alert: SluiceReconciliationDiffers
@@ -406,7 +406,7 @@ groups:
         annotations:
           summary: >-
             The orders of {{ $labels.source }} differ from the ledger.
-          runbook: docs/operations/reconciliation.md#compare-the-order-table
+          runbook: docs/operate/reconciliation.md#compare-the-order-table
 
       # Several nodes may have a report of a source. Only the newest one counts.
       - alert: SluiceReconciliationFails
@@ -422,7 +422,7 @@ groups:
           summary: >-
             {{ $labels.source }} cannot compare its orders with the ledger. `/reports` on the ops
             port shows the reason.
-          runbook: docs/operations/reconciliation.md#compare-the-order-table
+          runbook: docs/operate/reconciliation.md#compare-the-order-table
 
       # Raise 3600 and 1h if you compare less often. The second part finds a source whose report was
       # lost in a restart.
@@ -439,4 +439,4 @@ groups:
           summary: >-
             {{ $labels.source }} has not reported a reconciliation for an hour. Check that it
             runs.
-          runbook: docs/operations/monitoring.md#reports
+          runbook: docs/operate/monitoring.md#reports

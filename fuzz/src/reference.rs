@@ -1,4 +1,4 @@
-//! A reference implementation of the protocol, written from docs/PROTOCOL.md. The fuzz targets
+//! A reference implementation of the protocol, written from docs/reference/protocol.md. The fuzz targets
 //! compare the code of Sluice with it. It parses the whole stream at once, and uses no types of
 //! Sluice.
 //!
@@ -60,7 +60,7 @@ const fn row(
 const REQUEST_BODY_MAX: usize = 65_536;
 const REPLY_BODY_MAX: usize = 1024 * 128;
 
-/// All kinds, requests first. docs/PROTOCOL.md has the name of each number.
+/// All kinds, requests first. docs/reference/protocol.md has the name of each number.
 pub const KINDS: [KindRow; 105] = [
     row(HELLO, 0, (0, 0), 4168, &[]),
     row(PING, 0, (0, 0), 0, &[]),

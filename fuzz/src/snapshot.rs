@@ -9,7 +9,7 @@
 //! - a valid image with changed bytes and corrected checksums, and entries to apply after it
 //! - a list of random sections
 //!
-//! This module contains a second implementation of the file format, written from docs/STORAGE.md.
+//! This module contains a second implementation of the file format, written from docs/internals/storage.md.
 //! Deliberately not here: directories, and the choice between several files.
 
 use arbitrary::{Arbitrary, Unstructured};
@@ -78,7 +78,7 @@ struct SnapshotParts {
 }
 
 impl SnapshotParts {
-    /// Encodes the file according to the tables in docs/STORAGE.md.
+    /// Encodes the file according to the tables in docs/internals/storage.md.
     fn encode(&self) -> Vec<u8> {
         let mut out = b"SLUICESN".to_vec();
         out.extend_from_slice(&[1, 0, 0, 0, 0, 0, 0, 0]);

@@ -1,6 +1,6 @@
 //! The wire protocol of Sluice, version 1: the bytes that clients and servers exchange.
 //!
-//! `docs/PROTOCOL.md` specifies the same bytes for other languages, and
+//! `docs/reference/protocol.md` specifies the same bytes for other languages, and
 //! `tests/wire_format/example_session.rs` checks that this crate matches the specification. Every
 //! message is a frame. A frame has a [`header`] of 32 bytes and a body, which usually consists of
 //! items of a fixed size. All integers are little-endian, and all reserved bytes are zero. The

@@ -1,4 +1,4 @@
-// Buys one unit of product 42 for user 7 with hiredis. See docs/FROM-REDIS.md.
+// Buys one unit of product 42 for user 7 with hiredis. See docs/start/from-redis.md.
 //
 // Build it with `cc buy.c -lhiredis -o buy`. It does not use TLS.
 

@@ -1,4 +1,4 @@
-// Buys one unit of product 42 for user 7 with redigo. See docs/FROM-REDIS.md.
+// Buys one unit of product 42 for user 7 with redigo. See docs/start/from-redis.md.
 package main
 
 import (

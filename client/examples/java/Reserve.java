@@ -2,7 +2,7 @@
 //
 //     java Reserve.java http://127.0.0.1:7380 PRODUCT USER
 //
-// If the server has accounts, set the environment variable SLUICE_TOKEN. See docs/HTTP.md.
+// If the server has accounts, set the environment variable SLUICE_TOKEN. See docs/reference/http.md.
 
 import java.io.IOException;
 import java.net.URI;

@@ -1,4 +1,4 @@
-// Buys one unit of product 42 for user 7 with node-redis. See docs/FROM-REDIS.md.
+// Buys one unit of product 42 for user 7 with node-redis. See docs/start/from-redis.md.
 
 const { randomUUID } = require("node:crypto");
 const { setTimeout: sleep } = require("node:timers/promises");

@@ -1,5 +1,5 @@
 <?php
-// Buys one unit of product 42 for user 7 with phpredis. See docs/FROM-REDIS.md.
+// Buys one unit of product 42 for user 7 with phpredis. See docs/start/from-redis.md.
 
 const ATTEMPTS = 5;
 

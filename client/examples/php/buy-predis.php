@@ -1,5 +1,5 @@
 <?php
-// Buys one unit of product 42 for user 7 with Predis. See docs/FROM-REDIS.md.
+// Buys one unit of product 42 for user 7 with Predis. See docs/start/from-redis.md.
 
 // With Composer, require 'vendor/autoload.php' instead.
 require 'Predis/autoload.php';

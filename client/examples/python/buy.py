@@ -1,4 +1,4 @@
-"""Buys one unit of product 42 for user 7 with redis-py. See docs/FROM-REDIS.md."""
+"""Buys one unit of product 42 for user 7 with redis-py. See docs/start/from-redis.md."""
 
 import os
 import sys

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Buys one unit of product 42 for user 7 with redis-cli. See docs/FROM-REDIS.md.
+# Buys one unit of product 42 for user 7 with redis-cli. See docs/start/from-redis.md.
 set -eu
 
 url=${SLUICE_REDIS_URL:-redis://127.0.0.1:7379}

@@ -24,7 +24,7 @@ use crate::tls::{PostgresTls, PostgresTlsError};
 /// assert!(url.parse::<PostgresTarget>().is_ok() && pairs.parse::<PostgresTarget>().is_ok());
 /// ```
 ///
-/// `docs/CONSUMERS.md` lists the parameters and the differences from libpq. `Debug` does not show
+/// `docs/guides/postgres.md` lists the parameters and the differences from libpq. `Debug` does not show
 /// the password.
 #[derive(Clone, Debug)]
 pub struct PostgresTarget {

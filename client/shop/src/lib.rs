@@ -1,6 +1,6 @@
 //! The reference shop of Sluice: a whole flash sale, from the countdown to the order.
 //!
-//! `docs/SHOP.md` follows a request through this code, and says what to replace in your own shop.
+//! `docs/start/shop.md` follows a request through this code, and says what to replace in your own shop.
 //!
 //! The shop has two kinds of processes:
 //! - [`gateway`]: serves the page and the API of buyers. It keeps no state of a buyer.

@@ -1,6 +1,6 @@
 //! Fault injection for tests: stages in the processing of committed entries at which a test can end
 //! the process, and known bugs (mutants) that a test can switch on. The mutants show which check
-//! finds which bug (docs/TESTING.md, "Bug bank").
+//! finds which bug (docs/internals/testing.md, "Bug bank").
 //!
 //! Without the feature `failpoints`, every function here is empty. Release builds do not have this
 //! feature. Deliberately not here: the choice of what fails. The caller or a test makes it, and

@@ -1,6 +1,6 @@
 //! `sluice completions`: prints a script with which a shell completes commands and flags.
 //!
-//! Deliberately not here: the installation of the script. `docs/operations/command-line.md`
+//! Deliberately not here: the installation of the script. `docs/reference/command-line.md`
 //! describes it.
 
 use clap::{Args, CommandFactory};

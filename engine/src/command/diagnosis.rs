@@ -1,7 +1,7 @@
 //! Decides whether a node and its cluster are well, from the statistics of the node.
 //!
 //! Each problem is one or two sentences: what is wrong, and what the operator should do. The most
-//! important problem comes first. `docs/operations/run.md` lists the metrics with the same meaning.
+//! important problem comes first. `docs/operate/run.md` lists the metrics with the same meaning.
 //!
 //! Deliberately not here: the figures that `sluice status` prints.
 

@@ -1,7 +1,7 @@
 //! `sluice man`: prints the manual page, or writes a page for each command.
 //!
 //! The pages contain the same texts as `--help`. Deliberately not here: the installation of the
-//! pages. `docs/operations/command-line.md` describes it.
+//! pages. `docs/reference/command-line.md` describes it.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Reads event files as docs/STORAGE.md specifies them, independently of the code that writes them.
+//! Reads event files as docs/internals/storage.md specifies them, independently of the code that writes them.
 
 #![allow(clippy::unwrap_used, reason = "a failing helper fails the test")]
 

@@ -1,4 +1,4 @@
-//! Builds the cluster of docs/operations/cluster.md with the configuration file and the commands on
+//! Builds the cluster of docs/operate/cluster.md with the configuration file and the commands on
 //! that page. The test starts a single node, sells units, and adds two nodes. Then it kills the
 //! first node, and checks that the other two continue the sale.
 //!
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-const PAGE: &str = include_str!("../../../docs/operations/cluster.md");
+const PAGE: &str = include_str!("../../../docs/operate/cluster.md");
 
 /// Number of hosts on the page.
 const HOSTS: usize = 3;

@@ -1,4 +1,4 @@
-//! Tests a Python client that was written only from `docs/PROTOCOL.md`. The client must produce the
+//! Tests a Python client that was written only from `docs/reference/protocol.md`. The client must produce the
 //! bytes in that document, and must run a sale on a real server. This shows that the document is
 //! sufficient.
 //!
@@ -10,7 +10,7 @@ use std::process::Command;
 use serde_json::Value;
 
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python_client.py");
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/PROTOCOL.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/protocol.md");
 
 /// Runs the client and parses the lines that it prints.
 fn run(arguments: &[&str]) -> Vec<Value> {
@@ -133,7 +133,7 @@ fn the_client_sells_with_a_real_server() {
     assert_eq!(reported, expected);
 
     // The fields `a`, `b` and `c` below are the numbers of an answer. Their meaning depends on the
-    // status, see `docs/PROTOCOL.md`.
+    // status, see `docs/reference/protocol.md`.
     let reserved = step(&lines, "reserve a")[0];
     assert_eq!(
         step(&lines, "reserve a again")[0]["b"],

@@ -1,4 +1,4 @@
-//! Runs each command with the roles that the table in `docs/operations/security.md` names, and
+//! Runs each command with the roles that the table in `docs/operate/security.md` names, and
 //! with all other roles. Also tests that a join token ends with the role of its inviter.
 
 use std::fs;
@@ -99,7 +99,7 @@ const CONNECTORS: [&str; 3] = ["postgres-sink", "reconcile", "relay"];
 
 /// Returns the grants that each allow a command line. The set is empty if it needs no account.
 fn documented_grants(line: &str) -> u8 {
-    let lines = include_str!("../../../docs/operations/security.md").lines();
+    let lines = include_str!("../../../docs/operate/security.md").lines();
     let mut rows = (lines.skip_while(|line| *line != "| commands | need |").skip(2))
         .map_while(|row| row.trim_matches(['|', ' ']).split_once(" | "));
     let is_named = |name: &str| format!("{line} ").starts_with(&format!("{name} "));

@@ -24,13 +24,13 @@ fn run_guide(guide: &str) -> String {
 
 #[test]
 fn all_commands_of_the_guide_succeed() {
-    let output = run_guide(include_str!("../../../docs/SALES.md"));
+    let output = run_guide(include_str!("../../../docs/guides/sales.md"));
     assert!(output.contains("Nothing is missing.") && output.contains("closed"), "{output}");
 }
 
 #[test]
 fn all_commands_of_the_guide_to_the_waiting_room_succeed() {
-    let output = run_guide(include_str!("../../../docs/WAITING-ROOM.md"));
+    let output = run_guide(include_str!("../../../docs/guides/waiting-room.md"));
     assert!(output.contains("reserved") && output.contains("exported"), "{output}");
 }
 

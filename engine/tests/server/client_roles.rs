@@ -95,7 +95,7 @@ impl ServerWithAccounts {
 
 /// Reads the table of roles in the documentation: the roles for the name of each request.
 fn documented_roles() -> BTreeMap<&'static str, &'static str> {
-    let lines = include_str!("../../../docs/PROTOCOL.md").lines();
+    let lines = include_str!("../../../docs/reference/protocol.md").lines();
     let rows = lines.skip_while(|line| *line != "| requests | roles |").skip(2);
     let mut roles_by_request = BTreeMap::new();
     for row in rows.take_while(|line| line.starts_with('|')) {

@@ -277,7 +277,7 @@ async fn a_client_needs_a_token_and_a_role() {
 
 #[test]
 fn the_documentation_lists_every_status_and_every_command() {
-    let page = include_str!("../../../docs/REDIS.md");
+    let page = include_str!("../../../docs/reference/redis.md");
     let only_on_http = "has_line sale_in_use in_other_sale key_conflict no_key unknown_group \
                         not_member parked gap";
     let is_on_redis = |status: &&ReplyStatus| !only_on_http.split(' ').any(|n| n == status.name());

@@ -1,5 +1,5 @@
 //! Checks the modules directly in the `src/` of each package. Their imports form no cycle, so each
-//! module can be read without the modules that use it. `docs/ARCHITECTURE.md` lists each of them,
+//! module can be read without the modules that use it. `docs/internals/architecture.md` lists each of them,
 //! and the files in their folders. The components from which `Replica` is built, called its
 //! *parts*, do not use `Replica` itself.
 //!
@@ -61,7 +61,7 @@ fn imports_between_modules_form_no_cycle() {
 
 #[test]
 fn the_architecture_lists_every_module_and_file() {
-    let page = &files(&["md"])["docs/ARCHITECTURE.md"];
+    let page = &files(&["md"])["docs/internals/architecture.md"];
     let section = page
         .split("\n## ")
         .find(|section| section.starts_with("Where is what"))
@@ -74,7 +74,7 @@ fn the_architecture_lists_every_module_and_file() {
         let is_required = is_module || !WITHOUT_FILE_TABLES.contains(&package);
         let is_listed = section.contains(&format!("](../{path})"));
         if is_required && !matches!(file, "lib.rs" | "main.rs") && !is_listed {
-            complaints.push(format!("docs/ARCHITECTURE.md: add {path} to a table of {package}"));
+            complaints.push(format!("docs/internals/architecture.md: add {path} to a table of {package}"));
         }
     }
     tidy(&complaints);

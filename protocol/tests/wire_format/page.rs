@@ -1,9 +1,9 @@
-//! Reads the hexadecimal blocks and the tables of `docs/PROTOCOL.md`, for the tests that compare
+//! Reads the hexadecimal blocks and the tables of `docs/reference/protocol.md`, for the tests that compare
 //! the document with the code.
 
 use std::collections::BTreeMap;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/PROTOCOL.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/protocol.md");
 
 /// The text of the document.
 pub(crate) fn text() -> String {
@@ -43,7 +43,7 @@ pub(crate) fn table(title: &str) -> Vec<Vec<String>> {
     };
     let mut lines =
         text.lines().skip_while(|line| !line.starts_with('|') || cells(line)[0] != title);
-    assert!(lines.next().is_some(), "docs/PROTOCOL.md has no table `{title}`");
+    assert!(lines.next().is_some(), "docs/reference/protocol.md has no table `{title}`");
     lines.skip(1).take_while(|line| line.starts_with('|')).map(cells).collect()
 }
 

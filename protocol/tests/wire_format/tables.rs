@@ -1,4 +1,4 @@
-//! Compares the tables of `docs/PROTOCOL.md` with the code: all numbers and names, in order.
+//! Compares the tables of `docs/reference/protocol.md` with the code: all numbers and names, in order.
 //!
 //! Deliberately not here: the descriptions in the tables.
 

@@ -43,7 +43,7 @@ pub enum ReconcileError {
     /// The database contains events that the servers do not have.
     #[error(
         "nothing was compared: the table has events up to {stored}, but the servers only have events up to \
-        {last}. The servers were restored from an older backup. Rebuild the table, as docs/CONSUMERS.md \
+        {last}. The servers were restored from an older backup. Rebuild the table, as docs/guides/postgres.md \
         describes"
     )]
     DatabaseAhead {

@@ -1,4 +1,4 @@
-//! The HTTP port: JSON over HTTP/1.1. `docs/HTTP.md` describes it for users.
+//! The HTTP port: JSON over HTTP/1.1. `docs/reference/http.md` describes it for users.
 //!
 //! The modules from the top down. No module uses one above it:
 //! - `handler`: answers one request; `event_stream`: the body with server-sent events

@@ -1,5 +1,5 @@
 //! A simple model of the whole service, with which the checkers compare every answer. It was
-//! written from `docs/PROTOCOL.md` and from the rules in the ledger's test scripts, and not from
+//! written from `docs/reference/protocol.md` and from the rules in the ledger's test scripts, and not from
 //! the ledger's code. It uses only ordered maps.
 //!
 //! - `state`: products, outcome records and holds

@@ -1,5 +1,5 @@
 //! Decides whether the account of a connection may send a frame. The table "Accounts and roles" in
-//! docs/PROTOCOL.md lists the same rules.
+//! docs/reference/protocol.md lists the same rules.
 //!
 //! A frame is allowed only if all its items are. Deliberately not here: the check of tokens
 //! (`sluice_access`), and the log of changes (`audit`).

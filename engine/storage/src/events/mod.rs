@@ -4,7 +4,7 @@
 //! All replicas apply the same log, so they create the same events. Each node stores its own copy.
 //! A node can create the events after its newest snapshot again from the log. So it need not sync
 //! them each time it writes some. But it must sync all events before it saves a snapshot, because
-//! it does not replay the log before a snapshot. docs/STORAGE.md specifies the format.
+//! it does not replay the log before a snapshot. docs/internals/storage.md specifies the format.
 //!
 //! - `format`: the header of a segment, and the names of files
 //! - `sequence_index`: which events are stored, missing, or dropped (deleted by retention); shared

@@ -10,7 +10,7 @@
 //! - It may panic or hang on a damaged file.
 //! - Its flush may hang after a failed write.
 //!
-//! Each rule in this module handles one of these problems. docs/STORAGE.md explains them, and how
+//! Each rule in this module handles one of these problems. docs/internals/storage.md explains them, and how
 //! they were found. The caller must hold the lock of the data directory. Deliberately not here: the
 //! contents of a batch (`append_steps`) and the checks (`scan`).
 

@@ -17,7 +17,7 @@ const IDENTITY: DataDirIdentity = DataDirIdentity {
     incarnation: 0xabcd,
 };
 
-/// The content of the file as documented in docs/STORAGE.md.
+/// The content of the file as documented in docs/internals/storage.md.
 const GOLDEN: &str =
     "format=1\ncluster=0123456789abcdef0123456789abcdef\nnode=3\nincarnation=000000000000abcd\n";
 

@@ -1,4 +1,4 @@
-//! Checks `docs/FROM-REDIS.md`: runs its commands for redis-cli, and compares its code with the
+//! Checks `docs/start/from-redis.md`: runs its commands for redis-cli, and compares its code with the
 //! examples.
 //!
 //! The comment after a command is the expected status. An HTML comment before a block of code names
@@ -11,7 +11,7 @@ use std::path::Path;
 use super::library::{EXAMPLES, limited, succeed};
 use super::server::RedisPortServer;
 
-const GUIDE: &str = include_str!("../../../../docs/FROM-REDIS.md");
+const GUIDE: &str = include_str!("../../../../docs/start/from-redis.md");
 
 #[test]
 #[ignore = "needs redis-cli"]

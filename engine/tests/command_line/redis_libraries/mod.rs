@@ -3,7 +3,7 @@
 //! - `examples`: runs the programs in `client/examples/`, and takes replies away from them
 //! - `features`: logins, pipelines, errors and TLS with each library
 //! - `handshakes`: replays the first commands of the libraries that `.ci/run` does not install
-//! - `guide`: checks `docs/FROM-REDIS.md`
+//! - `guide`: checks `docs/start/from-redis.md`
 //! - `library`, `server`, `proxy` and `resp`: their helpers
 //!
 //! Tests that need a library are ignored by default. `.ci/run` installs the libraries and runs

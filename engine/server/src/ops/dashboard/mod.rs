@@ -1,5 +1,5 @@
 //! The dashboard: a page for operators at `/dashboard`, with the data and the changes that it
-//! needs. `docs/operations/dashboard.md` describes it for users.
+//! needs. `docs/operate/dashboard.md` describes it for users.
 //!
 //! - `files`: the static files from the folder `web`
 //! - `leader_figures`: gets the numbers of the leader, on any node

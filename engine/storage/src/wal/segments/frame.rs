@@ -38,7 +38,7 @@ const PADDING: u8 = 0xa5;
 const CRC_AT: usize = 8;
 const CRC_END: usize = CRC_AT + 4;
 
-/// The header of a frame. docs/STORAGE.md describes the fields.
+/// The header of a frame. docs/internals/storage.md describes the fields.
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned, Clone, Copy)]
 #[repr(C)]
 struct LogFrameHeader {
