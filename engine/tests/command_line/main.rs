@@ -33,6 +33,7 @@ mod python_client;
 mod readme;
 mod reconcile;
 mod redis_libraries;
+mod reference;
 mod roles;
 mod sale_check;
 mod sales;

@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 use sluice_access::token::AccessToken;
-use sluice_adapter::command::ReplyStatus;
 use sluice_client::{Client, ReservationId, TicketIssuer, new_key_secret, new_reservation_id};
 use sluice_testkit::resp_client::{RespClient, RespValue, resp_command};
 use sluice_testkit::{TestServer, until};
@@ -273,26 +272,4 @@ async fn a_client_needs_a_token_and_a_role() {
     std::fs::write(&path, account("ann", "operate", &admin)).unwrap();
     until("the revocation", async || client.call("PING").unwrap().status() == "NOAUTH").await;
     run_script(&mut client, "SLUICE.RESERVE 7 #1 1 1 -> NOAUTH");
-}
-
-#[test]
-fn the_documentation_lists_every_status_and_every_command() {
-    let page = include_str!("../../../docs/reference/redis.md");
-    let only_on_http = "has_line sale_in_use in_other_sale key_conflict no_key unknown_group \
-                        not_member parked gap";
-    let is_on_redis = |status: &&ReplyStatus| !only_on_http.split(' ').any(|n| n == status.name());
-    for status in ReplyStatus::ALL.iter().filter(is_on_redis) {
-        let name = match status {
-            ReplyStatus::Unauthenticated => "NOAUTH".to_owned(),
-            ReplyStatus::Forbidden => "NOPERM".to_owned(),
-            status if status.is_error() => status.name().to_uppercase(),
-            status => status.name().to_owned(),
-        };
-        assert!(page.contains(&format!("| `{name}` |")), "{name}");
-    }
-    let (_server, mut client) = start_with_stock(1);
-    let RespValue::Array(commands) = client.call("COMMAND").unwrap() else { panic!("no array") };
-    for command in commands {
-        assert!(page.contains(&format!("`{}", command.status().to_uppercase())), "{command:?}");
-    }
 }

@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-use super::client::forbid_additions;
 use super::{reserve, start, with_new_key};
 
 #[test]
@@ -169,21 +168,4 @@ fn a_malformed_request_names_its_field() {
         "{answer:?}"
     );
     assert_eq!(http.done("GET /v1/products")["products"], json!([]));
-}
-
-#[test]
-fn the_documentation_lists_each_route_and_status() {
-    let (_server, http) = start();
-    let page = include_str!("../../../../docs/reference/http.md");
-    let openapi = forbid_additions(http.send_unchecked("GET /openapi.json").json);
-    for (path, methods) in openapi["paths"].as_object().unwrap() {
-        for method in methods.as_object().unwrap().keys() {
-            let route = format!("`{} {path}`", method.to_uppercase());
-            assert!(page.contains(&route), "docs/reference/http.md lacks {route}");
-        }
-    }
-    for status in openapi["components"]["schemas"]["Status"]["enum"].as_array().unwrap() {
-        let status = format!("`{}`", status.as_str().unwrap());
-        assert!(page.contains(&status), "docs/reference/http.md lacks {status}");
-    }
 }
