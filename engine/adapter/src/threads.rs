@@ -35,7 +35,7 @@ const TLS_FIRST_BYTE: u8 = 0x16;
 const DISCARDED_BYTES_MAX: u64 = 32 * 1024;
 
 /// A thread reads from at most this many sockets before its client sends their commands. So the
-/// engine can work on the first commands while the thread reads the next ones (decision 040).
+/// engine can work on the first commands while the thread reads the next ones.
 const SOCKETS_PER_FRAME: usize = 16;
 
 /// The listening sockets. They must be non-blocking. `None` if the port is off.

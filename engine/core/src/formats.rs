@@ -1,7 +1,7 @@
 //! The formats of the data that nodes send to each other: log entries, snapshots and messages.
 //!
 //! A build reads all formats from the oldest to its newest. It writes only what the receivers read,
-//! so that nodes can be upgraded one at a time. Decision 032 in `docs/decisions` says how to add a
+//! so that nodes can be upgraded one at a time. docs/internals/contributing.md says how to add a
 //! format.
 //!
 //! | format | entries and snapshots |

@@ -3,8 +3,8 @@
 //! Clients choose reservation ids, users, products and group members. A client that can compute
 //! hashes could choose many keys for the same position of a table. Each lookup at this position
 //! would then have to compare all of these keys. SipHash-1-3 with a secret key prevents this (J.-P.
-//! Aumasson, D. J. Bernstein: SipHash, 2012). Decision 024 in `docs/decisions` has the reasons and
-//! the cost.
+//! Aumasson, D. J. Bernstein: SipHash, 2012). Faster functions with a seed, such as foldhash, have
+//! inputs that collide with every seed, or no proof that they have none.
 //!
 //! Nothing that leaves the process may depend on the key: no answer, no event, no byte of an image.
 //! The refusal memory derives a key of its own, which a hand-over writes to the log.

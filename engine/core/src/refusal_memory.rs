@@ -27,7 +27,7 @@
 #![expect(
     clippy::disallowed_types,
     reason = "a refusal must count the flights and add an entry in one step; a lock is held only \
-              for lookups in memory (decision 037)"
+              for lookups in memory"
 )]
 
 mod inherited;

@@ -142,7 +142,7 @@ const TEST_HELPERS: &[&str] = &[
 /// Words that must not appear in any file, and the reason. `concat!` splits each word, so that this
 /// file does not contain it.
 const FORBIDDEN_WORDS: &[(&str, &str)] = &[
-    (concat!("TO", "DO"), "do it now, or explain in docs/decisions why not"),
+    (concat!("TO", "DO"), "do it now, or explain in a comment or in docs/ why not"),
     (concat!("FIX", "ME"), "fix it"),
     (concat!("dbg", "!("), "left over from debugging"),
     (concat!("/wo", "rk/"), "a path on the machine of a developer"),

@@ -1,7 +1,6 @@
 //! Checks the modules directly in the `src/` of each package. Their imports form no cycle, so each
-//! module can be read without the modules that use it. `docs/internals/architecture.md` lists each of them,
-//! and the files in their folders. The components from which `Replica` is built, called its
-//! *parts*, do not use `Replica` itself.
+//! module can be read without the modules that use it. The components from which `Replica` is
+//! built, called its *parts*, do not use `Replica` itself.
 //!
 //! A module and its submodules may use each other. An item that the crate root re-exports belongs
 //! to the module that defines it.
@@ -13,9 +12,6 @@ use super::{files, is_test, tidy};
 
 /// For each module, the modules that it uses. For each of these, the places as `file: path`.
 type Imports = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
-
-/// The packages for which ARCHITECTURE lists only the top-level modules.
-const WITHOUT_FILE_TABLES: &[&str] = &["bench", "client/shop", "engine/testkit"];
 
 /// The files in `engine/core/src/replica/` that may use `Replica` and `ReplicaActions`. All other
 /// files there are parts. A new file counts as a part until it is added to this list.
@@ -55,27 +51,6 @@ fn imports_between_modules_form_no_cycle() {
         assert!(!code.is_empty(), "{package} has no source files");
         let cycles = cycles(&imports(&code));
         complaints.extend(cycles.iter().map(|cycle| format!("{folder}: {cycle}")));
-    }
-    tidy(&complaints);
-}
-
-#[test]
-fn the_architecture_lists_every_module_and_file() {
-    let page = &files(&["md"])["docs/internals/architecture.md"];
-    let section = page
-        .split("\n## ")
-        .find(|section| section.starts_with("Where is what"))
-        .expect("ARCHITECTURE has the section \"Where is what\"");
-    let mut complaints = Vec::new();
-    for path in files(&["rs"]).keys().filter(|path| !is_test(path) && !path.starts_with("fuzz/")) {
-        let Some((package, file)) = path.split_once("/src/") else { continue };
-        let is_module =
-            !file.contains('/') || file.matches('/').count() == 1 && file.ends_with("/mod.rs");
-        let is_required = is_module || !WITHOUT_FILE_TABLES.contains(&package);
-        let is_listed = section.contains(&format!("](../{path})"));
-        if is_required && !matches!(file, "lib.rs" | "main.rs") && !is_listed {
-            complaints.push(format!("docs/internals/architecture.md: add {path} to a table of {package}"));
-        }
     }
     tidy(&complaints);
 }

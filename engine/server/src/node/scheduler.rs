@@ -3,8 +3,8 @@
 //! Waking a thread takes longer than deciding a few requests. So under a light load, the thread
 //! that has an input for the replica runs the replica itself: a net thread proposes its requests,
 //! and the log thread applies the entry that it has synced. Under a heavy load, these threads wake
-//! the replica thread, which then works in parallel with them. Decision 034 in `docs/decisions` has
-//! the measurements.
+//! the replica thread, which then works in parallel with them. docs/internals/architecture.md has
+//! the rule as a table.
 //!
 //! Deliberately not here: the work of the replica (`replica_loop`) and of the log (`log_writer`).
 

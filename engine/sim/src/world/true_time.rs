@@ -1,7 +1,8 @@
 //! Compares ledger time, holds and opening times with the true time of the simulation.
 //!
 //! No cluster can know the time if most of its clocks are wrong. So the permitted error starts
-//! small, and grows only in the situations that decision 005 in `docs/decisions` names. If only a
+//! small, and grows only in four cases: a majority of the clocks is wrong, the leader's clock
+//! drifts, a clock was wrong during an election, or a leader had to trust its own clock. If only a
 //! minority of the system clocks is wrong, the permitted error does not grow as time passes.
 
 use std::collections::BTreeMap;

@@ -12,7 +12,7 @@
 //! 4. At the end, all applicants get tickets, and the threshold rises beyond the last of them. A
 //!    place below the threshold never gets a ticket again.
 //!
-//! Decision 041 in `docs/decisions` has the reasons.
+//! With thresholds and waves, the ledger needs no record for each waiting user.
 
 use sluice_protocol::limits::LINE_TICKETS_MAX;
 use sluice_protocol::line::order::{places_between, position_after};
