@@ -1,6 +1,6 @@
-//! Tests a Python client that was written only from `docs/reference/protocol.md`. The client must produce the
-//! bytes in that document, and must run a sale on a real server. This shows that the document is
-//! sufficient.
+//! Tests a Python client that was written only from `docs/reference/protocol.md`. The client must
+//! produce the bytes of the example session, and must run a sale on a real server. This shows that
+//! the document is sufficient.
 //!
 //! The tests need `python3`, which may not be installed, so they are ignored by default. `.ci/run`
 //! runs them. Deliberately not here: tests of the Rust client, and the server under load.
@@ -10,7 +10,8 @@ use std::process::Command;
 use serde_json::Value;
 
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python_client.py");
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/protocol.md");
+const PAGE: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/tests/wire_format/example_session.md");
 
 /// Runs the client and parses the lines that it prints.
 fn run(arguments: &[&str]) -> Vec<Value> {

@@ -2,7 +2,7 @@
 //! one request of every kind.
 //!
 //! Deliberately not here: the meaning of each byte. The tests of `sluice-protocol` compare the
-//! current `docs/reference/protocol.md` with the code, so it is enough that the page still has these frames.
+//! current `example_session.md` with the code, so it is enough that it still has these frames.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use sluice_testkit::{TestServer, until};
 use crate::harness::{TIMEOUT, run};
 
 const SESSION: &str = include_str!("data/71fa258f/session.txt");
-const PAGE: &str = include_str!("../../../docs/reference/protocol.md");
+const PAGE: &str = include_str!("../../../protocol/tests/wire_format/example_session.md");
 
 /// One line of the recorded session. The file explains the fields.
 struct Exchange {

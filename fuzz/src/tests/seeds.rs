@@ -27,7 +27,7 @@ use crate::{entry, snapshot};
 #[test]
 #[ignore = "writes into corpus/"]
 fn write_first_inputs() {
-    let specification = include_str!("../../../docs/reference/protocol.md");
+    let specification = include_str!("../../../protocol/tests/wire_format/example_session.md");
     for (number, frame) in specified_frames(specification).into_iter().enumerate() {
         write_input("frame", number, &[&[0], frame.as_slice()].concat());
     }

@@ -4,7 +4,7 @@
 //! (`example_session/lines.rs`).
 //!
 //! Each frame is given three times: as values, as hexadecimal digits, and in a code block of
-//! `docs/reference/protocol.md` with the language `hex` and the frame's name. All three must agree, so
+//! `example_session.md` with the language `hex` and the frame's name. All three must agree, so
 //! neither the code nor the documentation can change alone. Deliberately not here: invalid frames
 //! (`malformed.rs`).
 
@@ -257,16 +257,16 @@ fn the_documentation_shows_the_golden_bytes() {
     for (name, _) in all() {
         let bytes = shown
             .remove(name)
-            .unwrap_or_else(|| panic!("docs/reference/protocol.md has no block `hex {name}`"));
+            .unwrap_or_else(|| panic!("example_session.md has no block `hex {name}`"));
         assert_eq!(
             page::digits_of(&bytes),
             page::digits_of(&golden(name)),
-            "block `hex {name}` in docs/reference/protocol.md"
+            "block `hex {name}` in example_session.md"
         );
     }
     assert!(
         shown.is_empty(),
-        "blocks in docs/reference/protocol.md without a golden frame: {:?}",
+        "blocks in example_session.md without a golden frame: {:?}",
         shown.keys()
     );
 }

@@ -1,6 +1,6 @@
-//! Tests that the bytes on the wire are those in `docs/reference/protocol.md`, the document from which
-//! clients in other languages are written. Valid frames must have exactly the documented bytes, and
-//! invalid ones must be rejected with the documented error.
+//! Tests that the bytes on the wire are those in `docs/reference/protocol.md`, the document from
+//! which clients in other languages are written. Valid frames must have exactly the documented
+//! bytes, and invalid ones must be rejected with the documented error.
 
 mod page;
 

@@ -1,9 +1,10 @@
-//! Reads the hexadecimal blocks and the tables of `docs/reference/protocol.md`, for the tests that compare
-//! the document with the code.
+//! Reads the hexadecimal blocks and the tables of `docs/reference/protocol.md`, and the frames of
+//! `example_session.md`, for the tests that compare these documents with the code.
 
 use std::collections::BTreeMap;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/protocol.md");
+const SESSION: &str = include_str!("example_session.md");
 
 /// The text of the document.
 pub(crate) fn text() -> String {
@@ -12,13 +13,13 @@ pub(crate) fn text() -> String {
 
 /// The example frames, by name.
 pub(crate) fn frames() -> BTreeMap<String, Vec<u8>> {
-    blocks("hex")
+    blocks(SESSION, "hex")
 }
 
 /// The bytes of all named code blocks in this language, by name. Within a block, a comment starts
 /// with `#` and ends with the line.
-pub(crate) fn blocks(language: &str) -> BTreeMap<String, Vec<u8>> {
-    let (text, start) = (text(), format!("```{language} "));
+pub(crate) fn blocks(text: &str, language: &str) -> BTreeMap<String, Vec<u8>> {
+    let start = format!("```{language} ");
     let mut blocks = BTreeMap::new();
     let mut lines = text.lines();
     while let Some(line) = lines.next() {

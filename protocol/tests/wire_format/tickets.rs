@@ -1,5 +1,5 @@
-//! Tests tickets and keys: the test vector of `docs/reference/protocol.md`, signatures, the text forms, and
-//! that `Debug` prints nothing with which an attacker could buy.
+//! Tests tickets and keys: the test vector of `docs/reference/protocol.md`, signatures, the text
+//! forms, and that `Debug` prints nothing with which an attacker could buy.
 //!
 //! Python's `hmac` and `base64` computed the bytes, the text and the fingerprint of the test
 //! vector. Deliberately not here: the checks of a ticket against a request, which the server makes.
@@ -82,7 +82,7 @@ fn the_documentation_shows_the_test_vector() {
     ];
     let expected = expected.map(|(name, value)| vec![name.to_owned(), value]);
     assert_eq!(page::table("test vector"), expected);
-    assert_eq!(page::digits_of(&page::blocks("text")["ticket"]), DIGITS);
+    assert_eq!(page::digits_of(&page::blocks(&page::text(), "text")["ticket"]), DIGITS);
 }
 
 #[test]
