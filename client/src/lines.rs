@@ -1,7 +1,7 @@
 //! The requests of a [`Client`] about lines. A line is the waiting room of a sale.
 //!
-//! `docs/guides/waiting-room.md` describes how a shop uses them. Deliberately not here: the cache for the
-//! state of a line ([`crate::line_cache`]).
+//! `docs/guides/waiting-room.md` describes how a shop uses them. Deliberately not here: the cache
+//! for the state of a line ([`crate::line_cache`]).
 
 use sluice_protocol::line::order::Bytes32;
 use sluice_protocol::line::{

@@ -91,8 +91,8 @@ impl Reserve {
 
     /// Creates a request that you pass on for a program which may repeat its requests without
     /// saying so, such as an HTTP client. A refusal costs no log entry, and the leader makes sure
-    /// that no other copy of the request takes units. `docs/reference/protocol.md` states the limits of this
-    /// under "Unmarked requests".
+    /// that no other copy of the request takes units. `docs/reference/protocol.md` states the
+    /// limits of this under "Unmarked requests".
     ///
     /// The client never resolves such an id, because the other program may still repeat the
     /// request. If the outcome is unknown at the deadline, the error is

@@ -1,7 +1,7 @@
 //! The requests of a [`Client`] about sales, their products and keys, and the tiers of products.
 //!
-//! All of them can be repeated safely. `docs/guides/sales.md` says in which order to prepare a sale.
-//! Deliberately not here: tickets ([`crate::ticket_issuer`]) and bans ([`crate::bans`]).
+//! All of them can be repeated safely. `docs/guides/sales.md` says in which order to prepare a
+//! sale. Deliberately not here: tickets ([`crate::ticket_issuer`]) and bans ([`crate::bans`]).
 
 use sluice_protocol::limits::SALES_PAGE_MAX;
 use sluice_protocol::request::ProductIdItem;

@@ -11,7 +11,7 @@ use sluice_core::ledger::effect::{LedgerChange, LedgerEvent};
 use sluice_protocol::response::{ProductView, ReservationView};
 use sluice_protocol::{ProductId, ReservationId, ReservationState};
 
-#[path = "../../engine/core/tests/ledger_support/recorded_effects.rs"]
+#[path = "../../engine/ledger/tests/ledger_support/recorded_effects.rs"]
 mod recorded_effects;
 
 pub use recorded_effects::RecordedEffects;

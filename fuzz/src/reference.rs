@@ -1,6 +1,6 @@
-//! A reference implementation of the protocol, written from docs/reference/protocol.md. The fuzz targets
-//! compare the code of Sluice with it. It parses the whole stream at once, and uses no types of
-//! Sluice.
+//! A reference implementation of the protocol, written from docs/reference/protocol.md. The fuzz
+//! targets compare the code of Sluice with it. It parses the whole stream at once, and uses no
+//! types of Sluice.
 //!
 //! It is slow and as simple as the specification. So if the results differ, the error is probably
 //! in Sluice. The constants of the protocol are written out again on purpose, so that a wrong

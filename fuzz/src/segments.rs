@@ -3,9 +3,9 @@
 //!
 //! - It parses them as one log frame. If the frame is accepted, it must encode to the same bytes.
 //! - It does the same, but first corrects the checksums, so that the parser reaches later checks.
-//! - It builds a whole log from them according to docs/internals/storage.md, and damages this log. Recovery
-//!   must either reject the log, or return it as it was after one of its log steps (one write and
-//!   sync). Recovery must not lose a step that the sync mark records as acknowledged.
+//! - It builds a whole log from them according to docs/internals/storage.md, and damages this log.
+//!   Recovery must either reject the log, or return it as it was after one of its log steps (one
+//!   write and sync). Recovery must not lose a step that the sync mark records as acknowledged.
 //!
 //! Deliberately not here: files.
 

@@ -9,8 +9,9 @@
 //! - a valid image with changed bytes and corrected checksums, and entries to apply after it
 //! - a list of random sections
 //!
-//! This module contains a second implementation of the file format, written from docs/internals/storage.md.
-//! Deliberately not here: directories, and the choice between several files.
+//! This module contains a second implementation of the file format, written from
+//! docs/internals/storage.md. Deliberately not here: directories, and the choice between several
+//! files.
 
 use arbitrary::{Arbitrary, Unstructured};
 use sluice_core::ledger::command::EntryPayload;

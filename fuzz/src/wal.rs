@@ -4,7 +4,8 @@
 //!
 //! The first byte selects the input: a record, a slot of the sync mark, or a log. A record or a
 //! slot is parsed either unchanged or with a corrected checksum. A log is written according to
-//! docs/internals/storage.md and then damaged, but its checksums stay valid. Deliberately not here: sled.
+//! docs/internals/storage.md and then damaged, but its checksums stay valid. Deliberately not here:
+//! sled.
 
 use std::collections::BTreeMap;
 

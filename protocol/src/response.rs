@@ -30,7 +30,8 @@ pub struct LedgerPosition {
     pub time_ms: u64,
 }
 
-/// The answer to one item: 48 bytes. docs/reference/protocol.md says for each status what its numbers mean.
+/// The answer to one item: 48 bytes. docs/reference/protocol.md says for each status what its
+/// numbers mean.
 ///
 /// ```text
 ///  0  1 status

@@ -13,7 +13,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use sluice_checker::audit::{
+use sluice_audit::{
     AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex, read_final_state,
 };
 use sluice_client::{Client, ProductId, ProductTerms, UserId};

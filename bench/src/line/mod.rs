@@ -5,7 +5,7 @@
 //! - `behaviour`: what the users of both measurements do
 //! - `checks`: the conditions that decide the exit code
 //!
-//! Deliberately not here: clusters and failures. The simulator in `engine/sim` tests them.
+//! Deliberately not here: clusters and failures. The simulator in `engine/checks/sim` tests them.
 
 mod behaviour;
 mod checks;

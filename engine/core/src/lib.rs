@@ -28,14 +28,8 @@
     reason = "a request passes through several queues before it returns to its frontend: each moves one pointer"
 )]
 
-mod bulk_load;
-pub mod fault;
-pub mod formats;
 pub mod frontend;
 pub mod gate;
-pub mod hash_key;
-pub mod join;
-pub mod ledger;
 pub mod published;
 pub mod refusal_memory;
 pub mod replica;
@@ -43,3 +37,5 @@ pub mod request;
 pub mod session;
 pub mod stream;
 pub mod time;
+
+pub use sluice_ledger::{self as ledger, fault, formats, hash_key, join};

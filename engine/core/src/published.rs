@@ -406,7 +406,8 @@ impl PublishedState {
 }
 
 /// ReadIndex requests of the net threads. A ReadIndex proves that this node was still the leader
-/// after a request arrived. A refusal needs this proof (docs/internals/architecture.md, "The two rules").
+/// after a request arrived. A refusal needs this proof (docs/internals/architecture.md, "The two
+/// rules").
 ///
 /// Each ReadIndex has a number. It must *start* after the request arrived. When it is *confirmed*,
 /// the published state includes everything that any leader had answered before the request arrived.

@@ -11,8 +11,8 @@
 //!   modules use
 //! - [`failpoint`]: places at which tests inject failures; without effect in release builds
 //!
-//! docs/internals/storage.md specifies all formats. Deliberately not here: sockets, and the threads that call
-//! the stores.
+//! docs/internals/storage.md specifies all formats. Deliberately not here: sockets, and the threads
+//! that call the stores.
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 

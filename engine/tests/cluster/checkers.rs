@@ -8,13 +8,13 @@
 //! The checker `conservation` is not tested here, because a snapshot with a wrong sum of units
 //! cannot even be loaded.
 
-use sluice_checker::audit::InitialTerms;
-use sluice_checker::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
+use sluice_audit::InitialTerms;
 use sluice_checker::recorded_run::{ClientEvent, RunEvidence};
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::replica::disk::{EntryKind, LogEntry};
+use sluice_model::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
 use sluice_protocol::{Answer, ReservationState, Status};
 
 use crate::harness::evidence::check_all_used;

@@ -14,7 +14,7 @@ use std::env;
 use std::rc::Rc;
 use std::time::Instant;
 
-use sluice_checker::audit::{AuditLog, InitialTerms};
+use sluice_audit::{AuditLog, InitialTerms};
 
 use crate::harness::{ClusterHarness, RandomCallers, SeededRng, random_answers, run, seed};
 

@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 use sluice_launcher::{ServerLaunch, ServerProcess};
 
 use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed};

@@ -8,11 +8,11 @@
 
 use std::time::Duration;
 
-use sluice_checker::history::{RecordedCall, RecordedRequest};
 use sluice_checker::recorded_run::ClientEvent;
 use sluice_client::{
     Client, ProductId, ProductTerms, ReadFrom, ReservationId, ReserveOutcome, UserId,
 };
+use sluice_model::history::{RecordedCall, RecordedRequest};
 use tokio::task::spawn_local;
 
 use crate::harness::evidence::check_and_report;

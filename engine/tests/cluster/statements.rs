@@ -7,7 +7,7 @@
 use std::process::Command;
 
 use serde_json::Value;
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 
 use crate::harness::{ClusterHarness, run, seed};
 

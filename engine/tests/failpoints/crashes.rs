@@ -15,7 +15,7 @@ use std::fs::File;
 use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_checker::audit::{AuditLog, InitialTerms, OutcomeClaim, RecordingClient};
+use sluice_audit::{AuditLog, InitialTerms, OutcomeClaim, RecordingClient};
 use sluice_client::{Client, ProductId, UserId};
 use sluice_storage::failpoint::{ErrorEffect, PLAN_VARIABLE, POINTS, PointInfo, PointPhase};
 use sluice_storage::wal::Backend;

@@ -5,7 +5,7 @@
 //! enough for a test. Each run uses a new seed; SLUICE_TEST_SEED repeats the random choices of a
 //! run, but not its timing.
 
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 use sluice_client::{Client, GroupSettings};
 
 use crate::harness::consumer::{RecordingConsumer, assert_events_match_stock};

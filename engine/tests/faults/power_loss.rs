@@ -4,7 +4,8 @@
 //! Such a disk state is called an *image* here. Any unsynced data may be missing in it, but the
 //! server must still have the outcome of each answered request. The server must also start: an
 //! error at startup is a failure too. CI checks 240 images. `SLUICE_POWER_IMAGES=10000` selects a
-//! long run, and docs/internals/testing.md explains how to repeat a single image. The test needs strace.
+//! long run, and docs/internals/testing.md explains how to repeat a single image. The test needs
+//! strace.
 
 use std::env;
 

@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use sluice_access::role::Role;
-use sluice_checker::audit::AuditLog;
+use sluice_audit::AuditLog;
 use sluice_checker::recorded_run::RunEvidence;
 use sluice_client::Client;
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster, NodeEndpoints};

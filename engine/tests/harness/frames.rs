@@ -2,7 +2,7 @@
 //!
 //! Deliberately not here: connections, and the order of the frames.
 
-use sluice_checker::history::{RecordedReply, RecordedRequest};
+use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_protocol::FrameKind;
 use sluice_protocol::request::{RequestItem, parse_items};
 use sluice_protocol::response::{self, ProductReply, ReservationReply};

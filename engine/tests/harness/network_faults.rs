@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 use sluice_client::{Client, ProductId, ProductTerms, ReservationId, ReserveOutcome, UserId};
 use sluice_launcher::ServerProcess;
 use sluice_launcher::cluster::NodeEndpoints;

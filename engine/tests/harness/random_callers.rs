@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_checker::audit::{OutcomeClaim, RecordingClient, RequestIndex};
+use sluice_audit::{OutcomeClaim, RecordingClient, RequestIndex};
 use sluice_client::{ProductId, UserId};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};

@@ -16,8 +16,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Instant;
 
-use sluice_checker::history::{CallId, RecordedCall};
 use sluice_checker::recorded_run::ClientEvent;
+use sluice_model::history::{CallId, RecordedCall};
 use sluice_protocol::header::{FrameHeader, HEADER_LEN};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_checker::audit::{
+use sluice_audit::{
     AuditLog, FinalState, Findings, InitialTerms, RecordingClient, read_final_state,
 };
 use sluice_client::{Builder, Client, Product, ProductId, ProductTerms, ReadFrom, Reserve};

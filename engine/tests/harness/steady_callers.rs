@@ -7,7 +7,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_checker::audit::{AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex};
+use sluice_audit::{AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex};
 use sluice_client::{Client, ProductId, UserId};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};

@@ -2,7 +2,7 @@
 //! crash at each step, with damaged files, and for each node of a cluster.
 //!
 //! Deliberately not here: the answers of a node (`first_data`), and a loss of power, which needs
-//! the disk of the simulator (`engine/sim/tests/simulator/first_release.rs`).
+//! the disk of the simulator (`engine/checks/sim/tests/simulator/first_release.rs`).
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

@@ -36,10 +36,19 @@ fn features_for_tests_are_on_only_if_a_build_names_them() {
 }
 
 #[test]
-fn the_product_does_not_contain_the_test_kit() {
-    let is_test_kit = |package: &String| package.starts_with("sluice-testkit ");
-    assert!(!packages(&[]).iter().any(is_test_kit));
-    assert!(packages(&["--workspace"]).iter().any(is_test_kit));
+fn the_product_contains_nothing_that_only_checks_it() {
+    let is_check = |package: &String| package.contains("/engine/checks/");
+    assert!(!packages(&[]).iter().any(is_check));
+    assert!(packages(&["--workspace"]).iter().any(is_check));
+}
+
+#[test]
+fn no_client_and_no_connector_contains_a_part_of_the_engine() {
+    let engine = root().join("engine").display().to_string();
+    let mut found =
+        packages(&["-p", "sluice-client", "-p", "sluice-postgres", "-p", "sluice-relay"]);
+    found.retain(|package| package.contains(&engine));
+    tidy(&found.into_iter().collect::<Vec<_>>());
 }
 
 #[test]

@@ -61,8 +61,7 @@ const KEYLESS_HASHERS: &[&str] = &["BuildHasherDefault", "DefaultHasher", "SipHa
 
 /// Folders of programs for tests and measurements. They serve no clients, so their hash tables need
 /// no secret key.
-const NO_CLIENTS: &[&str] =
-    &["bench/", "engine/checker/", "engine/testkit/", "engine/sim/", "fuzz/"];
+const NO_CLIENTS: &[&str] = &["bench/", "engine/audit/", "engine/checks/", "fuzz/"];
 
 fn manifests() -> Vec<(String, toml::Table)> {
     let found = files(&["toml"]).into_iter().filter(|(path, _)| path.ends_with("Cargo.toml"));
@@ -153,12 +152,15 @@ fn every_crate_of_the_workspace_is_used_by_a_package() {
     tidy(&unused.map(|name| format!("Cargo.toml: no package uses {name}")).collect::<Vec<_>>());
 }
 
+/// Whether a file belongs to the two packages that do no I/O.
+fn is_core(path: &str) -> bool {
+    path.starts_with("engine/core/src/") || path.starts_with("engine/ledger/src/")
+}
+
 #[test]
 fn the_core_uses_no_clock_thread_file_or_socket() {
     let mut complaints = Vec::new();
-    for (path, text) in
-        files(&["rs"]).into_iter().filter(|(path, _)| path.starts_with("engine/core/src/"))
-    {
+    for (path, text) in files(&["rs"]).into_iter().filter(|(path, _)| is_core(path)) {
         for (at, line) in code_only(&text).lines().enumerate() {
             for banned in BANNED_IN_CORE.iter().filter(|banned| line.contains(*banned)) {
                 complaints.push(format!("{path}:{}: {banned} is not allowed in the core", at + 1));
@@ -191,7 +193,7 @@ fn hash_tables_use_a_secret_key() {
             }
             let is_table =
                 ["HashMap<", "HashSet<", "HashMapRef<"].iter().any(|table| line.contains(table));
-            if is_table && path.starts_with("engine/core/") && !contains_word(line, "HashKey") {
+            if is_table && is_core(&path) && !contains_word(line, "HashKey") {
                 complaints
                     .push(format!("{path}:{}: use HashKey as the hasher of this table", at + 1));
             }

@@ -1,4 +1,5 @@
-//! Compares the tables of `docs/reference/protocol.md` with the code: all numbers and names, in order.
+//! Compares the tables of `docs/reference/protocol.md` with the code: all numbers and names, in
+//! order.
 //!
 //! Deliberately not here: the descriptions in the tables.
 

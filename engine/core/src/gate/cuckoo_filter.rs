@@ -127,7 +127,7 @@ impl CuckooFilter {
         prefetch_index(&self.buckets, odd);
     }
 
-    /// The [region](crate::bulk_load) that contains the buckets of a key.
+    /// The [region](sluice_ledger::bulk_load) that contains the buckets of a key.
     pub(super) fn region_of(&self, hash: u64) -> u8 {
         let bucket_bits = self.buckets.len().trailing_zeros();
         (hash >> bucket_bits.saturating_sub(u8::BITS)) as u8

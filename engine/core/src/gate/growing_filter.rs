@@ -21,7 +21,7 @@ use std::sync::OnceLock;
 
 use super::cuckoo_filter::CuckooFilter;
 use super::sync::{AtomicU64, Ordering};
-use crate::bulk_load::insert_by_region;
+use sluice_ledger::bulk_load::insert_by_region;
 
 /// The largest number of layers, enough for a million times the expected keys. With more keys the
 /// number of false positives grows.

@@ -1,6 +1,6 @@
 //! The values that the replica gives to the log store. The caller writes them to the disk.
 
-use bytes::Bytes;
+pub use sluice_ledger::log_entry::{EntryKind, LogEntry};
 
 use super::membership::CLUSTER_MEMBERS_MAX;
 
@@ -11,30 +11,6 @@ pub const COUNT_MAX: u64 = 1 << 62;
 /// The maximum number of removed nodes that a membership lists. If there are more, only the newest
 /// are listed: see [`Membership::was_removed`].
 pub const REMOVED_MAX: usize = 1024;
-
-/// One entry of the Raft log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogEntry {
-    /// The log index. Indexes have no gaps.
-    pub index: u64,
-    /// The Raft term in which the entry was proposed.
-    pub term: u64,
-    /// The kind of `data`.
-    pub kind: EntryKind,
-    /// The proposed bytes. Empty in the first entry of a new leader.
-    pub data: Bytes,
-}
-
-/// The kind of data in an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
-pub enum EntryKind {
-    /// An [`EntryPayload`](crate::ledger::command::EntryPayload), or nothing in the first entry of
-    /// a new leader.
-    Normal = 0,
-    /// A change of the membership: Raft's `ConfChangeV2`, in protobuf.
-    Membership = 1,
-}
 
 /// Raft's HardState.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

@@ -136,7 +136,6 @@ use self::peer::peer_identity::PeerIdentities;
 use self::peer::{PeerIdentity, PeerMessage};
 pub use self::peer_progress::{MemberRole, PeerProgress, PeerStatus, ReplicationState};
 use self::pending_entries::PendingEntries;
-pub use self::proposal_queue::ENTRY_BYTES_MAX;
 use self::proposal_queue::ProposalQueue;
 use self::read_index::LeaderReadIndexes;
 use self::read_queue::ReadQueue;
@@ -153,6 +152,7 @@ pub use self::ticks::TICK_MS;
 pub use self::voter_clocks::CLOCK_TOLERANCE_MS;
 use self::voter_clocks::VoterClocks;
 use crate::formats::Formats;
+pub use crate::ledger::log_entry::ENTRY_BYTES_MAX;
 use crate::request::{ReplicaOperation, ReplicaRequest};
 use crate::time::Moment;
 

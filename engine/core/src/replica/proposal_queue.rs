@@ -7,10 +7,8 @@
 use std::collections::VecDeque;
 
 use crate::ledger::command::CommandBatch;
+use crate::ledger::log_entry::ENTRY_BYTES_MAX;
 use crate::request::{ReplicaOperation, ReplicaRequest};
-
-/// The largest encoded entry in bytes. The log store relies on this limit.
-pub const ENTRY_BYTES_MAX: usize = 64 * 1024;
 
 /// The size of an entry without its command batches, rounded up.
 const ENTRY_OVERHEAD_BYTES: usize = 64;

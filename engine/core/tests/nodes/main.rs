@@ -5,13 +5,14 @@
 
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
-#[path = "../mutants/mod.rs"]
+#[path = "../../../ledger/tests/mutants/mod.rs"]
 mod mutants;
 mod support;
 
 #[cfg(not(loom))]
 mod access;
 mod clocks;
+mod colliding_keys;
 mod digests;
 mod follower_reads;
 mod full_disk;

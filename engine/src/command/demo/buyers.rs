@@ -9,7 +9,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use sluice_checker::audit::{OutcomeClaim, RecordingClient, RequestIndex};
+use sluice_audit::{OutcomeClaim, RecordingClient, RequestIndex};
 use sluice_client::{Error, Product, Ticket, UserId};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};

@@ -6,7 +6,7 @@
 //! Deliberately not here: whether the answers are true.
 
 use serde_json::{Value as Json, json};
-use sluice_checker::audit::OutcomeClaim;
+use sluice_audit::OutcomeClaim;
 use sluice_client::{Status, TicketFault};
 
 use crate::command::command_output::grouped;

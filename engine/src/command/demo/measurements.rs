@@ -9,7 +9,7 @@ use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
-use sluice_checker::audit::OutcomeClaim;
+use sluice_audit::OutcomeClaim;
 
 /// Significant digits of a latency.
 const SIGNIFICANT_DIGITS: u8 = 3;

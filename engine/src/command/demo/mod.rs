@@ -15,7 +15,7 @@
 //! - `measurements`: rates and latencies; `funnel`: how the attempts ended
 //! - `display`: the progress; `report`: the result
 //!
-//! Deliberately not here: the checks of the answers ([`sluice_checker::audit`]).
+//! Deliberately not here: the checks of the answers ([`sluice_audit`]).
 
 mod buyers;
 mod cluster;
@@ -32,7 +32,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use sluice_checker::audit::{AuditLog, FinalState, RecordingClient, read_final_state};
+use sluice_audit::{AuditLog, FinalState, RecordingClient, read_final_state};
 use sluice_client::{Client, Error};
 use sluice_launcher::LaunchError;
 use tempfile::TempDir;

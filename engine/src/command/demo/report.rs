@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
-use sluice_checker::audit::Findings;
+use sluice_audit::Findings;
 
 use super::cluster::CaughtUpReplicas;
 use super::funnel::DemoFunnel;

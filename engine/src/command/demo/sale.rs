@@ -5,7 +5,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 use sluice_client::{
     BanTerms, Client, ProductId, ProductTerms, RateLimit, SaleChange, SaleOutcome, Ticket,
     TicketIssuer, UserId, new_key_secret,

@@ -4,8 +4,8 @@
 //! All points are declared in one list, each with a description. `tests/failpoints/crashes.rs`
 //! iterates over this list, so it also covers each new point. Only a build with the feature
 //! `failpoints` reads `SLUICE_FAILPOINTS` (see `plan`). Release builds do not have this feature, so
-//! the functions of this module do nothing there. docs/internals/testing.md explains how to use and how to
-//! add a fail point.
+//! the functions of this module do nothing there. docs/internals/testing.md explains how to use and
+//! how to add a fail point.
 //!
 //! Deliberately not here: the conditions that must hold after a crash. The audit checks them.
 

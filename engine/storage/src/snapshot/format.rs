@@ -1,4 +1,5 @@
-//! The format of a snapshot file: header, sections, trailer. docs/internals/storage.md contains the tables.
+//! The format of a snapshot file: header, sections, trailer. docs/internals/storage.md contains the
+//! tables.
 //!
 //! Deliberately not here: the names of the files, and the choice between them.
 

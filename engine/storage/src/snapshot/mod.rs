@@ -3,8 +3,8 @@
 //!
 //! A file is written under a temporary name, synced and renamed. So a file whose name does not end
 //! with `.tmp` is complete. The last two snapshots are kept. If the newer one is damaged, the older
-//! one is used, provided that the log still contains all entries after it. docs/internals/storage.md
-//! specifies the format.
+//! one is used, provided that the log still contains all entries after it.
+//! docs/internals/storage.md specifies the format.
 //!
 //! - `format`: the bytes of a file
 //! - `incoming`: files that a peer sends in chunks

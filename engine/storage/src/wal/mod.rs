@@ -13,8 +13,8 @@
 //! 5. `scan`: checks the records when the store is opened
 //! 6. [`guard`]: converts a panic or a hang of sled into an error
 //!
-//! The other store is in [`segments`]. docs/internals/storage.md specifies every byte and gives the reason
-//! for every rule.
+//! The other store is in [`segments`]. docs/internals/storage.md specifies every byte and gives the
+//! reason for every rule.
 //!
 //! Deliberately not here: threads and queues (one thread owns a store), Raft, and snapshots.
 

@@ -9,7 +9,7 @@ use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 use sluice_server::http_client;
 
 use crate::harness::consumer::{

@@ -5,7 +5,7 @@
 //! Each run uses a new seed; SLUICE_TEST_SEED repeats the random choices of a run, but not its
 //! timing.
 
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 
 use crate::harness::consumer::{RecordingConsumer, assert_events_match_stock, read_event_files};
 use crate::harness::{ClusterHarness, random_answers, run, seed, snapshots_in};

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 use sluice_client::{
     Client, ConsumerMessage, GroupSettings, ProductId, Reserve, ReserveOutcome, UserId,
 };

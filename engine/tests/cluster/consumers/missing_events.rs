@@ -4,7 +4,7 @@
 //! Each run uses a new seed; SLUICE_TEST_SEED repeats the random choices of a run, but not its
 //! timing.
 
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 
 use crate::harness::consumer::{
     assert_events_match_stock, consume_with_new_group, read_event_files,

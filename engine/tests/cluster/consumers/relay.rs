@@ -15,7 +15,7 @@ use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, pull};
 use futures_core::Stream;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 use sluice_client::{Client, GroupSettings, Start};
 use sluice_relay::event_json;
 use sluice_testkit::NatsServer;

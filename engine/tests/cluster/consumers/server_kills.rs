@@ -5,7 +5,7 @@
 //! Each run uses a new seed; SLUICE_TEST_SEED repeats the random choices of a run, but not its
 //! timing.
 
-use sluice_checker::audit::InitialTerms;
+use sluice_audit::InitialTerms;
 
 use crate::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group, last_sequence,

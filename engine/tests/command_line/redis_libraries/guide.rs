@@ -1,5 +1,5 @@
-//! Checks `docs/start/from-redis.md`: runs its commands for redis-cli, and compares its code with the
-//! examples.
+//! Checks `docs/start/from-redis.md`: runs its commands for redis-cli, and compares its code with
+//! the examples.
 //!
 //! The comment after a command is the expected status. An HTML comment before a block of code names
 //! the examples that contain it. Deliberately not here: the code for Redis, and that for Java.

@@ -8,7 +8,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_checker::audit::AuditLog;
+use sluice_audit::AuditLog;
 use sluice_server::http_client;
 use sluice_server::metrics::stats::{EventStats, Stats};
 use sluice_storage::failpoint::{PLAN_VARIABLE, PointPhase};

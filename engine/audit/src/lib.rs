@@ -1,0 +1,212 @@
+//! The audit: it compares every answer that clients received with the final state of the ids.
+//!
+//! An [`AuditLog`] records the requests and the answers while a sale runs and servers crash. After
+//! the sale, [`read_final_state`] reads the engine, and [`AuditLog::check`] looks for
+//! contradictions: a reservation that is missing, a refusal that took units, a confirmed sale that
+//! expired, or more units taken at one moment than were in stock. The audit uses only the answers
+//! and the final state. It shares no state with the engine, so a bug in the engine cannot corrupt
+//! the audit's own records.
+//!
+//! A client that is audited must follow one rule. After a definite refusal, or an error that says
+//! "nothing was done", it must use a new id for its next attempt. After a call without an answer,
+//! it may use the same id again.
+//!
+//! - [`AuditLog`]: the recorded requests and answers; [`outcome_claim`]: what an answer claims
+//! - [`RecordingClient`]: calls through the client crate, recorded in an audit log
+//! - `checks`: the answers about one id; `history`: all events in the order of their sequences
+//!
+//! Deliberately not here: what the clients of a sale do. The demo and the crash test decide that.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
+
+mod checks;
+mod final_state;
+mod history;
+pub mod outcome_claim;
+mod recording_client;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use sluice_client::{LedgerPosition, ProductId, ReservationId, UserId};
+
+pub use checks::{Contradiction, Findings, ProductFinding};
+pub use final_state::{FinalProduct, FinalReservation, FinalState, read_final_state};
+pub use outcome_claim::OutcomeClaim;
+pub use recording_client::RecordingClient;
+
+/// The terms with which a product was created.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct InitialTerms {
+    /// Units at creation.
+    pub stock: u64,
+    /// The maximum number of units per user. 0 = no limit.
+    pub per_user_limit: u32,
+    /// How long a hold lasts, in milliseconds.
+    pub hold_ms: u32,
+}
+
+/// What a request does to the units of its product.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestPurpose {
+    /// Take units.
+    Reserve,
+    /// Add units.
+    Restock,
+    /// Remove units.
+    WriteOff,
+}
+
+/// One id and the request that was sent under it.
+#[derive(Clone, Copy, Debug)]
+pub struct AuditedRequest {
+    /// The id.
+    pub id: ReservationId,
+    /// The product.
+    pub product: ProductId,
+    /// The user that the units are reserved for. 0 for a change of the stock.
+    pub user: UserId,
+    /// The number of units.
+    pub quantity: u32,
+    /// What the request does.
+    pub purpose: RequestPurpose,
+    /// Whether a confirmation was sent. Without one, the id must not be confirmed.
+    was_confirm_sent: bool,
+    /// Whether a cancellation was sent. Without one, the id must not be cancelled.
+    was_cancel_sent: bool,
+    /// Whether a request was sent that writes a tombstone if the id has no outcome yet.
+    was_tombstone_sent: bool,
+}
+
+/// One answer about an id.
+#[derive(Clone, Copy, Debug)]
+pub struct AuditedAnswer {
+    request: RequestIndex,
+    /// The outcome that the answer claims.
+    pub claim: OutcomeClaim,
+    /// The log index and ledger time at which the answer is true.
+    pub at: LedgerPosition,
+}
+
+/// The position of an [`AuditedRequest`] in its audit log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RequestIndex(u32);
+
+/// All requests and answers of a sale. Add the products first, then record each request before it
+/// is sent and each answer when it arrives.
+#[derive(Debug, Default)]
+pub struct AuditLog {
+    products: BTreeMap<ProductId, InitialTerms>,
+    requests: Vec<AuditedRequest>,
+    answers: Vec<AuditedAnswer>,
+}
+
+impl AuditLog {
+    /// Creates a log with space for this many ids, so that its tables do not have to grow during
+    /// the sale.
+    pub fn with_capacity(ids: usize) -> Self {
+        Self {
+            products: BTreeMap::new(),
+            requests: Vec::with_capacity(ids),
+            answers: Vec::with_capacity(ids),
+        }
+    }
+
+    /// Adds a product whose units the audit counts.
+    pub fn add_product(&mut self, product: ProductId, terms: InitialTerms) {
+        self.products.insert(product, terms);
+    }
+
+    /// Records a new id. Call this before the request is sent.
+    ///
+    /// # Panics
+    /// If the log has 2³² ids or more.
+    pub fn add_request(
+        &mut self,
+        id: ReservationId,
+        product: ProductId,
+        user: UserId,
+        quantity: u32,
+        purpose: RequestPurpose,
+    ) -> RequestIndex {
+        let index = RequestIndex(
+            u32::try_from(self.requests.len()).expect("an audit log has fewer than 2³² ids"),
+        );
+        self.requests.push(AuditedRequest {
+            id,
+            product,
+            user,
+            quantity,
+            purpose,
+            was_confirm_sent: false,
+            was_cancel_sent: false,
+            was_tombstone_sent: false,
+        });
+        index
+    }
+
+    /// The recorded request.
+    pub fn request(&self, index: RequestIndex) -> AuditedRequest {
+        self.requests[index.0 as usize]
+    }
+
+    /// Records an answer.
+    pub fn record_answer(&mut self, index: RequestIndex, claim: OutcomeClaim, at: LedgerPosition) {
+        self.answers.push(AuditedAnswer { request: index, claim, at });
+    }
+
+    /// Records that a confirmation will be sent.
+    pub fn record_confirm_sent(&mut self, index: RequestIndex) {
+        self.requests[index.0 as usize].was_confirm_sent = true;
+    }
+
+    /// Records that a cancellation will be sent. A cancellation writes a tombstone if the id has no
+    /// outcome.
+    pub fn record_cancel_sent(&mut self, index: RequestIndex) {
+        let request = &mut self.requests[index.0 as usize];
+        (request.was_cancel_sent, request.was_tombstone_sent) = (true, true);
+    }
+
+    /// Records that a resolve may have been sent, which writes a tombstone if the id has no
+    /// outcome. The caller sends a resolve itself, or the client crate sends it after the reply to
+    /// a call was lost.
+    pub fn record_tombstone_sent(&mut self, index: RequestIndex) {
+        self.requests[index.0 as usize].was_tombstone_sent = true;
+    }
+
+    /// All ids, in the order of the requests.
+    pub fn ids(&self) -> Vec<ReservationId> {
+        self.requests.iter().map(|request| request.id).collect()
+    }
+
+    /// All products.
+    pub fn products(&self) -> Vec<ProductId> {
+        self.products.keys().copied().collect()
+    }
+
+    /// Returns the requests that have no answer so far. The caller must have aborted their calls.
+    /// The client crate may have sent a resolve for them, so this records a possible tombstone for
+    /// each.
+    pub fn take_unanswered(&mut self) -> Vec<RequestIndex> {
+        let mut is_unanswered = vec![true; self.requests.len()];
+        self.answers.iter().for_each(|answer| is_unanswered[answer.request.0 as usize] = false);
+        let unanswered: Vec<RequestIndex> = (0..self.requests.len())
+            .filter(|position| is_unanswered[*position])
+            .map(|position| RequestIndex(position as u32))
+            .collect();
+        unanswered.iter().for_each(|index| self.record_tombstone_sent(*index));
+        unanswered
+    }
+
+    /// Whether the last answer about an id says that the id took no units.
+    pub fn was_refused(&self, index: RequestIndex) -> bool {
+        let last = self.answers.iter().rev().find(|answer| answer.request == index);
+        last.is_some_and(|answer| !answer.claim.claims_effect())
+    }
+
+    /// The number of answers so far.
+    pub fn answer_count(&self) -> usize {
+        self.answers.len()
+    }
+}

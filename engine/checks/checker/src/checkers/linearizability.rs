@@ -1,0 +1,137 @@
+//! Invariant 3: every reply is correct at the log index that it contains. This index is at least as
+//! high as each index that any client had received before the request was sent.
+//!
+//! The log gives the order, and the model gives the correct answer at each index. So even long runs
+//! are checked in O(n log n). The checker relies on the index in the answers. For small runs,
+//! `search` checks the answers without this index.
+
+use sluice_core::ledger::command::TicketVerdict;
+use sluice_model::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
+use sluice_model::model::{AnswerSource, Timeline};
+use sluice_protocol::Status;
+
+use super::Violation;
+use super::setup::violation;
+
+/// Checks each reply against the model, and tracks the highest index that clients know.
+#[derive(Debug, Default)]
+pub struct LinearizabilityChecker {
+    /// The number of checked replies.
+    pub checks: u64,
+    /// The highest index that any client has received.
+    highest_seen_index: u64,
+    /// For each call, the value of `highest_seen_index` when it was sent.
+    lowest_allowed_index: Vec<u64>,
+}
+
+impl LinearizabilityChecker {
+    /// Records that a call is sent. Calls are numbered in this order.
+    pub fn on_request(&mut self) {
+        self.lowest_allowed_index.push(self.highest_seen_index);
+    }
+
+    /// Checks a reply. Returns the source of the answer.
+    ///
+    /// # Errors
+    /// [`Violation`]
+    pub fn check_reply(
+        &mut self,
+        id: CallId,
+        call: &RecordedCall,
+        reply: &RecordedReply,
+        timeline: &Timeline,
+    ) -> Result<AnswerSource, Violation> {
+        self.checks += 1;
+        let lowest_index = self.lowest_allowed_index[id.0 as usize];
+        let source = match timeline.check_reply(&call.request, reply) {
+            Ok(source) => source,
+            Err(difference) => {
+                return violation!(
+                    "linearizability",
+                    "client {} of node {}: {difference}",
+                    call.client,
+                    call.node
+                );
+            }
+        };
+        if source == AnswerSource::NoSource {
+            return Ok(source);
+        }
+        check_empty_page(call, reply, lowest_index, timeline)?;
+        for answer in reply.answers() {
+            let index = answer.as_of().index;
+            // "Sold out" is final, because the product is sealed. So any node may return it, even
+            // with an old index.
+            if index < lowest_index && answer.status() != Some(Status::SoldOut) {
+                return violation!(
+                    "linearizability",
+                    "stale answer {answer:?} to client {} of node {}: index {lowest_index} was known \
+                     before the request was sent: {:?}",
+                    call.client,
+                    call.node,
+                    call.request
+                );
+            }
+            self.highest_seen_index = self.highest_seen_index.max(index);
+        }
+        if source == AnswerSource::State {
+            check_ticket_fault(call, reply, lowest_index, timeline)?;
+        }
+        Ok(source)
+    }
+}
+
+/// Checks an empty page, which contains no index. It must be correct at some index from
+/// `lowest_index` on.
+fn check_empty_page(
+    call: &RecordedCall,
+    reply: &RecordedReply,
+    lowest_index: u64,
+    timeline: &Timeline,
+) -> Result<(), Violation> {
+    let is_correct = match &call.request {
+        _ if reply.answer().is_some() => true,
+        // Products are never deleted, so the lowest index has the fewest.
+        RecordedRequest::ListProducts(item) => {
+            timeline.products_from(item.first_id().0, lowest_index).next().is_none()
+        }
+        RecordedRequest::AccessQuery(query) => (lowest_index..=timeline.last_index())
+            .any(|index| timeline.access_reply(query, index) == *reply),
+        _ => false,
+    };
+    if is_correct {
+        return Ok(());
+    }
+    violation!(
+        "linearizability",
+        "client {} got an empty page for {:?}, which is wrong at index {lowest_index} and later",
+        call.client,
+        call.request
+    )
+}
+
+/// Checks the fault in a `BadTicket` that is not in the log. It must be true for the ticket at an
+/// index from `lowest_index` to that of the answer.
+fn check_ticket_fault(
+    call: &RecordedCall,
+    reply: &RecordedReply,
+    lowest_index: u64,
+    timeline: &Timeline,
+) -> Result<(), Violation> {
+    let answer = reply.answer().filter(|answer| answer.status() == Some(Status::BadTicket));
+    let (request @ RecordedRequest::TicketReserve(_), Some(answer)) = (&call.request, answer)
+    else {
+        return Ok(());
+    };
+    let at = answer.as_of();
+    let verdict = TicketVerdict::Invalid(answer.ticket_fault().map_or(0, |fault| fault as u8));
+    let times_ms = timeline.at(lowest_index).time_ms..=at.time_ms;
+    if timeline.is_verdict_possible(verdict, request, lowest_index..=at.index, &times_ms) {
+        return Ok(());
+    }
+    violation!(
+        "linearizability",
+        "{answer:?} names a fault that the ticket has at no index from {lowest_index} on: \
+         {request:?}"
+    )
+}

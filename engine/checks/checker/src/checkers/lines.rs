@@ -1,0 +1,194 @@
+//! Invariant 19: lines are fair, and keep their promises.
+//!
+//! This file checks places. A client gets the place that the log has given to it. Each claim in the
+//! log belongs to a genuine place that its own user has presented, and contains the position of
+//! this place. `line_order` checks the order, and `line_tickets` checks the tickets.
+//!
+//! Deliberately not here: how many positions a wave calls. Any number is correct.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sluice_core::ledger::command::ClaimCommand;
+use sluice_model::history::{RecordedReply, RecordedRequest};
+use sluice_model::line_request::{LineRequest, LoggedLineCommand};
+use sluice_model::log_command::CommandKind;
+use sluice_model::model::{AppliedEntry, Timeline, is_line_refusal};
+use sluice_protocol::line::{ClaimItem, JoinLineItem, LineView, PlaceClaims, SignedReply};
+use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{Answer, Status};
+use zerocopy::IntoBytes;
+
+use super::Violation;
+use super::line_order::{LineOrder, position_of};
+use super::line_tickets::{LineEntry, LineTickets};
+use super::setup::violation;
+
+/// The number of late joins that a user can make at once.
+const LATE_JOINS_BURST: u64 = 5;
+
+/// Checks the decisions of all lines. Report requests, replies and committed entries in order.
+#[derive(Debug, Default)]
+pub(super) struct LineChecker {
+    /// The number of checked replies and states.
+    pub(super) checks: u64,
+    /// The bytes of all places that clients have received.
+    genuine: BTreeSet<Vec<u8>>,
+    /// The genuine places that their own users have presented, by line and user.
+    presented: BTreeMap<(u64, u64), Vec<PlaceClaims>>,
+    /// The number of join requests of each user.
+    joins: BTreeMap<u64, u64>,
+    lines: BTreeMap<u64, (LineOrder, LineTickets)>,
+}
+
+impl LineChecker {
+    pub(super) fn on_request(&mut self, request: &RecordedRequest) {
+        if let RecordedRequest::Line(LineRequest::Join(item)) = request {
+            *self.joins.entry(item.user().0).or_default() += 1;
+        }
+        if let RecordedRequest::Line(LineRequest::Claim(item)) = request
+            && self.is_genuine(item)
+        {
+            let place = item.place.claims();
+            let places = self.presented.entry((place.line_id, place.user.0)).or_default();
+            if !places.contains(&place) {
+                places.push(place);
+            }
+        }
+    }
+
+    pub(super) fn check_reply(
+        &mut self,
+        request: &RecordedRequest,
+        reply: &RecordedReply,
+        timeline: &Timeline,
+    ) -> Result<(), Violation> {
+        let Some(answer) = reply.answer() else { return Ok(()) };
+        let (status, index) = (answer.status(), answer.as_of().index);
+        let is_correct = match (request, reply) {
+            (RecordedRequest::Line(LineRequest::Join(item)), RecordedReply::Signed(signed))
+                if status == Some(Status::Done) =>
+            {
+                self.genuine.insert(signed.place().as_bytes().to_vec());
+                is_place_of_join(item, signed)
+            }
+            (RecordedRequest::Line(LineRequest::Join(item)), _)
+                if status == Some(Status::Limited) =>
+            {
+                self.joins[&item.user().0] > LATE_JOINS_BURST
+            }
+            (RecordedRequest::Line(LineRequest::Claim(item)), _) => match status {
+                Some(Status::Done) => self.is_genuine(item),
+                // The server refuses a genuine place only if an operator has replaced its line.
+                Some(Status::BadTicket) if self.is_genuine(item) => {
+                    let line = timeline.line(item.name, timeline.last_index());
+                    answer.ticket_fault() == Some(TicketFault::UnknownKey)
+                        && line.is_none_or(|line| line.id > item.place.claims().line_id)
+                }
+                _ => true,
+            },
+            (RecordedRequest::TicketReserve(item), _) if is_line_refusal(&answer) => {
+                !self.lines.iter().any(|(id, (_, tickets))| {
+                    let line = timeline.line(item.ticket.claims().sale, index);
+                    line.is_some_and(|line| line.id == *id) && tickets.had_ticket(item, index)
+                })
+            }
+            _ => return Ok(()),
+        };
+        self.checks += 1;
+        if is_correct { Ok(()) } else { violation!("lines", "{reply:?} is wrong for {request:?}") }
+    }
+
+    /// Checks the last entry of the timeline.
+    pub(super) fn check_entry(&mut self, timeline: &Timeline) -> Result<(), Violation> {
+        let index = timeline.last_index();
+        let Some(entry) = timeline.applied_entry(index) else { return Ok(()) };
+        for view in &entry.lines {
+            self.checks += 1;
+            if let Err(what) = self.check_line(view, entry, timeline) {
+                return violation!("lines", "entry {index}: {what}. The line is now {view:?}");
+            }
+        }
+        Ok(())
+    }
+
+    fn check_line(
+        &mut self,
+        after: &LineView,
+        entry: &AppliedEntry,
+        timeline: &Timeline,
+    ) -> Result<(), String> {
+        let index = timeline.last_index();
+        let before = timeline.line(after.name, index - 1).filter(|view| view.id == after.id);
+        let (order, tickets) = self.lines.entry(after.id).or_default();
+        let sale = timeline.access(index).sale(after.name).ok_or("the line has no sale")?;
+        let is_change = |(command, _): &_| matches!(command, &LoggedLineCommand::Change(_));
+        let line = LineEntry {
+            before: before.unwrap_or(after),
+            after,
+            products: &sale.products,
+            entry,
+            has_change: entry.line_commands.iter().any(is_change),
+            timeline,
+        };
+        tickets.begin_entry(&line)?;
+        let mut line_commands = entry.line_commands.iter().map(|(command, _)| command);
+        for (command, answer) in &entry.answers {
+            let [product, user, units, ..] = command.payload;
+            match command.kind {
+                CommandKind::Line => match line_commands.next() {
+                    Some(LoggedLineCommand::Join(item)) if has_joined(answer, after.id) => {
+                        order.check_join(item.user().0, answer, before)?;
+                    }
+                    Some(LoggedLineCommand::Claim(claim)) if claim.line_id == after.id => {
+                        check_place(claim, after, &self.presented)?;
+                        tickets.check_claim(claim, answer, &line)?;
+                    }
+                    _ => {}
+                },
+                // In the first entry of a line, a reservation can come before the line.
+                CommandKind::Reserve
+                    if answer.status() == Some(Status::Reserved)
+                        && before.is_some()
+                        && sale.products.contains(&product) =>
+                {
+                    tickets.check_reservation(user, units, index)?;
+                }
+                _ => {}
+            }
+        }
+        tickets.end_entry(&line)?;
+        order.check_view(before, after, timeline)
+    }
+
+    fn is_genuine(&self, item: &ClaimItem) -> bool {
+        let place = item.place.claims();
+        (place.sale, place.user) == (item.name, item.user())
+            && self.genuine.contains(item.place.as_bytes())
+    }
+}
+
+fn has_joined(answer: &Answer, line_id: u64) -> bool {
+    answer.status() == Some(Status::Done) && answer.numbers()[2] == line_id
+}
+
+fn is_place_of_join(item: &JoinLineItem, reply: &SignedReply) -> bool {
+    let [number, is_late, line_id] = reply.answer.numbers();
+    let (sale, user, tier, is_late) = (item.name, item.user(), item.tier, is_late != 0);
+    let joined_ms = reply.answer.as_of().time_ms;
+    reply.place().claims() == PlaceClaims { sale, line_id, user, tier, is_late, number, joined_ms }
+}
+
+fn check_place(
+    claim: &ClaimCommand,
+    view: &LineView,
+    presented: &BTreeMap<(u64, u64), Vec<PlaceClaims>>,
+) -> Result<(), String> {
+    let places = presented.get(&(claim.line_id, claim.user)).map_or(&[][..], Vec::as_slice);
+    let matches = |place: &PlaceClaims| {
+        place.tier == claim.tier && position_of(place, view) == Some(claim.position)
+    };
+    if places.iter().any(matches) {
+        return Ok(());
+    }
+    Err(format!("{claim:?} belongs to none of the user's genuine places {places:?}"))
+}

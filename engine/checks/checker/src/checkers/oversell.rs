@@ -1,0 +1,167 @@
+//! Invariant 2: no product is oversold. Three independent sources are checked: the counters of a
+//! ledger, its individual reservations, and the replies to the clients.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sluice_core::ledger::Ledger;
+use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest, reserve_requests_by_id};
+use sluice_protocol::response::ProductView;
+use sluice_protocol::{ProductId, ReservationState, Status};
+
+use super::Violation;
+use super::setup::violation;
+
+/// The units of a product according to the requests and replies of clients.
+#[derive(Debug, Default)]
+struct ClientSideTotals {
+    /// The highest stock with which the product can have been created.
+    initial_max: u64,
+    /// Units of all restocks that may have been executed. A restock that was sent before the
+    /// product was created can be executed after it.
+    restocked: u64,
+    /// Units of reservations that clients know to be confirmed.
+    sold: u64,
+    /// Whether the product is unlimited, so that it cannot be oversold.
+    is_unlimited: bool,
+}
+
+/// Checks products, reservations and replies for oversold units.
+#[derive(Debug, Default)]
+pub struct OversellChecker {
+    /// The number of checked products and reservations.
+    pub checks: u64,
+}
+
+impl OversellChecker {
+    /// Checks one product. `view` is what the node's ledger returns after the entry `index`.
+    ///
+    /// # Errors
+    /// [`Violation`]
+    pub fn check_product(
+        &mut self,
+        node: u64,
+        index: u64,
+        view: &ProductView,
+    ) -> Result<(), Violation> {
+        self.checks += 1;
+        let taken = view.held.checked_add(view.sold);
+        if view.terms.unlimited || taken.is_some_and(|taken| taken <= view.stock) {
+            return Ok(());
+        }
+        violation!(
+            "oversell",
+            "node {node}, index {index}: held and sold units exceed the stock: {view:?}"
+        )
+    }
+
+    /// Adds up the reservations of a ledger and compares them with its counters.
+    ///
+    /// # Errors
+    /// [`Violation`]
+    pub fn check_reservations(&mut self, node: u64, ledger: &Ledger) -> Result<(), Violation> {
+        let mut ids = Vec::new();
+        ledger.known_ids().for_each(|id| ids.push(id));
+        let mut counted: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
+        for (state, view) in ids.into_iter().filter_map(|id| ledger.reservation(id)) {
+            self.checks += 1;
+            let (held, sold) = counted.entry(view.product.0).or_default();
+            match state {
+                ReservationState::Held => *held += u64::from(view.quantity),
+                ReservationState::Confirmed => *sold += u64::from(view.quantity),
+                _ => {}
+            }
+        }
+        for view in ledger.products_from(ProductId(0)) {
+            let (held, sold) = counted.remove(&view.product.0).unwrap_or_default();
+            let sold = sold + ledger.folded(view.product).units;
+            // The counter `held` still includes holds whose deadline has passed, until they are
+            // swept.
+            if sold != view.sold || held > view.held {
+                return violation!(
+                    "oversell",
+                    "node {node}, index {}: the reservations have {held} held and {sold} \
+                     sold units, the counters are {view:?}",
+                    ledger.index()
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the units that replies report as sold with the stock that the clients may have
+    /// added.
+    ///
+    /// # Errors
+    /// [`Violation`]
+    pub fn check_replies(&mut self, calls: &[RecordedCall]) -> Result<(), Violation> {
+        let confirmed = confirmed_ids(calls);
+        let mut totals: BTreeMap<u64, ClientSideTotals> = BTreeMap::new();
+        let mut counted_restocks = BTreeSet::new();
+        for call in calls {
+            let status = call
+                .reply
+                .as_ref()
+                .and_then(|(_, reply)| reply.answer())
+                .and_then(|answer| answer.status());
+            match &call.request {
+                RecordedRequest::PutProduct(item) => {
+                    let product = totals.entry(item.product().0).or_default();
+                    product.initial_max = product.initial_max.max(item.stock().unwrap_or(0));
+                    product.is_unlimited |= item.terms().unlimited;
+                }
+                // A refused restock has added nothing. Any other restock may have been executed. If
+                // clients sent different quantities with the same id, each quantity is added once,
+                // because any of them may have been the executed one.
+                RecordedRequest::Restock(item)
+                    if !is_refusal(status)
+                        && counted_restocks.insert((
+                            item.id(),
+                            item.product(),
+                            item.quantity(),
+                        )) =>
+                {
+                    totals.entry(item.product().0).or_default().restocked +=
+                        u64::from(item.quantity());
+                }
+                _ => {}
+            }
+        }
+        let reserve_requests = reserve_requests_by_id(calls);
+        for item in confirmed.iter().filter_map(|id| reserve_requests.get(id)) {
+            totals.entry(item.product().0).or_default().sold += u64::from(item.quantity());
+        }
+        for (product, totals) in totals {
+            self.checks += 1;
+            let stock_max = totals.initial_max + totals.restocked;
+            if !totals.is_unlimited && totals.sold > stock_max {
+                return violation!(
+                    "oversell",
+                    "clients know of {} sold units of product {product}, but can have added at most {}",
+                    totals.sold,
+                    stock_max
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether the status is a refusal. The protocol reserves the numbers 16 to 47 for refusals.
+fn is_refusal(status: Option<Status>) -> bool {
+    status.is_some_and(|status| (16..48).contains(&(status as u8)))
+}
+
+/// The ids that any client knows to be confirmed.
+fn confirmed_ids(calls: &[RecordedCall]) -> BTreeSet<u128> {
+    let confirmed = calls.iter().filter(|call| {
+        let Some((_, reply)) = &call.reply else { return false };
+        match reply {
+            RecordedReply::Answer(answer) => answer.state() == ReservationState::Confirmed,
+            RecordedReply::Reservation(reply) => {
+                reply.answer.state() == ReservationState::Confirmed
+            }
+            _ => false,
+        }
+    });
+    confirmed.filter_map(|call| call.request.id()).collect()
+}

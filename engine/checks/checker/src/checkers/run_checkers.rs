@@ -1,0 +1,172 @@
+//! The checkers that every run uses. The run may still be in progress, or may be checked after its
+//! end. These checkers need the requests and replies of the clients, the committed log, and the
+//! state of the ledgers.
+//!
+//! Deliberately not here: whether a run ends after a violation.
+
+use sluice_core::ledger::Ledger;
+use sluice_core::ledger::settings::LedgerSettings;
+use sluice_model::history::{CallHistory, CallId, RecordedCall, RecordedReply};
+use sluice_model::model::{AnswerSource, Timeline};
+use sluice_protocol::{ProductId, ReservationState};
+
+use super::replicas::AppliedEntries;
+use super::{
+    CheckCounts, Claim, Violation, conservation, existence, finality, limits, linearizability,
+    outcome, oversell, raft, replicas, time,
+};
+
+/// The checkers, the calls of the clients, and the model's timeline. Report all requests, replies
+/// and applied entries in order, and call [`Self::check_totals`] at the end.
+#[derive(Debug)]
+pub(crate) struct RunCheckers {
+    pub(crate) history: CallHistory,
+    pub(crate) timeline: Timeline,
+    pub(crate) conservation: conservation::ConservationChecker,
+    pub(crate) oversell: oversell::OversellChecker,
+    pub(crate) linearizability: linearizability::LinearizabilityChecker,
+    pub(crate) finality: finality::FinalityChecker,
+    pub(crate) outcome: outcome::OutcomeChecker,
+    pub(crate) existence: existence::ExistenceChecker,
+    pub(crate) limits: limits::LimitChecker,
+    pub(crate) time: time::TimeChecker,
+    pub(crate) replicas: replicas::ReplicaChecker,
+    pub(crate) raft: raft::RaftChecker,
+}
+
+impl RunCheckers {
+    pub(crate) fn new(settings: LedgerSettings, digest_every: u64) -> Self {
+        Self {
+            history: CallHistory::default(),
+            timeline: Timeline::new(settings),
+            conservation: conservation::ConservationChecker::default(),
+            oversell: oversell::OversellChecker::default(),
+            linearizability: linearizability::LinearizabilityChecker::default(),
+            finality: finality::FinalityChecker::default(),
+            outcome: outcome::OutcomeChecker::new(settings),
+            existence: existence::ExistenceChecker::default(),
+            limits: limits::LimitChecker::default(),
+            time: time::TimeChecker::default(),
+            replicas: replicas::ReplicaChecker::new(settings, digest_every),
+            raft: raft::RaftChecker::default(),
+        }
+    }
+
+    /// Records that a client sends an item.
+    pub(crate) fn on_request(&mut self, call: RecordedCall) -> CallId {
+        self.linearizability.on_request();
+        if let Some(id) = call.request.id() {
+            self.outcome.on_request(id);
+        }
+        self.history.record_call(call)
+    }
+
+    /// Checks a reply. Returns the first violation that each checker finds.
+    pub(crate) fn check_reply(&mut self, id: CallId, reply: &RecordedReply) -> Vec<Violation> {
+        let mut violations = Vec::new();
+        let call = self.history.get(id);
+        let source = match self.linearizability.check_reply(id, call, reply, &self.timeline) {
+            Ok(source) => source,
+            Err(violation) => {
+                violations.push(violation);
+                // It is unknown whether a wrong answer came from a log entry or from the state.
+                // Assume the state if the request may bypass the log, and a log entry otherwise.
+                if call.request.may_bypass_log() { AnswerSource::State } else { AnswerSource::Log }
+            }
+        };
+        self.finality.on_reply(id, source);
+        // An answer from the memory of a leader is not the outcome of its id.
+        if matches!(source, AnswerSource::NoSource | AnswerSource::RefusalMemory) {
+            return violations;
+        }
+        violations.extend(self.existence.check_reply(call, reply, &self.timeline).err());
+        if let Some(answer) = reply.answer() {
+            self.outcome.on_ledger_time(answer.as_of().time_ms);
+        }
+        if let Some((reservation_id, claim)) = Claim::from_reply(call, reply, source) {
+            violations.extend(self.outcome.check_claim(reservation_id, claim).err());
+            if !self.outcome.may_be_forgotten(reservation_id, claim.at.time_ms) {
+                violations.extend(self.time.check_claim(reservation_id, &claim).err());
+            }
+        }
+        violations
+    }
+
+    /// Checks all products and ids that the applied entries of a node may have changed.
+    pub(crate) fn check_entries(
+        &mut self,
+        node: u64,
+        entries: &AppliedEntries,
+        ledger: &Ledger,
+    ) -> Result<(), Violation> {
+        self.time.check_clock(node, ledger.position())?;
+        for product in &entries.products {
+            let Some(view) = ledger.product(ProductId(*product)) else { continue };
+            self.conservation.check_product(node, entries.last, &view)?;
+            self.oversell.check_product(node, entries.last, &view)?;
+        }
+        let before_ms = self.timeline.cutoff_ms(entries.after);
+        // Skip ids that the ledger may have forgotten. The comparison with the model checks them.
+        for id in
+            entries.ids.iter().filter(|id| !self.outcome.may_be_forgotten(**id, ledger.now_ms()))
+        {
+            let before = self.timeline.record(*id, entries.after);
+            let before = before.map_or((ReservationState::None, 0), |record| {
+                let (state, view) = record.view(*id, before_ms);
+                (state, view.deadline_ms)
+            });
+            self.time.check_record(node, *id, before, ledger)?;
+        }
+        self.limits.check_entries(node, entries, &self.timeline, ledger)
+    }
+
+    /// Checks a complete ledger.
+    pub(crate) fn check_ledger(&mut self, node: u64, ledger: &Ledger) -> Result<(), Violation> {
+        for view in ledger.products_from(ProductId(0)) {
+            self.conservation.check_product(node, ledger.index(), &view)?;
+            self.oversell.check_product(node, ledger.index(), &view)?;
+        }
+        self.oversell.check_reservations(node, ledger)
+    }
+
+    /// Checks all replies together after the run has ended.
+    pub(crate) fn check_totals(&mut self) -> [Result<(), Violation>; 3] {
+        let calls = self.history.calls();
+        [
+            self.finality.finish(calls, &self.timeline),
+            self.oversell.check_replies(calls),
+            self.limits.check_replies(calls),
+        ]
+    }
+
+    /// Returns the number of answers with each status, and the number of checks of each checker.
+    pub(crate) fn check_counts(&self) -> CheckCounts {
+        let mut counts =
+            CheckCounts { committed: self.timeline.last_index(), ..CheckCounts::default() };
+        for call in self.history.calls() {
+            match call.reply.as_ref().map(|(_, reply)| reply.answer()) {
+                None => counts.unanswered += 1,
+                Some(answer) => {
+                    let status = answer.and_then(|answer| answer.status());
+                    let name =
+                        status.map_or("empty page".to_owned(), |status| format!("{status:?}"));
+                    *counts.statuses.entry(name).or_default() += 1;
+                }
+            }
+        }
+        counts.checks = [
+            ("conservation", self.conservation.checks),
+            ("oversell", self.oversell.checks),
+            ("linearizability", self.linearizability.checks),
+            ("finality", self.finality.checks),
+            ("outcome", self.outcome.checks),
+            ("existence", self.existence.checks),
+            ("limits", self.limits.checks),
+            ("time", self.time.checks),
+            ("replicas", self.replicas.checks),
+            ("raft", self.raft.checks),
+        ]
+        .into();
+        counts
+    }
+}

@@ -1,0 +1,242 @@
+//! Tests of the checkers for stock, limits and time: correct data must pass, and each kind of error
+//! must be found.
+
+use sluice_checker::checkers::Claim;
+use sluice_checker::checkers::conservation::ConservationChecker;
+use sluice_checker::checkers::limits::LimitChecker;
+use sluice_checker::checkers::oversell::OversellChecker;
+use sluice_checker::checkers::time::TimeChecker;
+use sluice_core::ledger::command::{CommandBatch, ReserveCommand, TicketVerdict};
+use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
+use sluice_protocol::request::{ProductTerms, PutProductItem, ReservationIdItem};
+use sluice_protocol::response::{LedgerPosition, ProductView};
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState};
+
+use crate::scripted::run::{ScriptedRun, TERMS, assert_found, command_batch, reserve};
+use crate::scripted::{START_MS, ScriptedLog};
+
+const AT: LedgerPosition = LedgerPosition { index: 7, time_ms: START_MS };
+
+fn view(stock: u64, free: u64, held: u64, sold: u64) -> ProductView {
+    ProductView {
+        product: ProductId(1),
+        stock,
+        free,
+        held,
+        sold,
+        terms: TERMS,
+        sealed: false,
+        retired: false,
+        earliest_return_ms: 0,
+    }
+}
+
+#[test]
+fn counters_that_do_not_add_up_are_found() {
+    let mut conservation = ConservationChecker::default();
+    conservation.check_product(1, 7, &view(9, 4, 3, 2)).unwrap();
+    assert_found(conservation.check_product(1, 7, &view(9, 5, 3, 2)), "conservation");
+    assert_found(conservation.check_product(1, 7, &view(9, 4, 3, 1)), "conservation");
+    assert_found(conservation.check_product(1, 7, &view(9, u64::MAX, 10, 0)), "conservation");
+    let unlimited =
+        ProductView { terms: ProductTerms { unlimited: true, ..TERMS }, ..view(0, 0, 3, 2) };
+    conservation.check_product(1, 7, &unlimited).unwrap();
+    assert_found(
+        conservation.check_product(1, 7, &ProductView { free: 1, ..unlimited }),
+        "conservation",
+    );
+}
+
+#[test]
+fn an_oversold_unit_is_found_in_the_counters() {
+    let mut oversell = OversellChecker::default();
+    oversell.check_product(1, 7, &view(5, 0, 3, 2)).unwrap();
+    assert_found(oversell.check_product(1, 7, &view(5, 0, 3, 3)), "oversell");
+    assert_found(oversell.check_product(1, 7, &view(5, 0, u64::MAX, 3)), "oversell");
+}
+
+#[test]
+fn counters_that_match_the_sums_of_the_reservations_pass() {
+    let mut run = ScriptedRun::new();
+    run.put(1, 5, TERMS);
+    run.reserve(1, 1, 7, 2);
+    run.reserve(2, 1, 7, 3);
+    run.confirm(2);
+    OversellChecker::default().check_reservations(1, &run.log.ledger).unwrap();
+}
+
+fn call(request: RecordedRequest, answer: Option<Answer>) -> RecordedCall {
+    RecordedCall {
+        client: 1,
+        node: 1,
+        request,
+        sent_us: 0,
+        reply: answer.map(|answer| (1, RecordedReply::Answer(answer))),
+    }
+}
+
+fn put(stock: u64, per_user_limit: u32) -> RecordedCall {
+    let terms = ProductTerms { per_user_limit, ..TERMS };
+    let request =
+        RecordedRequest::PutProduct(PutProductItem::new(ProductId(1), Some(stock), terms));
+    call(request, Some(Answer::done(AT, 2)))
+}
+
+/// The calls of a purchase: a reservation whose answer was lost, and its confirmation.
+fn bought(id: u128, user: u64, quantity: u32) -> [RecordedCall; 2] {
+    let took = call(reserve(id, 1, user, quantity), None);
+    let confirm = RecordedRequest::Confirm(ReservationIdItem::new(ReservationId(id)));
+    [took, call(confirm, Some(Answer::confirmed(AT, 9)))]
+}
+
+#[test]
+fn an_oversold_unit_is_found_in_the_replies() {
+    let mut calls = vec![put(5, 0)];
+    calls.extend(bought(1, 7, 2));
+    calls.extend(bought(2, 8, 3));
+    OversellChecker::default().check_replies(&calls).unwrap();
+    calls.extend(bought(3, 9, 1));
+    assert_found(OversellChecker::default().check_replies(&calls), "oversell");
+    // The restock was not answered, so it may have been executed.
+    let item = sluice_protocol::request::StockChangeItem::new(ReservationId(30), ProductId(1), 1);
+    calls.push(call(RecordedRequest::Restock(item), None));
+    OversellChecker::default().check_replies(&calls).unwrap();
+    calls.pop();
+    let refused = Answer::status_only(AT, sluice_protocol::Status::Sealed);
+    calls.push(call(RecordedRequest::Restock(item), Some(refused)));
+    assert_found(OversellChecker::default().check_replies(&calls), "oversell");
+}
+
+#[test]
+fn a_restock_that_was_sent_before_the_product_was_created_adds_to_its_stock() {
+    let item = sluice_protocol::request::StockChangeItem::new(ReservationId(30), ProductId(1), 4);
+    let mut calls = vec![call(RecordedRequest::Restock(item), None), put(1, 0)];
+    calls.extend(bought(1, 7, 5));
+    OversellChecker::default().check_replies(&calls).unwrap();
+    calls.extend(bought(2, 8, 1));
+    assert_found(OversellChecker::default().check_replies(&calls), "oversell");
+}
+
+#[test]
+fn a_user_above_the_limit_is_found() {
+    let mut limits = LimitChecker::default();
+    limits.check_user(1, 7, (1, 7), (0, 3), 3).unwrap();
+    limits.check_user(1, 7, (1, 7), (0, 30), 0).unwrap();
+    limits.check_user(1, 7, (1, 7), (5, 4), 3).unwrap();
+    assert_found(limits.check_user(1, 7, (1, 7), (3, 4), 3), "limits");
+
+    let mut calls = vec![put(99, 3)];
+    calls.extend(bought(1, 7, 2));
+    calls.extend(bought(2, 8, 3));
+    calls.extend(bought(3, 7, 1));
+    LimitChecker::default().check_replies(&calls).unwrap();
+    calls.extend(bought(4, 7, 1));
+    assert_found(LimitChecker::default().check_replies(&calls), "limits");
+    calls.push(put(99, 0));
+    LimitChecker::default().check_replies(&calls).unwrap();
+}
+
+#[test]
+fn ledger_time_may_jump_forward_but_goes_back_only_after_a_restart() {
+    let at = |index, time_ms| LedgerPosition { index, time_ms };
+    let mut time = TimeChecker::default();
+    time.check_clock(1, at(1, 0)).unwrap();
+    time.check_clock(1, at(2, START_MS)).unwrap();
+    time.check_clock(1, at(3, START_MS + 60_000)).unwrap();
+    time.check_clock(1, at(5, START_MS + 180_000)).unwrap();
+    time.check_clock(2, at(1, 5)).unwrap();
+    assert_found(time.check_clock(1, at(6, START_MS + 179_999)), "time");
+    time.on_restart(1);
+    time.check_clock(1, at(3, START_MS)).unwrap();
+}
+
+#[test]
+fn a_hold_that_ends_wrongly_is_found() {
+    use ReservationState::{Cancelled, Confirmed, Expired, Held};
+    let check_change =
+        |before, after| TimeChecker::default().check_transition((1, AT), 1, before, after);
+    check_change((ReservationState::None, 0), (Held, START_MS + 5)).unwrap();
+    check_change((Held, START_MS), (Expired, 0)).unwrap();
+    check_change((Held, START_MS + 5), (Confirmed, 0)).unwrap();
+    check_change((Expired, 0), (Confirmed, 0)).unwrap();
+    assert_found(check_change((Held, START_MS + 1), (Expired, 0)), "time");
+    assert_found(check_change((Held, START_MS + 5), (Held, START_MS + 4)), "time");
+    assert_found(check_change((Confirmed, 0), (Expired, 0)), "time");
+    assert_found(check_change((Confirmed, 0), (ReservationState::None, 0)), "time");
+    assert_found(check_change((Cancelled, 0), (Held, START_MS + 5)), "time");
+    assert_found(check_change((Cancelled, 0), (Confirmed, 0)), "time");
+}
+
+#[test]
+fn a_hold_that_is_shorter_than_promised_is_found() {
+    let claim = |time_ms, state, deadline_ms| Claim {
+        at: LedgerPosition { index: time_ms, time_ms },
+        state,
+        sequence: 0,
+        refused_with: None,
+        is_final: false,
+        deadline_ms,
+    };
+    let check_times = |claims: &[Claim]| {
+        let mut time = TimeChecker::default();
+        claims.iter().try_for_each(|claim| time.check_claim(1, claim))
+    };
+    let held = claim(5, ReservationState::Held, 60);
+    check_times(&[held, claim(60, ReservationState::Expired, 0), held]).unwrap();
+    assert_found(check_times(&[held, claim(59, ReservationState::Expired, 0)]), "time");
+    assert_found(check_times(&[claim(59, ReservationState::Expired, 0), held]), "time");
+    assert_found(check_times(&[held, claim(6, ReservationState::Held, 61)]), "time");
+}
+
+/// 10,000 holds of one product are due at once. The model must use the same sweep limits as the
+/// ledger.
+#[test]
+fn the_model_has_the_sweep_limits_of_the_ledger() {
+    let mut log = ScriptedLog::new();
+    let mut timeline = sluice_model::model::Timeline::new(log.ledger.settings());
+    let mut apply = |log: &mut ScriptedLog, groups| {
+        let entry = log.entry(groups);
+        let answers = log.apply(&entry);
+        timeline.replay(&entry).unwrap();
+        let model_answers: Vec<_> =
+            timeline.applied_entry(entry.index).unwrap().answers.iter().map(|(.., a)| *a).collect();
+        assert_eq!(answers, model_answers);
+        timeline.compare_ledger(&log.ledger).unwrap();
+        answers
+    };
+    let hold = |id: u128, quantity| ReserveCommand {
+        id,
+        product: 1,
+        user: 7,
+        quantity,
+        ticket: TicketVerdict::Absent,
+    };
+    let terms =
+        PutProductItem::new(ProductId(1), Some(10_000), ProductTerms { hold_ms: 1000, ..TERMS });
+    apply(&mut log, vec![command_batch(&RecordedRequest::PutProduct(terms))]);
+    for first in (1..10_000).step_by(1000) {
+        apply(
+            &mut log,
+            vec![CommandBatch::Reserve((first..first + 1000).map(|id| hold(id, 1)).collect())],
+        );
+    }
+    log.now_ms += 1000;
+    // The first two requests need 5,000 sweeps, which is more than one entry may make for its
+    // commands. So one request gets `Busy`, with the retry delay of 20 ms.
+    let reserves = vec![
+        hold(20_001, 3000),
+        hold(20_002, 2000),
+        hold(20_003, 2),
+        hold(20_004, 5),
+        hold(20_005, 4),
+    ];
+    let answers = apply(
+        &mut log,
+        vec![CommandBatch::Reserve(reserves), CommandBatch::Confirm(vec![9_999, 9_998])],
+    );
+    assert!(answers.contains(&Answer::busy(20)), "{answers:?}");
+    for _ in 0..5 {
+        apply(&mut log, vec![]);
+    }
+    assert!(!log.ledger.has_due_holds());
+}

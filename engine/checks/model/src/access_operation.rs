@@ -1,0 +1,62 @@
+//! The requests about sales, tiers and bans, as clients send them and as the log contains them.
+//!
+//! Deliberately not here: their effects ([`crate::model`]).
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use sluice_ledger::command::SaleCommand;
+use sluice_protocol::ban::{AddBanItem, ListBansItem, UserIdItem};
+use sluice_protocol::request::ProductIdItem;
+use sluice_protocol::sale::SalePageItem;
+use sluice_protocol::tier::PutTierItem;
+use zerocopy::IntoBytes;
+
+use crate::log_command::{CommandKind, LogCommand};
+
+/// A change of the rules on who may buy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AccessOperation {
+    /// Change a sale, its products or its keys.
+    Sale(SaleCommand),
+    /// Replace the terms of a tier.
+    PutTier(PutTierItem),
+    /// Ban a user.
+    AddBan(AddBanItem),
+    /// Remove the ban of a user.
+    RemoveBan(UserIdItem),
+}
+
+/// A read of the rules on who may buy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AccessQuery {
+    /// A page of sales.
+    Sales(SalePageItem),
+    /// A page of the products of a sale.
+    SaleProducts(SalePageItem),
+    /// The tiers of a product.
+    Tiers(ProductIdItem),
+    /// A page of bans.
+    Bans(ListBansItem),
+}
+
+impl AccessOperation {
+    /// The command that this operation writes to the log. Its subject is a hash of the operation.
+    pub fn log_command(&self) -> LogCommand {
+        let tag_and_bytes: (u8, &[u8]) = match self {
+            Self::Sale(SaleCommand::Put(item)) => (0, item.as_bytes()),
+            Self::Sale(SaleCommand::Open(name)) => (1, name.as_bytes()),
+            Self::Sale(SaleCommand::Close(name)) => (2, name.as_bytes()),
+            Self::Sale(SaleCommand::Remove(name)) => (3, name.as_bytes()),
+            Self::Sale(SaleCommand::AddProduct(item)) => (4, item.as_bytes()),
+            Self::Sale(SaleCommand::RemoveProduct(item)) => (5, item.as_bytes()),
+            Self::Sale(SaleCommand::AddKey(item)) => (6, item.as_bytes()),
+            Self::Sale(SaleCommand::RemoveKey(item)) => (7, item.as_bytes()),
+            Self::PutTier(item) => (8, item.as_bytes()),
+            Self::AddBan(item) => (9, item.as_bytes()),
+            Self::RemoveBan(item) => (10, item.as_bytes()),
+        };
+        let mut hasher = DefaultHasher::new();
+        tag_and_bytes.hash(&mut hasher);
+        LogCommand::new(CommandKind::Access, hasher.finish().into(), [])
+    }
+}

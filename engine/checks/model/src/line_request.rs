@@ -1,0 +1,72 @@
+//! The requests about lines, as clients send them and as the log contains them.
+//!
+//! Deliberately not here: their effects ([`crate::model`]).
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use sluice_ledger::command::{ClaimCommand, LineCommand};
+use sluice_protocol::line::{ClaimItem, JoinLineItem};
+use sluice_protocol::sale::SaleName;
+use zerocopy::IntoBytes;
+
+use crate::log_command::{CommandKind, LogCommand};
+
+/// A request of a client about a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LineRequest {
+    /// An operator changes a line.
+    Change(LineCommand),
+    /// A user joins a line.
+    Join(JoinLineItem),
+    /// A user presents a place.
+    Claim(ClaimItem),
+    /// A client reads the public state of a line.
+    Query(SaleName),
+}
+
+/// A command about a line in the log.
+#[derive(Clone, Copy, Debug)]
+pub enum LoggedLineCommand {
+    /// An operator changes a line.
+    Change(LineCommand),
+    /// A user joins a line.
+    Join(JoinLineItem),
+    /// A user presents a place. A net thread has replaced the place with its position.
+    Claim(ClaimCommand),
+}
+
+impl LineRequest {
+    /// The command that this request writes to the log. `None` for a query.
+    pub fn log_command(&self) -> Option<LogCommand> {
+        match *self {
+            Self::Change(command) => Some(LoggedLineCommand::Change(command).log_command()),
+            Self::Join(item) => Some(LoggedLineCommand::Join(item).log_command()),
+            Self::Claim(item) => Some(claim_command(item.name, item.user().0, item.quantity())),
+            Self::Query(_) => None,
+        }
+    }
+}
+
+impl LoggedLineCommand {
+    /// The command in the form that all kinds share. Its subject is a hash.
+    pub fn log_command(&self) -> LogCommand {
+        match self {
+            Self::Change(LineCommand::Put(item)) => hashed_command((0, item.as_bytes())),
+            Self::Change(LineCommand::Remove(name)) => hashed_command((1, name.as_bytes())),
+            Self::Change(LineCommand::BeaconValue(item)) => hashed_command((2, item.as_bytes())),
+            Self::Join(item) => hashed_command((3, item.as_bytes())),
+            Self::Claim(claim) => claim_command(claim.name, claim.user, claim.quantity),
+        }
+    }
+}
+
+/// The place is not part of the command. The checker `lines` compares it with the log.
+fn claim_command(name: SaleName, user: u64, quantity: u32) -> LogCommand {
+    hashed_command((4, name.as_bytes(), user, quantity))
+}
+
+fn hashed_command(fields: impl Hash) -> LogCommand {
+    let mut hasher = DefaultHasher::new();
+    fields.hash(&mut hasher);
+    LogCommand::new(CommandKind::Line, hasher.finish().into(), [])
+}

@@ -1,0 +1,165 @@
+//! Sales, tiers and bans at each log index. This module checks reads and ticket verdicts against
+//! them, and compares them with a ledger.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use sluice_ledger::Ledger;
+use sluice_ledger::command::TicketVerdict;
+use sluice_protocol::ban::BanReply;
+use sluice_protocol::limits::{ITEMS_MAX, SALES_PAGE_MAX};
+use sluice_protocol::response::{LedgerPosition, ProductView};
+use sluice_protocol::sale::{SaleName, SaleReply};
+use sluice_protocol::tier::TierReply;
+use sluice_protocol::{Answer, ProductId, RefusedField, Status, UserId};
+
+use super::access::{ModelAccess, ProductOffer};
+use super::ticket::is_verdict_true;
+use super::timeline::Timeline;
+use crate::access_operation::AccessQuery;
+use crate::history::{RecordedReply, RecordedRequest};
+
+impl Timeline {
+    /// What a product offers to the users of a tier at this index.
+    pub fn offer(&self, product: u64, tier: u8, index: u64) -> Option<ProductOffer> {
+        let (view, sale) = (self.product(product, index)?, self.access(index).sale_of(product));
+        let time_ms = self.at(index).time_ms;
+        Some(ProductOffer::new(*view, sale, self.tiers(product, index), tier, time_ms))
+    }
+
+    /// The versions of the sales and bans at these indexes, the newest first.
+    pub fn access_versions(
+        &self,
+        indexes: RangeInclusive<u64>,
+    ) -> impl Iterator<Item = &ModelAccess> {
+        let last = *indexes.end();
+        let is_version = move |index: &u64| *index == last || self.changes_access(index + 1);
+        indexes.rev().filter(is_version).map(|index| &**self.access(index))
+    }
+
+    /// Whether the entry at this index may have changed a sale or a ban.
+    pub fn changes_access(&self, index: u64) -> bool {
+        !Arc::ptr_eq(self.access(index - 1), self.access(index))
+    }
+
+    /// Whether a verdict is true for the ticket of a request, with the sales at one of these
+    /// indexes, and at one of these ledger times.
+    pub fn is_verdict_possible(
+        &self,
+        verdict: TicketVerdict,
+        request: &RecordedRequest,
+        indexes: RangeInclusive<u64>,
+        times_ms: &RangeInclusive<u64>,
+    ) -> bool {
+        let RecordedRequest::TicketReserve(item) = request else {
+            return verdict == TicketVerdict::Absent;
+        };
+        self.access_versions(indexes).any(|access| {
+            is_verdict_true(verdict, item, access.sale_of(item.reserve.product().0), times_ms)
+        })
+    }
+
+    /// The correct reply to a read of sales, tiers or bans at this index.
+    pub fn access_reply(&self, query: &AccessQuery, index: u64) -> RecordedReply {
+        let (at, access) = (self.at(index), self.access(index));
+        let done = Answer::done(at, 0);
+        let page = match query {
+            AccessQuery::Sales(item) => page_len(at, item.limit(), SALES_PAGE_MAX).map(|len| {
+                let sales = access.sales_from(item.name).take(len);
+                RecordedReply::Sales(sales.map(|view| SaleReply::new(done, Some(&view))).collect())
+            }),
+            AccessQuery::SaleProducts(item) => {
+                let products = self.sale_products(item.name, item.first_product().0, index);
+                products.ok_or(Answer::status_only(at, Status::UnknownSale)).and_then(|products| {
+                    let page = products.take(page_len(at, item.limit(), ITEMS_MAX)?);
+                    let page = page.map(|view| self.found_product_reply(view, at));
+                    Ok(RecordedReply::Products(page.collect()))
+                })
+            }
+            AccessQuery::Tiers(item) if self.product(item.product().0, index).is_none() => {
+                Err(Answer::status_only(at, Status::UnknownProduct))
+            }
+            AccessQuery::Tiers(item) => {
+                let tiers = self.tiers(item.product().0, index).iter();
+                let tiers = tiers.map(|view| TierReply::new(done, Some((item.product(), *view))));
+                Ok(RecordedReply::Tiers(tiers.collect()))
+            }
+            AccessQuery::Bans(item) => page_len(at, item.limit(), ITEMS_MAX).map(|len| {
+                let bans = access.bans_from(item.first_user().0, at.time_ms).take(len);
+                RecordedReply::Bans(bans.map(|view| BanReply::new(done, Some(view))).collect())
+            }),
+        };
+        page.unwrap_or_else(|refusal| match query {
+            AccessQuery::Sales(_) => RecordedReply::Sales(vec![SaleReply::new(refusal, None)]),
+            AccessQuery::SaleProducts(_) => RecordedReply::Products(vec![(refusal, None).into()]),
+            AccessQuery::Tiers(_) => RecordedReply::Tiers(vec![TierReply::new(refusal, None)]),
+            AccessQuery::Bans(_) => RecordedReply::Bans(vec![BanReply::new(refusal, None)]),
+        })
+    }
+
+    /// The products of a sale from this id on. `None` if there is no such sale at this index.
+    fn sale_products(
+        &self,
+        name: SaleName,
+        from: u64,
+        index: u64,
+    ) -> Option<impl Iterator<Item = ProductView>> {
+        let ids = self.access(index).sales.get(&name)?.products.range(from..);
+        Some(ids.filter_map(move |id| self.product(*id, index).copied()))
+    }
+
+    /// Compares the sales and the bans of a ledger with the model.
+    ///
+    /// # Errors
+    /// A description of the first difference.
+    pub fn compare_access(&self, ledger: &Ledger) -> Result<(), String> {
+        let LedgerPosition { index, time_ms } = ledger.position();
+        let (access, all) = (self.access(index), SaleName::NONE);
+        compare_lists(index, ledger.sales_from(all), access.sales_from(all))?;
+        for name in access.sales.keys() {
+            let actual = ledger.sale_products_from(*name, ProductId(0)).into_iter().flatten();
+            compare_lists(
+                index,
+                actual,
+                self.sale_products(*name, 0, index).into_iter().flatten(),
+            )?;
+        }
+        compare_lists(index, ledger.bans_from(UserId(0)), access.bans_from(0, time_ms))
+    }
+
+    /// Compares the tiers of one product in a ledger with the model.
+    ///
+    /// # Errors
+    /// A description of the difference.
+    pub fn compare_tiers(&self, product: u64, ledger: &Ledger) -> Result<(), String> {
+        let actual = ledger.tiers(ProductId(product)).into_iter().flat_map(|tiers| tiers.views());
+        compare_lists(ledger.index(), actual, self.tiers(product, ledger.index()).iter())
+            .map_err(|difference| format!("product {product}: {difference}"))
+    }
+}
+
+/// The number of items in a page, or the refusal if the limit is out of range.
+fn page_len(at: LedgerPosition, limit: u32, limit_max: usize) -> Result<usize, Answer> {
+    if limit == 0 || limit as usize > limit_max {
+        return Err(Answer::invalid(at, RefusedField::Limit, limit.into(), 1, limit_max as u64));
+    }
+    Ok(limit as usize)
+}
+
+fn compare_lists<T: PartialEq + std::fmt::Debug>(
+    index: u64,
+    mut actual: impl Iterator<Item = T>,
+    mut expected: impl Iterator<Item = T>,
+) -> Result<(), String> {
+    loop {
+        match (actual.next(), expected.next()) {
+            (None, None) => return Ok(()),
+            (actual, expected) if actual == expected => {}
+            (actual, expected) => {
+                return Err(format!(
+                    "at index {index} the ledger has {actual:?}, expected {expected:?}"
+                ));
+            }
+        }
+    }
+}

@@ -1,0 +1,319 @@
+//! Decides whether a reply is correct. A reply contains a log index. The model compares the reply
+//! with the log entry at this index, and with the state at this index.
+
+use sluice_protocol::request::ListProductsItem;
+use sluice_protocol::request::ReserveItem;
+use sluice_protocol::response::{
+    LedgerPosition, ProductRecord, ProductReply, ProductView, RefusedField, ReservationReply,
+};
+use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{Answer, ReservationState, Status, limits};
+
+use super::access::{ACCESS_REFUSALS, ModelAccess, OFFER_REFUSALS, ProductOffer};
+use super::state::{ModelRecord, RecordKind, id_time_ms};
+use super::timeline::{AnswerSource, Timeline};
+use crate::history::{RecordedReply, RecordedRequest};
+use crate::line_request::LineRequest;
+
+impl Timeline {
+    /// Checks a reply. Returns where the server can have taken the answer from: the log entry at
+    /// the answer's index, or the state at this index.
+    ///
+    /// # Errors
+    /// A description of the problem if the reply is wrong.
+    pub fn check_reply(
+        &self,
+        request: &RecordedRequest,
+        reply: &RecordedReply,
+    ) -> Result<AnswerSource, String> {
+        if let RecordedRequest::AccessQuery(query) = request {
+            // An empty page contains no index. The checker `linearizability` searches for one.
+            let Some(answer) = reply.answer() else { return Ok(AnswerSource::State) };
+            if !reply.says_nothing_about_ledger() {
+                self.check_position(&answer)?;
+                self.check_equal(reply, &self.access_reply(query, answer.as_of().index))?;
+                return Ok(AnswerSource::State);
+            }
+        }
+        if let RecordedReply::Products(page) = reply
+            && page.first().is_none_or(|first| first.answer.status() == Some(Status::Done))
+        {
+            return self.check_page(request, page);
+        }
+        let answer = reply.answer().ok_or("the reply contains no answer")?;
+        if reply.says_nothing_about_ledger() {
+            return if answer.as_of() == LedgerPosition::default() {
+                Ok(AnswerSource::NoSource)
+            } else {
+                Err(format!("{answer:?} asserts nothing, but contains an index"))
+            };
+        }
+        self.check_position(&answer)?;
+        // A net thread refuses a place without a ReadIndex. The checker `lines` checks the refusal.
+        if let RecordedRequest::Line(LineRequest::Claim(_)) = request
+            && answer.status() == Some(Status::BadTicket)
+        {
+            return Ok(AnswerSource::NoSource);
+        }
+        if self.is_logged(request, &answer) {
+            if request.reserve_item().is_some()
+                && self.check_unlogged_answer(request, &answer).is_ok()
+            {
+                return Ok(AnswerSource::LogOrState);
+            }
+            return Ok(AnswerSource::Log);
+        }
+        if self.may_be_from_memory(request, &answer) {
+            return Ok(AnswerSource::RefusalMemory);
+        }
+        match (request, reply) {
+            (_, RecordedReply::Answer(_)) if request.reserve_item().is_some() => {
+                self.check_unlogged_answer(request, &answer)?;
+            }
+            (RecordedRequest::QueryReservation(item), RecordedReply::Reservation(reply)) => {
+                self.check_equal(reply, &self.reservation_reply(item.id().0, answer.as_of()))?;
+            }
+            (RecordedRequest::QueryProduct(item), RecordedReply::Product(reply)) => {
+                self.check_equal(reply, &self.product_reply(item.product().0, answer.as_of()))?;
+            }
+            (RecordedRequest::Line(LineRequest::Query(name)), RecordedReply::Line(reply)) => {
+                self.check_equal(&**reply, &self.line_reply(*name, answer.as_of().index))?;
+            }
+            (RecordedRequest::ListProducts(item), _) if !has_valid_limit(item) => {
+                self.check_equal(&answer, &invalid_limit_answer(item, answer.as_of()))?;
+            }
+            _ => return Err(self.not_logged_error(request, &answer)),
+        }
+        Ok(AnswerSource::State)
+    }
+
+    /// Checks that the index of an answer was committed, and that its time is the ledger time at
+    /// that index.
+    fn check_position(&self, answer: &Answer) -> Result<(), String> {
+        let at = answer.as_of();
+        if at.index > self.last_index() {
+            return Err(format!(
+                "{answer:?} contains an index that no node has applied, the last one is {}",
+                self.last_index()
+            ));
+        }
+        if self.at(at.index) != at {
+            return Err(format!(
+                "{answer:?} has the wrong time, expected {}",
+                self.at(at.index).time_ms
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether the log entry at the index of the answer gives exactly this answer to the request.
+    fn is_logged(&self, request: &RecordedRequest, answer: &Answer) -> bool {
+        let (Some(command), Some(entry)) =
+            (request.log_command(), self.applied_entry(answer.as_of().index))
+        else {
+            return false;
+        };
+        entry.answers.iter().any(|(logged, expected)| *logged == command && expected == answer)
+    }
+
+    /// Whether a leader can give this answer from its memory of unmarked requests.
+    fn may_be_from_memory(&self, request: &RecordedRequest, answer: &Answer) -> bool {
+        let Some(item) = request.reserve_item().filter(|_| request.is_unmarked()) else {
+            return false;
+        };
+        let (at, horizon_ms) = (answer.as_of(), answer.remembers_from_ms());
+        let is_too_old = id_time_ms(item.id().0, at.time_ms).is_some_and(|ms| ms < horizon_ms)
+            && *answer == Answer::status_only(at, Status::TooOld).with_id_horizon(horizon_ms);
+        let mut refusals = OFFER_REFUSALS.into_iter().chain(ACCESS_REFUSALS);
+        self.is_unused(item.id().0, at.index)
+            && (is_too_old || refusals.any(|status| *answer == Answer::already_refused(at, status)))
+    }
+
+    fn not_logged_error(&self, request: &RecordedRequest, answer: &Answer) -> String {
+        let entry = self.applied_entry(answer.as_of().index);
+        let logged: Vec<_> = entry
+            .iter()
+            .flat_map(|entry| &entry.answers)
+            .filter(|(command, _)| Some(*command) == request.log_command())
+            .map(|(_, answer)| answer)
+            .collect();
+        format!(
+            "{answer:?} is wrong for {request:?}. The log entry at its index gives the answers {logged:?}"
+        )
+    }
+
+    fn check_equal<T: PartialEq + std::fmt::Debug>(
+        &self,
+        actual: &T,
+        expected: &T,
+    ) -> Result<(), String> {
+        if actual == expected { Ok(()) } else { Err(format!("{actual:?}, expected {expected:?}")) }
+    }
+
+    fn is_retired(&self, product: u64, at: LedgerPosition) -> bool {
+        self.product(product, at.index).is_some_and(|view| view.retired)
+    }
+
+    /// The correct reply to a query for an id.
+    pub fn reservation_reply(&self, id: u128, at: LedgerPosition) -> ReservationReply {
+        match self.record(id, at.index) {
+            None => (self.horizon(at.index).unknown_answer(at, id), None).into(),
+            Some(record) => {
+                let (state, view) = record.view(id, self.cutoff_ms(at.index));
+
+                let from_ms = if state.took_nothing() {
+                    self.horizon(at.index).remembered_from_ms(at, id)
+                } else {
+                    0
+                };
+                let is_final = record.is_final || self.is_retired(record.product, at);
+                let found = Answer::reservation_found(at, state).with_final_expiry(is_final);
+                (found.with_id_horizon(from_ms), Some(view)).into()
+            }
+        }
+    }
+
+    fn product_reply(&self, product: u64, at: LedgerPosition) -> ProductReply {
+        match self.product(product, at.index) {
+            None => (Answer::status_only(at, Status::UnknownProduct), None).into(),
+            Some(view) => self.found_product_reply(*view, at),
+        }
+    }
+
+    /// The correct reply to a query that has found this product.
+    pub fn found_product_reply(&self, view: ProductView, at: LedgerPosition) -> ProductReply {
+        let late_confirms = self.late_confirms(view.product.0, at.index);
+        let record = ProductRecord::from(view).with_late_confirms(late_confirms);
+        ProductReply { answer: Answer::done(at, 0), record }
+    }
+
+    /// Checks a page of products. An empty page contains no index, so it is not checked here.
+    fn check_page(
+        &self,
+        request: &RecordedRequest,
+        page: &[ProductReply],
+    ) -> Result<AnswerSource, String> {
+        let RecordedRequest::ListProducts(item) = request else {
+            return Err(format!("a page of products is the wrong answer to {request:?}"));
+        };
+        if !has_valid_limit(item) {
+            return Err(format!("a page of products is the wrong answer to {request:?}"));
+        }
+        let Some(first) = page.first() else { return Ok(AnswerSource::State) };
+        self.check_position(&first.answer)?;
+        let at = first.answer.as_of();
+        let expected = self.products_from(item.first_id().0, at.index).take(item.limit() as usize);
+        let expected: Vec<_> = expected.map(|view| self.found_product_reply(*view, at)).collect();
+        self.check_equal(&page, &expected.as_slice())?;
+        Ok(AnswerSource::State)
+    }
+
+    /// The answer to a reserve request whose id has this record. Returns an error if only the log
+    /// may answer, because the hold is due or revoked.
+    fn stored_outcome(
+        &self,
+        item: &ReserveItem,
+        record: &ModelRecord,
+        at: LedgerPosition,
+    ) -> Result<Answer, String> {
+        let ban = self.access(at.index).ban(record.user, at.time_ms);
+        let is_revoked =
+            record.state == ReservationState::Held && ban.is_some_and(|ban| ban.cancels_holds);
+        if is_revoked || record.is_due(self.cutoff_ms(at.index)) {
+            return Err(format!("{item:?} was answered without ending the hold {record:?}"));
+        }
+        let payload = (item.product().0, item.user().0, item.quantity());
+        let is_same = record.kind == RecordKind::Reservation
+            && (record.product, record.user, record.quantity) == payload;
+        Ok(match is_same || record.kind == RecordKind::Tombstone {
+            true => {
+                let horizon_ms = self.horizon(at.index).remembered_from_ms(at, item.id().0);
+                record.outcome(at, horizon_ms, self.is_retired(record.product, at))
+            }
+            false => Answer::status_only(at, Status::IdConflict),
+        })
+    }
+
+    /// Checks an answer to a reserve request that is not in the log. It must be the outcome of the
+    /// id, or a refusal whose reason is correct at its index.
+    fn check_unlogged_answer(
+        &self,
+        request: &RecordedRequest,
+        answer: &Answer,
+    ) -> Result<(), String> {
+        let item =
+            request.reserve_item().expect("only reserve requests are refused from the state");
+        let at = answer.as_of();
+        if answer.status() == Some(Status::Invalid) {
+            let quantity_max = u64::from(limits::QUANTITY_MAX);
+            let quantity = u64::from(item.quantity());
+            let expected = match (item.id().0, item.product().0) {
+                (0, _) => Answer::invalid(at, RefusedField::Reservation, 0, 1, u64::MAX),
+                (_, 0) => Answer::invalid(at, RefusedField::Product, 0, 1, u64::MAX),
+                _ => Answer::invalid(at, RefusedField::Quantity, quantity, 1, quantity_max),
+            };
+            let is_invalid = expected.status() == Some(Status::Invalid)
+                && (item.id().0 == 0
+                    || item.product().0 == 0
+                    || quantity == 0
+                    || quantity > quantity_max);
+            return if is_invalid && *answer == expected {
+                Ok(())
+            } else {
+                Err(format!("{answer:?} is wrong for {item:?}"))
+            };
+        }
+        if let Some(record) = self.record(item.id().0, at.index) {
+            return self.check_equal(answer, &self.stored_outcome(item, record, at)?);
+        }
+        let unknown = self.horizon(at.index).unknown_answer(at, item.id().0);
+        if unknown.status() == Some(Status::TooOld) {
+            return self.check_equal(answer, &unknown);
+        }
+        if !request.may_bypass_log() {
+            return Err(self.not_logged_error(request, answer));
+        }
+        let offer = self.offer(item.product().0, request.tier(), at.index);
+        let user_units = self.units(item.product().0, item.user().0, at.index);
+        let refusals = unlogged_refusals(request, at, self.access(at.index), offer, user_units);
+        if refusals.contains(answer) {
+            return Ok(());
+        }
+        Err(format!(
+            "{answer:?} to {request:?} is wrong at its index: the user has {user_units} units, \
+             and the product offers {offer:?}"
+        ))
+    }
+}
+
+/// All refusals that the server may give to a reserve request without the log, with their numbers.
+/// `offer` is `None` if the product does not exist.
+///
+/// For a request with a ticket, the list contains each fault of a ticket. A fault can date from an
+/// earlier index, so the checker `linearizability` decides whether it is true.
+pub fn unlogged_refusals(
+    request: &RecordedRequest,
+    at: LedgerPosition,
+    access: &ModelAccess,
+    offer: Option<ProductOffer>,
+    user_units: u64,
+) -> Vec<Answer> {
+    let Some(item) = request.reserve_item() else { return Vec::new() };
+    let Some(offer) = offer else { return vec![Answer::status_only(at, Status::UnknownProduct)] };
+    let mut refusals = offer.refusals(at, user_units, item.quantity().into());
+    refusals.extend(access.ban(item.user().0, at.time_ms).map(|ban| Answer::banned(at, &ban)));
+    if let RecordedRequest::TicketReserve(_) = request {
+        refusals.extend(TicketFault::ALL.iter().map(|fault| Answer::bad_ticket(at, *fault)));
+    } else if access.sale_of(item.product().0).is_some_and(|sale| sale.settings.requires_ticket) {
+        refusals.push(Answer::bad_ticket(at, TicketFault::Missing));
+    }
+    refusals
+}
+
+fn has_valid_limit(item: &ListProductsItem) -> bool {
+    (1..=limits::ITEMS_MAX).contains(&(item.limit() as usize))
+}
+
+fn invalid_limit_answer(item: &ListProductsItem, at: LedgerPosition) -> Answer {
+    Answer::invalid(at, RefusedField::Limit, u64::from(item.limit()), 1, limits::ITEMS_MAX as u64)
+}

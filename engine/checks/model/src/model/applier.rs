@@ -1,0 +1,409 @@
+//! Applies one log entry to the model: advances the time, executes the commands in order, expires
+//! due holds, cancels revoked holds, and forgets old outcomes. A hold is *due* if its deadline has
+//! passed and no sweep has ended it yet.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use sluice_ledger::command::{
+    ArchivedCommandBatch, EntryError, EntryPayload, FORMAT, TicketVerdict,
+};
+use sluice_ledger::settings::{
+    COMMAND_SWEEPS_PER_ENTRY_MAX, SWEEPS_PER_COMMAND_MIN, TIME_SWEEPS_PER_ENTRY_MAX,
+};
+use sluice_protocol::event::{EventKind, EventView};
+use sluice_protocol::response::{LedgerPosition, RefusedField};
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId, limits};
+
+use super::access::ProductOffer;
+use super::commands::commands;
+use super::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
+use crate::line_request::LoggedLineCommand;
+use crate::log_command::LogCommand;
+
+/// The objects that an entry has changed.
+#[derive(Clone, Debug, Default)]
+pub struct EntryChanges {
+    /// Products whose counters or terms may have changed.
+    pub products: BTreeSet<u64>,
+    /// Ids whose record may have changed or been removed.
+    pub ids: BTreeSet<u128>,
+    /// Pairs of product and user whose units may have changed.
+    pub users: BTreeSet<(u64, u64)>,
+    /// Consumer groups that may have changed or been removed.
+    pub groups: BTreeSet<u32>,
+    /// The events, in order.
+    pub events: Vec<EventView>,
+    /// The verdict on the ticket of each reserve command, with its position in the entry.
+    pub verdicts: Vec<(usize, TicketVerdict)>,
+    /// The commands about lines with their answers, in order.
+    pub line_commands: Vec<(LoggedLineCommand, Answer)>,
+    /// Sales whose settings, products or terms have changed.
+    pub sales: BTreeSet<SaleName>,
+    /// Whether the proposer has refused claims and reservations because of its disk.
+    pub pauses_lines: bool,
+}
+
+/// A command and its answer.
+pub type CommandAnswer = (LogCommand, Answer);
+
+/// The state of the model while it applies an entry. Call [`Self::apply_entry`] for an entry of the
+/// log, and [`Self::at_time`] for a single call without a log.
+#[derive(Debug)]
+pub struct ModelApplier<'a> {
+    pub(super) state: &'a mut ModelState,
+    pub(super) changed: &'a mut EntryChanges,
+    /// The log position of all answers.
+    pub(super) at: LedgerPosition,
+    /// The number of due holds that the commands may still expire, in addition to the
+    /// `SWEEPS_PER_COMMAND_MIN` holds that each command may always expire.
+    sweeps_left: usize,
+    /// The format of the entry, which selects its rules.
+    pub(super) format: u8,
+}
+
+/// The result of sweeping due holds for a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SweepResult {
+    /// The request can succeed now.
+    Enough,
+    /// All due holds were swept, but the request still cannot succeed.
+    Insufficient,
+    /// The sweep limit of the entry is reached.
+    Exhausted,
+}
+
+impl<'a> ModelApplier<'a> {
+    /// Creates an applier for the entry at this index, with the current ledger time.
+    pub fn new(state: &'a mut ModelState, changed: &'a mut EntryChanges, index: u64) -> Self {
+        let at = LedgerPosition { index, time_ms: state.now_ms };
+        let sweeps_left = COMMAND_SWEEPS_PER_ENTRY_MAX;
+        Self { state, changed, at, sweeps_left, format: FORMAT }
+    }
+
+    /// Creates an applier for a single call without a log entry, at any ledger time. Expires all
+    /// due holds first. The search for an order of the calls uses it.
+    pub fn at_time(state: &'a mut ModelState, changed: &'a mut EntryChanges, time_ms: u64) -> Self {
+        let mut applier = Self::new(state, changed, 0);
+        applier.at.time_ms = time_ms;
+        while let Some((deadline_ms, _, _, id)) = applier.state.holds_by_deadline.first().copied()
+            && deadline_ms <= time_ms
+        {
+            applier.expire(id);
+        }
+        applier
+    }
+
+    /// Advances the ledger time to a timestamp, and starts a grace period unless its length is 0.
+    fn advance(state: &mut ModelState, changed: &mut EntryChanges, time_ms: u64, grace_ms: u32) {
+        state.now_ms = state.now_ms.max(time_ms);
+        if grace_ms != 0 {
+            let end_ms = state.now_ms.saturating_add(grace_ms.into()).max(state.grace_ms.1);
+            state.grace_ms = (state.cutoff_ms, end_ms);
+            changed.products.extend(state.holds.iter().map(|(product, ..)| *product));
+        }
+        if state.now_ms >= state.grace_ms.1 {
+            state.cutoff_ms = state.now_ms;
+        }
+    }
+
+    /// Applies an entry. Returns the commands with their answers, or `None` if the Raft term of the
+    /// entry differs from the term in which it was proposed. Such an entry has no effect, because
+    /// the node that proposed it may have told the clients that their commands were not executed.
+    ///
+    /// # Errors
+    /// [`EntryError`] if the data cannot be decoded.
+    pub fn apply_entry(
+        state: &mut ModelState,
+        changed: &mut EntryChanges,
+        index: u64,
+        term: u64,
+        data: &[u8],
+    ) -> Result<Option<Vec<CommandAnswer>>, EntryError> {
+        if data.is_empty() {
+            return Ok(Some(Vec::new()));
+        }
+        let payload = EntryPayload::decode(data)?;
+        if payload.proposer_term.to_native() != term {
+            return Ok(None);
+        }
+        Self::advance(
+            state,
+            changed,
+            payload.proposer_time_ms.to_native(),
+            payload.grace_ms.to_native(),
+        );
+        let mut applier =
+            ModelApplier { format: data[0], ..ModelApplier::new(state, changed, index) };
+        applier.changed.pauses_lines = applier.protects_buyers()
+            && payload.batches.iter().any(|it| matches!(it, ArchivedCommandBatch::PauseLines));
+        applier.step_lines();
+        let answers = applier.apply_all(commands(payload));
+        applier.announce_starts();
+        applier.finish_entry();
+        Ok(Some(answers))
+    }
+
+    /// Whether the entry has a format with the rules that protect waiting users and tiers.
+    pub(super) fn protects_buyers(&self) -> bool {
+        self.format > 1
+    }
+
+    /// Expires due holds, cancels revoked holds, and forgets ended bans and old outcomes.
+    pub fn finish_entry(&mut self) {
+        for _ in 0..TIME_SWEEPS_PER_ENTRY_MAX {
+            let due = self.state.holds_by_deadline.first().copied();
+            let Some((.., id)) =
+                due.filter(|(deadline_ms, ..)| *deadline_ms <= self.state.cutoff_ms)
+            else {
+                break;
+            };
+            self.expire(id);
+        }
+        self.delete_ended_bans();
+        self.cancel_revoked_holds();
+        self.forget_old_outcomes();
+    }
+
+    /// Records an event about a product. The id is that of the reservation, the restock or the
+    /// write-off. The id is 0 if the event has none, and the user is 0 if the event concerns no
+    /// reservation. Returns the sequence of the event.
+    pub(super) fn record_event(
+        &mut self,
+        kind: EventKind,
+        product: u64,
+        id_and_user: (u128, u64),
+        quantity_and_detail: (u64, u64),
+    ) -> u64 {
+        if !self.state.assigns_numbers {
+            return self.state.sequence;
+        }
+        self.state.sequence += 1;
+        self.state.products.get_mut(&product).expect("the product exists").last_sequence =
+            self.state.sequence;
+        if kind == EventKind::Confirmed {
+            self.state.confirmed.push_back(id_and_user.0);
+        }
+        self.changed.events.push(EventView {
+            sequence: self.state.sequence,
+            index: self.at.index,
+            time_ms: self.at.time_ms,
+            kind,
+            product: ProductId(product),
+            user: UserId(id_and_user.1),
+            quantity: quantity_and_detail.0,
+            id: ReservationId(id_and_user.0),
+            detail: quantity_and_detail.1,
+        });
+        self.state.sequence
+    }
+
+    /// Records the event `TermsChanged`, and returns the answer with its sequence.
+    pub(super) fn record_terms_change(&mut self, product: u64) -> Answer {
+        self.changed.products.insert(product);
+        self.changed.sales.extend(self.state.access.sale_of(product).map(|sale| sale.name));
+        Answer::done(self.at, self.record_event(EventKind::TermsChanged, product, (0, 0), (0, 0)))
+    }
+
+    /// Creates a record without an outcome.
+    pub(super) fn new_record(
+        &mut self,
+        kind: RecordKind,
+        product: u64,
+        user: u64,
+        quantity: u32,
+    ) -> ModelRecord {
+        self.state.records_made += u64::from(self.state.assigns_numbers);
+        ModelRecord {
+            kind,
+            product,
+            user,
+            quantity,
+            state: ReservationState::None,
+            reason: 0,
+            sequence: 0,
+            deadline_ms: 0,
+            ended_ms: self.at.time_ms,
+            is_final: false,
+            refused_with: None,
+            retention_position: 0,
+            expiry_order: (0, self.state.records_made),
+            tier: 0,
+            set_aside_units: 0,
+        }
+    }
+
+    /// Stores the record of a new id.
+    pub(super) fn store_record(&mut self, id: u128, mut record: ModelRecord) {
+        self.changed.ids.insert(id);
+        match record.state {
+            ReservationState::Held => self.add_hold(id, &record),
+            ReservationState::Refused => self.add_refusal(id),
+            ReservationState::Tombstone => {
+                record.retention_position = self.state.add_to_retention_order(self.at.time_ms, id);
+                self.state.tombstones += 1;
+            }
+            _ => {}
+        }
+        let previous = self.state.records.insert(id, record);
+        assert!(previous.is_none(), "an id is stored only once");
+    }
+
+    fn add_hold(&mut self, id: u128, record: &ModelRecord) {
+        self.state.holds.insert((record.product, record.deadline_ms, record.expiry_order, id));
+        self.state.holds_by_deadline.insert((
+            record.deadline_ms,
+            self.state.products[&record.product].creation_order,
+            record.expiry_order,
+            id,
+        ));
+    }
+
+    /// Ends a hold: the reservation gets this state and this end time. Returns the sequence of the
+    /// event.
+    pub(super) fn end_hold(&mut self, id: u128, state: ReservationState, ended_ms: u64) -> u64 {
+        let record = self.state.records[&id];
+        let (kind, detail) = match state {
+            ReservationState::Confirmed => (EventKind::Confirmed, 0),
+            ReservationState::Cancelled => (EventKind::Cancelled, u64::from(record.reason)),
+            _ => (EventKind::Expired, 0),
+        };
+        let quantity_and_detail = (u64::from(record.quantity), detail);
+        let sequence =
+            self.record_event(kind, record.product, (id, record.user), quantity_and_detail);
+        let record = self.state.records.get_mut(&id).expect("the hold exists");
+        assert_eq!(record.state, ReservationState::Held, "a hold ends only once");
+        self.state.holds.remove(&(record.product, record.deadline_ms, record.expiry_order, id));
+        self.state.holds_by_deadline.remove(&(
+            record.deadline_ms,
+            self.state.products[&record.product].creation_order,
+            record.expiry_order,
+            id,
+        ));
+        (record.state, record.sequence, record.ended_ms) = (state, sequence, ended_ms);
+        let (product, user, units) = (record.product, record.user, u64::from(record.quantity));
+        let (tier, set_aside_units) = (record.tier, record.set_aside_units);
+        let counters = self.state.products.get_mut(&product).expect("the product exists");
+        counters.held -= units;
+        if state == ReservationState::Confirmed {
+            counters.sold += units;
+        } else {
+            self.return_units(product, user, units);
+            self.return_set_aside(product, tier, set_aside_units);
+            let position = self.state.add_to_retention_order(ended_ms, id);
+            self.state.records.get_mut(&id).expect("the record exists").retention_position =
+                position;
+        }
+        self.changed.ids.insert(id);
+        self.changed.products.insert(product);
+        sequence
+    }
+
+    /// Expires a due hold. Its end time is its deadline, and not the time of the sweep.
+    pub(super) fn expire(&mut self, id: u128) -> u64 {
+        let deadline_ms = self.state.records[&id].deadline_ms;
+        self.end_hold(id, ReservationState::Expired, deadline_ms)
+    }
+
+    /// Subtracts units from the units of the user.
+    pub(super) fn return_units(&mut self, product: u64, user: u64, units: u64) {
+        let user_units =
+            self.state.units.get_mut(&(product, user)).expect("the user of a hold has units");
+        *user_units -= units;
+        if *user_units == 0 {
+            self.state.units.remove(&(product, user));
+        }
+        self.changed.users.insert((product, user));
+    }
+
+    /// Adds units to the units of the user.
+    pub(super) fn take_units(&mut self, product: u64, user: u64, units: u64) {
+        *self.state.units.entry((product, user)).or_default() += units;
+        self.changed.users.insert((product, user));
+        self.changed.products.insert(product);
+    }
+
+    pub(super) fn user_units(&self, product: u64, user: u64) -> u64 {
+        self.state.units.get(&(product, user)).copied().unwrap_or(0)
+    }
+
+    /// Expires due holds of a product, the earliest first, until `is_enough` returns true.
+    pub(super) fn sweep(&mut self, product: u64, is_enough: impl Fn(&Self) -> bool) -> SweepResult {
+        let mut own_sweeps = SWEEPS_PER_COMMAND_MIN;
+        while !is_enough(self) {
+            let earliest_ms = self.state.earliest_return_ms(product);
+            if earliest_ms == 0 || earliest_ms > self.at.time_ms {
+                return SweepResult::Insufficient;
+            }
+            match (own_sweeps, self.sweeps_left) {
+                (0, 0) => return SweepResult::Exhausted,
+                (0, _) => self.sweeps_left -= 1,
+                _ => own_sweeps -= 1,
+            }
+            let first = (product, 0, (0, 0), 0);
+            let (.., id) = *self.state.holds.range(first..).next().expect("there is a due hold");
+            self.expire(id);
+        }
+        SweepResult::Enough
+    }
+
+    /// What an existing product offers to the users of a tier now.
+    pub(super) fn offer(&self, product: u64, tier: u8) -> ProductOffer {
+        self.state.offer(product, tier, self.at.time_ms).expect("the product must exist")
+    }
+
+    /// Returns a product, or the refusal if there is none.
+    pub(super) fn existing_product(&self, id: u64) -> Result<ModelProduct, Answer> {
+        self.check_range(RefusedField::Product, id, 1..=u64::MAX)?;
+        let product = self.state.products.get(&id).copied();
+        product.ok_or(Answer::status_only(self.at, Status::UnknownProduct))
+    }
+
+    /// Returns a product, or the refusal if there is none or if it is retired.
+    pub(super) fn changeable_product(&self, id: u64) -> Result<ModelProduct, Answer> {
+        let product = self.existing_product(id)?;
+        if product.retired {
+            return Err(Answer::status_only(self.at, Status::Retired));
+        }
+        Ok(product)
+    }
+
+    /// Returns `Invalid` if the value of a field is not allowed.
+    pub(super) fn check_range(
+        &self,
+        field: RefusedField,
+        value: u64,
+        allowed: RangeInclusive<u64>,
+    ) -> Result<(), Answer> {
+        if allowed.contains(&value) {
+            return Ok(());
+        }
+        Err(Answer::invalid(self.at, field, value, *allowed.start(), *allowed.end()))
+    }
+
+    /// Returns `Invalid` if a command would lead to more than `count_max` objects.
+    pub(super) fn check_count(
+        &self,
+        field: RefusedField,
+        count: usize,
+        count_max: usize,
+    ) -> Result<(), Answer> {
+        self.check_range(field, count as u64, 0..=count_max as u64)
+    }
+
+    /// The answer to a request with invalid fields. `None` if all fields are valid. If a request
+    /// has no id, product or quantity, the caller passes 1, which is always valid.
+    pub(super) fn invalid_request(&self, id: u128, product: u64, quantity: u32) -> Option<Answer> {
+        let quantity_max = u64::from(limits::QUANTITY_MAX);
+        let quantity = u64::from(quantity);
+        match (id, product) {
+            (0, _) => Some(Answer::invalid(self.at, RefusedField::Reservation, 0, 1, u64::MAX)),
+            (_, 0) => Some(Answer::invalid(self.at, RefusedField::Product, 0, 1, u64::MAX)),
+            _ if quantity == 0 || quantity > quantity_max => {
+                Some(Answer::invalid(self.at, RefusedField::Quantity, quantity, 1, quantity_max))
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Adds and removes bans, and cancels the holds that a ban has revoked.
+//!
+//! Deliberately not here: a ban sweep that needs several entries. The model cancels all revoked
+//! holds at the end of the ban's entry. The ledger does the same only while it has at most
+//! [`BAN_SWEEP_ROWS_PER_ENTRY`](sluice_ledger::settings::BAN_SWEEP_ROWS_PER_ENTRY) records.
+
+use std::sync::Arc;
+
+use sluice_ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
+use sluice_protocol::ban::BanTerms;
+use sluice_protocol::{Answer, RefusedField, ReservationState};
+
+use super::access::ModelBan;
+use super::applier::ModelApplier;
+
+impl ModelApplier<'_> {
+    /// Bans a user, or replaces the terms of the ban. `Err` contains a refusal.
+    pub(super) fn add_ban(&mut self, user: u64, terms: BanTerms) -> Result<Answer, Answer> {
+        let now_ms = self.at.time_ms;
+        if terms.until_ms != 0 {
+            let future = now_ms.saturating_add(1)..=u64::MAX;
+            self.check_range(RefusedField::BanUntilMs, terms.until_ms, future)?;
+        }
+        if self.state.access.ban(user, now_ms) == Some(terms) {
+            return Ok(Answer::done_without_event(self.at, false));
+        }
+        let bans = &self.state.access.bans;
+        if !bans.contains_key(&user) && bans.len() >= self.state.records_max {
+            return Err(self.full_answer());
+        }
+        let ban = ModelBan { terms, since_index: self.at.index, since_ms: now_ms };
+        Arc::make_mut(&mut self.state.access).bans.insert(user, ban);
+        self.state.lines.values_mut().for_each(|line| line.withdraw(user));
+        Ok(Answer::done_without_event(self.at, true))
+    }
+
+    pub(super) fn remove_ban(&mut self, user: u64) -> Answer {
+        let was_banned = self.state.access.ban(user, self.at.time_ms).is_some();
+        Arc::make_mut(&mut self.state.access).bans.remove(&user);
+        Answer::done_without_event(self.at, was_banned)
+    }
+
+    /// Deletes the bans that have ended, the earliest first.
+    pub(super) fn delete_ended_bans(&mut self) {
+        let ends = self.state.access.bans.iter().map(|(user, ban)| (ban.terms.until_ms, *user));
+        let mut ended: Vec<_> =
+            ends.filter(|(until_ms, _)| (1..=self.at.time_ms).contains(until_ms)).collect();
+        ended.sort_unstable();
+        for (_, user) in ended.into_iter().take(FORGOTTEN_PER_ENTRY_MAX) {
+            Arc::make_mut(&mut self.state.access).bans.remove(&user);
+        }
+    }
+
+    /// Cancels all revoked holds, the oldest first.
+    pub fn cancel_revoked_holds(&mut self) {
+        if self.state.access.bans.is_empty() {
+            return;
+        }
+        let ids = self.state.holds.iter().map(|(.., id)| *id);
+        let mut holds: Vec<_> = ids.map(|id| (self.state.records[&id].sequence, id)).collect();
+        holds.sort_unstable();
+        for (_, id) in holds {
+            self.cancel_if_revoked(id);
+        }
+    }
+
+    /// Cancels the hold of this id if a ban has revoked it. A due hold expires instead.
+    pub(super) fn cancel_if_revoked(&mut self, id: u128) {
+        let record = self.state.records[&id];
+        if record.state == ReservationState::Held
+            && !record.is_due(self.state.cutoff_ms)
+            && let Some(ban) = self.revoking_ban(record.user)
+        {
+            self.state.records.get_mut(&id).expect("the record exists").reason = ban.reason;
+            self.end_hold(id, ReservationState::Cancelled, self.at.time_ms);
+        }
+    }
+
+    /// The ban of a user, if it is in force and cancels holds.
+    pub(super) fn revoking_ban(&self, user: u64) -> Option<BanTerms> {
+        self.state.access.ban(user, self.at.time_ms).filter(|terms| terms.cancels_holds)
+    }
+}

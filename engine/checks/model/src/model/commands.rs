@@ -1,0 +1,220 @@
+//! Decodes the commands of a log entry, and executes each command with the method for its kind.
+
+use sluice_ledger::command::{
+    ArchivedCommandBatch, ArchivedEntryPayload, ArchivedPutProductCommand,
+    ArchivedStockChangeCommand,
+};
+use sluice_ledger::command::{
+    PutProductCommand, ReserveCommand, StockChangeCommand, TicketVerdict,
+};
+use sluice_protocol::ban::UserIdItem;
+use sluice_protocol::request::PUT_MUST_EXIST;
+use sluice_protocol::{Answer, UserId};
+use zerocopy::transmute;
+
+use super::applier::{CommandAnswer, ModelApplier};
+use crate::access_operation::AccessOperation;
+use crate::group_operation::GroupOperation;
+use crate::line_request::LoggedLineCommand;
+use crate::log_command::{CommandKind, LogCommand};
+
+fn put_command(item: &ArchivedPutProductCommand) -> LogCommand {
+    let flags = u32::from(item.flags) | if item.stock.is_none() { PUT_MUST_EXIST } else { 0 };
+    let payload = [
+        item.stock.as_ref().map_or(0, |stock| stock.to_native()),
+        item.opens_ms.to_native(),
+        item.closes_ms.to_native(),
+        u64::from(item.per_user_limit.to_native()),
+        u64::from(item.hold_ms.to_native()),
+        u64::from(flags),
+    ];
+    LogCommand::new(CommandKind::Put, u128::from(item.product.to_native()), payload)
+}
+
+fn stock_change_command(kind: CommandKind, item: &ArchivedStockChangeCommand) -> LogCommand {
+    let payload = [item.product.to_native(), u64::from(item.quantity.to_native())];
+    LogCommand::new(kind, item.id.to_native(), payload)
+}
+
+/// A command of a log entry.
+pub(super) enum ModelCommand {
+    /// A request to reserve units, with the verdict on its ticket.
+    Reserve(LogCommand, TicketVerdict),
+    /// Any other command about a product or a reservation.
+    Stock(LogCommand),
+    /// A command about a sale, a tier or a ban.
+    Access(AccessOperation),
+    /// A command about a consumer group.
+    Group(GroupOperation),
+    /// A command about a line.
+    Line(LoggedLineCommand),
+}
+
+/// Returns the commands of a log entry, in order.
+pub(super) fn commands(entry: &ArchivedEntryPayload) -> Vec<ModelCommand> {
+    entry.batches.iter().flat_map(batch_commands).collect()
+}
+
+fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
+    use LoggedLineCommand::{Change, Claim, Join};
+    use ModelCommand::{Access, Group, Line, Reserve, Stock};
+    fn each<T>(items: &[T], command: impl Fn(&T) -> ModelCommand) -> Vec<ModelCommand> {
+        items.iter().map(command).collect()
+    }
+    match batch {
+        ArchivedCommandBatch::Reserve(items) => each(items, |item| {
+            let ReserveCommand { id, product, user, quantity, ticket } = item.into();
+            let payload = [product, user, quantity.into()];
+            Reserve(LogCommand::new(CommandKind::Reserve, id, payload), ticket)
+        }),
+        ArchivedCommandBatch::Confirm(ids) => {
+            each(ids, |id| Stock(LogCommand::new(CommandKind::Confirm, id.to_native(), [])))
+        }
+        ArchivedCommandBatch::Cancel(items) => each(items, |item| {
+            let reason = u64::from(item.reason.to_native());
+            Stock(LogCommand::new(CommandKind::Cancel, item.id.to_native(), [reason]))
+        }),
+        ArchivedCommandBatch::Resolve(ids) => {
+            each(ids, |id| Stock(LogCommand::new(CommandKind::Resolve, id.to_native(), [])))
+        }
+        ArchivedCommandBatch::PutProduct(items) => each(items, |item| Stock(put_command(item))),
+        ArchivedCommandBatch::Restock(items) => {
+            each(items, |item| Stock(stock_change_command(CommandKind::Restock, item)))
+        }
+        ArchivedCommandBatch::WriteOff(items) => {
+            each(items, |item| Stock(stock_change_command(CommandKind::WriteOff, item)))
+        }
+        ArchivedCommandBatch::Seal(ids) => {
+            each(ids, |id| product_command(CommandKind::Seal, id.into()))
+        }
+        ArchivedCommandBatch::Retire(ids) => {
+            each(ids, |id| product_command(CommandKind::Retire, id.into()))
+        }
+        ArchivedCommandBatch::RaiseLimits(items) => each(items, |item| {
+            let limits = [item.records_max.to_native(), item.retention_ms.to_native()];
+            Stock(LogCommand::new(CommandKind::RaiseLimits, 0, limits))
+        }),
+        ArchivedCommandBatch::Sales(items) => {
+            each(items, |item| Access(AccessOperation::Sale(item.into())))
+        }
+        ArchivedCommandBatch::PutTier(items) => {
+            each(items, |bytes| Access(AccessOperation::PutTier(transmute!(*bytes))))
+        }
+        ArchivedCommandBatch::AddBan(items) => {
+            each(items, |bytes| Access(AccessOperation::AddBan(transmute!(*bytes))))
+        }
+        ArchivedCommandBatch::RemoveBan(users) => each(users, |user| {
+            Access(AccessOperation::RemoveBan(UserIdItem::new(UserId(user.to_native()))))
+        }),
+        ArchivedCommandBatch::Lines(items) => each(items, |item| Line(Change(item.into()))),
+        ArchivedCommandBatch::JoinLine(items) => {
+            each(items, |bytes| Line(Join(transmute!(*bytes))))
+        }
+        ArchivedCommandBatch::Claim(items) => each(items, |item| Line(Claim(item.into()))),
+        ArchivedCommandBatch::PauseLines | ArchivedCommandBatch::HandOver(_) => Vec::new(),
+        ArchivedCommandBatch::ConsumerGroups(items) => {
+            each(items, |item| Group(GroupOperation::from(item)))
+        }
+    }
+}
+
+fn product_command(kind: CommandKind, product: u64) -> ModelCommand {
+    ModelCommand::Stock(LogCommand::new(kind, product.into(), []))
+}
+
+/// Converts a number back to 32 bits. It was converted to 64 bits when the command was created.
+fn to_u32(number: u64) -> u32 {
+    u32::try_from(number).expect("the number must fit into 32 bits")
+}
+
+/// Returns the product id of a command whose subject is a product.
+fn product_id(command: &LogCommand) -> u64 {
+    u64::try_from(command.subject).expect("a product id must fit into 64 bits")
+}
+
+impl ModelApplier<'_> {
+    /// Executes the commands in order, and returns them with their answers.
+    pub(super) fn apply_all(&mut self, commands: Vec<ModelCommand>) -> Vec<CommandAnswer> {
+        let apply = |(position, command)| self.apply_at(position, &command);
+        commands.into_iter().enumerate().map(apply).collect()
+    }
+
+    /// Executes the command at this position of its entry.
+    fn apply_at(&mut self, position: usize, command: &ModelCommand) -> CommandAnswer {
+        match *command {
+            ModelCommand::Line(ref command) => {
+                (command.log_command(), self.apply_line_command(command))
+            }
+            ModelCommand::Reserve(command, verdict) => {
+                self.changed.verdicts.push((position, verdict));
+                (command, self.apply_command(&command, verdict))
+            }
+            ModelCommand::Stock(command) => {
+                (command, self.apply_command(&command, TicketVerdict::Absent))
+            }
+            ModelCommand::Access(ref operation) => {
+                (operation.log_command(), self.apply_access_operation(operation))
+            }
+            ModelCommand::Group(ref operation) => {
+                (operation.log_command(), self.apply_group_operation(operation))
+            }
+        }
+    }
+
+    /// Executes a command about a sale, a tier or a ban.
+    pub fn apply_access_operation(&mut self, operation: &AccessOperation) -> Answer {
+        let (Ok(answer) | Err(answer)) = match operation {
+            AccessOperation::Sale(command) => self.change_sale(command),
+            AccessOperation::PutTier(item) => self.put_tier(item),
+            AccessOperation::AddBan(item) => self.add_ban(item.user().0, item.terms()),
+            AccessOperation::RemoveBan(item) => Ok(self.remove_ban(item.user().0)),
+        };
+        answer
+    }
+
+    /// Executes a command about a product or a reservation. Only a reserve command uses `ticket`.
+    ///
+    /// # Panics
+    /// If the command concerns a consumer group, a sale, a tier, a ban or a line.
+    pub fn apply_command(&mut self, command: &LogCommand, ticket: TicketVerdict) -> Answer {
+        let id = command.subject;
+        let [first, second, third, ..] = command.payload;
+        let stock_change = || StockChangeCommand { id, product: first, quantity: to_u32(second) };
+        match command.kind {
+            CommandKind::Reserve => self.reserve(&ReserveCommand {
+                id,
+                product: first,
+                user: second,
+                quantity: to_u32(third),
+                ticket,
+            }),
+            CommandKind::Confirm => self.confirm(id),
+            CommandKind::Cancel => self.cancel(id, to_u32(first)),
+            CommandKind::Resolve => self.resolve(id),
+            CommandKind::Put => {
+                let [stock, opens_ms, closes_ms, per_user_limit, hold_ms, flags] = command.payload;
+                let keeps_stock = flags & u64::from(PUT_MUST_EXIST) != 0;
+                self.put(&PutProductCommand {
+                    product: product_id(command),
+                    stock: (!keeps_stock).then_some(stock),
+                    opens_ms,
+                    closes_ms,
+                    per_user_limit: to_u32(per_user_limit),
+                    hold_ms: to_u32(hold_ms),
+                    flags: (flags & !u64::from(PUT_MUST_EXIST)) as u8,
+                })
+            }
+            CommandKind::Restock => self.restock(&stock_change()),
+            CommandKind::WriteOff => self.write_off(&stock_change()),
+            CommandKind::Seal => self.seal(product_id(command)),
+            CommandKind::Retire => self.retire(product_id(command)),
+            CommandKind::RaiseLimits => self.raise_limits(first, second),
+            CommandKind::Access
+            | CommandKind::Line
+            | CommandKind::Group
+            | CommandKind::LeaveGroup => {
+                unreachable!("these commands are executed elsewhere")
+            }
+        }
+    }
+}

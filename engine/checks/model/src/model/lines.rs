@@ -1,0 +1,320 @@
+//! Executes the commands about lines, and answers reads of their state.
+//!
+//! Deliberately not here: the state of a line (`line_state`), its waves (`line_waves`), and its
+//! units (`line_stock`).
+
+use std::sync::Arc;
+
+use sluice_ledger::Ledger;
+use sluice_ledger::command::{ClaimCommand, LineCommand, ReserveCommand};
+use sluice_ledger::settings::SWEEP_RETRY_MS;
+use sluice_protocol::event::EventKind;
+use sluice_protocol::limits::{
+    BEACON_GAP_MS_MIN, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, LINE_TIERS_MAX, QUANTITY_MAX,
+    SALE_NAME_MAX,
+};
+use sluice_protocol::line::order::places_between;
+use sluice_protocol::line::{
+    BeaconValueItem, JoinLineItem, LineReply, LineSettings, LineView, PutLineItem, WaitStage,
+};
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{Answer, RefusedField, Status};
+
+use super::access::ModelSale;
+use super::applier::ModelApplier;
+use super::line_state::{ModelLine, ModelPromise, REACTION_MS};
+use super::line_stock::LineStock;
+use super::timeline::Timeline;
+use crate::line_request::LoggedLineCommand;
+
+/// The faults that depend on the state of a line, and not on the bytes of a ticket.
+pub(crate) const LINE_FAULTS: [TicketFault; 2] =
+    [TicketFault::NotAdmitted, TicketFault::TooManyUnits];
+
+impl ModelApplier<'_> {
+    /// Advances the lines. Call it before the commands of an entry.
+    pub(super) fn step_lines(&mut self) {
+        let now_ms = self.at.time_ms;
+        let due = self.state.lines.iter().filter(|(_, line)| line.is_step_due(now_ms));
+        for name in due.map(|(name, _)| *name).collect::<Vec<_>>() {
+            let stock = self.stock_of(name);
+            self.line_mut(name).step(&stock, now_ms);
+        }
+    }
+
+    /// Lets the lines of changed sales announce their new start. Call it after the commands.
+    pub(super) fn announce_starts(&mut self) {
+        for name in self.changed.sales.clone() {
+            if self.state.lines.get(&name).is_some_and(|line| !line.is_drawn()) {
+                let start_ms = self.stock_of(name).start_ms.max(self.at.time_ms + 1);
+                self.line_mut(name).public.start_ms = start_ms;
+            }
+        }
+    }
+
+    pub(super) fn apply_line_command(&mut self, command: &LoggedLineCommand) -> Answer {
+        let (Ok(answer) | Err(answer)) = match command {
+            LoggedLineCommand::Change(change) => self.change_line(change),
+            LoggedLineCommand::Join(item) => self.join_line(item),
+            LoggedLineCommand::Claim(claim) => self.claim(claim),
+        };
+        self.changed.line_commands.push((*command, answer));
+        answer
+    }
+
+    /// The refusal if the line of the product's sale has no ticket for a reservation.
+    pub(super) fn line_refusal(&self, item: &ReserveCommand, tier: u8) -> Option<Answer> {
+        let line = self.state.lines.get(&self.state.access.sale_of(item.product)?.name)?;
+        let ticket = line.promise(item.user).filter(|it| it.latest_ms.is_some() && it.tier == tier);
+        let fault = match ticket {
+            None => TicketFault::NotAdmitted,
+            Some(ticket) if ticket.units < item.quantity.into() => TicketFault::TooManyUnits,
+            Some(_) => return None,
+        };
+        Some(Answer::bad_ticket(self.at, fault))
+    }
+
+    /// Ends the ticket with which a user has reserved, if the product's sale has a line.
+    pub(super) fn use_line_ticket(&mut self, product: u64, user: u64) {
+        let sale = self.state.access.sale_of(product);
+        if let Some(line) = sale.and_then(|sale| self.state.lines.get_mut(&sale.name)) {
+            line.withdraw(user);
+            line.public.used += 1;
+        }
+    }
+
+    fn change_line(&mut self, command: &LineCommand) -> Result<Answer, Answer> {
+        let name = command.name();
+        if self.state.access.sale(name).is_none() {
+            return Err(Answer::status_only(self.at, Status::UnknownSale));
+        }
+        let has_changed = match command {
+            LineCommand::Put(item) => self.put_line(item)?,
+            LineCommand::BeaconValue(item) => self.put_beacon_value(item)?,
+            LineCommand::Remove(_) => {
+                self.sale_mut(name).line_secret = None;
+                self.state.lines.remove(&name).is_some()
+            }
+        };
+        Ok(Answer::done_without_event(self.at, has_changed))
+    }
+
+    /// Returns whether the line is new or has changed.
+    fn put_line(&mut self, item: &PutLineItem) -> Result<bool, Answer> {
+        let (name, now_ms) = (item.name, self.at.time_ms);
+        let before = self.state.lines.get(&name).map(ModelLine::view);
+        let old = before.as_ref().map(|view| view.settings);
+        let new = item.change().settings(&old.unwrap_or_default());
+        self.check_line_settings(&new)?;
+        if new.announcement != old.unwrap_or_default().announcement {
+            if let Some(view) = before.filter(|view| view.root.is_some()) {
+                return Err(Answer::wrong_phase(self.at, view.phase));
+            }
+            if let until_ms @ 1.. = new.announcement.early_until_ms {
+                self.check_range(RefusedField::EarlyUntilMs, until_ms, now_ms + 1..=u64::MAX)?;
+            }
+        }
+        if old.is_none() {
+            let (signing, ordering) = (item.signing_key.0, item.ordering_key.0);
+            if signing == ordering || signing == [0; 32] || ordering == [0; 32] {
+                return Err(Answer::invalid(self.at, RefusedField::KeySecret, 0, 1, u64::MAX));
+            }
+            self.state.sales_and_lines_made += 1;
+            let line = ModelLine::new(self.state.sales_and_lines_made, item, now_ms);
+            self.state.lines.insert(name, line);
+            self.changed.sales.insert(name);
+            let sale = self.sale_mut(name);
+            (sale.line_secret, sale.settings.requires_ticket) = (Some(signing), true);
+        }
+        let stock = self.stock_of(name);
+        self.line_mut(name).change_settings(new);
+        self.line_mut(name).step(&stock, now_ms);
+        Ok(old != Some(new))
+    }
+
+    fn check_line_settings(&self, settings: &LineSettings) -> Result<(), Answer> {
+        let periods = LINE_PERIOD_MS_MIN.into()..=LINE_PERIOD_MS_MAX.into();
+        let rate = settings.rate_per_minute.into();
+        self.check_range(RefusedField::LineRate, rate, 1..=u32::MAX.into())?;
+        self.check_range(RefusedField::WaveMs, settings.wave_ms.into(), periods.clone())?;
+        self.check_range(RefusedField::TicketMs, settings.ticket_ms.into(), periods)?;
+        let Some(beacon) = settings.announcement.beacon else { return Ok(()) };
+        let (is_named, until_ms) = (beacon.source.is_valid(), settings.announcement.early_until_ms);
+        self.check_range(RefusedField::BeaconSource, is_named.into(), 1..=SALE_NAME_MAX as u64)?;
+        self.check_range(RefusedField::EarlyUntilMs, until_ms, 1..=u64::MAX)?;
+        let times = until_ms.saturating_add(BEACON_GAP_MS_MIN)..=u64::MAX;
+        self.check_range(RefusedField::BeaconMs, beacon.time_ms, times)
+    }
+
+    /// Returns whether the value has changed.
+    fn put_beacon_value(&mut self, item: &BeaconValueItem) -> Result<bool, Answer> {
+        let view = self.existing_line(item.name)?.view();
+        let has_beacon = view.settings.announcement.beacon.is_some();
+        self.check_range(RefusedField::BeaconSource, has_beacon.into(), 1..=SALE_NAME_MAX as u64)?;
+        if view.beacon_value == Some(item.value) {
+            return Ok(false);
+        }
+        if view.root.is_none() || view.ordering_key.is_some() {
+            return Err(Answer::wrong_phase(self.at, view.phase));
+        }
+        self.line_mut(item.name).public.beacon_value = Some(item.value);
+        Ok(true)
+    }
+
+    fn join_line(&mut self, item: &JoinLineItem) -> Result<Answer, Answer> {
+        let (name, user, tier, at) = (item.name, item.user().0, item.tier, self.at);
+        let (sale, line) = self.line_for_user(name, user)?;
+        let product = sale.products.iter().copied().find(|id| !self.state.products[id].retired);
+        let product = product.ok_or(Answer::closed(at, 0))?;
+        let (id, is_late) = (line.public.id, line.public.root.is_some());
+        if line.public.tier(tier).is_none() {
+            self.check_count(RefusedField::LineTiers, line.public.tiers.len() + 1, LINE_TIERS_MAX)?;
+            let protects_buyers = self.protects_buyers();
+            self.line_mut(name).add_tier(tier, protects_buyers);
+        }
+        if is_late {
+            let public = &mut self.line_mut(name).public;
+            public.late_joins += 1;
+            return Ok(Answer::joined_line(at, id, public.late_joins, true));
+        }
+        let sequence = self.record_event(EventKind::Joined, product, (0, user), (0, id));
+        let line = self.line_mut(name);
+        line.list_user(user, tier, sequence);
+        Ok(Answer::joined_line(at, id, line.public.early_joins, false))
+    }
+
+    fn claim(&mut self, claim: &ClaimCommand) -> Result<Answer, Answer> {
+        let ClaimCommand { name, user, tier, position, quantity, .. } = *claim;
+        let (sale, line) = self.line_for_user(name, user)?;
+        if claim.line_id != line.public.id {
+            return Err(Answer::busy(SWEEP_RETRY_MS));
+        }
+        if position == ClaimCommand::OTHER_LINE {
+            return Err(Answer::bad_ticket(self.at, TicketFault::UnknownKey));
+        }
+        self.check_range(RefusedField::Quantity, quantity.into(), 1..=QUANTITY_MAX.into())?;
+        let progress = line.public.tier(tier);
+        let is_called =
+            progress.is_some_and(|it| (it.passed_below..it.called_below).contains(&position));
+        if line.is_drawn() && is_called && line.promise(user).is_none() {
+            let units = self.claimable_units(sale, (user, tier), quantity.into())?;
+            let (stock, now_ms) = (self.stock_of(name), self.at.time_ms);
+            if !stock.is_shut {
+                let applicant = ModelPromise { user, tier, position, units, latest_ms: None };
+                self.line_mut(name).add_applicant(applicant, &stock, now_ms);
+            }
+        }
+        Ok(self.standing(&self.state.lines[&name], claim))
+    }
+
+    /// The answer that tells a user where the place stands.
+    fn standing(&self, line: &ModelLine, claim: &ClaimCommand) -> Answer {
+        let (view, position) = (&line.public, claim.position);
+        let poll_ms = (view.settings.wave_ms / 4).min(1000);
+        let Some(own) = view.tier(claim.tier).filter(|_| line.is_drawn()) else {
+            return Answer::waiting_in_line(WaitStage::BeforeDraw, 0, poll_ms);
+        };
+        let counted = view
+            .tiers
+            .iter()
+            .filter(|it| it.tier == claim.tier || self.protects_buyers() && it.called_below > 0);
+        let ahead = counted.map(|it| places_between(it.passed_below, position, view.crowd)).max();
+        let ahead = ahead.unwrap_or(0);
+        match line.promise(claim.user) {
+            Some(&ModelPromise { tier, units, latest_ms: Some(latest_ms), .. }) => {
+                Answer::admitted(self.at, view.id, tier, units as u32, latest_ms)
+            }
+            Some(_) => {
+                let ends_ms = line.wave.ends_ms.expect("a wave with an applicant has an end");
+                let wait_ms = ends_ms.saturating_sub(self.at.time_ms).min(REACTION_MS) as u32;
+                Answer::waiting_in_line(WaitStage::Applicant, ahead, wait_ms.max(poll_ms / 2))
+            }
+            None if position < own.passed_below => {
+                Answer::status_only(self.at, Status::PlacePassed)
+            }
+            None => {
+                let ahead =
+                    if position < own.called_below && !self.protects_buyers() { 0 } else { ahead };
+                Answer::waiting_in_line(WaitStage::NotCalled, ahead, poll_ms)
+            }
+        }
+    }
+
+    /// A sale and its line, or the refusal if this user may not wait in it.
+    fn line_for_user(&self, name: SaleName, user: u64) -> Result<(&ModelSale, &ModelLine), Answer> {
+        let (line, sale) = (self.existing_line(name)?, &self.state.access.sales[&name]);
+        if let Some(ban) = self.state.access.ban(user, self.at.time_ms) {
+            return Err(Answer::banned(self.at, &ban));
+        }
+        if (1..=self.at.time_ms).contains(&sale.settings.closes_ms) {
+            return Err(Answer::closed(self.at, sale.settings.closes_ms));
+        }
+        Ok((sale, line))
+    }
+
+    fn existing_line(&self, name: SaleName) -> Result<&ModelLine, Answer> {
+        self.state.lines.get(&name).ok_or(Answer::status_only(self.at, Status::UnknownLine))
+    }
+
+    fn stock_of(&self, name: SaleName) -> LineStock {
+        self.line_stock(&self.state.lines[&name], &self.state.access.sales[&name])
+    }
+
+    fn line_mut(&mut self, name: SaleName) -> &mut ModelLine {
+        self.state.lines.get_mut(&name).expect("the sale has a line")
+    }
+
+    fn sale_mut(&mut self, name: SaleName) -> &mut ModelSale {
+        Arc::make_mut(&mut self.state.access).sales.get_mut(&name).expect("the sale exists")
+    }
+}
+
+impl Timeline {
+    /// The public state of the line of a sale as of this index.
+    pub fn line(&self, name: SaleName, index: u64) -> Option<&LineView> {
+        self.applied_entry(index)?.lines.iter().find(|view| view.name == name)
+    }
+
+    /// The applicants and the tickets of a line after the last entry.
+    pub fn promises(&self, name: SaleName) -> &[ModelPromise] {
+        self.state().lines.get(&name).map_or(&[], |line| &line.promises)
+    }
+
+    /// The correct reply to a read of a line at this index.
+    pub(super) fn line_reply(&self, name: SaleName, index: u64) -> LineReply {
+        match self.line(name, index) {
+            Some(view) => LineReply::new(Answer::done(self.at(index), 0), Some(view)),
+            None => LineReply::new(Answer::status_only(self.at(index), Status::UnknownLine), None),
+        }
+    }
+
+    /// Compares the lines of a ledger with the model.
+    ///
+    /// # Errors
+    /// A description of the first difference.
+    pub fn compare_lines(&self, ledger: &Ledger) -> Result<(), String> {
+        let index = ledger.index();
+        for name in self.access(index).sales.keys() {
+            let (actual, expected) = (ledger.line(*name), self.line(*name, index));
+            if actual.as_ref() != expected {
+                return Err(format!(
+                    "at index {index} a line is {actual:?}, expected {expected:?}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a consumer group of this product lags too much at this index.
+    pub fn is_lagging(&self, product: u64, index: u64) -> bool {
+        let last_event = self.applied_entry(index).map_or(0, |entry| entry.sequence);
+        self.groups_at(index).any(|group| group.delays_buyers(product, last_event))
+    }
+}
+
+/// Whether an answer refuses a reservation because of the state of a line.
+pub fn is_line_refusal(answer: &Answer) -> bool {
+    answer.status() == Some(Status::BadTicket)
+        && answer.ticket_fault().is_some_and(|fault| LINE_FAULTS.contains(&fault))
+}

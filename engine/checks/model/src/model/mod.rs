@@ -1,0 +1,51 @@
+//! A simple model of the whole service, with which the checkers compare every answer. It was
+//! written from `docs/reference/protocol.md` and from the rules in the ledger's test scripts, and
+//! not from the ledger's code. It uses only ordered maps.
+//!
+//! - `state`: products, outcome records and holds
+//! - `applier`: applies one log entry: advances the time, executes the commands in order, and then
+//!   expires due holds
+//! - `commands`: decodes the commands of an entry. `reservation`, `stock` and `group_commands`
+//!   execute them.
+//! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
+//!   and `tier_commands` change them. `ticket` verifies tickets.
+//! - `lines`: the commands about lines. `line_state` is one line, `line_waves` chooses its users,
+//!   and `line_stock` counts its units.
+//! - `groups`: consumer groups; `retention`: deletes old records, and retires products
+//! - `timeline`: the state at each index. `answers` decides whether a reply is correct at its
+//!   index. `access_history` does the same for sales, tiers and bans.
+//!
+//! Deliberately not here: which client and node exchanged the messages.
+
+mod access;
+mod access_history;
+mod answers;
+mod applier;
+mod ban_commands;
+mod commands;
+mod group_commands;
+mod groups;
+mod line_state;
+mod line_stock;
+mod line_waves;
+mod lines;
+mod reservation;
+mod retention;
+mod sale_commands;
+mod state;
+mod stock;
+mod ticket;
+mod tier_commands;
+mod timeline;
+
+pub use self::access::{ACCESS_REFUSALS, OFFER_REFUSALS};
+pub use self::access::{ModelAccess, ModelSale, ProductOffer};
+pub use self::answers::unlogged_refusals;
+pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
+pub use self::groups::ModelGroup;
+pub use self::line_state::{ModelPromise, sha256};
+pub use self::lines::is_line_refusal;
+pub use self::state::id_time_ms;
+pub use self::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
+pub use self::timeline::checksum;
+pub use self::timeline::{AnswerSource, AppliedEntry, Timeline};

@@ -1,0 +1,224 @@
+//! Forgets and folds old records, retires products, and raises the limits.
+
+use sluice_ledger::settings::{FORGOTTEN_PER_ENTRY_MAX, REFUSED_ID_LEAD_MS_MAX};
+use sluice_protocol::event::{EventKind, partition_of};
+use sluice_protocol::limits::{RECORDS_MAX, RETENTION_MS_MAX};
+use sluice_protocol::{Answer, RefusedField, ReservationId, ReservationState, Status};
+
+use super::applier::ModelApplier;
+use super::state::{ModelRecord, id_time_ms};
+
+impl ModelApplier<'_> {
+    /// Retires a product.
+    pub(super) fn retire(&mut self, id: u64) -> Answer {
+        // The request has no reservation id and no quantity. 1 is a valid placeholder for both.
+        if let Some(answer) = self.invalid_request(1, id, 1) {
+            return answer;
+        }
+        let Some(product) = self.state.products.get_mut(&id) else {
+            return Answer::status_only(self.at, Status::UnknownProduct);
+        };
+        if product.retired {
+            return Answer::done(self.at, 0);
+        }
+        let partition = partition_of(id.into()) as usize;
+        let lagging = self.state.groups.iter().find(|(_, group)| {
+            group.wants_product(id.into())
+                && group.partitions[partition].cursor < product.last_sequence
+        });
+        if product.held != 0 || lagging.is_some() {
+            return Answer::in_use(
+                self.at,
+                product.held,
+                product.last_sequence,
+                lagging.map_or(0, |(group, _)| *group),
+            );
+        }
+        (product.retired, product.sealed) = (true, true);
+        if !(1..=self.at.time_ms).contains(&product.terms.closes_ms) {
+            product.terms.closes_ms = self.at.time_ms;
+            product.terms.opens_ms = product.terms.opens_ms.min(self.at.time_ms.saturating_sub(1));
+        }
+        // The records of restocks and write-offs (state `Applied`) are kept until their product is
+        // retired. From now on they can be forgotten, like other outcomes.
+        let stock_changes = self.state.records.iter().filter(|(_, record)| {
+            record.product == id && record.state == ReservationState::Applied
+        });
+        let mut stock_changes: Vec<_> =
+            stock_changes.map(|(id, record)| (record.sequence, record.ended_ms, *id)).collect();
+        stock_changes.sort_unstable();
+        for (_, ended_ms, change) in stock_changes {
+            self.state.add_to_retention_order(ended_ms, change);
+        }
+        // A retired product needs no buyer totals. They wait in `released_totals` until
+        // `forget_old_outcomes` deletes them.
+        let totals = self.state.buyer_totals.extract_if(.., |(product, ..)| *product == id);
+        self.state.released_totals.extend(totals);
+        self.changed.products.insert(id);
+        Answer::done(self.at, self.record_event(EventKind::Retired, id, (0, 0), (0, 0)))
+    }
+
+    /// Raises the limits of the ledger. An argument of 0 leaves its limit unchanged.
+    pub(super) fn raise_limits(&mut self, records_max: u64, retention_ms: u64) -> Answer {
+        let (low, high) = (self.state.records_max as u64, u64::from(RECORDS_MAX));
+        if (1..low).contains(&records_max) || records_max > high {
+            return Answer::invalid(self.at, RefusedField::RecordsMax, records_max, low, high);
+        }
+        let (low, high) = (self.state.retention_ms, RETENTION_MS_MAX);
+        if (1..low).contains(&retention_ms) || retention_ms > high {
+            return Answer::invalid(self.at, RefusedField::RetentionMs, retention_ms, low, high);
+        }
+        self.state.records_max = self.state.records_max.max(records_max as usize);
+        self.state.retention_ms = low.max(retention_ms);
+        Answer::limits(
+            self.at,
+            self.counted_records() as u32,
+            self.state.records_max as u32,
+            self.state.retention_ms,
+        )
+    }
+
+    /// The number of records that count towards the limit.
+    pub(super) fn counted_records(&self) -> usize {
+        let totals = self.state.buyer_totals.len() + self.state.released_totals.len();
+        self.state.records.len() - self.state.refusals.len() + totals
+    }
+
+    /// The time in an id. In an entry of format 1, every time counts.
+    fn id_time_ms(&self, id: u128) -> Option<u64> {
+        match self.format {
+            1 => ReservationId(id).created_ms(),
+            _ => id_time_ms(id, self.at.time_ms),
+        }
+    }
+
+    /// The time in the id of a record that ended at `ended_ms`. An id that was too far ahead to be
+    /// accepted at that time has none.
+    fn ended_id_time_ms(&self, id: u128, ended_ms: u64) -> Option<u64> {
+        self.id_time_ms(id).filter(|ms| ms.saturating_sub(ended_ms) <= self.state.retention_ms / 2)
+    }
+
+    /// Checks the creation time in an id that has no record. Returns the answer if this time is
+    /// before the id horizon or too far in the future.
+    pub(super) fn unusable_id(&self, id: u128) -> Option<Answer> {
+        let latest_ms = self.at.time_ms.saturating_add(self.state.retention_ms / 2);
+        match self.id_time_ms(id)? {
+            ms if ms > latest_ms => {
+                Some(Answer::invalid(self.at, RefusedField::IdTimeMs, ms, 0, latest_ms))
+            }
+            ms if ms < self.state.horizon.timed_ms => {
+                let too_old = Answer::status_only(self.at, Status::TooOld);
+                Some(too_old.with_id_horizon(self.state.horizon.timed_ms))
+            }
+            _ => None,
+        }
+    }
+
+    /// Checks whether a request that would otherwise succeed can get a record. Returns `TooOld` if
+    /// the ledger may have evicted a refusal of this id, and `Full` if the ledger has no space.
+    /// An eviction does not make the id of a single-use ticket too old.
+    pub(super) fn check_can_record(&self, id: u128, is_single_use: bool) -> Option<Answer> {
+        let refused_ms = self.state.horizon.refused_ms;
+        if !is_single_use && self.id_time_ms(id).is_some_and(|ms| ms < refused_ms) {
+            return Some(Answer::status_only(self.at, Status::TooOld).with_id_horizon(refused_ms));
+        }
+        (self.counted_records() >= self.state.records_max).then(|| self.full_answer())
+    }
+
+    /// Adds a refused id, and evicts the oldest one if there are too many.
+    pub(super) fn add_refusal(&mut self, id: u128) {
+        let is_full = self.state.refusals.len() >= self.state.records_max.div_ceil(2);
+        if let Some(oldest) = self.state.refusals.pop_front_if(|_| is_full) {
+            // The evicted id must never take units, so `refused_ms` moves beyond its creation time.
+            // The creation time counts only up to `latest_ms`. Without this limit, a client whose
+            // clock is ahead would block the new ids of all other clients.
+            let ended_ms = self.remove(oldest).ended_ms;
+            let latest_ms = ended_ms.saturating_add(REFUSED_ID_LEAD_MS_MAX);
+            let after_ms =
+                self.ended_id_time_ms(oldest, ended_ms).map_or(0, |ms| ms.min(latest_ms) + 1);
+            self.state.horizon.refused_ms = self.state.horizon.refused_ms.max(after_ms);
+        }
+        self.state.refusals.push_back(id);
+        if !self.state.assigns_numbers {
+            // This state belongs to `checkers::search`, which tries the same calls in one order
+            // after another. Sort the ids, so that this list does not depend on that order.
+            self.state.refusals.make_contiguous().sort_unstable();
+        }
+    }
+
+    /// Frees the records whose retention time has passed.
+    pub(super) fn forget_old_outcomes(&mut self) {
+        let last_event = self.state.sequence;
+        // The first event that a consumer group still needs. A reservation is folded only if its
+        // event is before this one.
+        let first_needed =
+            self.state.groups.values().map(|group| group.first_needed(last_event)).min();
+        let ended = self.state.retention_order.values().map(|(_, id)| id);
+        for id in self.due(ended) {
+            self.state.retention_order.pop_first();
+            let record = self.forget(id);
+            self.state.tombstones -= usize::from(matches!(
+                record.state,
+                ReservationState::Tombstone | ReservationState::Refused
+            ));
+        }
+        for id in self.due(self.state.refusals.iter()) {
+            self.state.refusals.pop_front();
+            self.forget(id);
+        }
+        let is_unneeded =
+            |id: &&u128| first_needed.is_none_or(|first| self.state.records[id].sequence < first);
+        for id in self.due(self.state.confirmed.iter().take_while(is_unneeded)) {
+            self.state.confirmed.pop_front();
+            let record = self.forget(id);
+            self.fold(&record);
+        }
+        for _ in 0..FORGOTTEN_PER_ENTRY_MAX {
+            let Some((product, user, units)) = self.state.released_totals.pop_front() else {
+                break;
+            };
+            self.return_units(product, user, units);
+        }
+    }
+
+    /// Takes ids from the start of `ids` as long as their retention time has passed. Returns at
+    /// most [`FORGOTTEN_PER_ENTRY_MAX`] of them.
+    fn due<'a>(&self, ids: impl Iterator<Item = &'a u128>) -> Vec<u128> {
+        let latest_ms = self.state.cutoff_ms.checked_sub(self.state.retention_ms);
+        let is_due = |id: &u128| Some(self.state.records[id].ended_ms) <= latest_ms;
+        ids.copied().take_while(is_due).take(FORGOTTEN_PER_ENTRY_MAX).collect()
+    }
+
+    fn fold(&mut self, record: &ModelRecord) {
+        let (id, user, units) = (record.product, record.user, u64::from(record.quantity));
+        let has_tier_limit = self.state.tiers(id).iter().any(|tier| tier.terms.per_user_limit != 0);
+        let product = self.state.products.get_mut(&id).expect("the product exists");
+        if product.retired || (product.terms.per_user_limit == 0 && !has_tier_limit) {
+            product.has_forgotten_buyers = true;
+            return self.return_units(id, user, units);
+        }
+        let totals = &mut self.state.buyer_totals;
+        match totals.iter_mut().find(|total| (total.0, total.1) == (id, user)) {
+            Some((.., total)) => *total += units,
+            None => totals.push((id, user, units)),
+        }
+    }
+
+    /// Removes a record, and moves the id horizon beyond it. An id with a creation time moves
+    /// `timed_ms` beyond that time. Any other id moves `untimed_ms` beyond the record's end time.
+    fn forget(&mut self, id: u128) -> ModelRecord {
+        let record = self.remove(id);
+        let (horizon_ms, time_ms) = match self.ended_id_time_ms(id, record.ended_ms) {
+            Some(created_ms) => (&mut self.state.horizon.timed_ms, created_ms),
+            None => (&mut self.state.horizon.untimed_ms, record.ended_ms),
+        };
+        *horizon_ms = time_ms.saturating_add(1).max(*horizon_ms);
+        record
+    }
+
+    /// Removes a record, and does not move the id horizon.
+    fn remove(&mut self, id: u128) -> ModelRecord {
+        self.changed.ids.insert(id);
+        self.state.records.remove(&id).expect("the id has a record")
+    }
+}

@@ -1,0 +1,245 @@
+//! Executes the commands that change a product: put, restock, write-off and seal.
+
+use sluice_ledger::command::{PutProductCommand, StockChangeCommand};
+use sluice_ledger::settings::SWEEP_RETRY_MS;
+use sluice_protocol::event::EventKind;
+use sluice_protocol::request::ProductTerms;
+use sluice_protocol::response::RefusedField;
+use sluice_protocol::{Answer, ReservationState, Status, limits};
+
+use super::applier::{ModelApplier, SweepResult};
+use super::state::{ModelProduct, ModelRecord, RecordKind};
+
+/// The id and the user of the events that a put or a seal causes.
+const NO_ID_AND_USER: (u128, u64) = (0, 0);
+
+impl ModelApplier<'_> {
+    /// Creates a product, or changes the terms of an existing one.
+    pub fn put(&mut self, put: &PutProductCommand) -> Answer {
+        if let Some(answer) = self.invalid_request(1, put.product, 1) {
+            return answer;
+        }
+        let mut terms = ProductTerms {
+            opens_ms: put.opens_ms,
+            closes_ms: put.closes_ms,
+            per_user_limit: put.per_user_limit,
+            hold_ms: put.hold_ms,
+            unlimited: put.flags & 1 != 0,
+        };
+        let Some(product) = self.state.products.get(&put.product).copied() else {
+            let Some(stock) = put.stock else {
+                return Answer::status_only(self.at, Status::UnknownProduct);
+            };
+            if let Some(answer) = self.invalid_terms(stock, &terms) {
+                return answer;
+            }
+            let late_confirms = self.late_confirms_after(put, true);
+            return self.create_product(put.product, stock, terms, late_confirms);
+        };
+        if product.retired {
+            return Answer::status_only(self.at, Status::Retired);
+        }
+        let with_stock = |answer: Answer| match put.stock {
+            Some(_) => {
+                answer.with_existing_stock(product.stock, product.terms.unlimited, product.sealed)
+            }
+            None => answer,
+        };
+        if put.stock.is_some_and(|stock| stock != product.stock_at_creation) {
+            return with_stock(Answer::stock_differs(self.at, product.stock_at_creation));
+        }
+        if put.stock.is_some() && product.terms.unlimited != terms.unlimited {
+            let (value, allowed) = (u64::from(terms.unlimited), u64::from(product.terms.unlimited));
+            return Answer::invalid(self.at, RefusedField::Unlimited, value, allowed, allowed);
+        }
+        terms.unlimited = product.terms.unlimited;
+        // Bits 2 to 5 of the flags: the product keeps these terms.
+        for bit in (2..6).filter(|bit| put.flags & 1 << bit != 0) {
+            match bit {
+                2 => terms.opens_ms = product.terms.opens_ms,
+                3 => terms.closes_ms = product.terms.closes_ms,
+                4 => terms.per_user_limit = product.terms.per_user_limit,
+                _ => terms.hold_ms = product.terms.hold_ms,
+            }
+        }
+        if let Some(answer) = self.invalid_terms(0, &terms) {
+            return answer;
+        }
+        if product.has_forgotten_buyers && terms.per_user_limit > 0 {
+            let limit = u64::from(terms.per_user_limit);
+            return Answer::invalid(self.at, RefusedField::PerUserLimit, limit, 0, 0);
+        }
+        let late_confirms = self.late_confirms_after(put, product.late_confirms);
+        let changed = ModelProduct { terms, late_confirms, ..product };
+        if changed == product {
+            return with_stock(Answer::done(self.at, 0));
+        }
+        self.state.products.insert(put.product, changed);
+        with_stock(self.record_terms_change(put.product))
+    }
+
+    /// From format 2 on, bit 6 of the flags forbids late confirms, or else bit 7 allows them.
+    fn late_confirms_after(&self, put: &PutProductCommand, before: bool) -> bool {
+        let has_bit = |bit: u8| self.format >= 2 && put.flags & 1 << bit != 0;
+        !has_bit(6) && (has_bit(7) || before)
+    }
+
+    fn create_product(
+        &mut self,
+        id: u64,
+        stock: u64,
+        terms: ProductTerms,
+        late_confirms: bool,
+    ) -> Answer {
+        let product = ModelProduct {
+            stock_at_creation: stock,
+            stock,
+            held: 0,
+            sold: 0,
+            terms,
+            sealed: false,
+            late_confirms,
+            retired: false,
+            has_forgotten_buyers: false,
+            last_sequence: 0,
+            creation_order: self.state.products.len(),
+        };
+        self.state.products.insert(id, product);
+        self.changed.products.insert(id);
+        let mut sequence = self.record_event(EventKind::TermsChanged, id, NO_ID_AND_USER, (0, 0));
+        if stock != 0 {
+            sequence = self.record_event(EventKind::Restocked, id, NO_ID_AND_USER, (stock, 0));
+        }
+        Answer::done(self.at, sequence)
+    }
+
+    /// Checks the terms, and the stock of a new product. Returns the answer if a value is invalid.
+    fn invalid_terms(&self, stock: u64, terms: &ProductTerms) -> Option<Answer> {
+        let invalid = |field, value, lowest, highest| {
+            Some(Answer::invalid(self.at, field, value, lowest, highest))
+        };
+        let hold_ms = u64::from(terms.hold_ms);
+        let hold_ms_max = u64::from(limits::HOLD_MS_MAX);
+        if hold_ms == 0 || hold_ms > hold_ms_max {
+            return invalid(RefusedField::HoldMs, hold_ms, 1, hold_ms_max);
+        }
+        if terms.closes_ms != 0 && terms.closes_ms <= terms.opens_ms {
+            let lowest = terms.opens_ms.saturating_add(1);
+            return invalid(RefusedField::ClosesMs, terms.closes_ms, lowest, u64::MAX);
+        }
+        if terms.unlimited && stock != 0 {
+            return invalid(RefusedField::Unlimited, stock, 0, 0);
+        }
+        if stock > limits::STOCK_MAX {
+            return invalid(RefusedField::Stock, stock, 0, limits::STOCK_MAX);
+        }
+        None
+    }
+
+    /// Checks what restocks and write-offs have in common. Returns the product and a new record.
+    /// Returns `Err` with the answer if the request is already decided, for example because the id
+    /// has an outcome.
+    fn prepare_change(
+        &mut self,
+        kind: RecordKind,
+        item: &StockChangeCommand,
+    ) -> Result<(ModelProduct, ModelRecord), Answer> {
+        if let Some(answer) = self.invalid_request(item.id, item.product, item.quantity) {
+            return Err(answer);
+        }
+        if self.state.records.contains_key(&item.id) {
+            return Err(self.outcome_of(item.id, kind, (item.product, 0, item.quantity)));
+        }
+        if let Some(answer) = self.unusable_id(item.id) {
+            return Err(answer);
+        }
+        let record = self.new_record(kind, item.product, 0, item.quantity);
+        let Some(product) = self.state.products.get(&item.product).copied() else {
+            let answer = Answer::status_only(self.at, Status::UnknownProduct);
+            return Err(self.record_refusal(item.id, record, answer));
+        };
+        if product.retired {
+            let answer = Answer::status_only(self.at, Status::Retired);
+            return Err(self.record_refusal(item.id, record, answer));
+        }
+        if product.terms.unlimited {
+            let units = u64::from(item.quantity);
+            return Err(Answer::invalid(self.at, RefusedField::Unlimited, units, 0, 0));
+        }
+        Ok((product, record))
+    }
+
+    /// Executes a restock or a write-off: the product gets the new stock, and the id its outcome.
+    fn apply_change(&mut self, id: u128, mut record: ModelRecord, stock: u64) -> Answer {
+        if let Some(answer) = self.check_can_record(id, false) {
+            return answer;
+        }
+        let product = record.product;
+        record.state = ReservationState::Applied;
+        let kind = if record.kind == RecordKind::Restock {
+            EventKind::Restocked
+        } else {
+            EventKind::WrittenOff
+        };
+        record.sequence =
+            self.record_event(kind, product, (id, 0), (u64::from(record.quantity), 0));
+        self.state.products.get_mut(&product).expect("the product must exist").stock = stock;
+        self.changed.products.insert(product);
+        self.store_record(id, record);
+        Answer::done(self.at, record.sequence)
+    }
+
+    /// Adds units to the stock.
+    pub fn restock(&mut self, item: &StockChangeCommand) -> Answer {
+        let (product, record) = match self.prepare_change(RecordKind::Restock, item) {
+            Ok(prepared) => prepared,
+            Err(answer) => return answer,
+        };
+        if product.sealed {
+            let answer = Answer::status_only(self.at, Status::Sealed);
+            return self.record_refusal(item.id, record, answer);
+        }
+        let stock = product.stock + u64::from(item.quantity);
+        if stock > limits::STOCK_MAX {
+            return Answer::invalid(self.at, RefusedField::Stock, stock, 0, limits::STOCK_MAX);
+        }
+        self.apply_change(item.id, record, stock)
+    }
+
+    /// Removes free units from the stock. It takes no units that are set aside for a tier.
+    pub fn write_off(&mut self, item: &StockChangeCommand) -> Answer {
+        let (_, record) = match self.prepare_change(RecordKind::WriteOff, item) {
+            Ok(prepared) => prepared,
+            Err(answer) => return answer,
+        };
+        let units = u64::from(item.quantity);
+        match self.sweep(item.product, |applier| applier.offer(item.product, 0).has_free(units)) {
+            SweepResult::Enough => {
+                let stock = self.state.products[&item.product].stock - units;
+                self.apply_change(item.id, record, stock)
+            }
+            SweepResult::Insufficient => {
+                let answer = self.offer(item.product, 0).insufficient_answer(self.at);
+                self.record_refusal(item.id, record, answer)
+            }
+            SweepResult::Exhausted => Answer::busy(SWEEP_RETRY_MS),
+        }
+    }
+
+    /// Seals a product, so that it can never be restocked again.
+    pub fn seal(&mut self, product: u64) -> Answer {
+        if let Some(answer) = self.invalid_request(1, product, 1) {
+            return answer;
+        }
+        let Some(state) = self.state.products.get_mut(&product) else {
+            return Answer::status_only(self.at, Status::UnknownProduct);
+        };
+        if state.sealed {
+            return Answer::done(self.at, 0);
+        }
+        state.sealed = true;
+        self.changed.products.insert(product);
+        let sequence = self.record_event(EventKind::Sealed, product, NO_ID_AND_USER, (0, 0));
+        Answer::done(self.at, sequence)
+    }
+}

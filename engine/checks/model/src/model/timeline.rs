@@ -1,0 +1,460 @@
+//! Applies the committed log to the model. Stores the correct answer to each command, and the state
+//! at every log index.
+//!
+//! An answer of a node contains the log index and the ledger time to which it refers. So it can be
+//! compared with the state at this index, no matter when it arrives.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use sluice_ledger::Ledger;
+use sluice_ledger::command::TicketVerdict;
+use sluice_ledger::log_entry::{EntryKind, LogEntry};
+use sluice_ledger::settings::LedgerSettings;
+use sluice_protocol::event::EventView;
+use sluice_protocol::line::LineView;
+use sluice_protocol::response::{LedgerPosition, ProductView};
+use sluice_protocol::tier::TierView;
+use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
+
+use super::access::ModelAccess;
+use super::applier::{CommandAnswer, EntryChanges, ModelApplier};
+use super::groups::ModelGroup;
+use super::line_state::ModelLine;
+use super::state::{ModelHorizon, ModelRecord, ModelState};
+use crate::line_request::LoggedLineCommand;
+use crate::log_command::LogCommand;
+
+/// The results of one log entry.
+#[derive(Clone, Debug)]
+pub struct AppliedEntry {
+    /// The Raft term of the entry.
+    pub term: u64,
+    /// A checksum of its kind and data.
+    pub checksum: u32,
+    /// Its format. `None` if it has no data for the ledger.
+    pub format: Option<u8>,
+    /// Whether its proposer has refused claims and reservations because of its disk.
+    pub pauses_lines: bool,
+    /// The ledger time after the entry.
+    pub time_ms: u64,
+    /// The latest deadline that counts as passed after the entry. It equals `time_ms`, except in a
+    /// grace period.
+    pub cutoff_ms: u64,
+    horizon: ModelHorizon,
+    /// The sales and bans after the entry.
+    access: Arc<ModelAccess>,
+    next_time_entry_ms: Option<u64>,
+    /// The sequence of the last event after the entry.
+    pub sequence: u64,
+    /// Whether the entry has no effect, because its Raft term differs from the term in which it was
+    /// proposed.
+    pub is_void: bool,
+    /// The commands with their answers.
+    pub answers: Vec<CommandAnswer>,
+    /// The verdict on the ticket of each reserve command, with its position in `answers`.
+    pub verdicts: Vec<(usize, TicketVerdict)>,
+    /// The commands about lines with their answers, in order.
+    pub line_commands: Vec<(LoggedLineCommand, Answer)>,
+    /// The public state of each line after the entry.
+    pub lines: Vec<LineView>,
+    /// The products that may have changed.
+    pub products: Vec<u64>,
+    /// The ids whose record may have changed.
+    pub ids: Vec<u128>,
+    /// Whether consumer groups may have changed.
+    pub touches_groups: bool,
+}
+
+/// The source of an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AnswerSource {
+    /// The log entry at the answer's index.
+    Log,
+    /// The state at the answer's index.
+    State,
+    /// The log entry or the state. The server can give the same answer at the same index from its
+    /// state if the entry has only returned a stored outcome, or has stored a refusal and then
+    /// evicted it.
+    LogOrState,
+    /// The leader's memory of unmarked requests. The id has no outcome at the answer's index. Only
+    /// the checker `copies` can decide whether the answer is justified.
+    RefusalMemory,
+    /// No source, because the answer says nothing about the ledger. An example is `Busy`.
+    NoSource,
+}
+
+/// The values of an object, each with the index from which it is valid.
+type ValueHistory<T> = Vec<(u64, T)>;
+
+/// The history of the model's state. Call [`Self::replay`] for each committed entry, in order. Then
+/// the other methods return the state at any index up to the last one.
+#[derive(Debug)]
+pub struct Timeline {
+    state: ModelState,
+    /// The results of all entries. The first element belongs to index 1.
+    entries: Vec<AppliedEntry>,
+    products: BTreeMap<u64, ValueHistory<ProductView>>,
+    late_confirms: BTreeMap<u64, ValueHistory<bool>>,
+    tiers: BTreeMap<u64, ValueHistory<Vec<TierView>>>,
+    /// The sales and bans before the first entry: there are none.
+    initial_access: Arc<ModelAccess>,
+    ids: BTreeMap<u128, ValueHistory<Option<ModelRecord>>>,
+    users: BTreeMap<(u64, u64), ValueHistory<u64>>,
+    groups: BTreeMap<u32, ValueHistory<Option<Arc<ModelGroup>>>>,
+    /// All events. The first element has sequence 1.
+    events: Vec<EventView>,
+    /// The index and answer of each occurrence of a command in the log.
+    commands: BTreeMap<LogCommand, Vec<(u64, Answer)>>,
+}
+
+/// A checksum of an entry's kind and data.
+pub fn checksum(entry: &LogEntry) -> u32 {
+    let mut hasher = crc32fast::Hasher::new();
+    hasher.update(&[entry.kind as u8]);
+    hasher.update(&entry.data);
+    hasher.finalize()
+}
+
+/// The value that is valid at this index. `None` if the first value has a later index.
+fn at_or_before<T>(changes: &[(u64, T)], index: u64) -> Option<&T> {
+    let count = changes.partition_point(|(valid_from, _)| *valid_from <= index);
+    count.checked_sub(1).map(|last| &changes[last].1)
+}
+
+impl Timeline {
+    /// The empty history before the first entry.
+    pub fn new(settings: LedgerSettings) -> Self {
+        let state = ModelState::new(settings);
+        Self {
+            initial_access: Arc::clone(&state.access),
+            state,
+            entries: Vec::new(),
+            products: BTreeMap::new(),
+            late_confirms: BTreeMap::new(),
+            tiers: BTreeMap::new(),
+            ids: BTreeMap::new(),
+            users: BTreeMap::new(),
+            groups: BTreeMap::new(),
+            events: Vec::new(),
+            commands: BTreeMap::new(),
+        }
+    }
+
+    /// Replays the next entry.
+    ///
+    /// # Errors
+    /// A description of the problem if the entry is not the next one or cannot be decoded.
+    pub fn replay(&mut self, entry: &LogEntry) -> Result<(), String> {
+        let index = self.last_index() + 1;
+        if entry.index != index {
+            return Err(format!(
+                "entry {} was applied after entry {}",
+                entry.index,
+                self.last_index()
+            ));
+        }
+        let undecodable = |error| format!("cannot decode entry {index}: {error}");
+        let data: &[u8] = if entry.kind == EntryKind::Membership { &[] } else { &entry.data };
+        let mut changed = EntryChanges::default();
+        let answers =
+            ModelApplier::apply_entry(&mut self.state, &mut changed, index, entry.term, data)
+                .map_err(undecodable)?;
+        self.record_changes(index, &changed);
+        self.events.append(&mut changed.events);
+        let is_void = answers.is_none();
+        let answers = answers.unwrap_or_default();
+        for (command, answer) in &answers {
+            self.commands.entry(*command).or_default().push((index, *answer));
+        }
+        self.entries.push(AppliedEntry {
+            term: entry.term,
+            checksum: checksum(entry),
+            format: data.first().copied(),
+            pauses_lines: changed.pauses_lines,
+            time_ms: self.state.now_ms(),
+            cutoff_ms: self.state.cutoff_ms,
+            horizon: self.state.horizon,
+            access: Arc::clone(&self.state.access),
+            next_time_entry_ms: self.state.next_time_entry_ms(),
+            sequence: self.state.sequence(),
+            is_void,
+            answers,
+            verdicts: changed.verdicts,
+            line_commands: changed.line_commands,
+            lines: self.state.lines.values().map(ModelLine::view).collect(),
+            products: changed.products.into_iter().collect(),
+            ids: changed.ids.into_iter().collect(),
+            touches_groups: !changed.groups.is_empty(),
+        });
+        Ok(())
+    }
+
+    fn record_changes(&mut self, index: u64, changed: &EntryChanges) {
+        for product in &changed.products {
+            let view = self.state.product_view(*product).expect("a changed product exists");
+            self.products.entry(*product).or_default().push((index, view));
+            let late_confirms = self.state.products[product].late_confirms;
+            if late_confirms != self.late_confirms(*product, index) {
+                self.late_confirms.entry(*product).or_default().push((index, late_confirms));
+            }
+            let tiers = self.state.tiers(*product);
+            if tiers != self.tiers(*product, index) {
+                self.tiers.entry(*product).or_default().push((index, tiers.to_vec()));
+            }
+        }
+        for id in &changed.ids {
+            let record = self.state.records().get(id).copied();
+            self.ids.entry(*id).or_default().push((index, record));
+        }
+        for id in &changed.groups {
+            let group = self.state.groups.get(id).cloned();
+            self.groups.entry(*id).or_default().push((index, group));
+        }
+        for user in &changed.users {
+            let units = self.state.units().get(user).copied().unwrap_or(0);
+            self.users.entry(*user).or_default().push((index, units));
+        }
+    }
+
+    /// The last replayed index.
+    pub fn last_index(&self) -> u64 {
+        self.entries.len() as u64
+    }
+
+    /// The state at the last replayed index.
+    pub fn state(&self) -> &ModelState {
+        &self.state
+    }
+
+    /// The results of one entry. `None` for index 0 and for entries that were not replayed yet.
+    pub fn applied_entry(&self, index: u64) -> Option<&AppliedEntry> {
+        self.entries.get(usize::try_from(index.checked_sub(1)?).ok()?)
+    }
+
+    /// The log position after an entry.
+    pub fn at(&self, index: u64) -> LedgerPosition {
+        LedgerPosition {
+            index,
+            time_ms: self.applied_entry(index).map_or(0, |entry| entry.time_ms),
+        }
+    }
+
+    /// The latest deadline that counts as passed at this index.
+    pub fn cutoff_ms(&self, index: u64) -> u64 {
+        self.applied_entry(index).map_or(0, |entry| entry.cutoff_ms)
+    }
+
+    pub(super) fn horizon(&self, index: u64) -> ModelHorizon {
+        self.applied_entry(index).map(|entry| entry.horizon).unwrap_or_default()
+    }
+
+    /// The event with this sequence. `None` if no replayed entry has produced it.
+    pub fn event(&self, sequence: u64) -> Option<&EventView> {
+        self.events.get(usize::try_from(sequence.checked_sub(1)?).ok()?)
+    }
+
+    /// The first event that retention must keep at this index, because a consumer group still needs
+    /// it.
+    pub fn first_needed_event(&self, index: u64) -> u64 {
+        let last_event = self.applied_entry(index).map_or(0, |entry| entry.sequence);
+        self.groups_at(index)
+            .map(|group| group.first_needed(last_event))
+            .min()
+            .unwrap_or(last_event + 1)
+    }
+
+    /// A consumer group as of this index.
+    pub fn group(&self, id: u32, index: u64) -> Option<&Arc<ModelGroup>> {
+        at_or_before(self.groups.get(&id)?, index)?.as_ref()
+    }
+
+    /// All consumer groups as of this index.
+    pub fn groups_at(&self, index: u64) -> impl Iterator<Item = &Arc<ModelGroup>> {
+        self.groups.keys().filter_map(move |id| self.group(*id, index))
+    }
+
+    /// The number of events so far.
+    pub fn last_event(&self) -> u64 {
+        self.events.len() as u64
+    }
+
+    /// A product as of this index.
+    pub fn product(&self, product: u64, index: u64) -> Option<&ProductView> {
+        at_or_before(self.products.get(&product)?, index)
+    }
+
+    /// The products as of this index, sorted by id.
+    pub fn products_from(&self, from: u64, index: u64) -> impl Iterator<Item = &ProductView> {
+        self.products.range(from..).filter_map(move |(_, changes)| at_or_before(changes, index))
+    }
+
+    /// Whether a product allows late confirms as of this index.
+    pub(super) fn late_confirms(&self, product: u64, index: u64) -> bool {
+        self.late_confirms.get(&product).and_then(|all| at_or_before(all, index)) != Some(&false)
+    }
+
+    /// The tiers of a product as of this index.
+    pub fn tiers(&self, product: u64, index: u64) -> &[TierView] {
+        let tiers = self.tiers.get(&product).and_then(|changes| at_or_before(changes, index));
+        tiers.map_or(&[], Vec::as_slice)
+    }
+
+    /// The sales and bans as of this index. Entries that do not change them share one value.
+    pub fn access(&self, index: u64) -> &Arc<ModelAccess> {
+        self.applied_entry(index).map_or(&self.initial_access, |entry| &entry.access)
+    }
+
+    /// Whether the id has no outcome at this index, and is not too old to get one.
+    pub fn is_unused(&self, id: u128, index: u64) -> bool {
+        let unknown = self.horizon(index).unknown_answer(self.at(index), id);
+        self.record(id, index).is_none() && unknown.status() != Some(Status::TooOld)
+    }
+
+    /// The record of an id as of this index.
+    pub fn record(&self, id: u128, index: u64) -> Option<&ModelRecord> {
+        at_or_before(self.ids.get(&id)?, index)?.as_ref()
+    }
+
+    /// The first index at which the id had a record.
+    pub fn first_index_of(&self, id: u128) -> Option<u64> {
+        self.ids.get(&id)?.first().map(|(index, _)| *index)
+    }
+
+    /// The units of a product that a user had at this index.
+    pub fn units(&self, product: u64, user: u64, index: u64) -> u64 {
+        self.users
+            .get(&(product, user))
+            .and_then(|changes| at_or_before(changes, index))
+            .copied()
+            .unwrap_or(0)
+    }
+
+    /// The log indexes and the correct answers of all commands, except those in entries without
+    /// effect.
+    pub fn commands(&self) -> &BTreeMap<LogCommand, Vec<(u64, Answer)>> {
+        &self.commands
+    }
+
+    /// Compares a ledger with the model at the ledger's index.
+    ///
+    /// # Errors
+    /// A description of the first difference.
+    pub fn compare_ledger(&self, ledger: &Ledger) -> Result<(), String> {
+        let index = ledger.index();
+        let at = self.at(index);
+        if ledger.position() != at {
+            return Err(format!("the ledger is at {:?}, the log at {at:?}", ledger.position()));
+        }
+        let sequence = self.applied_entry(index).map_or(0, |entry| entry.sequence);
+        if ledger.sequence() != sequence {
+            return Err(format!(
+                "the last event is {} at index {index}, expected {sequence}",
+                ledger.sequence()
+            ));
+        }
+        let expected: Vec<_> = self.products_from(0, index).copied().collect();
+        let actual: Vec<_> = ledger.products_from(ProductId(0)).collect();
+        if let Some((expected, actual)) =
+            expected.iter().zip(&actual).find(|(expected, actual)| expected != actual)
+        {
+            return Err(format!("at index {index} a product is {actual:?}, expected {expected:?}"));
+        }
+        if expected.len() != actual.len() {
+            return Err(format!(
+                "at index {index} there are {} products, expected {}",
+                actual.len(),
+                expected.len()
+            ));
+        }
+        let expected = self.applied_entry(index).and_then(|entry| entry.next_time_entry_ms);
+        if ledger.next_time_entry_ms() != expected {
+            return Err(format!(
+                "at index {index} the next time entry is due at {:?}, expected {expected:?}",
+                ledger.next_time_entry_ms()
+            ));
+        }
+        actual.iter().try_for_each(|view| self.compare_tiers(view.product.0, ledger))?;
+        self.compare_access(ledger)?;
+        self.compare_lines(ledger)?;
+        self.compare_records(ledger)?;
+        self.compare_groups(ledger)?;
+        self.compare_users(ledger)
+    }
+
+    /// Compares the consumer groups of a ledger with the model.
+    ///
+    /// # Errors
+    /// A description of the first difference.
+    pub fn compare_groups(&self, ledger: &Ledger) -> Result<(), String> {
+        let index = ledger.index();
+        let expected: Vec<_> = self.groups_at(index).collect();
+        let actual: Vec<_> = ledger.groups().iter().collect();
+        if expected.len() != actual.len() {
+            return Err(format!(
+                "at index {index} there are {} groups, expected {}",
+                actual.len(),
+                expected.len()
+            ));
+        }
+        for (expected, actual) in expected.iter().zip(actual) {
+            expected
+                .compare(actual)
+                .map_err(|difference| format!("at index {index} {difference}"))?;
+        }
+        Ok(())
+    }
+
+    fn compare_records(&self, ledger: &Ledger) -> Result<(), String> {
+        let mut actual = 0;
+        ledger.known_ids().for_each(|_| actual += 1);
+        let mut expected = 0;
+        for id in self.ids.keys() {
+            self.compare_record(*id, ledger)?;
+            expected += usize::from(self.record(*id, ledger.index()).is_some());
+        }
+        if expected == actual {
+            return Ok(());
+        }
+        Err(format!("at index {} there are {actual} records, expected {expected}", ledger.index()))
+    }
+
+    /// Compares the record of one id in a ledger with the model.
+    ///
+    /// # Errors
+    /// A description of the difference.
+    pub fn compare_record(&self, id: u128, ledger: &Ledger) -> Result<(), String> {
+        let at = ledger.position();
+        let expected =
+            self.record(id, at.index).map(|record| record.view(id, self.cutoff_ms(at.index)));
+        let actual = ledger.reservation(ReservationId(id));
+        if expected == actual {
+            return Ok(());
+        }
+        Err(format!("at index {} id {id:032x} is {actual:?}, expected {expected:?}", at.index))
+    }
+
+    fn compare_users(&self, ledger: &Ledger) -> Result<(), String> {
+        let index = ledger.index();
+        let mut remaining = BTreeMap::new();
+        ledger.buyers().for_each(|(product, user, units)| {
+            remaining.insert((product.0, user.0), units);
+        });
+        for (product, user) in self.users.keys() {
+            let expected = self.units(*product, *user, index);
+            let actual = remaining.remove(&(*product, *user)).unwrap_or(0);
+            if expected != actual {
+                let user = UserId(*user);
+                return Err(format!(
+                    "at index {index} user {user} has {actual} units of product {product}, expected {expected}"
+                ));
+            }
+        }
+        match remaining.into_iter().next() {
+            None => Ok(()),
+            Some(((product, user), units)) => Err(format!(
+                "at index {index} user {user} has {units} units of product {product}, expected none"
+            )),
+        }
+    }
+}

@@ -1,0 +1,276 @@
+//! Computes the products and the client jobs of a run from its seed.
+
+use std::collections::VecDeque;
+
+use sluice_protocol::request::{
+    ListProductsItem, PUT_KEEP_CLOSES, PUT_KEEP_HOLD, PUT_KEEP_LIMIT, PUT_KEEP_OPENS,
+    ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
+};
+use sluice_protocol::{ProductId, ReservationId, UserId};
+
+use super::{ClientJob, JobRequest, JobSteps, copy_jobs, line_jobs, sale_jobs, ticket_jobs};
+use crate::clock::START_MS;
+use crate::plan::{RunMode, RunPlan};
+use crate::random::SimRng;
+use sluice_model::history::RecordedRequest;
+
+pub(super) const SECOND_US: u64 = 1_000_000;
+
+/// The users from 1 to this number are bots: they buy much more often than the others.
+const BOTS: u64 = 3;
+
+/// Returns the products for sale: the id, the stock at creation and the terms.
+pub(crate) fn products_for_sale(plan: &RunPlan) -> Vec<(u64, u64, ProductTerms)> {
+    let small = plan.mode == RunMode::Small;
+    (1..=plan.products)
+        .map(|product| {
+            let mut random = plan.random("goods", product);
+            let unlimited = !small && product > 2 && random.chance(1, 6);
+            let stock = match (small, product) {
+                (true, _) => random.between(1, 4),
+                (false, 1) => random.between(5, 60),
+                // The buyers with tickets need units during the whole run.
+                (false, 2) if plan.ticket_buyers > 0 => random.between(50, 400),
+                (false, _) => random.log_uniform(3, 2000),
+            };
+            let span_ms = plan.span_us / 1000;
+            let has_opening = !small && product > 1 && random.chance(1, 4);
+            let has_closing = !small && product > 1 && random.chance(1, 5);
+            let opens_ms = if has_opening { START_MS + random.below(span_ms / 2) } else { 0 };
+            let closes_ms = if has_closing {
+                START_MS + span_ms / 2 + random.below(span_ms / 2 + 1)
+            } else {
+                0
+            };
+            let per_user_limit = (random.below(2) * random.between(1, 4)) as u32;
+            let terms = ProductTerms {
+                opens_ms,
+                closes_ms,
+                per_user_limit,
+                hold_ms: random.log_uniform(300, 20_000) as u32,
+                unlimited,
+            };
+            (product, if unlimited { 0 } else { stock }, terms)
+        })
+        .collect()
+}
+
+/// Returns all jobs of a run. The first ones create the products. `fault_times_us` are the start
+/// times of the faults.
+pub(super) fn draw_jobs(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob> {
+    let mut jobs: Vec<ClientJob> = products_for_sale(plan)
+        .into_iter()
+        .map(|(product, stock, terms)| {
+            let item = PutProductItem::new(ProductId(product), Some(stock), terms);
+            ClientJob::new(
+                0,
+                product,
+                VecDeque::from([JobRequest {
+                    after_us: 0,
+                    request: RecordedRequest::PutProduct(item),
+                }]),
+            )
+        })
+        .collect();
+    let mut reservations: Vec<ReserveItem> = Vec::new();
+    let count = plan.scope.jobs.unwrap_or(plan.jobs).min(plan.jobs);
+    for number in 0..count {
+        let mut random = plan.random("job", number as u64);
+        let begins_us = draw_start(&mut random, plan, fault_times_us);
+        let client = random.below(plan.clients as u64) as usize;
+        // Some frames contain the reservations of several jobs.
+        let batch_len = if random.chance(1, 8) { random.between(2, 12) } else { 1 };
+        let first_job = jobs.len();
+        for position in 0..batch_len {
+            let requests =
+                draw_requests(plan, &mut random, &mut reservations, batch_len > 1, begins_us);
+            let mut job = ClientJob::new(client, begins_us, requests);
+            if position > 0 {
+                jobs[first_job].batched_jobs.push(first_job + position as usize);
+                // This job starts together with the first one.
+                job.begins_us = u64::MAX;
+            }
+            jobs.push(job);
+        }
+    }
+    if plan.mode == RunMode::Small {
+        jobs.extend(fault_times_us.iter().copied().map(read_at));
+    }
+    if plan.ticket_buyers > 0 {
+        let buyers = plan.ticket_buyers * count / plan.jobs;
+        let operators = sale_jobs::draw_jobs(plan, buyers / 2, fault_times_us);
+        let mut busy_times_us = fault_times_us.to_vec();
+        busy_times_us.extend(operators.iter().map(|job| job.begins_us));
+        jobs.extend(operators);
+        jobs.extend(ticket_jobs::draw_jobs(plan, buyers, &busy_times_us));
+    }
+    let repeating_buyers = plan.repeating_buyers * count / plan.jobs;
+    copy_jobs::add_jobs(plan, repeating_buyers, fault_times_us, &mut jobs);
+    if plan.line_users > 0 {
+        jobs.extend(line_jobs::draw_jobs(
+            plan,
+            plan.line_users * count / plan.jobs,
+            fault_times_us,
+        ));
+    }
+    jobs
+}
+
+/// A job that reads a product when a fault begins, so that the fault interrupts a ReadIndex.
+fn read_at(begins_us: u64) -> ClientJob {
+    let request = RecordedRequest::QueryProduct(ProductIdItem::new(ProductId(1)));
+    ClientJob::new(0, begins_us, [JobRequest { after_us: 0, request }].into())
+}
+
+/// Chooses when a job starts. About half of the jobs start near a fault, because faults matter most
+/// while requests are in flight.
+pub(super) fn draw_start(random: &mut SimRng, plan: &RunPlan, fault_times_us: &[u64]) -> u64 {
+    let random_us = random.below(plan.span_us);
+    if fault_times_us.is_empty() || random.chance(1, 2) {
+        return random_us;
+    }
+    let at_us = *random.pick(fault_times_us);
+    (at_us + random.below(4 * SECOND_US)).saturating_sub(SECOND_US).min(plan.span_us)
+}
+
+/// Creates a reservation with a new id.
+fn draw_reservation(plan: &RunPlan, random: &mut SimRng, id: ReservationId) -> ReserveItem {
+    let is_popular = random.chance(1, 2);
+    let product = if is_popular { 1 } else { random.between(1, plan.products) };
+    let user = if random.chance(1, 4) { random.between(1, BOTS) } else { random.between(1, 300) };
+    let quantity = if random.chance(3, 4) { 1 } else { random.between(1, 5) as u32 };
+    ReserveItem::new(id, ProductId(product), UserId(user), quantity)
+}
+
+/// Chooses the requests of one job. If `must_reserve` is true, the job starts with a reservation.
+/// `reservations` contains the reservations of all earlier jobs.
+fn draw_requests(
+    plan: &RunPlan,
+    random: &mut SimRng,
+    reservations: &mut Vec<ReserveItem>,
+    must_reserve: bool,
+    begins_us: u64,
+) -> VecDeque<JobRequest> {
+    let short_delay_us = |random: &mut SimRng| random.log_uniform(1000, SECOND_US);
+    let small = plan.mode == RunMode::Small;
+    let kind = if must_reserve { 0 } else { random.weighted(&[70, 4, 3, 6, 5, 1, 3, 2, 6, 2]) };
+    let known_id = |random: &mut SimRng, reservations: &[ReserveItem]| match reservations.is_empty()
+    {
+        true => ReservationId(random.next_u64().into()),
+        false => random.pick(reservations).id(),
+    };
+    let product =
+        ProductId(if random.chance(1, 30) { 0 } else { random.between(1, plan.products + 1) });
+    let id = plan.new_id(random, begins_us);
+    let quantity = if random.chance(1, 30) { 0 } else { random.between(1, 6) as u32 };
+    let requests = match kind {
+        0 => {
+            let item = draw_reservation(plan, random, id);
+            reservations.push(item);
+            let mut requests = vec![(0, RecordedRequest::Reserve(item))];
+            requests.extend(follow_up_requests(item.id(), random, small));
+            requests
+        }
+        1 if !reservations.is_empty() => {
+            // Uses the id of another reservation with different fields. The id is resolved first,
+            // so that it has a final outcome.
+            let other = *random.pick(reservations);
+            let product = ProductId(random.between(1, plan.products));
+            let item = ReserveItem::new(other.id(), product, other.user(), other.quantity() + 1);
+            let resolve = RecordedRequest::Resolve(ReservationIdItem::new(other.id()));
+            vec![(0, resolve), (0, RecordedRequest::Reserve(item))]
+        }
+        2 => {
+            // Cancels an id before its reservation is sent.
+            let item = draw_reservation(plan, random, id);
+            reservations.push(item);
+            let cancel = RecordedRequest::Cancel(ReservationIdItem::with_reason(item.id(), 7));
+            vec![(0, cancel), (short_delay_us(random), RecordedRequest::Reserve(item))]
+        }
+        3 => vec![(0, RecordedRequest::Restock(StockChangeItem::new(id, product, quantity)))],
+        4 => vec![(0, RecordedRequest::WriteOff(StockChangeItem::new(id, product, quantity)))],
+        5 if random.chance(1, 4) => vec![(0, RecordedRequest::Seal(ProductIdItem::new(product)))],
+        5 if !small && product.0 > 1 => {
+            vec![(0, RecordedRequest::Retire(ProductIdItem::new(product)))]
+        }
+        6 => vec![(0, RecordedRequest::PutProduct(draw_terms_change(plan, random)))],
+        7 => {
+            let known = ReservationIdItem::new(known_id(random, reservations));
+            vec![(0, RecordedRequest::Resolve(known))]
+        }
+        8 => {
+            let known = ReservationIdItem::new(known_id(random, reservations));
+            let product = RecordedRequest::QueryProduct(ProductIdItem::new(product));
+            vec![(0, RecordedRequest::QueryReservation(known)), (short_delay_us(random), product)]
+        }
+        _ => {
+            let limit = random.below(12) as u32;
+            let item = ListProductsItem::new(ProductId(random.below(3)), limit);
+            vec![(0, RecordedRequest::ListProducts(item))]
+        }
+    };
+    requests.into_iter().map(|(after_us, request)| JobRequest { after_us, request }).collect()
+}
+
+/// Chooses the requests that follow a reservation, each with its delay in microseconds.
+pub(super) fn follow_up_requests(id: ReservationId, random: &mut SimRng, small: bool) -> JobSteps {
+    let item = ReservationIdItem::new(id);
+    let longest_us = if small { 2 * SECOND_US } else { 20 * SECOND_US };
+    let later_us = random.log_uniform(1000, longest_us);
+    let soon_us = random.log_uniform(100, 200_000);
+    match random.weighted(&[35, 20, 15, 8, 6, 6, 5, 5]) {
+        0 => vec![(later_us, RecordedRequest::Confirm(item))],
+        // The user never pays, so the hold expires.
+        1 => Vec::new(),
+        2 => vec![(later_us, RecordedRequest::Cancel(item))],
+        3 => vec![
+            (later_us, RecordedRequest::Confirm(item)),
+            (soon_us, RecordedRequest::Confirm(item)),
+        ],
+        4 => vec![
+            (later_us, RecordedRequest::Confirm(item)),
+            (soon_us, RecordedRequest::Cancel(item)),
+        ],
+        5 => vec![
+            (later_us, RecordedRequest::Cancel(item)),
+            (soon_us, RecordedRequest::Confirm(item)),
+        ],
+        6 => vec![
+            (soon_us, RecordedRequest::Resolve(item)),
+            (later_us, RecordedRequest::QueryReservation(item)),
+        ],
+        // The user pays near the deadline.
+        _ => vec![
+            (longest_us, RecordedRequest::Confirm(item)),
+            (soon_us, RecordedRequest::QueryReservation(item)),
+        ],
+    }
+}
+
+/// Creates a request that changes the terms of a product.
+fn draw_terms_change(plan: &RunPlan, random: &mut SimRng) -> PutProductItem {
+    let products = products_for_sale(plan);
+    let (product, stock, terms) = *random.pick(&products);
+    let hold_ms = random.log_uniform(300, 20_000) as u32;
+    let per_user_limit = random.below(5) as u32;
+    match random.below(5) {
+        // Repeats the current terms. In half of the cases the stock differs, and the request is
+        // refused.
+        0 => PutProductItem::new(ProductId(product), Some(stock + random.below(2)), terms),
+        // Uses an existing or an unknown product.
+        1 => PutProductItem::new(ProductId(product + plan.products * random.below(2)), None, terms),
+        2 => PutProductItem::new(
+            ProductId(product),
+            None,
+            ProductTerms { hold_ms, per_user_limit, ..terms },
+        )
+        .with_late_confirms(hold_ms.is_multiple_of(3)),
+        // The product keeps its opening and closing time, and sometimes its other terms.
+        _ => PutProductItem::new(
+            ProductId(product),
+            Some(stock),
+            ProductTerms { hold_ms, per_user_limit, ..terms },
+        )
+        .keeping(PUT_KEEP_OPENS | PUT_KEEP_CLOSES | (hold_ms & (PUT_KEEP_LIMIT | PUT_KEEP_HOLD))),
+    }
+}

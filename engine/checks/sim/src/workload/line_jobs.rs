@@ -1,0 +1,157 @@
+//! The jobs in a run with a line: its operator, and the joins of its users.
+//!
+//! The line belongs to a sale and a product of its own. Deliberately not here: what users do with
+//! their places and tickets (`line_users`).
+
+use sluice_core::ledger::command::{LineCommand, SaleCommand};
+use sluice_model::access_operation::AccessOperation;
+use sluice_model::history::RecordedRequest;
+use sluice_model::line_request::LineRequest;
+use sluice_protocol::ban::{AddBanItem, BanTerms};
+use sluice_protocol::line::order::Bytes32;
+use sluice_protocol::line::{
+    Beacon, BeaconSource, BeaconValueItem, JoinLineItem, LineAnnouncement, LineChange, PutLineItem,
+};
+use sluice_protocol::request::{ProductTerms, PutProductItem, StockChangeItem};
+use sluice_protocol::sale::{SaleChange, SaleName, SaleProductItem};
+use sluice_protocol::ticket::KeySecret;
+use sluice_protocol::tier::{PutTierItem, TierTerms};
+use sluice_protocol::{ProductId, UserId};
+
+use super::gateway::ledger_ms;
+use super::jobs::{SECOND_US, draw_start};
+use super::sale_jobs::{BAN_REASON_FIRST, put_sale, sale_request};
+use super::{ClientJob, JobSteps};
+use crate::plan::RunPlan;
+use crate::random::SimRng;
+
+/// The only product of the sale. No other job uses it.
+pub(super) const LINE_PRODUCT: ProductId = ProductId(100);
+
+/// The first user of the line. No other job uses these users.
+const USER_FIRST: u64 = 10_000;
+
+/// The name of the sale that has the line.
+pub(super) fn line_sale() -> SaleName {
+    SaleName::new("line").expect("the name is valid")
+}
+
+/// The virtual time at which the sale opens.
+pub(super) fn line_start_us(plan: &RunPlan) -> u64 {
+    plan.span_us / 10 + 3 * SECOND_US
+}
+
+/// Returns the jobs of the operator, and the joins of about `users` users.
+pub(super) fn draw_jobs(plan: &RunPlan, users: usize, fault_times_us: &[u64]) -> Vec<ClientJob> {
+    let (mut random, start_us) = (plan.random("line setup", 0), line_start_us(plan));
+    let mut jobs = vec![ClientJob::with_steps(0, 0, prepare_line(plan, &mut random))];
+    // The value of the beacon comes too early, in time, and too late.
+    for at_us in [start_us / 3, start_us - SECOND_US, start_us + 2 * SECOND_US] {
+        let item = BeaconValueItem { name: line_sale(), value: Bytes32(draw_bytes(&mut random)) };
+        let steps = vec![(0, change_line(LineCommand::BeaconValue(item)))];
+        jobs.push(ClientJob::with_steps(0, at_us, steps));
+    }
+    // Users come in groups, so that they compete for the tickets of a wave.
+    for group in 0..users as u64 / 4 {
+        let mut random = plan.random("line job", group);
+        let at_us = match random.chance(1, 4) {
+            true => random.below(start_us),
+            false => draw_start(&mut random, plan, fault_times_us),
+        };
+        for _ in 0..random.between(1, 7) {
+            let user = UserId(USER_FIRST + random.below(2 * users as u64));
+            let item = JoinLineItem::new(line_sale(), user, u8::from(user.0.is_multiple_of(5)));
+            let steps = vec![(0, RecordedRequest::Line(LineRequest::Join(item)))];
+            let client = random.below(plan.clients as u64) as usize;
+            jobs.push(ClientJob::with_steps(client, at_us + random.below(SECOND_US / 2), steps));
+        }
+        let at_us = at_us + random.below(4 * SECOND_US);
+        jobs.push(ClientJob::with_steps(0, at_us, draw_change(plan, &mut random, at_us, users)));
+    }
+    // The operator interrupts the sale when only tier 1 may have access.
+    let commands = [SaleCommand::Close(line_sale()), SaleCommand::Open(line_sale())];
+    let steps = commands.map(|command| (0, sale_request(command))).to_vec();
+    jobs.push(ClientJob::with_steps(0, start_us - SECOND_US / 4, steps));
+    jobs
+}
+
+/// Creates the product, the sale and the line. Tier 1 has units of its own and starts earlier.
+fn prepare_line(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
+    let (name, opens_ms) = (line_sale(), ledger_ms(line_start_us(plan)));
+    let terms = ProductTerms {
+        opens_ms: 0,
+        closes_ms: 0,
+        per_user_limit: (random.below(2) * random.between(1, 4)) as u32,
+        hold_ms: random.log_uniform(300, 20_000) as u32,
+        unlimited: false,
+    };
+    let product = PutProductItem::new(LINE_PRODUCT, Some(random.log_uniform(3, 40)), terms);
+    let tier = TierTerms {
+        early_ms: random.below(2) * 500,
+        per_user_limit: 0,
+        set_aside: random.below(3),
+        set_aside_until_ms: ledger_ms(plan.span_us / 2),
+    };
+    let tier = AccessOperation::PutTier(PutTierItem::new(LINE_PRODUCT, 1, tier));
+    let source = BeaconSource::new("beacon").expect("the name is valid");
+    let beacon = Some(Beacon { source, round: 1, time_ms: opens_ms - 1500 });
+    let announcement = LineAnnouncement { early_until_ms: opens_ms - 2500, beacon };
+    let announcement = random.chance(2, 3).then_some(announcement);
+    // The operator sets the final start before or after the line is created.
+    let first_opens_ms = opens_ms + random.below(2) * 60_000;
+    vec![
+        (0, RecordedRequest::PutProduct(product)),
+        (0, schedule(first_opens_ms)),
+        (0, sale_request(SaleCommand::AddProduct(SaleProductItem::new(name, LINE_PRODUCT)))),
+        (0, RecordedRequest::Access(tier)),
+        (0, put_line(random, announcement)),
+        (0, schedule(opens_ms)),
+    ]
+}
+
+/// Chooses the requests of one job of the operator.
+fn draw_change(plan: &RunPlan, random: &mut SimRng, at_us: u64, users: usize) -> JobSteps {
+    let (id, units) = (plan.new_id(random, at_us), random.between(1, 6) as u32);
+    let stock_change = StockChangeItem::new(id, LINE_PRODUCT, units);
+    let request = match random.weighted(&[50, 8, 6, 8, 30, 4, 1]) {
+        0 => RecordedRequest::Restock(stock_change),
+        1 => RecordedRequest::WriteOff(stock_change),
+        2 => put_line(random, None),
+        3 => {
+            let user = UserId(USER_FIRST + random.below(2 * users as u64));
+            let until_ms = ledger_ms(at_us) + random.log_uniform(1000, 60_000);
+            let terms = BanTerms { until_ms, reason: BAN_REASON_FIRST, cancels_holds: false };
+            RecordedRequest::Access(AccessOperation::AddBan(AddBanItem::new(user, terms)))
+        }
+        4 => RecordedRequest::Line(LineRequest::Query(line_sale())),
+        5 => schedule(ledger_ms(at_us.max(line_start_us(plan))) + random.log_uniform(200, 4000)),
+        _ => {
+            let remove = change_line(LineCommand::Remove(line_sale()));
+            return vec![(0, remove), (random.below(SECOND_US), put_line(random, None))];
+        }
+    };
+    vec![(0, request)]
+}
+
+fn schedule(opens_ms: u64) -> RecordedRequest {
+    put_sale(line_sale(), SaleChange { opens_ms: Some(opens_ms), ..SaleChange::default() })
+}
+
+fn put_line(random: &mut SimRng, announcement: Option<LineAnnouncement>) -> RecordedRequest {
+    let change = LineChange {
+        rate_per_minute: Some(random.log_uniform(40, 1200) as u32),
+        wave_ms: Some(random.between(500, 3000) as u32),
+        ticket_ms: Some(random.log_uniform(1000, 15_000) as u32),
+        announcement,
+    };
+    let [signing_key, ordering_key] = [(); 2].map(|()| KeySecret(draw_bytes(random)));
+    change_line(LineCommand::Put(PutLineItem::new(line_sale(), change, signing_key, ordering_key)))
+}
+
+fn change_line(command: LineCommand) -> RecordedRequest {
+    RecordedRequest::Line(LineRequest::Change(command))
+}
+
+fn draw_bytes(random: &mut SimRng) -> [u8; 32] {
+    std::array::from_fn(|_| random.next_u64() as u8)
+}

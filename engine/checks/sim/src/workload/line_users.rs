@@ -1,0 +1,163 @@
+//! What the users of a line do after each reply: they present their places, wait, buy, or leave.
+//! Some use a ticket twice, or present a place again. Bots copy and forge places.
+//!
+//! Deliberately not here: the operator and the first joins (`line_jobs`).
+
+use sluice_model::history::{RecordedReply, RecordedRequest};
+use sluice_model::line_request::LineRequest;
+use sluice_model::model::Timeline;
+use sluice_protocol::line::{ClaimItem, JoinLineItem, LinePhase, Place, SignedReply, WaitStage};
+use sluice_protocol::request::ReserveItem;
+use sluice_protocol::ticket::{KeySecret, TicketKey, TicketReserveItem};
+use sluice_protocol::{Status, UserId};
+
+use super::gateway::ledger_ms;
+use super::jobs::{SECOND_US, follow_up_requests};
+use super::line_jobs::{LINE_PRODUCT, line_sale, line_start_us};
+use super::{ClientJob, JobSteps};
+use crate::coverage::{Coverage, Path};
+use crate::plan::RunPlan;
+use crate::random::SimRng;
+
+/// The user of all bots. It never joins the line.
+const BOT: UserId = UserId(9_999);
+
+/// Creates the next jobs of the users of a line. Pass each final reply to [`Self::react`].
+#[derive(Debug)]
+pub(super) struct LineUsers {
+    plan: RunPlan,
+    random: SimRng,
+}
+
+impl LineUsers {
+    pub(super) fn new(plan: &RunPlan) -> Self {
+        Self { plan: plan.clone(), random: plan.random("line users", 0) }
+    }
+
+    /// Appends the jobs that follow a reply to `jobs`. Returns the jobs that must be started, each
+    /// with its delay in microseconds.
+    pub(super) fn react(
+        &mut self,
+        (request, reply): (&LineRequest, &SignedReply),
+        (client, now_us): (usize, u64),
+        jobs: &mut Vec<ClientJob>,
+    ) -> Vec<(usize, u64)> {
+        let mut started = Vec::new();
+        for (delay_us, steps) in self.next_jobs(request, reply, now_us) {
+            let (first, request) = (jobs.len(), steps[0].1);
+            started.push((first, delay_us));
+            jobs.push(ClientJob::with_steps(client, u64::MAX, steps));
+            // The claim of a bot is in the same frame as the genuine one.
+            if let RecordedRequest::Line(LineRequest::Claim(item)) = request
+                && self.random.chance(1, 12)
+            {
+                jobs[first].batched_jobs.push(first + 1);
+                jobs.push(ClientJob::with_steps(client, u64::MAX, claim(self.forge(item))));
+            }
+        }
+        started
+    }
+
+    fn next_jobs(
+        &mut self,
+        request: &LineRequest,
+        reply: &SignedReply,
+        now_us: u64,
+    ) -> Vec<(u64, JobSteps)> {
+        let (answer, random) = (reply.answer, &mut self.random);
+        let poll_us = random.log_uniform(SECOND_US / 5, 3 * SECOND_US);
+        let until_start_us = line_start_us(&self.plan).saturating_sub(now_us);
+        match (*request, answer.status()) {
+            (LineRequest::Join(item), Some(Status::Done)) if !random.chance(1, 8) => {
+                let quantity = if random.chance(3, 4) { 1 } else { random.between(2, 4) as u32 };
+                let item = ClaimItem::new(item.name, item.user(), quantity, reply.place());
+                vec![(poll_us / 4, claim(item))]
+            }
+            (LineRequest::Claim(item), Some(Status::Queueing)) if !random.chance(1, 16) => {
+                let is_early = answer.wait_stage() == Some(WaitStage::BeforeDraw);
+                vec![(poll_us + if is_early { until_start_us } else { 0 }, claim(item))]
+            }
+            (LineRequest::Claim(item), Some(Status::PlacePassed)) if random.chance(1, 3) => {
+                let item = JoinLineItem::new(item.name, item.user(), item.place.claims().tier);
+                vec![(poll_us, vec![(0, RecordedRequest::Line(LineRequest::Join(item)))])]
+            }
+            (LineRequest::Claim(item), Some(Status::Done)) => self.use_ticket(item, reply, now_us),
+            _ => Vec::new(),
+        }
+    }
+
+    /// The user reserves no, one or two times, and may present the place again.
+    fn use_ticket(
+        &mut self,
+        item: ClaimItem,
+        reply: &SignedReply,
+        now_us: u64,
+    ) -> Vec<(u64, JobSteps)> {
+        let (ticket, random) = (reply.ticket(), &mut self.random);
+        let valid_ms = ticket.claims().latest_ms.saturating_sub(ledger_ms(now_us));
+        let longest_us = 1000 * valid_ms.clamp(1000, 15_000) + SECOND_US;
+        let mut jobs = Vec::new();
+        for _ in 0..random.weighted(&[2, 5, 3]) {
+            let quantity = reply.answer.numbers()[1] as u32 + u32::from(random.chance(1, 10));
+            let id = self.plan.new_id(random, now_us);
+            let reserve = ReserveItem::new(id, LINE_PRODUCT, item.user(), quantity);
+            let mut steps =
+                vec![(0, RecordedRequest::TicketReserve(TicketReserveItem { reserve, ticket }))];
+            steps.extend(follow_up_requests(id, random, false));
+            jobs.push((random.log_uniform(10_000, longest_us), steps));
+        }
+        if random.chance(1, 3) {
+            jobs.push((random.below(longest_us), claim(item)));
+        }
+        jobs
+    }
+
+    /// A bot presents the place of another user, or signs a place of its own with a guessed key.
+    fn forge(&mut self, item: ClaimItem) -> ClaimItem {
+        let mut claims = item.place.claims();
+        claims.user = BOT;
+        let forged = Place::sign(&claims, &TicketKey::new(1, &KeySecret([7; 32])));
+        ClaimItem::new(item.name, BOT, 1, *self.random.pick(&[item.place, forged]))
+    }
+}
+
+/// Counts the situations that a reply to a request about a line shows.
+pub(super) fn count_paths(
+    (request, reply): (&LineRequest, &RecordedReply),
+    timeline: &Timeline,
+    coverage: &mut Coverage,
+) {
+    let Some(answer) = reply.answer() else { return };
+    let line = timeline.line(line_sale(), timeline.last_index());
+    let term = |index: u64| timeline.applied_entry(index).map(|entry| entry.term);
+    let path = match (request, answer.status(), line) {
+        (LineRequest::Join(_), Some(Status::Done), _) if answer.numbers()[1] == 0 => {
+            Path::JoinedEarly
+        }
+        (LineRequest::Join(_), Some(Status::Done), _) => Path::JoinedLate,
+        (LineRequest::Claim(_), Some(Status::BadTicket), _) => Path::PlaceRefused,
+        (LineRequest::Claim(item), Some(Status::Done), Some(line)) => {
+            let (place, index) = (item.place.claims(), answer.as_of().index);
+            if !place.is_late && line.beacon_value.is_some() {
+                coverage.hit(Path::AdmittedWithBeacon);
+            }
+            let joined = (1..=index).rfind(|index| timeline.at(*index).time_ms <= place.joined_ms);
+            if joined.and_then(term) == term(index) {
+                return;
+            }
+            Path::AdmittedByNextLeader
+        }
+        (_, Some(Status::Queueing), Some(line)) if line.phase == LinePhase::Paused => {
+            Path::LinePaused
+        }
+        (_, Some(Status::Queueing), Some(line)) if line.phase == LinePhase::AllTaken => {
+            Path::LineAllTaken
+        }
+        _ => return,
+    };
+    coverage.hit(path);
+}
+
+fn claim(item: ClaimItem) -> JobSteps {
+    vec![(0, RecordedRequest::Line(LineRequest::Claim(item)))]
+}

@@ -1,0 +1,178 @@
+//! Compares ledger time, holds and opening times with the true time of the simulation.
+//!
+//! No cluster can know the time if most of its clocks are wrong. So the permitted error starts
+//! small, and grows only in four cases: a majority of the clocks is wrong, the leader's clock
+//! drifts, a clock was wrong during an election, or a leader had to trust its own clock. If only a
+//! minority of the system clocks is wrong, the permitted error does not grow as time passes.
+
+use std::collections::BTreeMap;
+
+use sluice_core::published::WriteLevel;
+use sluice_core::replica::{CLOCK_TOLERANCE_MS, OUTAGE_MS};
+use sluice_model::log_command::CommandKind;
+use sluice_model::model::Timeline;
+use sluice_protocol::event::EventKind;
+
+use super::World;
+use crate::clock::START_MS;
+use crate::coverage::Path;
+
+/// The error that is always permitted, in milliseconds. Clocks that agree still differ a little.
+const BASE_ERROR_MS: u64 = 2 * CLOCK_TOLERANCE_MS;
+/// The error that a change of the leader can add, in milliseconds: the time that the anchor needed
+/// to reach the new leader, and the drift of the monotonic clock of this leader since then.
+const ELECTION_ERROR_MS: u64 = 2_000;
+/// Corrections of the ledger clock and drift together change ledger time by less than 1 ms in every
+/// `DRIFT_ONE_IN` ms.
+const DRIFT_ONE_IN: u64 = 4;
+/// If the time of two entries differs by more than this many milliseconds, there was certainly an
+/// outage between them, unless a disk was nearly full.
+const CERTAIN_OUTAGE_MS: u64 = 2 * OUTAGE_MS;
+
+/// Checks each committed entry against the true time at which it was proposed. All times are
+/// milliseconds.
+#[derive(Debug, Default)]
+pub(super) struct TrueTimeChecker {
+    /// When each entry was proposed, by index and term.
+    proposed_ms: BTreeMap<(u64, u64), u64>,
+    checked_index: u64,
+    /// The error that is permitted in addition to [`BASE_ERROR_MS`]. It never shrinks.
+    extra_error_ms: u64,
+    /// The time of the last call of `inspect_clocks`.
+    inspected_ms: u64,
+    /// The latest term of a leader that `inspect_clocks` has seen.
+    term: u64,
+    /// When a majority of the clocks was last wrong.
+    wrong_majority_ms: u64,
+    /// When a leader last had a nearly full disk. It then writes few time entries.
+    low_disk_ms: u64,
+    /// When the last checked entry with a time was proposed.
+    last_entry_ms: u64,
+    /// The ledger time before the last outage, and the true time at which its grace period ends.
+    grace: (u64, u64),
+}
+
+impl World {
+    /// Records what a process has proposed, and checks the newly committed entries.
+    pub(super) fn check_true_time(&mut self, host_index: usize) {
+        let true_ms = START_MS + self.now_us() / 1000;
+        let Some(process) = &mut self.hosts[host_index].process else { return };
+        for entry in process.appended.drain(..) {
+            self.true_time.proposed_ms.entry(entry).or_insert(true_ms);
+        }
+        if process.published.leader() == process.published.node().0 {
+            self.inspect_clocks(host_index, true_ms);
+        }
+        let grace_ms = self.plan.outage_rules.grace_ms.into();
+        while self.plan.disks_are_reliable
+            && self.true_time.checked_index < self.checkers.timeline().last_index()
+        {
+            if let Err(what) = self.true_time.check_next(self.checkers.timeline(), grace_ms) {
+                let TrueTimeChecker { checked_index, extra_error_ms, .. } = self.true_time;
+                let error_ms = BASE_ERROR_MS + extra_error_ms;
+                let what = format!("entry {checked_index}: {what}; {error_ms} ms are permitted");
+                return self.fail("true time", what);
+            }
+        }
+    }
+
+    /// Increases the permitted error if this leader cannot know the true time.
+    fn inspect_clocks(&mut self, leader: usize, true_ms: u64) {
+        let (now_us, host, checker) = (self.now_us(), &self.hosts[leader], &mut self.true_time);
+        let Some(process) = &host.process else { return };
+        let voters = &process.members.voters;
+        let wrong = self.hosts.iter().filter(|host| !host.clock.is_correct(now_us));
+        if 2 * wrong.clone().filter(|host| voters.contains(&host.node)).count() >= voters.len() {
+            checker.wrong_majority_ms = true_ms;
+        }
+        // After a voter's clock is corrected, the leader still uses its old, wrong reading for a
+        // few seconds.
+        let is_majority_wrong = true_ms < checker.wrong_majority_ms + OUTAGE_MS;
+        let elapsed_ms =
+            true_ms - std::mem::replace(&mut checker.inspected_ms, true_ms).max(START_MS);
+        if is_majority_wrong || host.clock.drifts() {
+            checker.extra_error_ms += elapsed_ms.div_ceil(DRIFT_ONE_IN);
+        }
+        if let Some(&term) = process.terms_led.last().filter(|term| **term > checker.term) {
+            checker.term = term;
+            checker.extra_error_ms += if wrong.count() > 0 { ELECTION_ERROR_MS } else { 0 };
+        }
+        if process.published.write_level() < WriteLevel::AllRequests {
+            checker.low_disk_ms = true_ms;
+        }
+        let Some(jump) = process.actions.time_jump else { return };
+        if jump.follows_outage {
+            self.coverage.hit(if jump.is_agreed {
+                Path::TimeJumpToVoters
+            } else {
+                Path::TimeJumpToLeaderClock
+            });
+        }
+        if is_majority_wrong || !jump.is_agreed {
+            checker.extra_error_ms = checker.extra_error_ms.max(jump.to_ms.abs_diff(true_ms));
+        }
+    }
+}
+
+impl TrueTimeChecker {
+    fn check_next(&mut self, timeline: &Timeline, grace_ms: u64) -> Result<(), String> {
+        let before = timeline.applied_entry(self.checked_index);
+        let (before_ms, before_sequence) =
+            before.map_or((0, 0), |entry| (entry.time_ms, entry.sequence));
+        self.checked_index += 1;
+        let entry = timeline.applied_entry(self.checked_index).expect("the entry is committed");
+        // The first entry of a term and changes of the membership have no time.
+        if entry.time_ms == before_ms && entry.answers.is_empty() {
+            return Ok(());
+        }
+        let true_ms = self.proposed_ms[&(self.checked_index, entry.term)];
+        let gap_ms = (entry.time_ms - before_ms).min(true_ms.saturating_sub(self.last_entry_ms));
+        if gap_ms > CERTAIN_OUTAGE_MS && self.low_disk_ms < self.last_entry_ms {
+            self.grace = (before_ms, true_ms + grace_ms);
+        }
+        self.last_entry_ms = true_ms;
+        let error_ms = BASE_ERROR_MS + self.extra_error_ms;
+        for sequence in before_sequence + 1..=entry.sequence {
+            let (what, earliest_ms) = self.earliest_time(timeline, sequence, error_ms);
+            if true_ms + error_ms < earliest_ms {
+                return Err(format!("{what} {} ms too early", earliest_ms - true_ms));
+            }
+        }
+        // This also finds holds that end too late, and sales that open or close too late.
+        match entry.time_ms.abs_diff(true_ms) {
+            difference_ms if difference_ms <= error_ms => Ok(()),
+            difference_ms => Err(format!("ledger time is wrong by {difference_ms} ms")),
+        }
+    }
+
+    /// Describes an event, and returns the earliest true time at which it may happen.
+    fn earliest_time(&self, timeline: &Timeline, sequence: u64, error_ms: u64) -> (&str, u64) {
+        let event = timeline.event(sequence).expect("the event is committed");
+        match event.kind {
+            EventKind::Reserved => {
+                // The same entry may change the terms before or after the reservation.
+                let tier = timeline.record(event.id.0, event.index).map_or(0, |record| record.tier);
+                let opens_ms = |index| {
+                    timeline.offer(event.product.0, tier, index).map_or(0, |offer| offer.opens_ms)
+                };
+                // A sale or a tier can even change twice, so such an entry is not checked.
+                let entry = timeline.applied_entry(event.index).expect("the entry is committed");
+                if entry.answers.iter().any(|(command, _)| command.kind == CommandKind::Access) {
+                    return ("a product is open", 0);
+                }
+                ("a product is open", opens_ms(event.index - 1).min(opens_ms(event.index)))
+            }
+            EventKind::Expired => {
+                let record = timeline.record(event.id.0, event.index - 1);
+                let deadline_ms = record.map_or(0, |record| record.deadline_ms);
+                let (outage_ms, grace_end_ms) = self.grace;
+                // The grace period may have started up to `error_ms` too early, so it may also end
+                // that much earlier.
+                let grace_end_ms =
+                    if deadline_ms > outage_ms { grace_end_ms.saturating_sub(error_ms) } else { 0 };
+                ("a hold expires", deadline_ms.max(grace_end_ms))
+            }
+            _ => ("an event happens", 0),
+        }
+    }
+}

@@ -1,0 +1,310 @@
+//! Bans: the table of banned users, its commands, and the sweep that cancels their holds.
+//!
+//! A ban takes effect with its command, and ends when ledger time reaches its end. The ledger
+//! deletes an ended ban a little later, and ignores it until then.
+//!
+//! A ban can cancel holds. While such a ban is in force, each hold of its user is *revoked*: any
+//! command that uses the hold cancels it first. So a revoked hold cannot be confirmed. The ledger
+//! has no index from users to holds, because it would cost memory for every reservation. So the
+//! *ban sweep* reads all records, a limited number in each entry, and cancels the revoked holds
+//! that it finds. If the ban ends before the sweep reaches a hold, this hold stays.
+//!
+//! Deliberately not here: the copy of the bans that the net threads read (`gate::banned_users`).
+
+use std::collections::BTreeSet;
+use std::hash::BuildHasher;
+
+use rkyv::{Archive, Deserialize, Serialize};
+use sluice_protocol::ban::{AddBanItem, BanTerms, BanView};
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::{Answer, RefusedField, UserId};
+
+use super::Ledger;
+use super::chunked_table::{ChunkedTable, NO_ROW};
+use super::effect::EffectSink;
+use super::entry_applier::EntryApplier;
+use super::prefetch_batch::prefetch_all;
+use super::settings::{BAN_SWEEP_ROWS_PER_ENTRY, FORGOTTEN_PER_ENTRY_MAX};
+use super::sharded_table::{ShardedTable, TableEntry, position_hash};
+use super::wire_bytes::WireBytes;
+use crate::fault::{self, Mutant};
+use crate::hash_key::HashKey;
+
+/// The number of rows in a chunk. A write to a chunk that an image still uses copies the chunk.
+const BANS_PER_CHUNK: usize = 4096;
+
+/// The user table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time.
+/// With a million bans, a shard has about 2,000 entries.
+const SHARD_BITS: u32 = 9;
+
+/// If at most this many products have holds, a new ban first checks whether its user has units of
+/// them. Most banned users have none, and then no sweep is necessary.
+const PRODUCTS_CHECKED_MAX: usize = 64;
+
+/// One ban, as the ledger stores it.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug)]
+pub(super) struct BanRow {
+    #[rkyv(with = WireBytes<24>)]
+    item: AddBanItem,
+    since_index: u64,
+    since_ms: u64,
+}
+
+impl BanRow {
+    fn view(&self) -> BanView {
+        let since = LedgerPosition { index: self.since_index, time_ms: self.since_ms };
+        BanView { user: self.item.user(), terms: self.item.terms(), since }
+    }
+}
+
+/// The progress of the ban sweep. A *pass* reads the records from the first slot to the last.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default)]
+pub(super) struct BanSweep {
+    next_slot: u32,
+    /// The number of passes that have not ended, including the current one. A ban that arrives
+    /// during a pass needs one more.
+    passes_left: u8,
+}
+
+impl BanSweep {
+    pub(super) fn is_running(self) -> bool {
+        self.passes_left > 0
+    }
+
+    /// Whether this progress is valid for a loaded ledger with this many record rows.
+    pub(super) fn is_valid(self, rows: u32) -> bool {
+        self.passes_left <= 2 && (self.next_slot == 0 || self.is_running() && self.next_slot < rows)
+    }
+}
+
+/// An entry of the user table: a user and the slot of the user's ban.
+#[derive(Clone, Copy)]
+struct BanSlot {
+    user: u64,
+    slot: u32,
+}
+
+impl Default for BanSlot {
+    fn default() -> Self {
+        Self { user: 0, slot: NO_ROW }
+    }
+}
+
+impl TableEntry for BanSlot {
+    #[inline]
+    fn is_free(&self) -> bool {
+        self.slot == NO_ROW
+    }
+
+    fn position_hash(&self, hash_key: &HashKey) -> u32 {
+        position_hash(hash_key.hash_one(self.user))
+    }
+}
+
+/// All bans. Only the rows and the sweep are part of an image. The indexes are rebuilt.
+pub(super) struct BanTable {
+    /// The rows have no gaps: the last row takes the place of a deleted one.
+    pub(super) rows: ChunkedTable<BanRow, BANS_PER_CHUNK>,
+    pub(super) sweep: BanSweep,
+    slots: ShardedTable<BanSlot, 4>,
+    sorted_users: BTreeSet<u64>,
+    /// The end and the user of each ban that has an end.
+    ends: BTreeSet<(u64, u64)>,
+}
+
+impl BanTable {
+    pub(super) fn new(hash_key: HashKey) -> Self {
+        Self {
+            rows: ChunkedTable::new(),
+            sweep: BanSweep::default(),
+            slots: ShardedTable::with_capacity(SHARD_BITS, 0, hash_key),
+            sorted_users: BTreeSet::new(),
+            ends: BTreeSet::new(),
+        }
+    }
+
+    /// The ban of this user, if it is in force at this ledger time.
+    #[inline]
+    pub(super) fn in_force(&self, user: u64, time_ms: u64) -> Option<BanView> {
+        let view = self.rows.get(self.find(user)?).view();
+        (view.terms.is_in_force(time_ms) || fault::is_on(Mutant::BanNeverEnds)).then_some(view)
+    }
+
+    /// The reason code if the holds of this user are revoked at this ledger time.
+    #[inline]
+    pub(super) fn revocation_reason(&self, user: u64, time_ms: u64) -> Option<u32> {
+        let terms = self.in_force(user, time_ms)?.terms;
+        terms.cancels_holds.then_some(terms.reason)
+    }
+
+    /// Starts to load the memory for lookups of these users.
+    #[inline]
+    pub(super) fn prefetch(&self, users: impl Iterator<Item = u64>) {
+        if self.rows.len() > 0 {
+            prefetch_all(users.map(|user| self.slots.hash(user)), |hash| self.slots.prefetch(hash));
+        }
+    }
+
+    /// Adds the next ban of an image at `at`. Returns `false` if it is invalid.
+    pub(super) fn load(&mut self, row: BanRow, at: LedgerPosition) -> bool {
+        let BanView { user, terms, since } = row.view();
+        let is_valid = row.item == AddBanItem::new(user, terms)
+            && since.index <= at.index
+            && since.time_ms <= at.time_ms
+            && terms.is_in_force(since.time_ms)
+            && self.find(user.0).is_none();
+        if is_valid {
+            self.insert(row);
+        }
+        is_valid
+    }
+
+    /// The memory of the rows and indexes, in bytes. The size of the B-trees is an estimate.
+    pub(super) fn memory_bytes(&self) -> u64 {
+        let tree_bytes = 2 * size_of::<u64>() * (self.sorted_users.len() + 2 * self.ends.len());
+        self.rows.memory_bytes() + self.slots.memory_bytes() + tree_bytes as u64
+    }
+
+    #[inline]
+    fn find(&self, user: u64) -> Option<u32> {
+        if self.rows.len() == 0 {
+            return None;
+        }
+        let entry = self.slots.find(self.slots.hash(user), |entry| entry.user == user, |_| true);
+        entry.map(|entry| entry.slot)
+    }
+
+    fn insert(&mut self, row: BanRow) {
+        let (user, until_ms) = (row.item.user().0, row.item.terms().until_ms);
+        let slot = self.rows.push(row);
+        self.slots.insert(self.slots.hash(user), BanSlot { user, slot });
+        self.sorted_users.insert(user);
+        if until_ms != 0 {
+            self.ends.insert((until_ms, user));
+        }
+    }
+
+    fn remove(&mut self, user: u64) {
+        let removed = self.slots.remove(self.slots.hash(user), |entry| entry.user == user);
+        let Some(BanSlot { slot, .. }) = removed else { return };
+        self.sorted_users.remove(&user);
+        self.ends.remove(&(self.rows.get(slot).item.terms().until_ms, user));
+        let last = self.rows.pop();
+        if slot < self.rows.len() {
+            *self.rows.get_mut(slot) = last;
+            let user = last.item.user().0;
+            let entry = self.slots.find_mut(self.slots.hash(user), |entry| entry.user == user);
+            entry.expect("each ban is in the user table").slot = slot;
+        }
+    }
+}
+
+impl Ledger {
+    /// The ban of a user, if it is in force.
+    pub fn ban(&self, user: UserId) -> Option<BanView> {
+        self.bans.in_force(user.0, self.now_ms)
+    }
+
+    /// The bans in force from this user on, sorted by user.
+    pub fn bans_from(&self, from: UserId) -> impl Iterator<Item = BanView> {
+        self.bans.sorted_users.range(from.0..).filter_map(|user| self.ban(UserId(*user)))
+    }
+
+    /// All stored bans in no particular order, including some that have ended.
+    pub fn stored_bans(&self) -> impl Iterator<Item = BanView> {
+        self.bans.rows.iter().map(BanRow::view)
+    }
+}
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    pub(super) fn add_ban(&mut self, item: &AddBanItem) -> Answer {
+        let (user, terms, now_ms) = (item.user(), item.terms(), self.at.time_ms);
+        if !terms.is_in_force(now_ms) {
+            let low = now_ms.saturating_add(1);
+            return Answer::invalid(
+                self.at,
+                RefusedField::BanUntilMs,
+                terms.until_ms,
+                low,
+                u64::MAX,
+            );
+        }
+        if self.ledger.ban(user).is_some_and(|ban| ban.terms == terms) {
+            return Answer::done_without_event(self.at, false);
+        }
+        let bans = &mut self.ledger.bans;
+        if bans.find(user.0).is_none() && bans.rows.len() >= self.ledger.settings.records_max {
+            return self.full_answer();
+        }
+        bans.remove(user.0);
+        let item = AddBanItem::new(user, terms);
+        bans.insert(BanRow { item, since_index: self.at.index, since_ms: now_ms });
+        self.ledger.lines.withdraw_user(user.0);
+        self.effects.on_ban_change(user);
+        self.request_sweep(user, terms);
+        Answer::done_without_event(self.at, true)
+    }
+
+    pub(super) fn remove_ban(&mut self, user: UserId) -> Answer {
+        let was_banned = self.ledger.ban(user).is_some();
+        self.ledger.bans.remove(user.0);
+        if !fault::is_on(Mutant::BanRemovalNotPublished) {
+            self.effects.on_ban_change(user);
+        }
+        Answer::done_without_event(self.at, was_banned)
+    }
+
+    /// Deletes bans that have ended, and continues the ban sweep.
+    pub(super) fn sweep_bans(&mut self) {
+        for _ in 0..FORGOTTEN_PER_ENTRY_MAX {
+            let first = self.ledger.bans.ends.first().copied();
+            let ended = first.filter(|(until_ms, _)| *until_ms <= self.at.time_ms);
+            let Some((_, user)) = ended.filter(|_| !fault::is_on(Mutant::BanNeverEnds)) else {
+                break;
+            };
+            self.ledger.bans.remove(user);
+            self.effects.on_ban_change(UserId(user));
+        }
+        if self.ledger.bans.sweep.is_running() {
+            self.cancel_revoked_holds();
+        }
+    }
+
+    /// Makes the ban sweep read all records again, if the new ban may have revoked a hold.
+    fn request_sweep(&mut self, user: UserId, terms: BanTerms) {
+        if !terms.cancels_holds || fault::is_on(Mutant::BanKeepsHolds) {
+            return;
+        }
+        let may_have_holds = |(number, product): (usize, u32)| {
+            number == PRODUCTS_CHECKED_MAX || self.ledger.quotas.units(user.0, product) > 0
+        };
+        if self.ledger.deadlines.products_with_holds().enumerate().any(may_have_holds) {
+            let sweep = &mut self.ledger.bans.sweep;
+            sweep.passes_left = if sweep.next_slot == 0 { 1 } else { 2 };
+        }
+    }
+
+    /// Cancels the revoked holds among the next records, in the order of their events.
+    fn cancel_revoked_holds(&mut self) {
+        let Ledger { bans, records, .. } = &*self.ledger;
+        let (first, cutoff_ms) = (bans.sweep.next_slot, self.ledger.cutoff_ms());
+        let end = first.saturating_add(BAN_SWEEP_ROWS_PER_ENTRY).min(records.rows.len());
+        let rows = (first..end).map(|slot| (slot, records.get(slot)));
+        let mut revoked: Vec<(u64, u32, u32)> = rows
+            .filter(|(_, record)| record.is_held_at(cutoff_ms))
+            .filter_map(|(slot, record)| {
+                let reason = bans.revocation_reason(record.user, self.at.time_ms)?;
+                Some((record.sequence, slot, reason))
+            })
+            .collect();
+        revoked.sort_unstable();
+        let passes_left = bans.sweep.passes_left;
+        self.ledger.bans.sweep = match end == records.rows.len() {
+            true => BanSweep { next_slot: 0, passes_left: passes_left - 1 },
+            false => BanSweep { next_slot: end, passes_left },
+        };
+        for (_, slot, reason) in revoked {
+            self.cancel_hold(slot, reason);
+        }
+    }
+}

@@ -1,0 +1,389 @@
+//! The contents of log entries.
+//!
+//! One Raft entry contains one [`EntryPayload`]: thousands of commands, in batches of one kind. So
+//! the ledger applies each batch in a tight loop, and can prefetch the memory that the batch needs.
+//! On disk and between nodes, the payload has this format:
+//!
+//! ```text
+//! 0 1 version   FORMAT
+//! 1 3 reserved  zero
+//! 4 4 checksum  CRC-32 (IEEE) of all bytes after it
+//! 8 … rkyv archive of EntryPayload (little-endian, 32-bit offsets, unaligned)
+//! ```
+//!
+//! Deliberately not here: the effects of the commands, and the commands for consumer groups
+//! (`group_command`), for sales (`access_command`) and for lines (`line_command`).
+
+mod access_command;
+mod group_command;
+mod line_command;
+
+use rkyv::rancor;
+use rkyv::with::Map;
+use rkyv::{Archive, Deserialize, Serialize};
+use sluice_protocol::ban::AddBanItem;
+use sluice_protocol::limits_request::RaiseLimitsItem;
+use sluice_protocol::line::JoinLineItem;
+use sluice_protocol::request::{PUT_FORBID_LATE_CONFIRMS, PUT_UNLIMITED, PutProductItem};
+use sluice_protocol::tier::PutTierItem;
+use thiserror::Error;
+
+use super::wire_bytes::WireBytes;
+use crate::formats::Formats;
+pub use access_command::{ArchivedSaleCommand, SaleCommand, TicketVerdict};
+pub use line_command::{ArchivedClaimCommand, ArchivedLineCommand, ClaimCommand, LineCommand};
+
+pub use group_command::{
+    AckCommand, ConsumerGroupCommand, GroupById, GroupByName, NakCommand, PutGroupCommand,
+    StoredGroupSettings,
+};
+pub(super) use group_command::{ArchivedAckCommand, ArchivedNakCommand, ArchivedPutGroupCommand};
+pub use group_command::{ArchivedConsumerGroupCommand, ArchivedGroupByName};
+
+/// The newest format that this build reads.
+pub const FORMAT: u8 = Formats::NEWEST.entries;
+
+const PREFIX_LEN: usize = 8;
+
+/// The contents of one log entry.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Default)]
+pub struct EntryPayload {
+    /// The Raft term in which the proposer was the leader. If the log entry has another term, the
+    /// ledger ignores its commands, because the proposer may have told its clients that the
+    /// commands were not executed. This is only a safeguard: replicas do not forward proposals to
+    /// another leader.
+    pub proposer_term: u64,
+    /// The ledger clock of the proposer, in milliseconds since 1970. Ledger time moves forward to
+    /// this time.
+    pub proposer_time_ms: u64,
+    /// The length of the grace period that starts with this entry, in milliseconds. It is 0, except
+    /// in the first entry after an outage.
+    pub grace_ms: u32,
+    /// The commands, in order. An entry without commands is a time entry, which only moves ledger
+    /// time forward.
+    pub batches: Vec<CommandBatch>,
+}
+
+/// Commands of one kind.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub enum CommandBatch {
+    /// Reserve units.
+    Reserve(Vec<ReserveCommand>),
+    /// Confirm paid reservations. Each item is a reservation id.
+    Confirm(Vec<u128>),
+    /// Cancel reservations. An unknown id becomes a tombstone, so that it cannot be used later.
+    Cancel(Vec<CancelCommand>),
+    /// Return the outcomes of reservations. An unknown id becomes a tombstone, so that it cannot be
+    /// used later. Each item is a reservation id.
+    Resolve(Vec<u128>),
+    /// Create products, or change their terms.
+    PutProduct(Vec<PutProductCommand>),
+    /// Add stock.
+    Restock(Vec<StockChangeCommand>),
+    /// Remove free stock.
+    WriteOff(Vec<StockChangeCommand>),
+    /// Declare that no stock will be added. Each item is a product id.
+    Seal(Vec<u64>),
+    /// Commands for consumer groups.
+    ConsumerGroups(Vec<ConsumerGroupCommand>),
+    /// Retire products. Each item is a product id.
+    Retire(Vec<u64>),
+    /// Raise the limits of the ledger.
+    RaiseLimits(Vec<RaiseLimitsCommand>),
+    /// Commands for sales.
+    Sales(Vec<SaleCommand>),
+    /// Replace the terms of tiers.
+    PutTier(#[rkyv(with = Map<WireBytes<40>>)] Vec<PutTierItem>),
+    /// Ban users.
+    AddBan(#[rkyv(with = Map<WireBytes<24>>)] Vec<AddBanItem>),
+    /// Remove bans. Each item is a user id.
+    RemoveBan(Vec<u64>),
+    /// Commands of operators for lines.
+    Lines(Vec<LineCommand>),
+    /// Add users to lines.
+    JoinLine(#[rkyv(with = Map<WireBytes<48>>)] Vec<JoinLineItem>),
+    /// Present places.
+    Claim(Vec<ClaimCommand>),
+    /// The disk of the proposer is nearly full or too slow, so it refuses claims and reservations.
+    /// The lines pause until an entry comes without this batch. It has no commands, and is the
+    /// last batch of its entry. No entry before [`Formats::BUYER_PROTECTION_FROM`] contains it.
+    PauseLines,
+    /// Refusals for the next leader. They are no commands, and do not change the ledger.
+    HandOver(Box<HandedRefusals>),
+}
+
+/// Refusals of unmarked requests that one process has given without the log.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+pub struct HandedRefusals {
+    /// The secret with which the process has hashed the requests.
+    pub secret: u128,
+    /// The ledger time until which nodes keep the refusals, in milliseconds since 1970.
+    pub keep_until_ms: u64,
+    /// All ids whose refusals the process has evicted were created before this time.
+    pub evicted_until_ms: u64,
+    /// For each refusal, the highest 56 bits of its hash, followed by its status.
+    pub entries: Vec<u64>,
+}
+
+/// Raises the limits of the ledger. A value of 0 keeps the current limit.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RaiseLimitsCommand {
+    /// The maximum number of records.
+    pub records_max: u64,
+    /// How long outcomes are remembered, in milliseconds.
+    pub retention_ms: u64,
+}
+
+/// Reserves units of a product for a user.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReserveCommand {
+    /// Reservation id.
+    pub id: u128,
+    /// Product id.
+    pub product: u64,
+    /// User id.
+    pub user: u64,
+    /// Number of units.
+    pub quantity: u32,
+    /// The result of checking the request's ticket.
+    pub ticket: TicketVerdict,
+}
+
+impl From<&ArchivedReserveCommand> for ReserveCommand {
+    #[inline]
+    fn from(command: &ArchivedReserveCommand) -> Self {
+        Self {
+            id: command.id.to_native(),
+            product: command.product.to_native(),
+            user: command.user.to_native(),
+            quantity: command.quantity.to_native(),
+            ticket: TicketVerdict::from(&command.ticket),
+        }
+    }
+}
+
+/// Cancels a reservation.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CancelCommand {
+    /// Reservation id.
+    pub id: u128,
+    /// A reason code that the shop defines.
+    pub reason: u32,
+}
+
+/// Creates a product, or changes its terms.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PutProductCommand {
+    /// Product id.
+    pub product: u64,
+    /// Stock of a new product. With `None`, the command only changes the terms of an existing
+    /// product.
+    pub stock: Option<u64>,
+    /// Start of the sale, as in [`sluice_protocol::request::ProductTerms`].
+    pub opens_ms: u64,
+    /// End of the sale, as in [`sluice_protocol::request::ProductTerms`].
+    pub closes_ms: u64,
+    /// Units that one user may have, as in [`sluice_protocol::request::ProductTerms`].
+    pub per_user_limit: u32,
+    /// Duration of a hold, as in [`sluice_protocol::request::ProductTerms`].
+    pub hold_ms: u32,
+    /// Flag bits. [`PUT_UNLIMITED`] means that a new product has unlimited stock, and is used only
+    /// together with `stock`. The bits of [`sluice_protocol::request::PUT_KEEP_TERMS`] select the
+    /// terms that an existing product keeps. The two highest bits forbid and allow late confirms.
+    pub flags: u8,
+}
+
+/// Adds or removes stock.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StockChangeCommand {
+    /// The id of this change. A retry has the same id.
+    pub id: u128,
+    /// Product id.
+    pub product: u64,
+    /// Number of units.
+    pub quantity: u32,
+}
+
+impl From<&RaiseLimitsItem> for RaiseLimitsCommand {
+    fn from(item: &RaiseLimitsItem) -> Self {
+        Self { records_max: item.records_max(), retention_ms: item.retention_ms() }
+    }
+}
+
+impl From<&PutProductItem> for PutProductCommand {
+    fn from(item: &PutProductItem) -> Self {
+        let terms = item.terms();
+        let unlimited = if terms.unlimited { PUT_UNLIMITED } else { 0 };
+        Self {
+            product: item.product().0,
+            stock: item.stock(),
+            opens_ms: terms.opens_ms,
+            closes_ms: terms.closes_ms,
+            per_user_limit: terms.per_user_limit,
+            hold_ms: terms.hold_ms,
+            flags: (unlimited | item.kept() | item.late_confirm_flags()) as u8,
+        }
+    }
+}
+
+/// Why the bytes of a log entry cannot be decoded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum EntryError {
+    /// A newer version of Sluice has written the entry.
+    #[error("log entry has format {got}; this build reads up to {FORMAT}: run the newer version")]
+    Newer {
+        /// The format of the entry.
+        got: u8,
+    },
+    /// The bytes differ from those that were written.
+    #[error("log entry is damaged: {0}")]
+    Damaged(&'static str),
+}
+
+impl EntryPayload {
+    /// Encodes the payload as the bytes of a log entry, in the newest format.
+    pub fn encode(&self) -> Vec<u8> {
+        self.encode_as(FORMAT)
+    }
+
+    /// Encodes the payload in a format that this build reads.
+    pub fn encode_as(&self, format: u8) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(PREFIX_LEN + 256);
+        bytes.extend_from_slice(&[0; PREFIX_LEN]);
+        let mut bytes = rkyv::api::high::to_bytes_in::<_, rancor::Failure>(self, bytes)
+            .expect("serialising an entry to memory cannot fail");
+        let checksum = crc32fast::hash(&bytes[PREFIX_LEN..]);
+        bytes[0] = format;
+        bytes[4..PREFIX_LEN].copy_from_slice(&checksum.to_le_bytes());
+        bytes
+    }
+
+    /// Checks an entry, and returns a view that reads it in place.
+    ///
+    /// # Errors
+    ///
+    /// [`EntryError`] if the format is newer than this build, or the bytes are damaged.
+    pub fn decode(bytes: &[u8]) -> Result<&ArchivedEntryPayload, EntryError> {
+        let Some((prefix, archive)) = bytes.split_at_checked(PREFIX_LEN) else {
+            return Err(EntryError::Damaged("shorter than its header"));
+        };
+        if prefix[0] > FORMAT {
+            return Err(EntryError::Newer { got: prefix[0] });
+        }
+        if prefix[0] < Formats::OLDEST.entries {
+            return Err(EntryError::Damaged("unknown format number"));
+        }
+        if prefix[1..4] != [0; 3] {
+            return Err(EntryError::Damaged("reserved bytes are not zero"));
+        }
+        if crc32fast::hash(archive).to_le_bytes() != prefix[4..] {
+            return Err(EntryError::Damaged("checksum does not match"));
+        }
+        rkyv::access::<ArchivedEntryPayload, rancor::Failure>(archive)
+            .map_err(|_| EntryError::Damaged("not a valid rkyv archive"))
+    }
+}
+
+impl CommandBatch {
+    /// Number of commands in the batch.
+    pub fn len(&self) -> usize {
+        match self {
+            Self::Reserve(items) => items.len(),
+            Self::Confirm(items) | Self::Resolve(items) => items.len(),
+            Self::Cancel(items) => items.len(),
+            Self::PutProduct(items) => items.len(),
+            Self::Restock(items) | Self::WriteOff(items) => items.len(),
+            Self::RaiseLimits(items) => items.len(),
+            Self::Seal(items) | Self::Retire(items) | Self::RemoveBan(items) => items.len(),
+            Self::Sales(items) => items.len(),
+            Self::PutTier(items) => items.len(),
+            Self::AddBan(items) => items.len(),
+            Self::Lines(items) => items.len(),
+            Self::JoinLine(items) => items.len(),
+            Self::Claim(items) => items.len(),
+            Self::ConsumerGroups(items) => items.len(),
+            Self::PauseLines | Self::HandOver(_) => 0,
+        }
+    }
+
+    /// Whether the batch has no commands.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// The oldest format of entries in which these commands have their whole effect.
+    pub fn format_min(&self) -> u8 {
+        let forbids =
+            |put: &PutProductCommand| u32::from(put.flags) & PUT_FORBID_LATE_CONFIRMS != 0;
+        match self {
+            Self::PutProduct(puts) if puts.iter().any(forbids) => {
+                Formats::LATE_CONFIRM_SETTING_FROM
+            }
+            _ => Formats::OLDEST.entries,
+        }
+    }
+
+    /// Number of bytes that the batch needs in an encoded entry, including its header.
+    pub fn encoded_len(&self) -> usize {
+        let command_len = match self {
+            Self::Reserve(_) => size_of::<ArchivedReserveCommand>(),
+            Self::Confirm(_) | Self::Resolve(_) => size_of::<u128>(),
+            Self::Cancel(_) => size_of::<ArchivedCancelCommand>(),
+            Self::PutProduct(_) => size_of::<ArchivedPutProductCommand>(),
+            Self::Restock(_) | Self::WriteOff(_) => size_of::<ArchivedStockChangeCommand>(),
+            Self::RaiseLimits(_) => size_of::<ArchivedRaiseLimitsCommand>(),
+            Self::Seal(_) | Self::Retire(_) | Self::RemoveBan(_) => size_of::<u64>(),
+            Self::Sales(_) => size_of::<ArchivedSaleCommand>(),
+            Self::PutTier(_) => size_of::<PutTierItem>(),
+            Self::AddBan(_) => size_of::<AddBanItem>(),
+            Self::Lines(_) => size_of::<ArchivedLineCommand>(),
+            Self::JoinLine(_) => size_of::<JoinLineItem>(),
+            Self::Claim(_) => size_of::<ArchivedClaimCommand>(),
+            Self::PauseLines => 0,
+            Self::HandOver(refusals) => {
+                let len = size_of::<ArchivedHandedRefusals>() + size_of_val(&refusals.entries[..]);
+                return size_of::<ArchivedCommandBatch>() + len;
+            }
+            Self::ConsumerGroups(items) => {
+                let lengths = items.iter().map(ConsumerGroupCommand::encoded_len);
+                return size_of::<ArchivedCommandBatch>() + lengths.sum::<usize>();
+            }
+        };
+        size_of::<ArchivedCommandBatch>() + command_len * self.len()
+    }
+
+    /// Appends the commands of `other` if they are of the same kind. Returns whether it has
+    /// appended them.
+    pub fn try_append(&mut self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Reserve(mine), Self::Reserve(theirs)) => mine.extend_from_slice(theirs),
+            (Self::Confirm(mine), Self::Confirm(theirs))
+            | (Self::Resolve(mine), Self::Resolve(theirs)) => {
+                mine.extend_from_slice(theirs);
+            }
+            (Self::Cancel(mine), Self::Cancel(theirs)) => mine.extend_from_slice(theirs),
+            (Self::PutProduct(mine), Self::PutProduct(theirs)) => mine.extend_from_slice(theirs),
+            (Self::Restock(mine), Self::Restock(theirs))
+            | (Self::WriteOff(mine), Self::WriteOff(theirs)) => {
+                mine.extend_from_slice(theirs);
+            }
+            (Self::Seal(mine), Self::Seal(theirs))
+            | (Self::Retire(mine), Self::Retire(theirs))
+            | (Self::RemoveBan(mine), Self::RemoveBan(theirs)) => {
+                mine.extend_from_slice(theirs);
+            }
+            (Self::RaiseLimits(mine), Self::RaiseLimits(theirs)) => mine.extend_from_slice(theirs),
+            (Self::ConsumerGroups(mine), Self::ConsumerGroups(theirs)) => {
+                mine.extend_from_slice(theirs);
+            }
+            (Self::Sales(mine), Self::Sales(theirs)) => mine.extend_from_slice(theirs),
+            (Self::PutTier(mine), Self::PutTier(theirs)) => mine.extend_from_slice(theirs),
+            (Self::AddBan(mine), Self::AddBan(theirs)) => mine.extend_from_slice(theirs),
+            (Self::Lines(mine), Self::Lines(theirs)) => mine.extend_from_slice(theirs),
+            (Self::JoinLine(mine), Self::JoinLine(theirs)) => mine.extend_from_slice(theirs),
+            (Self::Claim(mine), Self::Claim(theirs)) => mine.extend_from_slice(theirs),
+            _ => return false,
+        }
+        true
+    }
+}

@@ -1,0 +1,322 @@
+//! Executes the commands for consumer groups, and returns their answers.
+//!
+//! Put, remove, seek and join commands contain the name of the group. All other commands contain
+//! its id, which a put or a join returns. If a group is removed and created again, the new group
+//! has another id.
+//!
+//! Clients may repeat a command whose answer was lost. Only three repetitions have a visible
+//! effect: a second nak counts the failed delivery twice, a second redrive moves the event to the
+//! end of the redrive queue, and a second seek raises the epoch again. A *seek* sets all cursors of
+//! a group.
+//!
+//! Deliberately not here: permissions, and session timeouts. When the session of a member times
+//! out, the leader proposes the same leave command that the member itself would send.
+
+use sluice_protocol::event::{EventKind, EventRecord, EventView, partition_of};
+use sluice_protocol::group::{GROUP_MUST_EXIST, GroupName, GroupSettings, GroupSettingsChange};
+use sluice_protocol::limits::{GROUP_MEMBERS_MAX, RETRY_DELAY_MS_MAX};
+use sluice_protocol::{Answer, RefusedField, Status};
+use zerocopy::FromBytes;
+
+use super::dead_letters::GroupDeadLetter;
+use super::group::{ConsumerGroup, FailingDelivery};
+use super::settings_rules;
+use crate::command::{
+    ArchivedAckCommand, ArchivedConsumerGroupCommand, ArchivedGroupByName, ArchivedNakCommand,
+    ArchivedPutGroupCommand,
+};
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::fault::{self, Mutant};
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    pub(crate) fn apply_group_command(&mut self, command: &ArchivedConsumerGroupCommand) -> Answer {
+        match command {
+            ArchivedConsumerGroupCommand::PutGroup(put) => self.put_group(put),
+            ArchivedConsumerGroupCommand::RemoveGroup(by_name) => {
+                self.apply_by_name(by_name, Self::remove_group)
+            }
+            ArchivedConsumerGroupCommand::SeekGroup(by_name) => {
+                self.apply_by_name(by_name, Self::seek_group)
+            }
+            ArchivedConsumerGroupCommand::JoinGroup(by_name) => {
+                self.apply_by_name(by_name, Self::join_group)
+            }
+            ArchivedConsumerGroupCommand::LeaveGroup(command) => {
+                self.leave_group(command.group_id.to_native(), command.argument.to_native())
+            }
+            ArchivedConsumerGroupCommand::Ack(command) => self.ack(command),
+            ArchivedConsumerGroupCommand::Nak(command) => self.nak(command),
+            ArchivedConsumerGroupCommand::Redrive(command) => self.apply_to_dead_letter(
+                command.group_id.to_native(),
+                command.argument.to_native(),
+                ConsumerGroup::redrive,
+            ),
+            ArchivedConsumerGroupCommand::DropDeadLetter(command) => self.apply_to_dead_letter(
+                command.group_id.to_native(),
+                command.argument.to_native(),
+                ConsumerGroup::drop_dead_letter,
+            ),
+        }
+    }
+
+    fn put_group(&mut self, put: &ArchivedPutGroupCommand) -> Answer {
+        let (name, requested) = (GroupName::from(put.name), GroupSettings::from(&put.settings));
+        if !name.is_valid() {
+            return Answer::invalid(self.at, RefusedField::GroupName, 0, 0, 0);
+        }
+        let keep = u32::from(put.keep.to_native());
+        let existing =
+            self.ledger.groups.by_name(name).map(|group| (group.id(), *group.settings()));
+        let settings = match &existing {
+            Some((_, old_settings)) if !fault::is_on(Mutant::TermsReset) => {
+                GroupSettingsChange::new(&requested, keep).settings(old_settings)
+            }
+            None if keep & GROUP_MUST_EXIST != 0 => return self.unknown_group_answer(),
+            _ => requested,
+        };
+        if let Some((field, value, low, high)) = settings_rules::first_out_of_range(&settings) {
+            return Answer::invalid(self.at, field, value, low, high);
+        }
+        let groups = &mut self.ledger.groups;
+        let id = match existing {
+            Some((id, old_settings)) => {
+                if old_settings != settings {
+                    groups.get_mut(id).settings = settings;
+                    groups.update_has_lag_limit();
+                }
+                id
+            }
+            None => {
+                let Some(id) = groups.next_id() else { return self.full_answer() };
+                let cursor = put.start_after.to_native().min(self.ledger.sequence);
+                groups.insert(ConsumerGroup::new(id, name, settings, cursor));
+                id
+            }
+        };
+        self.group_answer(id)
+    }
+
+    /// Executes a command that contains the name of its group.
+    fn apply_by_name(
+        &mut self,
+        command: &ArchivedGroupByName,
+        execute: fn(&mut Self, u32, u64) -> Answer,
+    ) -> Answer {
+        match self.ledger.groups.by_name(GroupName::from(command.name)).map(|group| group.id()) {
+            Some(id) => execute(self, id, command.argument.to_native()),
+            None => self.unknown_group_answer(),
+        }
+    }
+
+    fn remove_group(&mut self, id: u32, _: u64) -> Answer {
+        self.ledger.groups.remove(id);
+        Answer::done(self.at, 0)
+    }
+
+    fn seek_group(&mut self, id: u32, after: u64) -> Answer {
+        if after > self.ledger.sequence {
+            return self.sequence_too_high_answer(after);
+        }
+        self.ledger.groups.get_mut(id).seek(after);
+        self.group_answer(id)
+    }
+
+    fn join_group(&mut self, id: u32, member: u64) -> Answer {
+        if member == 0 {
+            return Answer::invalid(self.at, RefusedField::Member, 0, 1, u64::MAX);
+        }
+        let group = self.existing_group(id);
+        if !group.has_member(member) {
+            if group.members().len() == GROUP_MEMBERS_MAX {
+                return self.full_answer();
+            }
+            self.ledger.groups.get_mut(id).add_member(member);
+        }
+        let group = self.existing_group(id);
+        Answer::group_info(self.at, id, group.epoch(), group.partitions_of(member))
+    }
+
+    fn leave_group(&mut self, id: u32, member: u64) -> Answer {
+        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
+        if group.has_member(member) {
+            self.ledger.groups.get_mut(id).remove_member(member);
+        }
+        Answer::done(self.at, 0)
+    }
+
+    fn ack(&mut self, command: &ArchivedAckCommand) -> Answer {
+        let (id, upto) = (command.group_id.to_native(), command.upto.to_native());
+        let (member, epoch) = (command.member_id.to_native(), command.epoch.to_native());
+        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
+        if upto > self.ledger.sequence {
+            return self.sequence_too_high_answer(upto);
+        }
+        let (requested, owned) =
+            (command.partitions.to_native(), group.partitions_owned_since(member, epoch));
+        if requested == 0 {
+            return self.ack_dead_letter(id, member, owned, upto);
+        }
+        // If the member has lost some of the partitions, the answer says so. Its acknowledgement of
+        // the other partitions counts nevertheless.
+        let answer = match requested & !owned {
+            0 => Answer::done(self.at, 0),
+            _ => self.not_member_answer(group, member),
+        };
+        let acknowledged = requested & owned;
+        // `get_mut` may copy the group, so call it only if a cursor moves.
+        if group.would_advance(acknowledged, upto) || fault::is_on(Mutant::CursorGoesBack) {
+            self.ledger.groups.get_mut(id).advance_cursors(acknowledged, upto);
+        }
+        answer
+    }
+
+    /// Acknowledges a redriven dead letter, which removes it.
+    fn ack_dead_letter(&mut self, id: u32, member: u64, owned: u64, sequence: u64) -> Answer {
+        let group = self.existing_group(id);
+        let Some(dead_letter) =
+            group.dead_letter(sequence).filter(|dead_letter| dead_letter.redrive != 0)
+        else {
+            return Answer::status_only(self.at, Status::UnknownDeadLetter);
+        };
+        if owned >> partition_of(dead_letter.event.product()) & 1 == 0 {
+            return self.not_member_answer(group, member);
+        }
+        self.ledger.groups.get_mut(id).drop_dead_letter(sequence);
+        Answer::done(self.at, 0)
+    }
+
+    /// Handles a failed delivery: the event is delivered again later, or becomes a dead letter.
+    fn nak(&mut self, command: &ArchivedNakCommand) -> Answer {
+        let id = command.group_id.to_native();
+        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
+        let event = EventRecord::read_from_bytes(&command.event)
+            .expect("the logged event has the size of an event record");
+        let (sequence, last) = (event.sequence(), self.ledger.sequence);
+        let Some(reported) = event.view().filter(|_| (1..=last).contains(&sequence)) else {
+            return Answer::invalid(self.at, RefusedField::Event, sequence, 1, last);
+        };
+        let dead_letter = group.dead_letter(sequence).copied();
+        // If the event is already a dead letter, use the stored event. The bytes from the consumer
+        // do not replace it.
+        let event =
+            dead_letter.map_or(EventRecord::from(reported), |dead_letter| dead_letter.event);
+        let (member, partition) = (command.member_id.to_native(), partition_of(event.product()));
+        if group.partitions_owned_since(member, command.epoch.to_native()) >> partition & 1 == 0 {
+            return self.not_member_answer(group, member);
+        }
+        // A redrive is a single attempt: if it fails, the event is parked again.
+        if let Some(dead_letter) = dead_letter.filter(|dead_letter| dead_letter.redrive != 0) {
+            return self.park_event(
+                id,
+                &event,
+                dead_letter.attempts.saturating_add(1),
+                command.cause.to_native(),
+            );
+        }
+        if sequence <= group.cursor(partition) {
+            return Answer::done(self.at, 0);
+        }
+        // If the event is already parked, or is a removed dead letter, the nak changes nothing.
+        if group.skips_as_dead_letter(sequence) {
+            return dead_letter.map_or(Answer::done(self.at, 0), |dead_letter| {
+                Answer::parked(self.at, dead_letter.attempts)
+            });
+        }
+        let attempts = group.attempts(partition, sequence).saturating_add(1);
+        let attempts_max = group.settings().attempts_max;
+        let becomes_dead_letter =
+            command.is_permanent || (attempts_max != 0 && attempts >= attempts_max);
+        if becomes_dead_letter
+            && (group.dead_letters.has_capacity() || fault::is_on(Mutant::DeadLetterLost))
+        {
+            return self.park_event(id, &event, attempts, command.cause.to_native());
+        }
+        let delay_ms = match command.delay_ms.to_native() {
+            0 => settings_rules::backoff_ms(group.settings(), attempts),
+            delay_ms => u64::from(delay_ms.min(RETRY_DELAY_MS_MAX)),
+        };
+        let retry_at_ms = self.at.time_ms.saturating_add(delay_ms);
+        self.ledger
+            .groups
+            .get_mut(id)
+            .record_failure(partition, FailingDelivery { sequence, attempts, retry_at_ms });
+        Answer::retried(self.at, attempts, retry_at_ms)
+    }
+
+    /// Turns an event into a dead letter. If the group's settings say so, also cancels its
+    /// reservation.
+    fn park_event(&mut self, id: u32, event: &EventRecord, attempts: u32, cause: u32) -> Answer {
+        let dead_letter = GroupDeadLetter {
+            event: *event,
+            attempts,
+            parked_ms: self.at.time_ms,
+            cause,
+            redrive: 0,
+        };
+        let group = self.ledger.groups.get_mut(id);
+        group.park(dead_letter);
+        let reason = group.settings().dead_letter_cancel_reason;
+        if let (Some(reason), Some(event)) = (reason, event.view()) {
+            self.cancel_for_dead_letter(&event, reason);
+        }
+        Answer::parked(self.at, attempts)
+    }
+
+    /// Cancels the reservation of an event, as a client would, if it is still held.
+    fn cancel_for_dead_letter(&mut self, event: &EventView, reason: u32) {
+        if event.kind != EventKind::Reserved {
+            return;
+        }
+        let Some(slot) = self.ledger.records.find(event.id.0) else { return };
+        let record = self.ledger.records.get(slot);
+        if !record.is_held_at(self.ledger.cutoff_ms()) {
+            return;
+        }
+        let product = self.ledger.products.get(record.product).id;
+        // The event comes from the consumer, and the id may belong to another reservation now. So
+        // compare all fields.
+        let reported = (event.sequence, event.product.0, event.user.0, event.quantity);
+        if reported == (record.sequence, product, record.user, u64::from(record.quantity)) {
+            self.cancel_hold(slot, reason);
+        }
+    }
+
+    /// Applies a change to a dead letter.
+    fn apply_to_dead_letter(
+        &mut self,
+        id: u32,
+        sequence: u64,
+        change: fn(&mut ConsumerGroup, u64),
+    ) -> Answer {
+        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
+        if group.dead_letter(sequence).is_none() {
+            return Answer::status_only(self.at, Status::UnknownDeadLetter);
+        }
+        change(self.ledger.groups.get_mut(id), sequence);
+        Answer::done(self.at, 0)
+    }
+
+    /// Returns the group with this id. The caller has already checked that it exists.
+    fn existing_group(&self, id: u32) -> &ConsumerGroup {
+        self.ledger.groups.get(id).expect("the group was found before")
+    }
+
+    /// The answer after a group was created or changed, or after its cursors were set.
+    fn group_answer(&self, id: u32) -> Answer {
+        Answer::group_info(self.at, id, self.existing_group(id).min_cursor(), 0)
+    }
+
+    fn unknown_group_answer(&self) -> Answer {
+        Answer::status_only(self.at, Status::UnknownGroup)
+    }
+
+    fn not_member_answer(&self, group: &ConsumerGroup, member: u64) -> Answer {
+        Answer::not_member(self.at, group.epoch(), group.partitions_of(member))
+    }
+
+    /// The answer if no event has this sequence yet.
+    fn sequence_too_high_answer(&self, sequence: u64) -> Answer {
+        Answer::invalid(self.at, RefusedField::Sequence, sequence, 0, self.ledger.sequence)
+    }
+}

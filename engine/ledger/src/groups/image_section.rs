@@ -1,0 +1,348 @@
+//! Encodes and restores consumer groups in an image.
+//!
+//! Each section contains one group, so its size is limited by the dead letters of one group. The
+//! decoder checks all values, as in the rest of the image. It only accepts a group that commands
+//! could have created.
+//!
+//! Deliberately not here: the framing of sections (`image`, `image_loader`).
+
+use std::sync::Arc;
+
+use rkyv::{Archive, Serialize};
+use sluice_protocol::event::{EVENT_LEN, EventRecord};
+use sluice_protocol::group::{GroupName, GroupSettings};
+use sluice_protocol::limits::{GROUP_MEMBERS_MAX, GROUP_NAME_MAX, GROUPS_MAX, RETRY_DELAY_MS_MAX};
+use zerocopy::{FromBytes, IntoBytes};
+
+use super::ConsumerGroups;
+use super::dead_letters::{DeadLetterQueue, GroupDeadLetter};
+use super::group::{ArchivedFailingDelivery, ConsumerGroup, FailingDelivery};
+use super::partitions::{
+    ArchivedGroupMember, ArchivedGroupPartition, GroupMember, GroupPartition, NO_OWNER,
+    PARTITION_COUNT, partitions_of,
+};
+use super::settings_rules;
+use crate::ImageError::{self, Damaged};
+use crate::command::StoredGroupSettings;
+use crate::image_section::IMAGE_COUNTER_MAX;
+
+/// A section of an image, which contains one group. An image without groups has a single section
+/// without a group, so that `last_id` is still stored.
+#[derive(Archive, Serialize)]
+pub(crate) struct GroupSection {
+    /// The log index of the image.
+    pub(crate) index: u64,
+    /// The number of groups in the earlier sections.
+    pub(crate) first: u32,
+    /// The number of groups in the image.
+    len: u32,
+    /// The last group id that was assigned.
+    last_id: u32,
+    rows: Vec<StoredGroup>,
+}
+
+/// A consumer group, as an image stores it.
+#[derive(Archive, Serialize)]
+struct StoredGroup {
+    id: u32,
+    name: [u8; GROUP_NAME_MAX],
+    settings: StoredGroupSettings,
+    epoch: u64,
+    partitions: [GroupPartition; PARTITION_COUNT],
+    members: Vec<GroupMember>,
+    failing: Vec<StoredFailing>,
+    dead_letters: Vec<StoredDeadLetter>,
+    /// The sequences of removed dead letters that some cursor of the group has not passed yet.
+    removed: Vec<u64>,
+    last_redrive: u64,
+    failed_deliveries: u64,
+}
+
+/// The failed delivery of one partition, as an image stores it.
+#[derive(Archive, Serialize)]
+struct StoredFailing {
+    partition: u32,
+    failing: FailingDelivery,
+}
+
+/// A dead letter, as an image stores it.
+#[derive(Archive, Serialize)]
+struct StoredDeadLetter {
+    event: [u8; EVENT_LEN],
+    attempts: u32,
+    parked_ms: u64,
+    cause: u32,
+    redrive: u64,
+}
+
+/// Values from the image header that limit the sequences and times in a group.
+#[derive(Clone, Copy)]
+pub(crate) struct ImageBounds {
+    /// The sequence of the last event.
+    pub(crate) sequence: u64,
+    /// The ledger time in milliseconds.
+    pub(crate) now_ms: u64,
+}
+
+impl ConsumerGroups {
+    /// The group sections of the image: one for each group. Without groups, one section stores the
+    /// last id, because the ids of deleted groups are not used again.
+    pub(crate) fn sections(
+        self,
+        index: u64,
+    ) -> impl Iterator<Item = GroupSection> + Send + 'static {
+        (0..self.rows.len().max(1)).map(move |position| GroupSection {
+            index,
+            first: position as u32,
+            len: self.rows.len() as u32,
+            last_id: self.last_id,
+            rows: self
+                .rows
+                .get(position)
+                .map(|group| StoredGroup::from(&**group))
+                .into_iter()
+                .collect(),
+        })
+    }
+
+    /// Adds the group of a section. The caller has checked the position of the section.
+    pub(crate) fn load(
+        &mut self,
+        section: &ArchivedGroupSection,
+        bounds: ImageBounds,
+    ) -> Result<(), ImageError> {
+        let (len, last_id) = (section.len.to_native() as usize, section.last_id.to_native());
+        if len > GROUPS_MAX || (!self.rows.is_empty() && self.last_id != last_id) {
+            return Err(Damaged("the group sections contradict each other"));
+        }
+        // Each section contains one group. Only if there are no groups, one section is empty.
+        if section.rows.len() != len.min(1) || self.rows.len() + section.rows.len() > len {
+            return Err(Damaged("a section has an unexpected number of groups"));
+        }
+        self.last_id = last_id;
+        for row in section.rows.iter() {
+            let group = row.restore(bounds)?;
+            let is_next = self.rows.last().is_none_or(|last| last.id() < group.id());
+            if !is_next
+                || !(1..=last_id).contains(&group.id())
+                || self.by_name(group.name()).is_some()
+            {
+                return Err(Damaged("duplicate group name, or invalid group id"));
+            }
+            self.rows.push(Arc::new(group));
+        }
+        self.update_has_lag_limit();
+        Ok(())
+    }
+}
+
+impl ArchivedGroupSection {
+    /// The number of groups in the whole image.
+    pub(crate) fn len(&self) -> u32 {
+        self.len.to_native()
+    }
+
+    /// The number of groups in this section: 1, or 0 if the image contains no groups.
+    pub(crate) fn group_count(&self) -> u32 {
+        self.rows.len() as u32
+    }
+}
+
+impl From<&ConsumerGroup> for StoredGroup {
+    fn from(group: &ConsumerGroup) -> Self {
+        let failing = group.failing.iter();
+        Self {
+            id: group.id(),
+            name: group.name().bytes(),
+            settings: StoredGroupSettings::from(group.settings()),
+            epoch: group.epoch(),
+            partitions: group.partitions,
+            members: group.members.clone(),
+            failing: failing
+                .map(|(&partition, &failing)| StoredFailing { partition, failing })
+                .collect(),
+            dead_letters: group.dead_letters_from(0).map(StoredDeadLetter::from).collect(),
+            removed: group.dead_letters.removed().collect(),
+            last_redrive: group.dead_letters.last_redrive(),
+            failed_deliveries: group.failed_deliveries(),
+        }
+    }
+}
+
+impl From<&GroupDeadLetter> for StoredDeadLetter {
+    fn from(dead_letter: &GroupDeadLetter) -> Self {
+        let mut event = [0; EVENT_LEN];
+        event.copy_from_slice(dead_letter.event.as_bytes());
+        let GroupDeadLetter { attempts, parked_ms, cause, redrive, .. } = *dead_letter;
+        Self { event, attempts, parked_ms, cause, redrive }
+    }
+}
+
+impl ArchivedStoredGroup {
+    /// Restores the group if its state is valid, which means that a sequence of commands can
+    /// produce it.
+    fn restore(&self, bounds: ImageBounds) -> Result<ConsumerGroup, ImageError> {
+        let (name, settings) = (GroupName::from(self.name), GroupSettings::from(&self.settings));
+        let (cancels_held, cancel_reason) =
+            (self.settings.cancels_held, self.settings.cancel_reason.to_native());
+        if !name.is_valid()
+            || settings_rules::first_out_of_range(&settings).is_some()
+            || (!cancels_held && cancel_reason != 0)
+        {
+            return Err(Damaged("a group's name or settings are out of range"));
+        }
+        let (epoch, failed_deliveries) =
+            (self.epoch.to_native(), self.failed_deliveries.to_native());
+        if [epoch, failed_deliveries, self.last_redrive.to_native()]
+            .into_iter()
+            .any(|counter| counter > IMAGE_COUNTER_MAX)
+        {
+            return Err(Damaged("a counter of a group is too large"));
+        }
+        let partitions =
+            std::array::from_fn(|partition| GroupPartition::from(&self.partitions[partition]));
+        let mut group = ConsumerGroup::with_partitions(
+            self.id.to_native(),
+            name,
+            settings,
+            partitions,
+            epoch,
+            failed_deliveries,
+        );
+        group.members = self.members.iter().map(GroupMember::from).collect();
+        if !group.has_valid_assignment()
+            || partitions.iter().any(|partition| partition.cursor > bounds.sequence)
+        {
+            return Err(Damaged("a group has an invalid partition assignment"));
+        }
+        self.restore_dead_letters(&mut group, bounds)?;
+        self.restore_failing(&mut group, bounds)?;
+        Ok(group)
+    }
+
+    fn restore_dead_letters(
+        &self,
+        group: &mut ConsumerGroup,
+        bounds: ImageBounds,
+    ) -> Result<(), ImageError> {
+        let error = Damaged("a group has invalid dead letters");
+        let mut dead_letters = Vec::with_capacity(self.dead_letters.len());
+        for dead_letter in self.dead_letters.iter() {
+            dead_letters.push(dead_letter.restore(bounds).ok_or(error)?);
+        }
+        let removed = self.removed.iter().map(|sequence| sequence.to_native());
+        let dead_letters = DeadLetterQueue::restore(
+            dead_letters.into_iter(),
+            removed.clone(),
+            self.last_redrive.to_native(),
+        );
+        group.dead_letters = Arc::new(dead_letters.ok_or(error)?);
+        let cursor = group.min_cursor();
+        if removed.clone().any(|sequence| sequence <= cursor || sequence > bounds.sequence) {
+            return Err(error);
+        }
+        Ok(())
+    }
+
+    fn restore_failing(
+        &self,
+        group: &mut ConsumerGroup,
+        bounds: ImageBounds,
+    ) -> Result<(), ImageError> {
+        let latest_ms = bounds.now_ms.saturating_add(u64::from(RETRY_DELAY_MS_MAX));
+        for stored in self.failing.iter() {
+            let (partition, failing) =
+                (stored.partition.to_native(), FailingDelivery::from(&stored.failing));
+            let is_next = group.failing.last_key_value().is_none_or(|(last, _)| *last < partition);
+            let is_unacknowledged = (partition as usize) < PARTITION_COUNT
+                && (group.cursor(partition) + 1..=bounds.sequence).contains(&failing.sequence)
+                && !group.skips_as_dead_letter(failing.sequence);
+            if !is_next
+                || !is_unacknowledged
+                || failing.attempts == 0
+                || failing.retry_at_ms > latest_ms
+            {
+                return Err(Damaged("a group has invalid failing deliveries"));
+            }
+            group.failing.insert(partition, failing);
+        }
+        Ok(())
+    }
+}
+
+impl ArchivedStoredDeadLetter {
+    fn restore(&self, bounds: ImageBounds) -> Option<GroupDeadLetter> {
+        let event = EventRecord::read_from_bytes(&self.event).ok()?;
+        // Only the fields of the event itself may be set. The other fields of the record belong to
+        // a single delivery.
+        let has_only_event_fields =
+            event.view().is_some_and(|view| EventRecord::from(view) == event);
+        let (attempts, parked_ms) = (self.attempts.to_native(), self.parked_ms.to_native());
+        let is_past =
+            (1..=bounds.sequence).contains(&event.sequence()) && parked_ms <= bounds.now_ms;
+        (has_only_event_fields && is_past && attempts != 0).then_some(GroupDeadLetter {
+            event,
+            attempts,
+            parked_ms,
+            cause: self.cause.to_native(),
+            redrive: self.redrive.to_native(),
+        })
+    }
+}
+
+impl ConsumerGroup {
+    /// Whether a sequence of joins and leaves can produce these members and this assignment of the
+    /// partitions.
+    fn has_valid_assignment(&self) -> bool {
+        let members = &self.members;
+        let partition_counts =
+            || members.iter().map(|member| partitions_of(&self.partitions, member.id).count_ones());
+        let is_valid =
+            |member: &GroupMember| member.id != NO_OWNER && member.joined_epoch <= self.epoch();
+        let owner_joined = |partition: &GroupPartition| {
+            let owner = members.iter().find(|member| member.id == partition.owner);
+            owner.map_or(0, |owner| owner.joined_epoch)
+        };
+        members.len() <= GROUP_MEMBERS_MAX
+            && members.iter().all(is_valid)
+            && members.is_sorted_by(|member, next| member.joined_epoch < next.joined_epoch)
+            && members.first().is_none_or(|first| first.joined_epoch != 0)
+            && members.iter().enumerate().all(|(position, member)| {
+                members[..position].iter().all(|other| other.id != member.id)
+            })
+            && partition_counts().sum::<u32>()
+                == if members.is_empty() { 0 } else { PARTITION_COUNT as u32 }
+            && partition_counts().max().unwrap_or(0) - partition_counts().min().unwrap_or(0) <= 1
+            && self.partitions.iter().all(|partition| {
+                (owner_joined(partition)..=self.epoch()).contains(&partition.owned_since)
+            })
+            && (!members.is_empty()
+                || self.partitions.iter().all(|partition| partition.owner == NO_OWNER))
+    }
+}
+
+impl From<&ArchivedGroupPartition> for GroupPartition {
+    fn from(partition: &ArchivedGroupPartition) -> Self {
+        Self {
+            cursor: partition.cursor.to_native(),
+            owner: partition.owner.to_native(),
+            owned_since: partition.owned_since.to_native(),
+        }
+    }
+}
+
+impl From<&ArchivedGroupMember> for GroupMember {
+    fn from(member: &ArchivedGroupMember) -> Self {
+        Self { id: member.id.to_native(), joined_epoch: member.joined_epoch.to_native() }
+    }
+}
+
+impl From<&ArchivedFailingDelivery> for FailingDelivery {
+    fn from(failing: &ArchivedFailingDelivery) -> Self {
+        Self {
+            sequence: failing.sequence.to_native(),
+            attempts: failing.attempts.to_native(),
+            retry_at_ms: failing.retry_at_ms.to_native(),
+        }
+    }
+}

@@ -1,0 +1,312 @@
+//! The ledger: the deterministic state machine that decides every reservation.
+//!
+//! [`Ledger::apply`] takes the log entries in order. The same entries produce the same state, byte
+//! for byte, and the same [`effect`]s on every replica. After each command, each id has at most one
+//! outcome, and the counters of each product match: `free + held + sold = stock`. Time enters the
+//! ledger only with log entries.
+//!
+//! The modules, in the order of reading:
+//!
+//! - [`command`]: the contents of log entries
+//! - [`effect`]: what an entry reports to the replica
+//! - [`settings`]: limits that all replicas share
+//! - `entry_applier`: applies one entry: commands in order, then sweeps
+//! - `prefetch`: loads the memory for a batch of commands into the processor cache
+//! - `reservation`: reserve, confirm, cancel, resolve
+//! - `stored_outcome`: the answer to a repeated request
+//! - `admission`: whether a user may have units
+//! - `product_commands`: put, restock, write-off, seal, retire
+//! - `sales`, `sale_commands`: sets of products with a schedule, ticket keys and rate limits
+//! - `tiers`: early opening, own limits and set-aside units
+//! - `bans`: banned users, and the cancellation of their holds
+//! - `lines`: the waiting rooms of sales
+//! - [`groups`]: consumer groups and their cursors
+//! - `product`: terms and counters
+//! - `quota`: units of each user
+//! - `expiry`: deadlines; `grace`: delays them after an outage
+//! - `retention`: frees old records; `id_horizon`: recognises forgotten ids
+//! - `outcome_records`, `record_row`, `record_list`: ids and their outcomes
+//! - `chunked_table`: rows that can be frozen without copying them
+//! - [`image`]: the state as bytes; `image_loader` decodes it, and [`image_reader`] reads it for
+//!   audits; `image_section` checks one section, and `image_access_rules` loads sales and bans
+//! - [`first_release`]: converts an image of the first release
+//! - `wire_bytes`: items of the protocol in entries and images
+//! - `sharded_table`: hash tables that grow in small steps
+//! - `view`: read access for queries
+//!
+//! Deliberately not here: clocks, random numbers, and leadership. The hash key decides the
+//! positions in hash tables, but no byte of the state depends on it.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
+
+mod admission;
+mod bans;
+pub mod bulk_load;
+mod chunked_table;
+pub mod command;
+pub mod effect;
+mod entry_applier;
+mod expiry;
+pub mod fault;
+pub mod first_release;
+pub mod formats;
+mod grace;
+pub mod groups;
+pub mod hash_key;
+mod hold_ages;
+mod id_horizon;
+pub mod image;
+mod image_access_rules;
+mod image_loader;
+pub mod image_reader;
+mod image_section;
+pub mod join;
+mod lines;
+pub mod log_entry;
+mod outcome_records;
+mod prefetch;
+pub mod prefetch_batch;
+mod product;
+mod product_commands;
+mod quota;
+mod record_list;
+mod record_row;
+mod reservation;
+mod retention;
+mod sale_commands;
+mod sales;
+pub mod settings;
+mod shard_lines;
+mod sharded_table;
+mod stored_outcome;
+#[cfg(test)]
+mod tests;
+mod tiers;
+mod view;
+mod wire_bytes;
+
+use std::fmt;
+
+use sluice_protocol::response::LedgerPosition;
+
+use bans::BanTable;
+use command::{EntryError, EntryPayload};
+use effect::EffectSink;
+use entry_applier::EntryApplier;
+use expiry::DeadlineIndex;
+use grace::GracePeriod;
+use groups::ConsumerGroups;
+use id_horizon::IdHorizon;
+use lines::LineTable;
+use outcome_records::OutcomeRecords;
+use product::ProductTable;
+use quota::Quotas;
+use sales::SaleTable;
+use settings::LedgerSettings;
+
+use crate::fault::Mutant;
+use crate::formats::Formats;
+use crate::hash_key::HashKey;
+
+pub use hold_ages::{HOLD_AGE_BOUNDS_MS, HoldAges};
+pub use image::{Image, ImageError};
+pub use sales::LedgerSale;
+pub use stored_outcome::IdLookup;
+pub use tiers::ProductTiers;
+pub use view::{LedgerMemory, LedgerTotals, ProductState};
+
+/// The replicated state machine. The replica thread owns it.
+///
+/// Create it with [`Ledger::new`] or load it with [`Ledger::from_sections`], then call
+/// [`Ledger::apply`] for each committed entry. No call blocks or takes long. Tables grow in small
+/// steps. If the ledger changes data that a frozen image still uses, it copies only the affected
+/// chunk.
+pub struct Ledger {
+    settings: LedgerSettings,
+    index: u64,
+    now_ms: u64,
+    grace: GracePeriod,
+    horizon: IdHorizon,
+    /// The oldest format whose rules can continue from this state. An image keeps it as its format.
+    format_min: u8,
+    sequence: u64,
+    records: OutcomeRecords,
+    products: ProductTable,
+    quotas: Quotas,
+    deadlines: DeadlineIndex,
+    groups: ConsumerGroups,
+    sales: SaleTable,
+    bans: BanTable,
+    lines: LineTable,
+}
+
+/// The result of applying one entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct ApplyResult {
+    /// Whether the entry was ignored, because its term is not the one in which it was proposed.
+    /// Then only the index has changed, and there are no answers.
+    pub voided: bool,
+    /// The number of executed commands. There is one answer for each.
+    pub commands: u32,
+}
+
+impl fmt::Debug for Ledger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ledger")
+            .field("at", &self.position())
+            .field("sequence", &self.sequence)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Ledger {
+    /// Creates an empty ledger. Its tables use `hash_key`.
+    pub fn new(settings: LedgerSettings, hash_key: HashKey) -> Self {
+        Self::with_capacity(settings, hash_key, 0)
+    }
+
+    /// Creates an empty ledger with capacity for `records` records. Its tables do not grow until
+    /// there are more records than this.
+    pub fn with_capacity(settings: LedgerSettings, hash_key: HashKey, records: usize) -> Self {
+        Self {
+            settings,
+            index: 0,
+            now_ms: 0,
+            grace: GracePeriod::default(),
+            horizon: IdHorizon::default(),
+            format_min: Formats::OLDEST.entries,
+            sequence: 0,
+            records: OutcomeRecords::with_capacity(records, hash_key),
+            products: ProductTable::new(hash_key),
+            quotas: Quotas::with_capacity(records, hash_key),
+            deadlines: DeadlineIndex::default(),
+            groups: ConsumerGroups::default(),
+            sales: SaleTable::default(),
+            bans: BanTable::new(hash_key),
+            lines: LineTable::default(),
+        }
+    }
+
+    /// Applies the committed log entry with this index and term. `data` is empty for the first
+    /// entry of a new leader and for a change of the membership. Such an entry only changes the
+    /// index.
+    ///
+    /// First, ledger time moves forward, and the lines advance. Then the commands are executed in
+    /// order. At the end, a limited number of holds expire and a limited number of old outcomes are
+    /// forgotten.
+    ///
+    /// # Errors
+    ///
+    /// [`EntryError`] if the data cannot be decoded. Then nothing has changed, and the replica must
+    /// stop.
+    ///
+    /// # Panics
+    ///
+    /// If `index` is not greater than the last one, or an invariant is violated. The process must
+    /// end.
+    pub fn apply(
+        &mut self,
+        index: u64,
+        term: u64,
+        data: &[u8],
+        mut effects: &mut dyn EffectSink,
+    ) -> Result<ApplyResult, EntryError> {
+        self.apply_inlined(index, term, data, &mut effects)
+    }
+
+    /// Like [`Self::apply`], with its errors and panics, but faster. Each type of `effects`
+    /// compiles all rules again, which takes seconds. So only the replica and a benchmark use this.
+    pub fn apply_inlined(
+        &mut self,
+        index: u64,
+        term: u64,
+        data: &[u8],
+        effects: &mut impl EffectSink,
+    ) -> Result<ApplyResult, EntryError> {
+        assert!(
+            index > self.index,
+            "entry {index} follows entry {}, but log indexes must increase",
+            self.index
+        );
+        if data.is_empty() {
+            self.index = index;
+            return Ok(ApplyResult::default());
+        }
+        let payload = EntryPayload::decode(data)?;
+        self.index = index;
+        self.require_format(data[0]);
+        if payload.proposer_term.to_native() != term && !fault::is_on(Mutant::EntryTermIgnored) {
+            return Ok(ApplyResult { voided: true, commands: 0 });
+        }
+        self.advance_time(payload.proposer_time_ms.to_native(), payload.grace_ms.to_native());
+        let commands = EntryApplier::new(self, effects, data[0]).apply(payload);
+        Ok(ApplyResult { voided: false, commands })
+    }
+
+    /// Records that an entry or an image of this format has contributed to the state.
+    fn require_format(&mut self, format: u8) {
+        self.format_min = self.format_min.max(format.min(Formats::RANDOM_IDS_FROM));
+    }
+
+    /// The oldest format of entries and snapshots that a node with this state may write.
+    pub fn format_min(&self) -> u8 {
+        self.format_min
+    }
+
+    /// Moves ledger time forward to the proposer's time, and starts a grace period unless
+    /// `grace_ms` is 0.
+    fn advance_time(&mut self, proposer_time_ms: u64, grace_ms: u32) {
+        let before_ms = self.now_ms;
+        if proposer_time_ms > before_ms || fault::is_on(Mutant::TimeGoesBack) {
+            self.now_ms = proposer_time_ms;
+        }
+        if grace_ms > 0 {
+            self.grace.start(before_ms, self.now_ms.saturating_add(grace_ms.into()));
+            // The published state of a product says when its first hold expires. The grace period
+            // may delay this, so these products must be published again.
+            self.deadlines.products_with_holds().for_each(|slot| self.products.mark_changed(slot));
+        }
+    }
+
+    /// The latest deadline that counts as passed. It is the ledger time. In a grace period, it
+    /// stays at the ledger time before the outage.
+    #[inline]
+    fn cutoff_ms(&self) -> u64 {
+        self.grace.cutoff_ms(self.now_ms)
+    }
+
+    /// The remaining time of the grace period, in milliseconds. 0 if there is none.
+    pub fn grace_left_ms(&self) -> u64 {
+        self.grace.until_ms.saturating_sub(self.now_ms)
+    }
+
+    /// The index of the last applied entry.
+    pub fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// Ledger time, milliseconds since 1970. 0 before the first entry.
+    pub fn now_ms(&self) -> u64 {
+        self.now_ms
+    }
+
+    /// The index and the ledger time that answers contain.
+    pub fn position(&self) -> LedgerPosition {
+        LedgerPosition { index: self.index, time_ms: self.now_ms }
+    }
+
+    /// The sequence of the last event. 0 if there is none.
+    pub fn sequence(&self) -> u64 {
+        self.sequence
+    }
+
+    /// The consumer groups.
+    pub fn groups(&self) -> &ConsumerGroups {
+        &self.groups
+    }
+
+    /// The settings that all replicas share.
+    pub fn settings(&self) -> LedgerSettings {
+        self.settings
+    }
+}

@@ -1,0 +1,100 @@
+//! The applicants and the valid, unused tickets of one line. A user has at most one of them.
+//!
+//! Deliberately not here: which users become applicants, and when they get tickets (`waves`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rkyv::{Archive, Deserialize, Serialize};
+
+/// The expiry of an applicant. It sorts after those of all tickets.
+pub(super) const NO_TICKET_YET: u64 = u64::MAX;
+
+/// An applicant or a ticket. The order of the fields sorts the admissions of a tier: first the
+/// tickets by their expiry, then the applicants by their position.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LineAdmission {
+    pub(super) tier: u8,
+    /// The last millisecond of the ticket in line time, or [`NO_TICKET_YET`].
+    pub(super) expires_ms: u64,
+    pub(super) position: u64,
+    pub(super) user: u64,
+    /// The units that are promised to the user.
+    pub(super) units: u32,
+}
+
+impl LineAdmission {
+    pub(super) fn is_applicant(&self) -> bool {
+        self.expires_ms == NO_TICKET_YET
+    }
+}
+
+/// The admissions of one line, with their indexes and sums.
+#[derive(Default)]
+pub(super) struct LineAdmissions {
+    by_user: BTreeMap<u64, LineAdmission>,
+    by_tier: BTreeMap<u8, TierAdmissions>,
+    applicants: u64,
+}
+
+/// The admissions of one tier.
+#[derive(Default)]
+struct TierAdmissions {
+    sorted: BTreeSet<LineAdmission>,
+    units: u64,
+}
+
+impl LineAdmissions {
+    pub(super) fn applicants(&self) -> u64 {
+        self.applicants
+    }
+
+    pub(super) fn tickets(&self) -> u64 {
+        self.by_user.len() as u64 - self.applicants
+    }
+
+    /// All admissions, sorted by user.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &LineAdmission> {
+        self.by_user.values()
+    }
+
+    pub(super) fn get(&self, user: u64) -> Option<&LineAdmission> {
+        self.by_user.get(&user)
+    }
+
+    pub(super) fn ticket(&self, user: u64) -> Option<&LineAdmission> {
+        self.get(user).filter(|admission| !admission.is_applicant())
+    }
+
+    /// The units that are promised to the users of a tier.
+    pub(super) fn units_of(&self, tier: u8) -> u64 {
+        self.by_tier.get(&tier).map_or(0, |admissions| admissions.units)
+    }
+
+    /// The ticket of a tier that expires first, or else its first applicant.
+    pub(super) fn first_of(&self, tier: u8) -> Option<LineAdmission> {
+        self.by_tier.get(&tier)?.sorted.first().copied()
+    }
+
+    /// The last applicant of a tier, or else its ticket that expires last.
+    pub(super) fn last_of(&self, tier: u8) -> Option<LineAdmission> {
+        self.by_tier.get(&tier)?.sorted.last().copied()
+    }
+
+    /// Adds an admission, or replaces that of the same user.
+    pub(super) fn put(&mut self, admission: LineAdmission) {
+        self.remove(admission.user);
+        let of_tier = self.by_tier.entry(admission.tier).or_default();
+        of_tier.sorted.insert(admission);
+        of_tier.units += u64::from(admission.units);
+        self.applicants += u64::from(admission.is_applicant());
+        self.by_user.insert(admission.user, admission);
+    }
+
+    pub(super) fn remove(&mut self, user: u64) {
+        let Some(admission) = self.by_user.remove(&user) else { return };
+        let of_tier = self.by_tier.get_mut(&admission.tier).expect("each admission has its tier");
+        of_tier.sorted.remove(&admission);
+        of_tier.units -= u64::from(admission.units);
+        self.applicants -= u64::from(admission.is_applicant());
+    }
+}

@@ -1,0 +1,258 @@
+//! The commands about lines: put, remove and beacon value from operators, and join and claim from
+//! buyers.
+//!
+//! A repeated command of an operator has no further effect, and neither has a repeated claim. A
+//! repeated join adds an entry to the early list, which does not change the user's position. After
+//! the list has closed, it gives the user a second place.
+
+use sluice_protocol::limits::{LINE_TIERS_MAX, QUANTITY_MAX, SALE_NAME_MAX};
+use sluice_protocol::line::order::places_between;
+use sluice_protocol::line::{BeaconValueItem, JoinLineItem, LineSettings, PutLineItem, WaitStage};
+use sluice_protocol::sale::{SaleName, SaleSettings};
+use sluice_protocol::ticket::{SECRET_LEN, TicketFault};
+use sluice_protocol::{Answer, RefusedField, ReservationId, Status, UserId};
+
+use super::admissions::{LineAdmission, NO_TICKET_YET};
+use super::line::{LedgerLine, first_out_of_range};
+use super::supply::SaleSupply;
+use crate::command::{ClaimCommand, LineCommand};
+use crate::effect::{EffectSink, LedgerChange};
+use crate::entry_applier::EntryApplier;
+use crate::fault::{self, Mutant};
+use crate::sales::LineKey;
+use crate::settings::{LINE_REACTION_MS, SWEEP_RETRY_MS, line_poll_ms};
+use crate::{Ledger, LedgerSale};
+
+/// The supply of the line that the last claim of a batch has named. Claims change no stock, so the
+/// next claim for this line can use it too.
+#[derive(Default)]
+pub(crate) struct SupplyMemo(Option<(u64, SaleSupply)>);
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    pub(crate) fn apply_line_command(&mut self, command: &LineCommand) -> Answer {
+        let Some(sale) = self.ledger.sales.by_name(command.name()) else {
+            return Answer::status_only(self.at, Status::UnknownSale);
+        };
+        let sale = LedgerSale::clone(sale);
+        match command {
+            LineCommand::Put(item) => self.put_line(sale, item),
+            LineCommand::Remove(_) => {
+                self.ledger.lines.remove(sale.id);
+                self.store_sale(LedgerSale { line_key: None, ..sale })
+            }
+            LineCommand::BeaconValue(item) => self.put_beacon_value(sale.id, item),
+        }
+    }
+
+    fn put_line(&mut self, sale: LedgerSale, item: &PutLineItem) -> Answer {
+        let (sale_id, now_ms) = (sale.id, self.at.time_ms);
+        let line = self.ledger.lines.lines.get(&sale_id);
+        let old = line.map_or_else(LineSettings::default, LedgerLine::settings);
+        let new = item.change().settings(&old);
+        if let Some((field, value, low, high)) = first_out_of_range(&new) {
+            return Answer::invalid(self.at, field, value, low, high);
+        }
+        if new.announcement != old.announcement {
+            let until_ms = new.announcement.early_until_ms;
+            if let Some(line) = line.filter(|line| line.state.listed_ms.is_some()) {
+                return Answer::wrong_phase(self.at, line.phase());
+            }
+            if (1..=now_ms).contains(&until_ms) {
+                let low = now_ms.saturating_add(1);
+                return Answer::invalid(
+                    self.at,
+                    RefusedField::EarlyUntilMs,
+                    until_ms,
+                    low,
+                    u64::MAX,
+                );
+            }
+        }
+        let is_new = line.is_none();
+        if is_new && let Err(answer) = self.create_line(sale, item) {
+            return answer;
+        }
+        self.ledger.change_line(sale_id, |line, ledger| {
+            line.set_settings(new);
+            line.step(&ledger.supply_of(line), now_ms);
+        });
+        Answer::done_without_event(self.at, is_new || new != old)
+    }
+
+    fn create_line(&mut self, mut sale: LedgerSale, item: &PutLineItem) -> Result<(), Answer> {
+        let keys = [item.signing_key.0, item.ordering_key.0];
+        if keys[0] == keys[1] || keys.contains(&[0; SECRET_LEN]) {
+            return Err(Answer::invalid(self.at, RefusedField::KeySecret, 0, 1, u64::MAX));
+        }
+        // Lines and sales take their ids from the same counter.
+        self.ledger.sales.last_id += 1;
+        let line_id = self.ledger.sales.last_id;
+        self.ledger.lines.put(LedgerLine::new(
+            line_id,
+            sale.id,
+            item.ordering_key,
+            self.at.time_ms,
+        ));
+        let settings = SaleSettings { requires_ticket: true, ..sale.settings() };
+        sale.set_settings(settings, sale.keeps_opening());
+        let line_key = Some(LineKey { line_id, secret: item.signing_key });
+        self.store_sale(LedgerSale { line_key, ..sale });
+        Ok(())
+    }
+
+    fn put_beacon_value(&mut self, sale: u64, item: &BeaconValueItem) -> Answer {
+        let Some(line) = self.ledger.lines.lines.get(&sale) else {
+            return Answer::status_only(self.at, Status::UnknownLine);
+        };
+        if line.settings().announcement.beacon.is_none() {
+            return Answer::invalid(
+                self.at,
+                RefusedField::BeaconSource,
+                0,
+                1,
+                SALE_NAME_MAX as u64,
+            );
+        }
+        if line.state.beacon_value == Some(item.value.0) {
+            return Answer::done_without_event(self.at, false);
+        }
+        let is_too_late = line.state.is_drawn && !fault::is_on(Mutant::BeaconValueAfterDraw);
+        if line.state.listed_ms.is_none() || is_too_late {
+            return Answer::wrong_phase(self.at, line.phase());
+        }
+        self.ledger.change_line(sale, |line, _| line.state.beacon_value = Some(item.value.0));
+        Answer::done_without_event(self.at, true)
+    }
+
+    pub(crate) fn join_line(&mut self, item: &JoinLineItem) -> Answer {
+        let (at, user) = (self.at, item.user());
+        let (sale, key) = match self.find_line_for(item.name, user.0) {
+            Ok(found) => found,
+            Err(answer) => return answer,
+        };
+        let mut slots = self.ledger.sales.products(sale).values().copied();
+        let Some(slot) = slots.find(|slot| !self.ledger.products.get(*slot).retired) else {
+            return Answer::closed(at, 0);
+        };
+        // A join changes no time of the line, and the next step publishes its new length.
+        let protects_buyers = self.ledger.lines.entry.protects_buyers;
+        let line = self.ledger.lines.lines.get_mut(&sale).expect("the sale has a line");
+        let tiers_before = line.state.tiers.len();
+        let is_late = line.state.listed_ms.is_some() && !fault::is_on(Mutant::EarlyListNeverCloses);
+        let Some(index) = line.add_tier(item.tier, if is_late { line.end() } else { 0 }) else {
+            let high = LINE_TIERS_MAX as u64;
+            return Answer::invalid(at, RefusedField::LineTiers, high + 1, 0, high);
+        };
+        if is_late {
+            let is_new_tier = line.state.tiers.len() > tiers_before;
+            if is_new_tier && protects_buyers && !fault::is_on(Mutant::NewTierStartsAtEnd) {
+                line.move_to_front(index);
+            }
+            line.state.late_joins += 1;
+            return Answer::joined_line(at, key.line_id, line.state.late_joins, true);
+        }
+        line.state.tiers[index].early_joins += 1;
+        line.state.early_list.push(user, self.ledger.sequence + 1, &key.secret.0);
+        let (number, change) =
+            (line.state.early_list.len, LedgerChange::Joined { line_id: key.line_id });
+        self.emit_event(change, slot, user, 0, ReservationId(0));
+        Answer::joined_line(at, key.line_id, number, false)
+    }
+
+    pub(crate) fn claim(&mut self, claim: &ClaimCommand, memo: &mut SupplyMemo) -> Answer {
+        let at = self.at;
+        let (sale, key) = match self.find_line_for(claim.name, claim.user) {
+            Ok(found) => found,
+            Err(answer) => return answer,
+        };
+        // The net thread has not checked the place against this line, because the line is new.
+        if claim.line_id != key.line_id {
+            return Answer::busy(SWEEP_RETRY_MS);
+        }
+        if claim.position == ClaimCommand::OTHER_LINE {
+            return Answer::bad_ticket(at, TicketFault::UnknownKey);
+        }
+        if !(1..=QUANTITY_MAX).contains(&claim.quantity) {
+            let (value, high) = (claim.quantity.into(), QUANTITY_MAX.into());
+            return Answer::invalid(at, RefusedField::Quantity, value, 1, high);
+        }
+        let line = &self.ledger.lines.lines[&sale];
+        if let Some(answer) = self.ledger.answer_without_applying(line, claim) {
+            return answer;
+        }
+        let ClaimCommand { user, tier, position, quantity, .. } = *claim;
+        let units = match self.ledger.units_for_user(sale, user, tier, quantity) {
+            Ok(units) => units,
+            Err((limit, units)) => return Answer::limit_reached(at, limit, units),
+        };
+        let applicant = LineAdmission { tier, expires_ms: NO_TICKET_YET, position, user, units };
+        self.ledger.change_line(sale, |line, ledger| {
+            memo.0.take_if(|(memo_sale, _)| *memo_sale != sale);
+            let (_, supply) = memo.0.get_or_insert_with(|| (sale, ledger.supply_of(line)));
+            line.apply(applicant, supply, at.time_ms);
+            let answer = ledger.answer_without_applying(line, claim);
+            answer.unwrap_or_else(|| {
+                // The sale was postponed, and the line has not noticed it yet.
+                let is_counted = ledger.lines.entry.protects_buyers;
+                let ahead = if is_counted { ledger.places_ahead(line, claim) } else { 0 };
+                Answer::waiting_in_line(WaitStage::NotCalled, ahead, line_poll_ms(&line.settings()))
+            })
+        })
+    }
+
+    /// Returns the id of a sale and the key of its line, if this user may wait in it.
+    fn find_line_for(&self, name: SaleName, user: u64) -> Result<(u64, LineKey), Answer> {
+        let sale = self.ledger.sales.by_name(name);
+        let Some((sale, key)) = sale.and_then(|sale| Some((sale, sale.line_key?))) else {
+            return Err(Answer::status_only(self.at, Status::UnknownLine));
+        };
+        if let Some(ban) = self.ledger.ban(UserId(user)) {
+            return Err(Answer::banned(self.at, &ban.terms));
+        }
+        match sale.settings().closes_ms {
+            closes_ms @ 1.. if closes_ms <= self.at.time_ms => {
+                Err(Answer::closed(self.at, closes_ms))
+            }
+            _ => Ok((sale.id, key)),
+        }
+    }
+}
+
+impl Ledger {
+    /// The estimated number of places before that of a claim. It counts like `LineView::front`.
+    fn places_ahead(&self, line: &LedgerLine, claim: &ClaimCommand) -> u64 {
+        let counted = line.state.tiers.iter().filter(|cursor| {
+            cursor.tier == claim.tier || cursor.called_below > 0 && self.lines.entry.protects_buyers
+        });
+        let front = counted.map(|cursor| cursor.passed_below).min().unwrap_or(0);
+        places_between(front, claim.position, line.state.early_list.crowd())
+    }
+
+    /// The answer to a claim that changes nothing. `None` if the position is called, and its user
+    /// has neither applied nor a ticket.
+    fn answer_without_applying(&self, line: &LedgerLine, claim: &ClaimCommand) -> Option<Answer> {
+        let (at, state) = (self.position(), &line.state);
+        let poll_ms = line_poll_ms(&line.settings());
+        let cursor = state.tiers.iter().find(|cursor| cursor.tier == claim.tier);
+        let Some(cursor) = cursor.filter(|_| state.is_drawn) else {
+            return Some(Answer::waiting_in_line(WaitStage::BeforeDraw, 0, poll_ms));
+        };
+        let ahead = self.places_ahead(line, claim);
+        let is_passed =
+            claim.position < cursor.passed_below && !fault::is_on(Mutant::PassedPlaceAdmitted);
+        match line.admissions.get(claim.user) {
+            Some(admission) if admission.is_applicant() => {
+                let wait_ms = line.to_ledger_ms(state.wave.ends_ms).saturating_sub(at.time_ms);
+                let wait_ms = wait_ms.clamp((poll_ms / 2).into(), LINE_REACTION_MS.into()) as u32;
+                Some(Answer::waiting_in_line(WaitStage::Applicant, ahead, wait_ms))
+            }
+            Some(ticket) => {
+                let latest_ms = line.to_ledger_ms(ticket.expires_ms);
+                Some(Answer::admitted(at, state.id, ticket.tier, ticket.units, latest_ms))
+            }
+            None if is_passed => Some(Answer::status_only(at, Status::PlacePassed)),
+            None if claim.position < cursor.called_below => None,
+            None => Some(Answer::waiting_in_line(WaitStage::NotCalled, ahead, poll_ms)),
+        }
+    }
+}

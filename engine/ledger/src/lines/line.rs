@@ -1,0 +1,296 @@
+//! The state of one line, its public view, and its form in an image.
+//!
+//! Waves and tickets run on *line time*. It is ledger time without the pauses of the line. So no
+//! user loses a place or a ticket while the cluster is down, the sale is closed, an order system
+//! lags, or the disk or the ledger is full.
+//!
+//! Deliberately not here: how a line advances (`waves`).
+
+use rkyv::{Archive, Deserialize, Serialize};
+use sluice_protocol::RefusedField;
+use sluice_protocol::limits::{
+    BEACON_GAP_MS_MIN, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, LINE_TICKETS_MAX, LINE_TIERS_MAX,
+    QUANTITY_MAX, SALE_NAME_MAX,
+};
+use sluice_protocol::line::order::{self, Bytes32, EARLY_END};
+use sluice_protocol::line::{
+    FULL_TURNOUT_PPM, LinePhase, LineSettings, LineSettingsRecord, LineView, TierProgress,
+};
+use sluice_protocol::sale::{NOT_SCHEDULED, SaleName};
+use sluice_protocol::ticket::KeySecret;
+
+use super::STEP_MS;
+use super::admissions::{LineAdmission, LineAdmissions};
+use super::early_list::EarlyList;
+use super::waves::WIDENINGS_MAX;
+use crate::fault::{self, Mutant};
+use crate::wire_bytes::WireBytes;
+
+/// How far a line has come for one tier. [`TierProgress`] describes the fields.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default)]
+pub(crate) struct TierCursor {
+    pub(super) tier: u8,
+    /// The number of its early joins.
+    pub(super) early_joins: u64,
+    pub(super) turnout_ppm: u32,
+    pub(super) passed_below: u64,
+    pub(super) called_below: u64,
+    pub(super) spare_units: u64,
+}
+
+/// The current wave. Its times are line time.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default)]
+pub(crate) struct Wave {
+    /// The wave calls no position before this time, so that the line keeps its rate.
+    pub(super) opens_ms: u64,
+    /// When the wave calls more positions if it still has no applicant.
+    pub(super) widens_ms: u64,
+    /// How often it has done so.
+    pub(super) widenings: u8,
+    /// When it ends. 0 until its first applicant has come.
+    pub(super) ends_ms: u64,
+    /// An applicant from this position on may take only set-aside units. The common units belong
+    /// to earlier users of other tiers, who are not called yet.
+    pub(super) common_below: u64,
+}
+
+/// The state of a line, except its admissions.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug)]
+pub(crate) struct LineState {
+    pub(super) id: u64,
+    pub(super) sale: u64,
+    #[rkyv(with = WireBytes<72>)]
+    pub(super) settings: LineSettingsRecord,
+    #[rkyv(with = WireBytes<32>)]
+    pub(super) ordering_key: KeySecret,
+    pub(super) beacon_value: Option<[u8; 32]>,
+    pub(super) early_list: EarlyList,
+    /// The ledger time at which the early list has closed.
+    pub(super) listed_ms: Option<u64>,
+    pub(super) is_drawn: bool,
+    /// The planned ledger time of the draw, and later its real time.
+    pub(super) start_ms: u64,
+    pub(super) late_joins: u64,
+    /// The number of a [`LinePhase`], as of the last step.
+    pub(super) phase: u8,
+    /// The ledger time of the last step.
+    pub(super) stepped_ms: u64,
+    /// Whether line time stands still since the last step.
+    pub(super) is_paused: bool,
+    /// Ledger time minus line time.
+    pub(super) paused_ms: u64,
+    pub(super) wave: Wave,
+    /// The tiers of all users who have joined, sorted by number.
+    pub(super) tiers: Vec<TierCursor>,
+    pub(super) issued: u64,
+    pub(super) used: u64,
+}
+
+/// A line in an image.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug)]
+pub(crate) struct LineRow {
+    state: LineState,
+    /// Sorted by user.
+    admissions: Vec<LineAdmission>,
+}
+
+impl LineRow {
+    /// Replaces the ordering key with its public hash. Call it before computing a digest.
+    pub(crate) fn hide_secrets(&mut self) {
+        self.state.ordering_key = KeySecret(order::commitment(&self.state.ordering_key.0).0);
+    }
+}
+
+/// One line.
+pub(super) struct LedgerLine {
+    pub(super) state: LineState,
+    pub(super) admissions: LineAdmissions,
+}
+
+impl LedgerLine {
+    pub(super) fn new(id: u64, sale: u64, ordering_key: KeySecret, now_ms: u64) -> Self {
+        let state = LineState {
+            id,
+            sale,
+            settings: LineSettings::default().into(),
+            ordering_key,
+            beacon_value: None,
+            early_list: EarlyList::default(),
+            listed_ms: None,
+            is_drawn: false,
+            start_ms: NOT_SCHEDULED,
+            late_joins: 0,
+            phase: LinePhase::Gathering as u8,
+            stepped_ms: now_ms,
+            is_paused: false,
+            paused_ms: 0,
+            wave: Wave::default(),
+            tiers: Vec::new(),
+            issued: 0,
+            used: 0,
+        };
+        Self { state, admissions: LineAdmissions::default() }
+    }
+
+    pub(super) fn settings(&self) -> LineSettings {
+        self.state.settings.into()
+    }
+
+    pub(super) fn phase(&self) -> LinePhase {
+        LinePhase::from_byte(self.state.phase).expect("the phase was checked when it was loaded")
+    }
+
+    /// The position after that of the last user.
+    pub(super) fn end(&self) -> u64 {
+        EARLY_END + self.state.late_joins
+    }
+
+    /// Converts a line time to ledger time, if the line does not pause until then.
+    pub(super) fn to_ledger_ms(&self, line_ms: u64) -> u64 {
+        line_ms.saturating_add(self.state.paused_ms)
+    }
+
+    /// The ledger time at which the early list closes.
+    pub(super) fn list_closes_ms(&self) -> u64 {
+        match self.settings().announcement.early_until_ms {
+            0 => self.state.start_ms,
+            until_ms => until_ms.min(self.state.start_ms),
+        }
+    }
+
+    /// The ledger time of the next step that must be punctual. It is after the last step.
+    /// `u64::MAX` if there is none.
+    pub(super) fn deadline_ms(&self) -> u64 {
+        match self.state.wave.ends_ms {
+            _ if self.state.listed_ms.is_none() => self.list_closes_ms(),
+            _ if !self.state.is_drawn => self.state.start_ms,
+            1.. if !self.state.is_paused => self.to_ledger_ms(self.state.wave.ends_ms),
+            _ => u64::MAX,
+        }
+    }
+
+    pub(super) fn next_step_ms(&self) -> u64 {
+        self.deadline_ms().min(self.state.stepped_ms.saturating_add(STEP_MS))
+    }
+
+    /// Returns the index of a tier, and adds the tier if it is new. A new tier has no users before
+    /// `first_position`. `None` if the line has too many tiers.
+    pub(super) fn add_tier(&mut self, tier: u8, first_position: u64) -> Option<usize> {
+        let tiers = &mut self.state.tiers;
+        let index = match tiers.binary_search_by_key(&tier, |cursor| cursor.tier) {
+            Ok(index) => return Some(index),
+            Err(_) if tiers.len() == LINE_TIERS_MAX => return None,
+            Err(index) => index,
+        };
+        let cursor = TierCursor {
+            tier,
+            turnout_ppm: FULL_TURNOUT_PPM,
+            passed_below: first_position,
+            called_below: first_position,
+            ..TierCursor::default()
+        };
+        tiers.insert(index, cursor);
+        Some(index)
+    }
+
+    pub(super) fn use_ticket(&mut self, user: u64) {
+        if !fault::is_on(Mutant::LineTicketReused) {
+            self.admissions.remove(user);
+        }
+        self.state.used += 1;
+    }
+
+    pub(super) fn view(&self, name: SaleName) -> LineView {
+        let LineState { early_list, ordering_key, wave, .. } = &self.state;
+        let is_key_public = self.state.is_drawn || fault::is_on(Mutant::OrderingKeyPublishedEarly);
+        let tiers = self.state.tiers.iter().map(|cursor| TierProgress {
+            tier: cursor.tier,
+            turnout_ppm: cursor.turnout_ppm,
+            passed_below: cursor.passed_below,
+            called_below: cursor.called_below,
+            spare_units: cursor.spare_units,
+        });
+        LineView {
+            name,
+            settings: self.settings(),
+            phase: self.phase(),
+            id: self.state.id,
+            start_ms: self.state.start_ms,
+            early_joins: early_list.len,
+            crowd: early_list.crowd(),
+            late_joins: self.state.late_joins,
+            first_sequence: early_list.sequences.0,
+            last_sequence: early_list.sequences.1,
+            listed_ms: self.state.listed_ms.unwrap_or(0),
+            wave_ends_ms: if wave.ends_ms == 0 { 0 } else { self.to_ledger_ms(wave.ends_ms) },
+            applicants: self.admissions.applicants(),
+            tickets: self.admissions.tickets(),
+            issued: self.state.issued,
+            used: self.state.used,
+            commitment: order::commitment(&ordering_key.0),
+            root: self.state.listed_ms.map(|_| early_list.root()),
+            beacon_value: self.state.beacon_value.map(Bytes32),
+            ordering_key: is_key_public.then_some(Bytes32(ordering_key.0)),
+            tiers: tiers.collect(),
+        }
+    }
+
+    pub(super) fn to_row(&self) -> LineRow {
+        LineRow { state: self.state.clone(), admissions: self.admissions.iter().copied().collect() }
+    }
+
+    /// Loads a line from an image with this ledger time. `None` if it contradicts itself.
+    pub(super) fn from_row(LineRow { state, admissions }: LineRow, now_ms: u64) -> Option<Self> {
+        let settings = LineSettings::from(state.settings);
+        let is_valid_cursor = |cursor: &TierCursor| {
+            cursor.passed_below <= cursor.called_below
+                && cursor.called_below - EARLY_END.min(cursor.called_below) <= state.late_joins
+                && (1..=FULL_TURNOUT_PPM).contains(&cursor.turnout_ppm)
+                && cursor.early_joins <= state.early_list.len
+        };
+        let is_valid_admission = |admission: &LineAdmission| {
+            (1..=QUANTITY_MAX).contains(&admission.units)
+                && state.tiers.iter().any(|cursor| cursor.tier == admission.tier)
+                && (!admission.is_applicant() || state.wave.ends_ms != 0)
+        };
+        let is_valid = state.settings == settings.into()
+            && first_out_of_range(&settings).is_none()
+            && LinePhase::from_byte(state.phase).is_some()
+            && state.early_list.is_valid()
+            && (state.listed_ms.is_some() || !state.is_drawn)
+            && state.late_joins.max(state.issued).max(state.used) < EARLY_END
+            && state.wave.widenings <= WIDENINGS_MAX
+            && state.paused_ms <= state.stepped_ms
+            && state.stepped_ms <= now_ms
+            && state.tiers.len() <= LINE_TIERS_MAX
+            && state.tiers.is_sorted_by(|cursor, next| cursor.tier < next.tier)
+            && state.tiers.iter().all(is_valid_cursor)
+            && admissions.len() <= LINE_TICKETS_MAX
+            && admissions.is_sorted_by(|admission, next| admission.user < next.user)
+            && admissions.iter().all(is_valid_admission);
+        let mut line = is_valid.then(|| Self { state, admissions: LineAdmissions::default() })?;
+        admissions.into_iter().for_each(|admission| line.admissions.put(admission));
+        Some(line)
+    }
+}
+
+/// Returns the first invalid setting: the field, its value, and the lowest and highest allowed
+/// value.
+pub(super) fn first_out_of_range(settings: &LineSettings) -> Option<(RefusedField, u64, u64, u64)> {
+    let (period_min, period_max) = (LINE_PERIOD_MS_MIN.into(), LINE_PERIOD_MS_MAX.into());
+    let mut ranges = vec![
+        (RefusedField::LineRate, settings.rate_per_minute.into(), 1, u32::MAX.into()),
+        (RefusedField::WaveMs, settings.wave_ms.into(), period_min, period_max),
+        (RefusedField::TicketMs, settings.ticket_ms.into(), period_min, period_max),
+    ];
+    let until_ms = settings.announcement.early_until_ms;
+    if let Some(beacon) = settings.announcement.beacon {
+        let earliest_ms = until_ms.saturating_add(BEACON_GAP_MS_MIN);
+        ranges.extend([
+            (RefusedField::BeaconSource, beacon.source.is_valid().into(), 1, SALE_NAME_MAX as u64),
+            (RefusedField::EarlyUntilMs, until_ms, 1, u64::MAX),
+            (RefusedField::BeaconMs, beacon.time_ms, earliest_ms, u64::MAX),
+        ]);
+    }
+    ranges.into_iter().find(|(_, value, low, high)| !(low..=high).contains(&value))
+}

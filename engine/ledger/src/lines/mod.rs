@@ -1,0 +1,227 @@
+//! Lines: the waiting rooms of sales.
+//!
+//! The ledger has no record for a user who waits. A join changes a counter and a Merkle tree, and
+//! an early join also creates an event, which the event files keep. The user keeps a signed place.
+//! The ledger has records only for applicants and valid tickets, and their units never exceed the
+//! stock that their owners may buy.
+//!
+//! - `line`: the state of one line, and its public view
+//! - `early_list`: the Merkle tree and the size of the early crowd
+//! - `admissions`: the applicants and the tickets of a line
+//! - `supply`: the units that the tiers of a line may buy
+//! - `waves`: calls positions, chooses applicants, and issues tickets
+//! - `late_confirm`: keeps late confirms away from promised units
+//! - `commands`: put, remove, beacon value, join and claim
+//!
+//! Deliberately not here: signatures, which the net threads compute and check (`frontend`).
+
+mod admissions;
+mod commands;
+mod early_list;
+mod late_confirm;
+mod line;
+mod supply;
+mod waves;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sluice_protocol::ProductId;
+use sluice_protocol::line::LineView;
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::ticket::TicketFault;
+
+use super::Ledger;
+use super::command::{ArchivedCommandBatch, ArchivedEntryPayload, ReserveCommand};
+use super::image::{ArchivedRowSection, ImageError};
+use super::image_section::check_section_position;
+use crate::fault::{self, Mutant};
+use crate::formats::Formats;
+pub(super) use commands::SupplyMemo;
+use line::LedgerLine;
+pub(super) use line::LineRow;
+
+/// The shortest time between two regular steps of the lines, in milliseconds. An idle leader
+/// writes an entry only once a second, so steps can be that far apart.
+const STEP_MS: u64 = 250;
+
+/// All lines, by the id of their sale.
+#[derive(Default)]
+pub(super) struct LineTable {
+    lines: BTreeMap<u64, LedgerLine>,
+    /// The time of the next step of each line, and the id of its sale.
+    steps: BTreeSet<(u64, u64)>,
+    /// The same for the steps that must not wait for the next regular entry.
+    deadlines: BTreeSet<(u64, u64)>,
+    /// The sales whose lines must be published again. It is not part of an image.
+    changed: BTreeSet<u64>,
+    /// The conditions of the entry that is being applied. They are not part of an image.
+    entry: EntryConditions,
+}
+
+/// What a log entry tells all lines.
+#[derive(Clone, Copy, Debug, Default)]
+struct EntryConditions {
+    /// Whether the rules of [`Formats::BUYER_PROTECTION_FROM`] apply.
+    protects_buyers: bool,
+    /// Whether the proposer refuses claims and reservations because of its disk.
+    is_disk_full: bool,
+}
+
+impl LineTable {
+    pub(super) fn len(&self) -> u32 {
+        self.lines.len() as u32
+    }
+
+    /// Removes a line from the table. The caller changes it, and returns it with [`Self::put`].
+    fn take(&mut self, sale: u64) -> Option<LedgerLine> {
+        let line = self.lines.remove(&sale)?;
+        self.steps.remove(&(line.next_step_ms(), sale));
+        self.deadlines.remove(&(line.deadline_ms(), sale));
+        self.changed.insert(sale);
+        Some(line)
+    }
+
+    fn put(&mut self, line: LedgerLine) {
+        let sale = line.state.sale;
+        self.steps.insert((line.next_step_ms(), sale));
+        self.deadlines.insert((line.deadline_ms(), sale));
+        self.changed.insert(sale);
+        self.lines.insert(sale, line);
+    }
+
+    /// Removes the line of a sale, if it has one.
+    pub(super) fn remove(&mut self, sale: u64) {
+        self.take(sale);
+    }
+
+    /// The next time at which a line closes its early list, starts, or ends a wave.
+    pub(super) fn next_deadline_ms(&self) -> Option<u64> {
+        self.deadlines.first().map(|(time_ms, _)| *time_ms).filter(|ms| *ms != u64::MAX)
+    }
+
+    /// Why the line of this sale does not allow a reservation. `None` if it does, or if the sale
+    /// has no line.
+    #[inline]
+    pub(super) fn ticket_fault(
+        &self,
+        sale: u64,
+        user: u64,
+        tier: u8,
+        quantity: u32,
+    ) -> Option<TicketFault> {
+        match self.lines.get(&sale)?.admissions.ticket(user) {
+            Some(ticket) if ticket.tier != tier => Some(TicketFault::NotAdmitted),
+            Some(ticket) => (quantity > ticket.units).then_some(TicketFault::TooManyUnits),
+            None => Some(TicketFault::NotAdmitted),
+        }
+    }
+
+    /// Deletes the ticket with which a user has reserved units, if the sale has a line.
+    #[inline]
+    pub(super) fn use_ticket(&mut self, sale: u64, user: u64) {
+        if let Some(line) = self.lines.get_mut(&sale) {
+            line.use_ticket(user);
+        }
+    }
+
+    /// Deletes the tickets and applications of a user, so that their units go to the next users.
+    pub(super) fn withdraw_user(&mut self, user: u64) {
+        for line in self.lines.values_mut() {
+            line.admissions.remove(user);
+        }
+    }
+
+    /// A copy of all lines for an image, sorted by sale.
+    pub(super) fn freeze(&self) -> Vec<LineRow> {
+        self.lines.values().map(LedgerLine::to_row).collect()
+    }
+}
+
+impl Ledger {
+    /// The public state of the line of a sale.
+    pub fn line(&self, name: SaleName) -> Option<LineView> {
+        self.line_of(self.sales.by_name(name)?.id)
+    }
+
+    /// The public state of the line of the sale with this id.
+    pub fn line_of(&self, sale: u64) -> Option<LineView> {
+        Some(self.lines.lines.get(&sale)?.view(self.sales.get(sale)?.name))
+    }
+
+    /// Why the line of the product's sale does not allow a reservation.
+    pub fn line_ticket_fault(&self, command: &ReserveCommand) -> Option<TicketFault> {
+        let sale = self.sale_of(ProductId(command.product))?.id;
+        self.lines.ticket_fault(sale, command.user, command.ticket.tier(), command.quantity)
+    }
+
+    /// Whether any sale has a line.
+    pub fn has_lines(&self) -> bool {
+        !self.lines.lines.is_empty()
+    }
+
+    /// Whether any line has started, and is not paused.
+    pub fn has_running_line(&self) -> bool {
+        self.lines.lines.values().any(|line| line.state.is_drawn && !line.state.is_paused)
+    }
+
+    /// The ids of the sales whose lines have changed since the last call.
+    pub fn take_changed_lines(&mut self) -> BTreeSet<u64> {
+        std::mem::take(&mut self.lines.changed)
+    }
+
+    /// Advances the lines whose step is due. It runs before the commands of an entry, so that no
+    /// join enters an early list after its end.
+    pub(super) fn step_lines(&mut self, payload: &ArchivedEntryPayload, format: u8) {
+        let protects_buyers = format >= Formats::BUYER_PROTECTION_FROM;
+        let is_disk_full = protects_buyers
+            && matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines))
+            && !fault::is_on(Mutant::LineIgnoresFullDisk);
+        self.lines.entry = EntryConditions { protects_buyers, is_disk_full };
+        let due = self.lines.steps.range(..=(self.now_ms, u64::MAX));
+        for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
+            self.change_line(sale, |line, ledger| {
+                line.step(&ledger.supply_of(line), ledger.now_ms);
+            });
+        }
+    }
+
+    /// Moves the planned draw to the start of a changed sale. Without this, the line would announce
+    /// the old start until its next step, and would accept early joins after the new one.
+    pub(super) fn reschedule_line(&mut self, sale: u64) {
+        let is_waiting = self.lines.lines.get(&sale).is_some_and(|line| !line.state.is_drawn);
+        if is_waiting && !fault::is_on(Mutant::LineKeepsOldStart) {
+            self.change_line(sale, |line, ledger| {
+                // The leader writes a time entry only for a deadline after the ledger time.
+                let earliest_ms = ledger.now_ms.saturating_add(1);
+                line.state.start_ms = ledger.supply_of(line).start_ms.max(earliest_ms);
+            });
+        }
+    }
+
+    /// Changes the line of a sale. The closure can read the other parts of the ledger.
+    fn change_line<T>(&mut self, sale: u64, change: impl FnOnce(&mut LedgerLine, &Self) -> T) -> T {
+        let mut line = self.lines.take(sale).expect("the sale has a line");
+        let result = change(&mut line, self);
+        self.lines.put(line);
+        result
+    }
+
+    /// Loads and checks the next lines of an image. The sales are loaded already.
+    pub(super) fn load_lines(
+        &mut self,
+        section: &ArchivedRowSection<'_, LineRow>,
+    ) -> Result<(), ImageError> {
+        let (index, first) = (section.index.to_native(), section.first.to_native());
+        check_section_position(self.index, self.lines.len(), index, first)?;
+        for row in section.rows.iter() {
+            let row = rkyv::deserialize::<LineRow, rkyv::rancor::Failure>(row).ok();
+            let line = row.and_then(|row| LedgerLine::from_row(row, self.now_ms)).filter(|line| {
+                let previous = self.lines.lines.last_key_value().map_or(0, |(sale, _)| *sale);
+                let key = self.sales.get(line.state.sale).and_then(|sale| sale.line_key);
+                line.state.sale > previous && key.is_some_and(|key| key.line_id == line.state.id)
+            });
+            self.lines.put(line.ok_or(ImageError::Damaged("a line is invalid"))?);
+        }
+        Ok(())
+    }
+}

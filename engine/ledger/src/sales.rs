@@ -1,0 +1,272 @@
+//! The table of sales: their settings, their ticket keys, and which products belong to them.
+//!
+//! The row of a product contains the id of its sale. The list of each sale's products is not part
+//! of an image, and is rebuilt from these rows.
+//!
+//! Deliberately not here: the commands (`sale_commands`), and the checks of tickets and rate
+//! limits, which the net threads make.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use rkyv::{Archive, Deserialize, Serialize};
+use sluice_protocol::RefusedField;
+use sluice_protocol::limits::{RATE_PERIOD_MS_MAX, SALE_KEYS_MAX, SALES_MAX};
+use sluice_protocol::line::LINE_KEY_ID;
+use sluice_protocol::sale::{
+    KeyView, NOT_SCHEDULED, RateLimit, SaleName, SaleSettings, SaleSettingsRecord, SaleView,
+};
+use sluice_protocol::ticket::{KeySecret, SECRET_LEN, TicketKey};
+use zerocopy::IntoBytes;
+
+use super::wire_bytes::WireBytes;
+
+/// The sale id of a product that belongs to no sale.
+pub(super) const NO_SALE: u64 = 0;
+
+/// The byte of the stored settings for [`LedgerSale::keeps_opening`]. It is reserved on the wire,
+/// and 0 in format 1, so both formats have the same layout.
+const KEEPS_OPENING_BYTE: usize = 44;
+
+/// A ticket key, as the ledger stores it.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SaleKey {
+    pub(super) id: u32,
+    #[rkyv(with = WireBytes<32>)]
+    pub(super) secret: KeySecret,
+}
+
+/// The key with which the line of a sale signs places and tickets.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LineKey {
+    pub(super) line_id: u64,
+    #[rkyv(with = WireBytes<32>)]
+    pub(super) secret: KeySecret,
+}
+
+/// One sale, as the ledger stores it.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct LedgerSale {
+    /// The ledger assigns the ids 1, 2, 3, … to sales and lines, and never uses one again.
+    pub id: u64,
+    #[rkyv(with = WireBytes<32>)]
+    /// The name by which requests find the sale.
+    pub name: SaleName,
+    #[rkyv(with = WireBytes<48>)]
+    pub(super) settings: SaleSettingsRecord,
+    /// The keys, sorted by id.
+    pub(super) keys: Vec<SaleKey>,
+    /// Present if the sale has a line.
+    pub(super) line_key: Option<LineKey>,
+}
+
+impl LedgerSale {
+    #[inline]
+    /// The schedule, the rate limits and the ticket rule of the sale.
+    pub fn settings(&self) -> SaleSettings {
+        self.settings.into()
+    }
+
+    /// Whether the sale was closed while only a tier could buy, and still has the opening time of
+    /// that moment. No command to open it then moves this time, not even a repeated one.
+    pub(super) fn keeps_opening(&self) -> bool {
+        self.settings.as_bytes()[KEEPS_OPENING_BYTE] != 0
+    }
+
+    pub(super) fn set_settings(&mut self, settings: SaleSettings, keeps_opening: bool) {
+        self.settings = settings.into();
+        self.settings.as_mut_bytes()[KEEPS_OPENING_BYTE] = keeps_opening.into();
+    }
+
+    /// Like [`first_out_of_range`]. But a sale that keeps its opening time can have closed before
+    /// this time.
+    pub(super) fn first_invalid_setting(
+        &self,
+        now_ms: u64,
+    ) -> Option<(RefusedField, u64, u64, u64)> {
+        let mut settings = self.settings();
+        if self.keeps_opening() && settings.closes_ms <= now_ms {
+            settings.closes_ms = 0;
+        }
+        first_out_of_range(&settings)
+    }
+
+    /// The key with this id, if this is the sale with this name. A sale with a line has none,
+    /// because only the line issues its tickets.
+    pub fn issuing_key(&self, name: SaleName, id: u32) -> Option<TicketKey> {
+        let may_issue = self.name == name && self.line_key.is_none();
+        may_issue.then(|| self.own_keys().find(|key| key.id() == id))?
+    }
+
+    /// The keys whose tickets the sale accepts: that of its line, or else its own.
+    pub fn accepted_keys(&self) -> Vec<TicketKey> {
+        match self.line_key {
+            Some(key) => vec![TicketKey::new(LINE_KEY_ID, &key.secret)],
+            None => self.own_keys().collect(),
+        }
+    }
+
+    fn own_keys(&self) -> impl Iterator<Item = TicketKey> {
+        self.keys.iter().map(|key| TicketKey::new(key.id, &key.secret))
+    }
+
+    /// Replaces each secret with its fingerprint. Call it before computing a digest. Operators can
+    /// read digests, and the hash function of a digest is not cryptographic.
+    pub(super) fn hide_secrets(&mut self) {
+        let own = self.keys.iter_mut().map(|key| &mut key.secret);
+        for secret in own.chain(self.line_key.as_mut().map(|key| &mut key.secret)) {
+            let fingerprint = TicketKey::new(0, secret).fingerprint().to_le_bytes();
+            *secret = KeySecret(std::array::from_fn(|at| fingerprint[at % fingerprint.len()]));
+        }
+    }
+
+    fn is_valid(&self, now_ms: u64) -> bool {
+        let mut canonical = self.clone();
+        canonical.set_settings(self.settings(), self.keeps_opening());
+        self.name.is_valid()
+            && *self == canonical
+            && self.first_invalid_setting(now_ms).is_none()
+            && (self.line_key.is_none() || self.settings().requires_ticket)
+            && self.keys.len() <= SALE_KEYS_MAX
+            && self.keys.is_sorted_by(|key, next| key.id < next.id)
+            && self.keys.iter().all(|key| key.secret.0 != [0; SECRET_LEN])
+    }
+
+    /// The times at which the sale opens and closes, if it has them, each with the id of the sale.
+    fn windows(&self) -> impl Iterator<Item = (u64, u64)> + use<> {
+        let (settings, id) = (self.settings(), self.id);
+        let times = [settings.opens_ms, settings.closes_ms].into_iter();
+        times.filter(|time_ms| ![0, NOT_SCHEDULED].contains(time_ms)).map(move |time| (time, id))
+    }
+}
+
+/// A sale with its products.
+struct SaleEntry {
+    sale: Arc<LedgerSale>,
+    /// The slot of each product, by product id.
+    products: BTreeMap<u64, u32>,
+}
+
+/// All sales. A sale is never changed in place: [`Self::put`] replaces it. So images and the
+/// publisher can share it with the ledger.
+#[derive(Default)]
+pub(super) struct SaleTable {
+    entries: BTreeMap<u64, SaleEntry>,
+    ids: BTreeMap<SaleName, u64>,
+    /// The opening and closing times, each with the id of its sale.
+    windows: BTreeSet<(u64, u64)>,
+    /// The last id that was assigned.
+    pub(super) last_id: u64,
+    /// Increases with each change of a sale. It is not part of an image.
+    pub(super) version: u64,
+}
+
+impl SaleTable {
+    pub(super) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    /// The sale with this id. `None` for [`NO_SALE`].
+    #[inline]
+    pub(super) fn get(&self, id: u64) -> Option<&Arc<LedgerSale>> {
+        self.entries.get(&id).map(|entry| &entry.sale)
+    }
+
+    pub(super) fn by_name(&self, name: SaleName) -> Option<&Arc<LedgerSale>> {
+        self.get(*self.ids.get(&name)?)
+    }
+
+    /// Adds a sale, or replaces the sale with the same id.
+    pub(super) fn put(&mut self, sale: LedgerSale) {
+        let products = self.remove(sale.id);
+        self.windows.extend(sale.windows());
+        self.ids.insert(sale.name, sale.id);
+        self.entries.insert(sale.id, SaleEntry { sale: Arc::new(sale), products });
+    }
+
+    /// Removes a sale, and returns the slots of its products by product id.
+    pub(super) fn remove(&mut self, id: u64) -> BTreeMap<u64, u32> {
+        self.version += 1;
+        let Some(SaleEntry { sale, products }) = self.entries.remove(&id) else {
+            return BTreeMap::new();
+        };
+        self.ids.remove(&sale.name);
+        for window in sale.windows() {
+            self.windows.remove(&window);
+        }
+        products
+    }
+
+    /// Adds the next sale of an image. Returns `false` if it is invalid or not in order.
+    pub(super) fn load(&mut self, sale: LedgerSale, now_ms: u64) -> bool {
+        let previous_id = self.entries.last_key_value().map_or(NO_SALE, |(id, _)| *id);
+        let is_valid = sale.is_valid(now_ms)
+            && (previous_id + 1..=self.last_id).contains(&sale.id)
+            && !self.ids.contains_key(&sale.name)
+            && self.len() < SALES_MAX;
+        if is_valid {
+            self.put(sale);
+        }
+        is_valid
+    }
+
+    /// The slots of the products of an existing sale, by product id.
+    pub(super) fn products(&self, id: u64) -> &BTreeMap<u64, u32> {
+        &self.entries[&id].products
+    }
+
+    pub(super) fn products_mut(&mut self, id: u64) -> &mut BTreeMap<u64, u32> {
+        &mut self.entries.get_mut(&id).expect("the sale exists").products
+    }
+
+    /// The next opening or closing time after `now_ms`.
+    pub(super) fn next_window_ms(&self, now_ms: u64) -> Option<u64> {
+        self.windows.range((now_ms.checked_add(1)?, 0)..).next().map(|(time_ms, _)| *time_ms)
+    }
+
+    /// The number of sales that have a line.
+    pub(super) fn lines_len(&self) -> u32 {
+        self.entries.values().filter(|entry| entry.sale.line_key.is_some()).count() as u32
+    }
+
+    /// All sales, sorted by id.
+    pub(super) fn freeze(&self) -> Vec<Arc<LedgerSale>> {
+        self.entries.values().map(|entry| Arc::clone(&entry.sale)).collect()
+    }
+
+    /// The sales from this name on, sorted by name.
+    pub(super) fn views_from(&self, from: SaleName) -> impl Iterator<Item = SaleView> {
+        self.ids.range(from..).map(|(_, id)| {
+            let SaleEntry { sale, products } = &self.entries[id];
+            let keys = sale.own_keys();
+            let keys = keys.map(|key| KeyView { id: key.id(), fingerprint: key.fingerprint() });
+            SaleView {
+                name: sale.name,
+                settings: sale.settings(),
+                products: products.len() as u32,
+                keys: keys.collect(),
+            }
+        })
+    }
+}
+
+/// Returns the first invalid setting: the field, its value, and the lowest and highest allowed
+/// value.
+pub(super) fn first_out_of_range(settings: &SaleSettings) -> Option<(RefusedField, u64, u64, u64)> {
+    let SaleSettings { opens_ms, closes_ms, user_rate, sale_rate, .. } = *settings;
+    if opens_ms != NOT_SCHEDULED && (1..=opens_ms).contains(&closes_ms) {
+        return Some((RefusedField::ClosesMs, closes_ms, opens_ms + 1, u64::MAX));
+    }
+    let rates = [user_rate, sale_rate].into_iter().filter(|rate| *rate != RateLimit::NONE);
+    let mut ranges = rates.flat_map(|rate| {
+        let [requests, period_ms, burst, period_ms_max] =
+            [rate.requests, rate.period_ms, rate.burst, RATE_PERIOD_MS_MAX].map(u64::from);
+        let burst_max = (period_ms_max * requests / period_ms.max(1)).min(u32::MAX.into());
+        [
+            (RefusedField::RateRequests, requests, 1, u32::MAX.into()),
+            (RefusedField::RatePeriodMs, period_ms, 1, period_ms_max),
+            (RefusedField::RateBurst, burst, 1, burst_max),
+        ]
+    });
+    ranges.find(|(_, value, low, high)| !(low..=high).contains(&value))
+}

@@ -1,0 +1,97 @@
+//! The answer to a request whose id already has an outcome.
+//!
+//! This answer changes nothing. So the replica can give it without a log entry, like the answer to
+//! a query, and a script that repeats a successful request does not fill the log.
+//!
+//! Deliberately not here: the changes of a reservation (`reservation`).
+
+use sluice_protocol::{Answer, ReservationState, Status};
+
+use super::Ledger;
+use super::command::ReserveCommand;
+use super::record_row::{IdPayload, IdUse, OutcomeRecord};
+use crate::fault::{self, Mutant};
+
+/// What the ledger knows about the id of a reserve command.
+pub enum IdLookup {
+    /// The id has no outcome, and the ledger cannot have forgotten one.
+    Unused,
+    /// The id has an outcome, or is too old. A log entry would give the same answer.
+    Outcome(Answer),
+    /// The id has a hold that is due or revoked. A log entry must end the hold first.
+    EndingHold,
+}
+
+impl Ledger {
+    /// Looks up the id of a reserve command whose fields are valid.
+    pub fn look_up_id(&self, command: &ReserveCommand) -> IdLookup {
+        let ReserveCommand { id, product, user, quantity, .. } = *command;
+        let Some(slot) = self.records.find(id) else {
+            return self.too_old_answer(id.into()).map_or(IdLookup::Unused, IdLookup::Outcome);
+        };
+        let record = self.records.get(slot);
+        let is_ending = record.has_state(ReservationState::Held)
+            && (!record.is_held_at(self.cutoff_ms())
+                || self.bans.revocation_reason(record.user, self.now_ms).is_some());
+        if is_ending {
+            return IdLookup::EndingHold;
+        }
+        let payload = IdPayload { kind: IdUse::Reserve, id, product, user, quantity };
+        IdLookup::Outcome(self.repeat_answer(record, &payload))
+    }
+
+    /// The answer to a request whose id has this record: its outcome, or `IdConflict`.
+    pub(super) fn repeat_answer(&self, record: &OutcomeRecord, payload: &IdPayload) -> Answer {
+        let outcome_applies = record.has_state(ReservationState::Tombstone)
+            || self.payload_of(record) == *payload
+            || fault::is_on(Mutant::IdConflictIgnored);
+        match outcome_applies {
+            true => self.outcome_answer(record),
+            false => Answer::status_only(self.position(), Status::IdConflict),
+        }
+    }
+
+    /// The answer to a repeated request for an id that has an outcome.
+    pub(super) fn outcome_answer(&self, record: &OutcomeRecord) -> Answer {
+        match record.state() {
+            ReservationState::Tombstone => {
+                self.horizon.add_to_answer(Answer::tombstone(self.position()), record.id)
+            }
+            ReservationState::Refused => self.horizon.add_to_answer(
+                Answer::already_refused(self.position(), record.refusal_status()),
+                record.id,
+            ),
+            ReservationState::Held => Answer::already(
+                self.position(),
+                ReservationState::Held,
+                record.sequence,
+                record.time_ms,
+            ),
+            state => Answer::already(self.position(), state, record.sequence, 0)
+                .with_final_expiry(self.forbids_late_confirm(record)),
+        }
+    }
+
+    /// Whether no late confirm of this reservation can ever succeed. A ban does not count, because
+    /// it can end. The record must have a product.
+    pub(super) fn forbids_late_confirm(&self, record: &OutcomeRecord) -> bool {
+        record.is_final == 1
+            || self.products.get(record.product).retired
+            || fault::is_on(Mutant::ExpiryAlwaysFinal)
+    }
+
+    /// The contents of the request that created a record.
+    fn payload_of(&self, record: &OutcomeRecord) -> IdPayload {
+        let product = match record.state() {
+            ReservationState::Refused => record.sequence,
+            _ => self.products.get(record.product).id,
+        };
+        IdPayload {
+            kind: record.kind(),
+            id: record.id,
+            product,
+            user: record.user,
+            quantity: record.quantity,
+        }
+    }
+}

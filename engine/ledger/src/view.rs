@@ -1,0 +1,394 @@
+//! Read access to the ledger between two entries.
+//!
+//! A read changes nothing, so it cannot sweep. A reservation is reported as expired from its
+//! deadline on, even if it was not swept yet. Such a hold is *due*. The counters are not corrected
+//! in this way. While [`Ledger::has_due_holds`] is true, the units of due holds still count as
+//! held, for the product and for its users, so no refusal may be based on them.
+//! [`ProductState::has_no_due_holds`] reports this for a single product.
+//!
+//! Deliberately not here: the binary format (`image`).
+
+use std::sync::Arc;
+
+use sluice_protocol::folded::FoldedSales;
+use sluice_protocol::response::{
+    LedgerPosition, ProductRecord, ProductReply, ProductView, ReservationReply, ReservationView,
+};
+use sluice_protocol::sale::{SaleName, SaleSettings, SaleView};
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
+
+use super::product::LedgerProduct;
+use super::record_row::OutcomeRecord;
+use super::{Ledger, LedgerSale, ProductTiers};
+use crate::fault::{self, Mutant};
+
+/// The state of a product that is published after each entry. The frontend uses it to answer from
+/// committed state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProductState {
+    /// The product.
+    pub product: ProductId,
+    /// Units that can be reserved. Always 0 if the product is unlimited.
+    pub free: u64,
+    /// Held units, including those of due holds that were not swept yet.
+    pub held: u64,
+    /// When the first hold expires, in ledger milliseconds. 0 if no units are held.
+    pub earliest_return_ms: u64,
+    /// The later of the opening times of the product and of its sale.
+    pub opens_ms: u64,
+    /// The earlier of the closing times of the product and of its sale. 0 = never.
+    pub closes_ms: u64,
+    /// The largest number of units per user. See [`sluice_protocol::request::ProductTerms`].
+    pub per_user_limit: u32,
+    /// Whether the product has no stock limit.
+    pub unlimited: bool,
+    /// Whether the product is sealed, so that its stock can never grow.
+    pub sealed: bool,
+}
+
+impl ProductState {
+    /// The state for the users of one tier at this ledger time. It has the tier's opening time and
+    /// limit. Units that are set aside for other tiers count as held, because they can return.
+    #[inline]
+    pub fn for_tier(mut self, tiers: &ProductTiers, tier: u8, time_ms: u64) -> Self {
+        self.opens_ms = tiers.opens_ms(tier, self.opens_ms);
+        self.per_user_limit = tiers.per_user_limit(tier, self.per_user_limit);
+        if let Some(release_ms) = tiers.earliest_release_ms(tier, time_ms) {
+            let set_aside = tiers.set_aside_for_others(tier, time_ms);
+            self.free = self.free.saturating_sub(set_aside);
+            if !fault::is_on(Mutant::SoldOutWhileSetAside) {
+                self.held += set_aside;
+            }
+            if !(1..release_ms).contains(&self.earliest_return_ms) {
+                self.earliest_return_ms = release_ms;
+            }
+        }
+        self
+    }
+
+    /// Whether no hold is due at this ledger time. Then `free` is exact. Otherwise a request that
+    /// lacks units or exceeds the user's limit must be decided by the log, which sweeps first.
+    pub fn has_no_due_holds(&self, now_ms: u64) -> bool {
+        self.earliest_return_ms == 0 || self.earliest_return_ms > now_ms
+    }
+
+    /// The refusal of a first attempt before the product opens or after it closes. `None` if it
+    /// may be open. The result is also `None` if the ledger clock (`clock_ms`) has reached the
+    /// opening time, but the time of the last entry (`at`) has not. In this case the log must
+    /// decide, because the entry with this request moves ledger time forward, and so opens the
+    /// product.
+    pub fn window_answer(&self, at: LedgerPosition, clock_ms: u64) -> Option<Answer> {
+        if (1..=at.time_ms).contains(&self.closes_ms) {
+            return Some(Answer::closed(at, self.closes_ms));
+        }
+        (at.time_ms.max(clock_ms) < self.opens_ms).then(|| Answer::not_open(at, self.opens_ms))
+    }
+
+    /// Whether this many units can be reserved.
+    pub fn has_free(&self, units: u64) -> bool {
+        self.unlimited || self.free >= units
+    }
+
+    /// The answer if there are too few units. Only valid if no hold of the product is due at `at`.
+    pub fn shortage_answer(&self, at: LedgerPosition) -> Answer {
+        if self.sealed && self.free == 0 && self.held == 0 {
+            return Answer::sold_out(at);
+        }
+        self.insufficient_answer(at)
+    }
+
+    /// The answer `Insufficient` with the numbers of this state.
+    pub(super) fn insufficient_answer(&self, at: LedgerPosition) -> Answer {
+        Answer::insufficient(at, self.free, self.held, self.earliest_return_ms)
+    }
+}
+
+/// Totals of a ledger, for operators.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct LedgerTotals {
+    /// The number of products.
+    pub products: u64,
+    /// All units of the limited products: `stock = free + held + sold`. The next three fields also
+    /// exclude unlimited products.
+    pub stock: u64,
+    /// Units that can be reserved.
+    pub free: u64,
+    /// Held units.
+    pub held: u64,
+    /// Units of confirmed reservations.
+    pub sold: u64,
+    /// Held units of the unlimited products.
+    pub held_unlimited: u64,
+    /// The number of limited products for which `stock = free + held + sold` is false.
+    pub unbalanced_products: u64,
+    /// The number of records that count towards `records_max`.
+    pub records: u64,
+    /// The number of tombstones and pinned refusals among them.
+    pub tombstones: u64,
+    /// The number of remembered refusals that are not pinned.
+    pub refusals: u64,
+    /// The number of sales.
+    pub sales: u64,
+    /// The number of stored bans.
+    pub bans: u64,
+    /// The memory of the tables.
+    pub memory: LedgerMemory,
+}
+
+/// The approximate memory of the ledger's tables, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct LedgerMemory {
+    /// The outcome records.
+    pub records: u64,
+    /// The index from ids to records.
+    pub ids: u64,
+    /// The table with the units of each user.
+    pub quotas: u64,
+    /// The products and their index.
+    pub products: u64,
+    /// The bans and their indexes.
+    pub bans: u64,
+}
+
+impl LedgerMemory {
+    /// The sum of all tables.
+    pub fn total(&self) -> u64 {
+        self.records + self.ids + self.quotas + self.products + self.bans
+    }
+}
+
+impl Ledger {
+    /// Returns one product.
+    pub fn product(&self, product: ProductId) -> Option<ProductView> {
+        self.products.find(product.0).map(|slot| self.products.get(slot).view(self.grace))
+    }
+
+    /// The reply to a query that has found this product.
+    pub fn product_reply(&self, view: ProductView) -> ProductReply {
+        let product = self.products.find(view.product.0).map(|slot| self.products.get(slot));
+        let late_confirms = product.is_none_or(LedgerProduct::allows_late_confirms);
+        let record = ProductRecord::from(view).with_late_confirms(late_confirms);
+        ProductReply { answer: Answer::done(self.position(), 0), record }
+    }
+
+    /// The products from this id on, sorted by id.
+    pub fn products_from(&self, from: ProductId) -> impl Iterator<Item = ProductView> {
+        self.products.starting_at(from.0).map(|product| product.view(self.grace))
+    }
+
+    /// Returns the outcome of an id. A hold whose deadline has passed is returned as expired. Its
+    /// sequence is 0 until a sweep has created the expiry event. Restocks and write-offs are
+    /// returned too, with user 0.
+    pub fn reservation(&self, id: ReservationId) -> Option<(ReservationState, ReservationView)> {
+        let record = self.records.get(self.records.find(id.0)?);
+        let state = record.state();
+        if record.is_held_at(self.cutoff_ms()) {
+            return Some((
+                state,
+                ReservationView { deadline_ms: record.time_ms, ..self.reservation_view(record) },
+            ));
+        }
+        let ended = ReservationView { ended_ms: record.time_ms, ..self.reservation_view(record) };
+        Some(match state {
+            ReservationState::Held => {
+                (ReservationState::Expired, ReservationView { sequence: 0, ..ended })
+            }
+            state => (state, ended),
+        })
+    }
+
+    /// The reply to a query for an id.
+    pub fn reservation_reply(&self, id: ReservationId) -> ReservationReply {
+        let Some((state, view)) = self.reservation(id) else {
+            return (self.horizon.unknown_answer(self.position(), id.0), None).into();
+        };
+        let is_final = |slot| self.forbids_late_confirm(self.records.get(slot));
+        let found = Answer::reservation_found(self.position(), state).with_final_expiry(
+            state == ReservationState::Expired && self.records.find(id.0).is_some_and(is_final),
+        );
+        (
+            if state.took_nothing() { self.horizon.add_to_answer(found, id.0) } else { found },
+            Some(view),
+        )
+            .into()
+    }
+
+    /// The answer for an id without an outcome, if it is older than what the ledger remembers.
+    pub fn too_old_answer(&self, id: ReservationId) -> Option<Answer> {
+        self.horizon.too_old_answer(self.position(), id.plausible_created_ms(self.now_ms)?)
+    }
+
+    /// An id that was created before this time gets `TooOld`, unless the ledger still has its
+    /// outcome.
+    pub fn id_horizon_ms(&self) -> u64 {
+        self.horizon.timed_ms
+    }
+
+    /// The sums of the sold reservations of a product that the ledger has forgotten.
+    pub fn folded(&self, product: ProductId) -> FoldedSales {
+        self.products.find(product.0).map(|slot| self.products.get(slot).folded).unwrap_or_default()
+    }
+
+    /// The fields of a record except its times.
+    fn reservation_view(&self, record: &OutcomeRecord) -> ReservationView {
+        let (product, sequence) = match record.state() {
+            ReservationState::Refused => (record.sequence, 0),
+            ReservationState::Tombstone => (0, 0),
+            _ => (self.products.get(record.product).id, record.sequence),
+        };
+        ReservationView {
+            id: ReservationId(record.id),
+            product: ProductId(product),
+            user: UserId(record.user),
+            quantity: record.quantity,
+            reason: record.reason(),
+            sequence,
+            deadline_ms: 0,
+            ended_ms: 0,
+        }
+    }
+
+    /// The held and confirmed units of the product that the user has.
+    pub fn user_units(&self, product: ProductId, user: UserId) -> u64 {
+        self.products.find(product.0).map_or(0, |slot| self.quotas.units(user.0, slot))
+    }
+
+    /// The published state of a product.
+    pub fn product_state(&self, product: ProductId) -> Option<ProductState> {
+        self.products.find(product.0).map(|slot| self.state_of(self.products.get(slot)))
+    }
+
+    pub(super) fn state_of(&self, product: &LedgerProduct) -> ProductState {
+        product.state(self.grace, self.sale_settings(product))
+    }
+
+    /// The settings of the product's sale, if it has one.
+    #[inline]
+    pub(super) fn sale_settings(&self, product: &LedgerProduct) -> Option<SaleSettings> {
+        self.sales.get(product.sale).map(|sale| sale.settings())
+    }
+
+    /// The tiers of a product.
+    pub fn tiers(&self, product: ProductId) -> Option<&ProductTiers> {
+        self.products.find(product.0).map(|slot| &self.products.get(slot).tiers)
+    }
+
+    /// The sale to which a product belongs.
+    pub fn sale_of(&self, product: ProductId) -> Option<&Arc<LedgerSale>> {
+        self.sales.get(self.products.get(self.products.find(product.0)?).sale)
+    }
+
+    /// A number that changes when a sale of this ledger changes.
+    pub fn sales_version(&self) -> u64 {
+        self.sales.version
+    }
+
+    /// The sale with this id.
+    pub fn sale(&self, id: u64) -> Option<&Arc<LedgerSale>> {
+        self.sales.get(id)
+    }
+
+    /// All sales, with their secrets.
+    pub fn shared_sales(&self) -> Vec<Arc<LedgerSale>> {
+        self.sales.freeze()
+    }
+
+    /// The sales from this name on, sorted by name.
+    pub fn sales_from(&self, from: SaleName) -> impl Iterator<Item = SaleView> {
+        self.sales.views_from(from)
+    }
+
+    /// The products of a sale from this id on, sorted by id. `None` if there is no such sale.
+    pub fn sale_products_from(
+        &self,
+        name: SaleName,
+        from: ProductId,
+    ) -> Option<impl Iterator<Item = ProductView>> {
+        let slots = self.sales.products(self.sales.by_name(name)?.id).range(from.0..);
+        Some(slots.map(|(_, slot)| self.products.get(*slot).view(self.grace)))
+    }
+
+    /// Calls `f` for each product whose state may have changed since the last call. After an image
+    /// is loaded, these are all products.
+    pub fn drain_changed(&mut self, mut f: impl FnMut(ProductState)) {
+        self.products.drain_changed(|product| {
+            let sale = self.sales.get(product.sale).map(|sale| sale.settings());
+            f(product.state(self.grace, sale));
+        });
+    }
+
+    /// The ledger time of the next change that only depends on time: a hold expires, a product or a
+    /// sale opens or closes, set-aside units are released, or a line advances. `None` if there is
+    /// none. The time may already have passed (see [`Ledger::has_due_holds`]).
+    pub fn next_time_entry_ms(&self) -> Option<u64> {
+        let hold = self.deadlines.first_deadline().map(|(due_ms, _)| self.grace.expiry_ms(due_ms));
+        [hold, self.next_window_ms(), self.lines.next_deadline_ms()].into_iter().flatten().min()
+    }
+
+    /// The next time at which a product or a sale opens or closes, also for a tier.
+    pub fn next_window_ms(&self) -> Option<u64> {
+        let product = self.deadlines.next_window_ms(self.now_ms);
+        product.into_iter().chain(self.sales.next_window_ms(self.now_ms)).min()
+    }
+
+    /// Whether due holds remain that were not swept yet. Then another time entry should follow at
+    /// once.
+    pub fn has_due_holds(&self) -> bool {
+        self.deadlines.first_deadline().is_some_and(|(due_ms, _)| due_ms <= self.cutoff_ms())
+    }
+
+    /// Computes the totals of all products and tables. Reads every product, so it must not be
+    /// called for each entry.
+    pub fn totals(&self) -> LedgerTotals {
+        let records = u64::from(self.records.len());
+        let mut totals = LedgerTotals {
+            products: u64::from(self.products.len()),
+            records,
+            tombstones: self.records.tombstones().into(),
+            refusals: self.records.list_heads.refused.len.into(),
+            sales: self.sales.len() as u64,
+            bans: self.bans.rows.len().into(),
+            memory: LedgerMemory {
+                records: self.records.rows.memory_bytes(),
+                ids: self.records.table_bytes(),
+                quotas: self.quotas.table_bytes(),
+                products: self.products.memory_bytes(),
+                bans: self.bans.memory_bytes(),
+            },
+            ..LedgerTotals::default()
+        };
+        for product in self.products.rows.iter() {
+            if product.is_unlimited() {
+                totals.held_unlimited = totals.held_unlimited.saturating_add(product.held());
+                continue;
+            }
+            totals.unbalanced_products += u64::from(!product.is_balanced());
+            totals.stock = totals.stock.saturating_add(product.stock());
+            totals.free = totals.free.saturating_add(product.free());
+            totals.held = totals.held.saturating_add(product.held());
+            totals.sold = totals.sold.saturating_add(product.sold());
+        }
+        totals
+    }
+
+    /// The number of entries that the hash tables have moved while growing, since this ledger was
+    /// created. Tests use it to check that one log entry moves only a limited number of them.
+    pub fn moved_entries(&self) -> u64 {
+        self.records.moved_entries() + self.quotas.moved_entries() + self.products.moved_entries()
+    }
+
+    /// Each user who has units of a product, with the number of units. The order is undefined.
+    pub fn buyers(&self) -> impl Iterator<Item = (ProductId, UserId, u64)> + Send {
+        let products = &self.products.rows;
+        self.quotas.iter().map(|(user, product, units)| {
+            (ProductId(products.get(product).id), UserId(user), units)
+        })
+    }
+
+    /// Each id that has an outcome.
+    pub fn known_ids(&self) -> impl Iterator<Item = ReservationId> + Send {
+        let has_id =
+            |row: &&OutcomeRecord| !row.has_state(ReservationState::None) && !row.is_buyer_total();
+        self.records.rows.iter().filter(has_id).map(|record| ReservationId(record.id))
+    }
+}

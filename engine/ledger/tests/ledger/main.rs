@@ -1,0 +1,33 @@
+//! Tests of the ledger alone, the state machine that all replicas share: the exact answer to each
+//! command, limits of stock, users and time, and images that have the same bytes on each node.
+//! Random commands are compared with the reference model of the package `sluice-model`.
+
+#![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
+
+#[path = "../ledger_support/mod.rs"]
+mod ledger_support;
+#[path = "../mutants/mod.rs"]
+mod mutants;
+
+mod access_limits;
+mod colliding_keys;
+mod formats;
+mod group_limits;
+mod group_model;
+mod group_scripts;
+mod honest_buyers;
+mod image;
+mod image_reader;
+mod known_bugs;
+mod late_confirms;
+mod limits;
+mod line_draw;
+mod line_support;
+mod line_waves;
+mod model;
+mod product_scripts;
+mod reservation_scripts;
+mod retention_scripts;
+mod sale_scripts;
+mod table_growth;
+mod tier_scripts;

@@ -1,0 +1,124 @@
+//! Checks which package may use which.
+
+use super::{files, tidy};
+
+/// The packages in the order of dependency, and those that each package may use. A package may use
+/// only packages above it in this list. Each may use `sluice-input`, which uses no other.
+const MAY_USE: &[(&str, &[&str])] = &[
+    ("sluice-protocol", &[]),
+    ("sluice-ledger", &["sluice-protocol"]),
+    ("sluice-core", &["sluice-protocol", "sluice-ledger"]),
+    ("sluice-storage", &["sluice-protocol", "sluice-core"]),
+    ("sluice-input", &[]),
+    ("sluice-client", &["sluice-protocol"]),
+    ("sluice-postgres", &["sluice-protocol", "sluice-client"]),
+    ("tryhard", &[]),
+    ("sluice-relay", &["sluice-protocol", "sluice-client"]),
+    ("sluice-access", &["sluice-protocol"]),
+    ("sluice-adapter", &["sluice-protocol", "sluice-client", "sluice-access"]),
+    (
+        "sluice-server",
+        &[
+            "sluice-protocol",
+            "sluice-core",
+            "sluice-storage",
+            "sluice-client",
+            "sluice-access",
+            "sluice-adapter",
+        ],
+    ),
+    ("sluice-launcher", &["sluice-server"]),
+    ("sluice-audit", &["sluice-client"]),
+    ("sluice-model", &["sluice-protocol", "sluice-ledger"]),
+    ("sluice-checker", &["sluice-protocol", "sluice-core", "sluice-model"]),
+    (
+        "sluice-sim",
+        &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-model", "sluice-checker"],
+    ),
+    (
+        "sluice-testkit",
+        &[
+            "sluice-protocol",
+            "sluice-core",
+            "sluice-storage",
+            "sluice-client",
+            "sluice-access",
+            "sluice-server",
+        ],
+    ),
+    (
+        "sluice-engine",
+        &[
+            "sluice-protocol",
+            "sluice-storage",
+            "sluice-client",
+            "sluice-postgres",
+            "sluice-relay",
+            "sluice-access",
+            "sluice-server",
+            "sluice-launcher",
+            "sluice-audit",
+        ],
+    ),
+    (
+        "sluice-shop",
+        &[
+            "sluice-storage",
+            "sluice-client",
+            "sluice-postgres",
+            "sluice-access",
+            "sluice-launcher",
+            "sluice-engine",
+        ],
+    ),
+    (
+        "sluice-bench",
+        &[
+            "sluice-protocol",
+            "sluice-core",
+            "sluice-client",
+            "sluice-postgres",
+            "sluice-relay",
+            "sluice-launcher",
+            "sluice-audit",
+            "sluice-testkit",
+        ],
+    ),
+    (
+        "sluice-fuzz",
+        &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-access", "sluice-adapter"],
+    ),
+];
+
+#[test]
+fn packages_depend_only_on_allowed_packages() {
+    let mut complaints = Vec::new();
+    for (at, (package, allowed)) in MAY_USE.iter().enumerate() {
+        let is_above = |used: &&&str| MAY_USE[..at].iter().any(|(name, _)| name == *used);
+        if let Some(used) = allowed.iter().find(|used| !is_above(used)) {
+            complaints.push(format!("MAY_USE: {used} must be above {package}"));
+        }
+    }
+    for (path, text) in
+        files(&["toml"]).into_iter().filter(|(path, _)| path.ends_with("/Cargo.toml"))
+    {
+        let manifest: toml::Table = text.parse().expect("Cargo has already parsed the manifest");
+        let package = manifest["package"]["name"].as_str().unwrap_or_default().to_owned();
+        let Some((_, allowed)) = MAY_USE.iter().find(|(name, _)| *name == package) else {
+            complaints
+                .push(format!("{path}: add {package} and its allowed dependencies to MAY_USE"));
+            continue;
+        };
+        let per_target =
+            manifest.get("target").and_then(toml::Value::as_table).into_iter().flatten();
+        let tables = per_target.filter_map(|(_, target)| target.get("dependencies"));
+        for table in tables.chain(manifest.get("dependencies")).filter_map(toml::Value::as_table) {
+            for used in table.keys().filter(|name| name.starts_with("sluice-")) {
+                if !allowed.contains(&used.as_str()) && used != "sluice-input" {
+                    complaints.push(format!("{path}: {package} must not use {used}"));
+                }
+            }
+        }
+    }
+    tidy(&complaints);
+}
