@@ -7,15 +7,15 @@
 
 use sluice_protocol::{Answer, ProductId, Status};
 
-use super::ProductState;
-use super::command::TicketVerdict;
-use super::effect::EffectSink;
-use super::entry_applier::EntryApplier;
-use super::expiry::ExpireOutcome;
-use super::product::LedgerProduct;
-use super::record_row::IdPayload;
-use super::settings::SWEEP_RETRY_MS;
+use crate::command::TicketVerdict;
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::expiry::ExpireOutcome;
 use crate::fault::{self, Mutant};
+use crate::product::LedgerProduct;
+use crate::record_row::IdPayload;
+use crate::settings::SWEEP_RETRY_MS;
+use crate::view::ProductState;
 
 impl<E: EffectSink> EntryApplier<'_, E> {
     /// Returns the product's slot if the units can be held, or the refusal.

@@ -1,4 +1,4 @@
-//! Bans: the table of banned users, its commands, and the sweep that cancels their holds.
+//! Bans: the table of banned users. `ban_commands` changes it, and cancels their holds.
 //!
 //! A ban takes effect with its command, and ends when ledger time reaches its end. The ledger
 //! deletes an ended ban a little later, and ignores it until then.
@@ -15,20 +15,17 @@ use std::collections::BTreeSet;
 use std::hash::BuildHasher;
 
 use rkyv::{Archive, Deserialize, Serialize};
-use sluice_protocol::ban::{AddBanItem, BanTerms, BanView};
+use sluice_protocol::UserId;
+use sluice_protocol::ban::{AddBanItem, BanView};
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::{Answer, RefusedField, UserId};
 
 use super::Ledger;
-use super::chunked_table::{ChunkedTable, NO_ROW};
-use super::effect::EffectSink;
-use super::entry_applier::EntryApplier;
-use super::prefetch_batch::prefetch_all;
-use super::settings::{BAN_SWEEP_ROWS_PER_ENTRY, FORGOTTEN_PER_ENTRY_MAX};
-use super::sharded_table::{ShardedTable, TableEntry, position_hash};
-use super::wire_bytes::WireBytes;
+use crate::chunked_table::{ChunkedTable, NO_ROW};
 use crate::fault::{self, Mutant};
 use crate::hash_key::HashKey;
+use crate::prefetch_batch::prefetch_all;
+use crate::sharded_table::{ShardedTable, TableEntry, position_hash};
+use crate::wire_bytes::WireBytes;
 
 /// The number of rows in a chunk. A write to a chunk that an image still uses copies the chunk.
 const BANS_PER_CHUNK: usize = 4096;
@@ -37,17 +34,13 @@ const BANS_PER_CHUNK: usize = 4096;
 /// With a million bans, a shard has about 2,000 entries.
 const SHARD_BITS: u32 = 9;
 
-/// If at most this many products have holds, a new ban first checks whether its user has units of
-/// them. Most banned users have none, and then no sweep is necessary.
-const PRODUCTS_CHECKED_MAX: usize = 64;
-
 /// One ban, as the ledger stores it.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug)]
 pub(super) struct BanRow {
     #[rkyv(with = WireBytes<24>)]
-    item: AddBanItem,
-    since_index: u64,
-    since_ms: u64,
+    pub(super) item: AddBanItem,
+    pub(super) since_index: u64,
+    pub(super) since_ms: u64,
 }
 
 impl BanRow {
@@ -60,10 +53,10 @@ impl BanRow {
 /// The progress of the ban sweep. A *pass* reads the records from the first slot to the last.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default)]
 pub(super) struct BanSweep {
-    next_slot: u32,
+    pub(super) next_slot: u32,
     /// The number of passes that have not ended, including the current one. A ban that arrives
     /// during a pass needs one more.
-    passes_left: u8,
+    pub(super) passes_left: u8,
 }
 
 impl BanSweep {
@@ -109,7 +102,7 @@ pub(super) struct BanTable {
     slots: ShardedTable<BanSlot, 4>,
     sorted_users: BTreeSet<u64>,
     /// The end and the user of each ban that has an end.
-    ends: BTreeSet<(u64, u64)>,
+    pub(super) ends: BTreeSet<(u64, u64)>,
 }
 
 impl BanTable {
@@ -166,7 +159,7 @@ impl BanTable {
     }
 
     #[inline]
-    fn find(&self, user: u64) -> Option<u32> {
+    pub(super) fn find(&self, user: u64) -> Option<u32> {
         if self.rows.len() == 0 {
             return None;
         }
@@ -174,7 +167,7 @@ impl BanTable {
         entry.map(|entry| entry.slot)
     }
 
-    fn insert(&mut self, row: BanRow) {
+    pub(super) fn insert(&mut self, row: BanRow) {
         let (user, until_ms) = (row.item.user().0, row.item.terms().until_ms);
         let slot = self.rows.push(row);
         self.slots.insert(self.slots.hash(user), BanSlot { user, slot });
@@ -184,7 +177,7 @@ impl BanTable {
         }
     }
 
-    fn remove(&mut self, user: u64) {
+    pub(super) fn remove(&mut self, user: u64) {
         let removed = self.slots.remove(self.slots.hash(user), |entry| entry.user == user);
         let Some(BanSlot { slot, .. }) = removed else { return };
         self.sorted_users.remove(&user);
@@ -213,98 +206,5 @@ impl Ledger {
     /// All stored bans in no particular order, including some that have ended.
     pub fn stored_bans(&self) -> impl Iterator<Item = BanView> {
         self.bans.rows.iter().map(BanRow::view)
-    }
-}
-
-impl<E: EffectSink> EntryApplier<'_, E> {
-    pub(super) fn add_ban(&mut self, item: &AddBanItem) -> Answer {
-        let (user, terms, now_ms) = (item.user(), item.terms(), self.at.time_ms);
-        if !terms.is_in_force(now_ms) {
-            let low = now_ms.saturating_add(1);
-            return Answer::invalid(
-                self.at,
-                RefusedField::BanUntilMs,
-                terms.until_ms,
-                low,
-                u64::MAX,
-            );
-        }
-        if self.ledger.ban(user).is_some_and(|ban| ban.terms == terms) {
-            return Answer::done_without_event(self.at, false);
-        }
-        let bans = &mut self.ledger.bans;
-        if bans.find(user.0).is_none() && bans.rows.len() >= self.ledger.settings.records_max {
-            return self.full_answer();
-        }
-        bans.remove(user.0);
-        let item = AddBanItem::new(user, terms);
-        bans.insert(BanRow { item, since_index: self.at.index, since_ms: now_ms });
-        self.ledger.lines.withdraw_user(user.0);
-        self.effects.on_ban_change(user);
-        self.request_sweep(user, terms);
-        Answer::done_without_event(self.at, true)
-    }
-
-    pub(super) fn remove_ban(&mut self, user: UserId) -> Answer {
-        let was_banned = self.ledger.ban(user).is_some();
-        self.ledger.bans.remove(user.0);
-        if !fault::is_on(Mutant::BanRemovalNotPublished) {
-            self.effects.on_ban_change(user);
-        }
-        Answer::done_without_event(self.at, was_banned)
-    }
-
-    /// Deletes bans that have ended, and continues the ban sweep.
-    pub(super) fn sweep_bans(&mut self) {
-        for _ in 0..FORGOTTEN_PER_ENTRY_MAX {
-            let first = self.ledger.bans.ends.first().copied();
-            let ended = first.filter(|(until_ms, _)| *until_ms <= self.at.time_ms);
-            let Some((_, user)) = ended.filter(|_| !fault::is_on(Mutant::BanNeverEnds)) else {
-                break;
-            };
-            self.ledger.bans.remove(user);
-            self.effects.on_ban_change(UserId(user));
-        }
-        if self.ledger.bans.sweep.is_running() {
-            self.cancel_revoked_holds();
-        }
-    }
-
-    /// Makes the ban sweep read all records again, if the new ban may have revoked a hold.
-    fn request_sweep(&mut self, user: UserId, terms: BanTerms) {
-        if !terms.cancels_holds || fault::is_on(Mutant::BanKeepsHolds) {
-            return;
-        }
-        let may_have_holds = |(number, product): (usize, u32)| {
-            number == PRODUCTS_CHECKED_MAX || self.ledger.quotas.units(user.0, product) > 0
-        };
-        if self.ledger.deadlines.products_with_holds().enumerate().any(may_have_holds) {
-            let sweep = &mut self.ledger.bans.sweep;
-            sweep.passes_left = if sweep.next_slot == 0 { 1 } else { 2 };
-        }
-    }
-
-    /// Cancels the revoked holds among the next records, in the order of their events.
-    fn cancel_revoked_holds(&mut self) {
-        let Ledger { bans, records, .. } = &*self.ledger;
-        let (first, cutoff_ms) = (bans.sweep.next_slot, self.ledger.cutoff_ms());
-        let end = first.saturating_add(BAN_SWEEP_ROWS_PER_ENTRY).min(records.rows.len());
-        let rows = (first..end).map(|slot| (slot, records.get(slot)));
-        let mut revoked: Vec<(u64, u32, u32)> = rows
-            .filter(|(_, record)| record.is_held_at(cutoff_ms))
-            .filter_map(|(slot, record)| {
-                let reason = bans.revocation_reason(record.user, self.at.time_ms)?;
-                Some((record.sequence, slot, reason))
-            })
-            .collect();
-        revoked.sort_unstable();
-        let passes_left = bans.sweep.passes_left;
-        self.ledger.bans.sweep = match end == records.rows.len() {
-            true => BanSweep { next_slot: 0, passes_left: passes_left - 1 },
-            false => BanSweep { next_slot: end, passes_left },
-        };
-        for (_, slot, reason) in revoked {
-            self.cancel_hold(slot, reason);
-        }
     }
 }

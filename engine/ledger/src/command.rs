@@ -28,8 +28,8 @@ use sluice_protocol::request::{PUT_FORBID_LATE_CONFIRMS, PUT_UNLIMITED, PutProdu
 use sluice_protocol::tier::PutTierItem;
 use thiserror::Error;
 
-use super::wire_bytes::WireBytes;
 use crate::formats::Formats;
+use crate::wire_bytes::WireBytes;
 pub use access_command::{ArchivedSaleCommand, SaleCommand, TicketVerdict};
 pub use line_command::{ArchivedClaimCommand, ArchivedLineCommand, ClaimCommand, LineCommand};
 

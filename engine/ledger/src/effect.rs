@@ -8,7 +8,7 @@
 use sluice_protocol::event::{EventKind, EventRecord, EventView};
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
-use super::command::ArchivedHandedRefusals;
+use crate::command::ArchivedHandedRefusals;
 
 /// Receives the effects of an entry, in the order of its commands.
 pub trait EffectSink {

@@ -1,8 +1,6 @@
-//! Applies one log entry: executes its commands in order and answers each of them once. Then it
-//! expires due holds, which are holds whose deadline has passed, and forgets old outcomes.
+//! The state while one log entry is applied, and the checks and events that all commands share.
 //!
-//! Deliberately not here: how each command is executed (`reservation`, `product_commands`,
-//! `sale_commands`, `tiers`, `bans`, `lines` and `groups`).
+//! Deliberately not here: the order in which an entry is applied (`entry_steps`).
 
 use std::collections::BTreeSet;
 
@@ -10,13 +8,10 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Status, UserId};
 
 use super::Ledger;
-use super::command::{ArchivedCommandBatch, ArchivedEntryPayload, TicketVerdict};
-use super::effect::{EffectSink, LedgerChange, LedgerEvent};
-use super::lines::SupplyMemo;
-use super::prefetch_batch::PREFETCH_BATCH;
-use super::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, FULL_RETRY_MS};
-use super::wire_bytes::read_item;
+use crate::command::TicketVerdict;
+use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
 use crate::formats::Formats;
+use crate::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, FULL_RETRY_MS};
 
 /// The state while one entry is applied. Create it with [`Self::new`] and call [`Self::apply`].
 pub(super) struct EntryApplier<'a, E> {
@@ -39,132 +34,6 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         let at = ledger.position();
         let (sweeps_left, changed_sales) = (COMMAND_SWEEPS_PER_ENTRY_MAX, BTreeSet::new());
         Self { ledger, effects, at, sweeps_left, changed_sales, format }
-    }
-
-    /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, and
-    /// forgets old outcomes. Returns the number of commands.
-    pub(super) fn apply(mut self, payload: &ArchivedEntryPayload) -> u32 {
-        self.ledger.step_lines(payload, self.format);
-        let commands = payload.batches.iter().map(|batch| self.apply_batch(batch)).sum();
-        self.changed_sales.iter().for_each(|sale| self.ledger.reschedule_line(*sale));
-        self.expire_due();
-        self.sweep_bans();
-        self.forget_old_outcomes();
-        commands
-    }
-
-    fn apply_batch(&mut self, batch: &ArchivedCommandBatch) -> u32 {
-        match batch {
-            ArchivedCommandBatch::Reserve(items) => {
-                self.apply_each(items, Self::prefetch_reserves, |applier, item| {
-                    applier.reserve(&item.into())
-                })
-            }
-            ArchivedCommandBatch::Confirm(ids) => {
-                self.apply_each(ids, Self::prefetch_ids, |applier, id| {
-                    applier.confirm(id.to_native())
-                })
-            }
-            ArchivedCommandBatch::Cancel(items) => {
-                self.apply_each(items, Self::prefetch_cancels, |applier, item| {
-                    applier.cancel(item.id.to_native(), item.reason.to_native())
-                })
-            }
-            ArchivedCommandBatch::Resolve(ids) => {
-                self.apply_each(ids, Self::prefetch_ids, |applier, id| {
-                    applier.resolve(id.to_native())
-                })
-            }
-            ArchivedCommandBatch::PutProduct(items) => {
-                self.apply_each(items, |_, _| (), Self::put_product)
-            }
-            ArchivedCommandBatch::Restock(items) => {
-                self.apply_each(items, |_, _| (), Self::restock)
-            }
-            ArchivedCommandBatch::WriteOff(items) => {
-                self.apply_each(items, |_, _| (), Self::write_off)
-            }
-            ArchivedCommandBatch::Seal(products) => {
-                self.apply_each(products, |_, _| (), |applier, id| applier.seal(id.to_native()))
-            }
-            ArchivedCommandBatch::Retire(products) => {
-                self.apply_each(products, |_, _| (), |applier, id| applier.retire(id.to_native()))
-            }
-            ArchivedCommandBatch::RaiseLimits(items) => {
-                self.apply_each(items, |_, _| (), Self::raise_limits)
-            }
-            ArchivedCommandBatch::ConsumerGroups(items) => {
-                self.apply_each(items, |_, _| (), Self::apply_group_command)
-            }
-            ArchivedCommandBatch::HandOver(refusals) => {
-                self.effects.on_hand_over(refusals);
-                0
-            }
-            batch => self.apply_access_batch(batch),
-        }
-    }
-
-    /// Executes a batch of commands about sales, tiers, bans or lines.
-    fn apply_access_batch(&mut self, batch: &ArchivedCommandBatch) -> u32 {
-        match batch {
-            ArchivedCommandBatch::Sales(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.apply_sale_command(&item.into()),
-            ),
-            ArchivedCommandBatch::PutTier(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.put_tier(&read_item(item)),
-            ),
-            ArchivedCommandBatch::AddBan(items) => {
-                self.apply_each(items, |_, _| (), |applier, item| applier.add_ban(&read_item(item)))
-            }
-            ArchivedCommandBatch::RemoveBan(users) => self.apply_each(
-                users,
-                |_, _| (),
-                |applier, id| applier.remove_ban(UserId(id.into())),
-            ),
-            ArchivedCommandBatch::Lines(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.apply_line_command(&item.into()),
-            ),
-            ArchivedCommandBatch::JoinLine(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.join_line(&read_item(item)),
-            ),
-            ArchivedCommandBatch::Claim(items) => {
-                let mut memo = SupplyMemo::default();
-                self.apply_each(
-                    items,
-                    |_, _| (),
-                    |applier, item| applier.claim(&item.into(), &mut memo),
-                )
-            }
-            ArchivedCommandBatch::PauseLines => 0,
-            _ => unreachable!("`apply_batch` executes the other commands"),
-        }
-    }
-
-    /// Executes the items in order, and reports one answer for each. The items are divided into
-    /// chunks, and the memory for each chunk is prefetched first.
-    #[inline]
-    fn apply_each<T>(
-        &mut self,
-        items: &[T],
-        mut prefetch: impl FnMut(&mut Self, &[T]),
-        mut execute: impl FnMut(&mut Self, &T) -> Answer,
-    ) -> u32 {
-        for chunk in items.chunks(PREFETCH_BATCH) {
-            prefetch(self, chunk);
-            for item in chunk {
-                let answer = execute(self, item);
-                self.effects.on_answer(answer);
-            }
-        }
-        items.len() as u32
     }
 
     /// Emits an event and returns its sequence.

@@ -11,17 +11,18 @@ use rkyv::{Archive, Deserialize, deserialize, rancor};
 use sluice_protocol::ReservationState;
 use sluice_protocol::request::ProductTerms;
 
-use super::chunked_table::NO_ROW;
-use super::expiry::ProductHolds;
-use super::groups::{ArchivedGroupSection, ImageBounds};
-use super::image::{ArchivedRowSection, CHECKSUMMED_PREFIX_LEN, PREFIX_LEN, checksum};
-use super::image_section::{access_archive, check_section_position};
-use super::product::LedgerProduct;
-use super::record_list::RecordList;
-use super::record_row::OutcomeRecord;
-use super::settings::LedgerSettings;
-use super::{Image, ImageError, Ledger};
+use super::Ledger;
+use crate::chunked_table::NO_ROW;
+use crate::groups::{ArchivedGroupSection, ImageBounds};
 use crate::hash_key::HashKey;
+use crate::image::{CHECKSUMMED_PREFIX_LEN, Image, PREFIX_LEN, checksum};
+use crate::image_parts::{ArchivedRowSection, ImageError, check_section_position};
+use crate::image_section::access_archive;
+use crate::product::LedgerProduct;
+use crate::product_holds::ProductHolds;
+use crate::record_list::RecordList;
+use crate::record_row::OutcomeRecord;
+use crate::settings::LedgerSettings;
 
 use ImageError::Damaged;
 

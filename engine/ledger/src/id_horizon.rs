@@ -12,9 +12,9 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, ReservationId, Status};
 
-use super::record_row::OutcomeRecord;
-use super::settings::REFUSED_ID_LEAD_MS_MAX;
 use crate::fault::{self, Mutant};
+use crate::record_row::OutcomeRecord;
+use crate::settings::REFUSED_ID_LEAD_MS_MAX;
 
 /// The ledger remembers all ids that are newer than these times, in milliseconds since 1970. Each
 /// time is 0 until the first id of its kind is forgotten, and never decreases.

@@ -29,25 +29,23 @@ use std::sync::Arc;
 
 use rkyv::api::high::{HighSerializer, to_bytes_in};
 use rkyv::ser::allocator::ArenaHandle;
-use rkyv::with::InlineAsBox;
 use rkyv::{Archive, Deserialize, Serialize, rancor};
-use thiserror::Error;
 
-use super::bans::{BanRow, BanSweep};
-use super::chunked_table::FrozenChunk;
-use super::grace::GracePeriod;
-use super::groups::ConsumerGroups;
-use super::id_horizon::IdHorizon;
-use super::lines::LineRow;
-use super::outcome_records::ListHeads;
-use super::product::LedgerProduct;
-use super::record_row::OutcomeRecord;
-use super::settings::LedgerSettings;
-use super::{Ledger, LedgerSale};
-use crate::formats::Formats;
+use super::Ledger;
+use crate::bans::{BanRow, BanSweep};
+use crate::chunked_table::FrozenChunk;
+use crate::grace::GracePeriod;
+use crate::groups::ConsumerGroups;
+use crate::id_horizon::IdHorizon;
+use crate::image_parts::RowSection;
+use crate::lines::LineRow;
+use crate::outcome_records::ListHeads;
+use crate::product::LedgerProduct;
+use crate::record_row::OutcomeRecord;
+use crate::sales::LedgerSale;
+use crate::settings::LedgerSettings;
 
-/// The newest format that this build reads.
-pub const IMAGE_FORMAT: u8 = Formats::NEWEST.snapshots;
+pub use crate::image_parts::{IMAGE_FORMAT, ImageError};
 
 /// The format from which digests are computed: the oldest one with the present layout. So nodes of
 /// different versions can compare their states during an upgrade.
@@ -92,29 +90,6 @@ pub(super) struct ImageHeader {
     pub(super) bans_len: u32,
     pub(super) ban_sweep: BanSweep,
     pub(super) lines_len: u32,
-}
-
-/// Consecutive rows of one table.
-#[derive(Archive, Serialize)]
-pub(super) struct RowSection<'a, T> {
-    pub(super) index: u64,
-    pub(super) first: u32,
-    #[rkyv(with = InlineAsBox)]
-    pub(super) rows: &'a [T],
-}
-
-/// Why an image cannot be loaded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum ImageError {
-    /// A newer version of Sluice has written the image.
-    #[error("image has format {got}; this build reads up to {IMAGE_FORMAT}: run the newer version")]
-    Newer {
-        /// The format of the image.
-        got: u8,
-    },
-    /// The bytes differ from those that were written, or some are missing.
-    #[error("image is damaged: {0}; use an older snapshot, or let the node rejoin with a new id")]
-    Damaged(&'static str),
 }
 
 /// The frozen state of a ledger at one index. Another thread can encode it while the ledger applies

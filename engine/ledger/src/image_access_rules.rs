@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use rkyv::{deserialize, rancor};
 use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 
-use super::bans::BanRow;
-use super::image::{ArchivedRowSection, ImageError, ImageHeader};
-use super::image_section::check_section_position;
-use super::sales::NO_SALE;
-use super::{Ledger, LedgerSale};
+use super::Ledger;
+use crate::bans::BanRow;
+use crate::image::ImageHeader;
+use crate::image_parts::{ArchivedRowSection, ImageError, check_section_position};
+use crate::sales::{LedgerSale, NO_SALE};
 
 use ImageError::Damaged;
 

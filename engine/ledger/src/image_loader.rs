@@ -12,20 +12,21 @@ use sluice_protocol::limits::{HOLD_MS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::{ReservationState, Status};
 
 use super::Ledger;
-use super::chunked_table::NO_ROW;
-use super::expiry::HoldQueue;
-use super::groups::{ArchivedGroupSection, ImageBounds};
-use super::image::{ArchivedRowSection, ImageError, SectionKind};
-use super::image_section::{
-    IMAGE_COUNTER_MAX, access_archive, check_section_position, open_section, read_header,
-};
-use super::product::LedgerProduct;
-use super::product_commands::first_out_of_range;
-use super::record_list::RecordList;
-use super::record_row::{IdUse, OutcomeRecord};
-use super::settings::PRODUCTS_MAX;
+use crate::chunked_table::NO_ROW;
+use crate::groups::{ArchivedGroupSection, ImageBounds};
 use crate::hash_key::HashKey;
+use crate::image::SectionKind;
+use crate::image_parts::{
+    ArchivedRowSection, IMAGE_COUNTER_MAX, ImageError, check_section_position,
+};
+use crate::image_section::{access_archive, open_section, read_header};
 use crate::join::{Join, in_sequence};
+use crate::product::LedgerProduct;
+use crate::product_commands::first_out_of_range;
+use crate::product_holds::HoldQueue;
+use crate::record_list::RecordList;
+use crate::record_row::{IdUse, OutcomeRecord};
+use crate::settings::PRODUCTS_MAX;
 
 use ImageError::Damaged;
 

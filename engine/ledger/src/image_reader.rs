@@ -14,14 +14,15 @@ use sluice_protocol::folded::FoldedSales;
 use sluice_protocol::response::{ProductView, ReservationView};
 use sluice_protocol::{ProductId, ReservationId, ReservationState, UserId};
 
-use super::LedgerSale;
-use super::bans::BanRow;
-use super::groups::ArchivedGroupSection;
-use super::image::{ArchivedRowSection, ImageError, ImageHeader, SectionKind};
-use super::image_section::{access_archive, check_section_position, open_section, read_header};
-use super::lines::LineRow;
-use super::product::LedgerProduct;
-use super::record_row::{IdUse, OutcomeRecord};
+use crate::bans::BanRow;
+use crate::groups::ArchivedGroupSection;
+use crate::image::{ImageHeader, SectionKind};
+use crate::image_parts::{ArchivedRowSection, ImageError, check_section_position};
+use crate::image_section::{access_archive, open_section, read_header};
+use crate::lines::LineRow;
+use crate::product::LedgerProduct;
+use crate::record_row::{IdUse, OutcomeRecord};
+use crate::sales::LedgerSale;
 
 use ImageError::Damaged;
 

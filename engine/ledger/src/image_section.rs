@@ -5,17 +5,13 @@
 
 use rkyv::{access, deserialize, rancor};
 
-use super::image::{
-    ArchivedImageHeader, CHECKSUMMED_PREFIX_LEN, IMAGE_FORMAT, ImageError, ImageHeader, PREFIX_LEN,
-    SectionKind, checksum,
-};
 use crate::formats::Formats;
+use crate::image::{
+    ArchivedImageHeader, CHECKSUMMED_PREFIX_LEN, ImageHeader, PREFIX_LEN, SectionKind, checksum,
+};
+use crate::image_parts::{IMAGE_COUNTER_MAX, IMAGE_FORMAT, ImageError};
 
 use ImageError::Damaged;
-
-/// Upper limit for the counters in an image, such as the index and the sequence. No real log
-/// reaches this limit. It ensures that later additions to these numbers do not overflow.
-pub(super) const IMAGE_COUNTER_MAX: u64 = u64::MAX / 2;
 
 /// Decodes and checks the first section of an image.
 pub(super) fn read_header(
@@ -72,20 +68,4 @@ where
         + for<'a> rkyv::bytecheck::CheckBytes<rkyv::api::high::HighValidator<'a, rancor::Failure>>,
 {
     access::<T, rancor::Failure>(archive).map_err(|_| Damaged("a section is not a valid archive"))
-}
-
-/// Checks that a section belongs to this image, and follows the rows that are already loaded.
-pub(super) fn check_section_position(
-    index: u64,
-    len: u32,
-    section_index: u64,
-    first: u32,
-) -> Result<(), ImageError> {
-    if section_index != index {
-        return Err(Damaged("a section belongs to another image"));
-    }
-    if first != len {
-        return Err(Damaged("a section is missing or out of order"));
-    }
-    Ok(())
 }

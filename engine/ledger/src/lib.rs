@@ -7,21 +7,25 @@
 //!
 //! The modules, in the order of reading:
 //!
+//! - [`log_entry`]: the entries of the log
+//! - [`formats`]: the formats of entries, snapshots and messages
 //! - [`command`]: the contents of log entries
 //! - [`effect`]: what an entry reports to the replica
 //! - [`settings`]: limits that all replicas share
-//! - `entry_applier`: applies one entry: commands in order, then sweeps
-//! - `prefetch`: loads the memory for a batch of commands into the processor cache
+//! - `entry_steps`: applies one entry: commands in order, then sweeps
+//! - `entry_applier`: the state, checks and events that all commands of an entry share
+//! - `prefetch`: loads the memory for a batch of commands into the processor cache;
+//!   [`prefetch_batch`] does this for one table
 //! - `reservation`: reserve, confirm, cancel, resolve
 //! - `stored_outcome`: the answer to a repeated request
 //! - `admission`: whether a user may have units
 //! - `product_commands`: put, restock, write-off, seal, retire
 //! - `sales`, `sale_commands`: sets of products with a schedule, ticket keys and rate limits
-//! - `tiers`: early opening, own limits and set-aside units
-//! - `bans`: banned users, and the cancellation of their holds
+//! - `tiers`, `tier_commands`: early opening, own limits and set-aside units
+//! - `bans`, `ban_commands`: banned users, and the cancellation of their holds
 //! - `lines`: the waiting rooms of sales
 //! - [`groups`]: consumer groups and their cursors
-//! - `product`: terms and counters
+//! - `product`: terms and counters; `product_holds`: its queues of holds
 //! - `quota`: units of each user
 //! - `expiry`: deadlines; `grace`: delays them after an outage
 //! - `retention`: frees old records; `id_horizon`: recognises forgotten ids
@@ -29,10 +33,14 @@
 //! - `chunked_table`: rows that can be frozen without copying them
 //! - [`image`]: the state as bytes; `image_loader` decodes it, and [`image_reader`] reads it for
 //!   audits; `image_section` checks one section, and `image_access_rules` loads sales and bans
+//! - `image_parts`: the errors, limits and row sections that tables need to load an image
 //! - [`first_release`]: converts an image of the first release
 //! - `wire_bytes`: items of the protocol in entries and images
-//! - `sharded_table`: hash tables that grow in small steps
-//! - `view`: read access for queries
+//! - `sharded_table`: hash tables that grow in small steps; `shard_lines`: the memory of a shard
+//! - [`hash_key`]: the hash function of all tables
+//! - [`bulk_load`]: fills a large hash table quickly; [`join`]: runs two jobs of a load at once
+//! - `view`: read access for queries; `hold_ages`: counts holds by their age
+//! - [`fault`]: crashes and known bugs that a test can switch on
 //!
 //! Deliberately not here: clocks, random numbers, and leadership. The hash key decides the
 //! positions in hash tables, but no byte of the state depends on it.
@@ -40,12 +48,14 @@
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 mod admission;
+mod ban_commands;
 mod bans;
 pub mod bulk_load;
 mod chunked_table;
 pub mod command;
 pub mod effect;
 mod entry_applier;
+mod entry_steps;
 mod expiry;
 pub mod fault;
 pub mod first_release;
@@ -58,6 +68,7 @@ mod id_horizon;
 pub mod image;
 mod image_access_rules;
 mod image_loader;
+mod image_parts;
 pub mod image_reader;
 mod image_section;
 pub mod join;
@@ -68,6 +79,7 @@ mod prefetch;
 pub mod prefetch_batch;
 mod product;
 mod product_commands;
+mod product_holds;
 mod quota;
 mod record_list;
 mod record_row;
@@ -81,6 +93,7 @@ mod sharded_table;
 mod stored_outcome;
 #[cfg(test)]
 mod tests;
+mod tier_commands;
 mod tiers;
 mod view;
 mod wire_bytes;

@@ -1,7 +1,7 @@
 //! Outcome records: one row of 64 bytes for each id that has an outcome. Records are found by id.
 //!
 //! Each record is in exactly one list. A hold is in the queue of its product and hold time
-//! ([`super::expiry`]). Stock changes and buyer totals are in lists of their product. [`ListHeads`]
+//! ([`crate::expiry`]). Stock changes and buyer totals are in lists of their product. [`ListHeads`]
 //! has all other lists.
 //!
 //! The number of a row is its *slot*. Slots are part of the replicated state: all replicas reuse
@@ -17,13 +17,13 @@ use std::hash::BuildHasher;
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ReservationState;
 
-use super::chunked_table::{ChunkedTable, NO_ROW};
-use super::record_list::{RecordList, RecordRows};
-use super::record_row::OutcomeRecord;
-use super::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
 use crate::bulk_load::insert_by_region;
+use crate::chunked_table::{ChunkedTable, NO_ROW};
 use crate::fault::{self, Mutant};
 use crate::hash_key::{HashKey, HashMemo};
+use crate::record_list::{RecordList, RecordRows};
+use crate::record_row::OutcomeRecord;
+use crate::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
 
 /// The id table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With
 /// ten million ids, a shard has about 2,500 entries.

@@ -16,11 +16,11 @@ use rkyv::rend::unaligned::u128_ule;
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
 use super::Ledger;
-use super::chunked_table::NO_ROW;
-use super::command::{ArchivedCancelCommand, ArchivedReserveCommand, ReserveCommand};
-use super::effect::EffectSink;
-use super::entry_applier::EntryApplier;
-use super::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
+use crate::chunked_table::NO_ROW;
+use crate::command::{ArchivedCancelCommand, ArchivedReserveCommand, ReserveCommand};
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
 
 impl Ledger {
     /// Prefetches the memory for reserve commands: the entries of their ids in the id table, and

@@ -16,16 +16,15 @@ use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::ProductView;
 use sluice_protocol::sale::SaleSettings;
 
-use super::ProductState;
-use super::chunked_table::{ChunkedTable, NO_ROW};
-use super::expiry::ProductHolds;
-use super::grace::GracePeriod;
-use super::record_list::RecordList;
-use super::record_row::OutcomeRecord;
-use super::sharded_table::{ShardedTable, TableEntry, position_hash};
-use super::tiers::ProductTiers;
+use crate::chunked_table::{ChunkedTable, NO_ROW};
 use crate::fault::{self, Mutant};
+use crate::grace::GracePeriod;
 use crate::hash_key::HashKey;
+use crate::product_holds::ProductHolds;
+use crate::record_list::RecordList;
+use crate::record_row::OutcomeRecord;
+use crate::sharded_table::{ShardedTable, TableEntry, position_hash};
+use crate::tiers::ProductTiers;
 
 /// The number of rows in a chunk. A write to a chunk that an image still uses copies the whole
 /// chunk.
@@ -55,7 +54,7 @@ pub(super) struct LedgerProduct {
     pub(super) stock_at_creation: u64,
     opens_ms: u64,
     closes_ms: u64,
-    per_user_limit: u32,
+    pub(super) per_user_limit: u32,
     hold_ms: u32,
     flags: u8,
     pub(super) sealed: bool,
@@ -74,7 +73,7 @@ pub(super) struct LedgerProduct {
     pub(super) has_forgotten_buyers: bool,
     #[rkyv(with = StoredFoldedSales)]
     pub(super) folded: FoldedSales,
-    /// The id of its sale, or [`NO_SALE`](super::sales::NO_SALE).
+    /// The id of its sale, or [`NO_SALE`](crate::sales::NO_SALE).
     pub(super) sale: u64,
     pub(super) tiers: ProductTiers,
 }
@@ -308,22 +307,6 @@ impl LedgerProduct {
     /// The ledger time at which the first hold expires. 0 if the product has no holds.
     pub(super) fn earliest_return_ms(&self, grace: GracePeriod) -> u64 {
         grace.expiry_ms(self.holds.first_deadline_ms())
-    }
-
-    /// The fields that are published after each entry.
-    pub(super) fn state(&self, grace: GracePeriod, sale: Option<SaleSettings>) -> ProductState {
-        let (opens_ms, closes_ms) = self.window(sale);
-        ProductState {
-            product: ProductId(self.id),
-            free: self.free,
-            held: self.held,
-            earliest_return_ms: self.earliest_return_ms(grace),
-            opens_ms,
-            closes_ms,
-            per_user_limit: self.per_user_limit,
-            unlimited: self.is_unlimited(),
-            sealed: self.sealed,
-        }
     }
 
     /// The fields that queries return.

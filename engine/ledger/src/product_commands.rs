@@ -17,15 +17,15 @@ use sluice_protocol::{
     Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
 };
 
-use super::command::{ArchivedPutProductCommand, ArchivedStockChangeCommand};
-use super::effect::{EffectSink, LedgerChange};
-use super::entry_applier::EntryApplier;
-use super::expiry::ExpireOutcome;
-use super::product::LedgerProduct;
-use super::record_row::{IdPayload, IdUse, OutcomeRecord};
-use super::settings::{PRODUCTS_MAX, SWEEP_RETRY_MS};
+use crate::command::{ArchivedPutProductCommand, ArchivedStockChangeCommand};
+use crate::effect::{EffectSink, LedgerChange};
+use crate::entry_applier::EntryApplier;
+use crate::expiry::ExpireOutcome;
 use crate::fault::{self, Mutant};
 use crate::formats::Formats;
+use crate::product::LedgerProduct;
+use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
+use crate::settings::{PRODUCTS_MAX, SWEEP_RETRY_MS};
 
 /// The user in events that concern only a product.
 const NO_USER: UserId = UserId(0);

@@ -8,10 +8,10 @@
 
 use std::hash::BuildHasher;
 
-use super::settings::PRODUCTS_MAX;
-use super::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
 use crate::bulk_load::insert_by_region;
 use crate::hash_key::{HashKey, HashMemo};
+use crate::settings::PRODUCTS_MAX;
+use crate::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
 
 /// The table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With
 /// ten million entries, a shard has about 2,500 of them.

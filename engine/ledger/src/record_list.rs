@@ -3,8 +3,8 @@
 
 use rkyv::{Archive, Deserialize, Serialize};
 
-use super::chunked_table::{ChunkedTable, NO_ROW};
-use super::record_row::OutcomeRecord;
+use crate::chunked_table::{ChunkedTable, NO_ROW};
+use crate::record_row::OutcomeRecord;
 
 /// The number of rows in a chunk. They take 256 KiB. A write to a chunk that an image still uses
 /// copies the whole chunk.

@@ -5,7 +5,7 @@
 use rkyv::{Archive, Serialize};
 use sluice_protocol::{ReservationState, Status};
 
-use super::chunked_table::NO_ROW;
+use crate::chunked_table::NO_ROW;
 
 /// What an id was used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

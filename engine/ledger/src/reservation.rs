@@ -30,13 +30,13 @@ use sluice_protocol::{
     Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
 };
 
-use super::command::ReserveCommand;
-use super::effect::{EffectSink, LedgerChange};
-use super::entry_applier::EntryApplier;
-use super::expiry;
-use super::quota::QuotaOverflow;
-use super::record_row::{IdPayload, IdUse, OutcomeRecord};
+use crate::command::ReserveCommand;
+use crate::effect::{EffectSink, LedgerChange};
+use crate::entry_applier::EntryApplier;
+use crate::expiry;
 use crate::fault::{self, Mutant};
+use crate::quota::QuotaOverflow;
+use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
 
 impl<E: EffectSink> EntryApplier<'_, E> {
     pub(super) fn reserve(&mut self, command: &ReserveCommand) -> Answer {

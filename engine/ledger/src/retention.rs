@@ -16,15 +16,15 @@ use sluice_protocol::limits::{RECORDS_MAX, RETENTION_MS_MAX};
 use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, UserId};
 
 use super::Ledger;
-use super::command::ArchivedRaiseLimitsCommand;
-use super::effect::EffectSink;
-use super::entry_applier::EntryApplier;
-use super::outcome_records::ListHeads;
-use super::prefetch_batch::PREFETCH_BATCH;
-use super::record_list::RecordList;
-use super::record_row::OutcomeRecord;
-use super::settings::{FORGOTTEN_PER_ENTRY_MAX, LedgerSettings};
+use crate::command::ArchivedRaiseLimitsCommand;
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
 use crate::fault::{self, Mutant};
+use crate::outcome_records::ListHeads;
+use crate::prefetch_batch::PREFETCH_BATCH;
+use crate::record_list::RecordList;
+use crate::record_row::OutcomeRecord;
+use crate::settings::{FORGOTTEN_PER_ENTRY_MAX, LedgerSettings};
 
 impl Ledger {
     /// Whether records remain that can be freed now, or that the ban sweep must read. If so, the

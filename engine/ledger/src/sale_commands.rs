@@ -10,12 +10,12 @@ use sluice_protocol::sale::{NOT_SCHEDULED, PutSaleItem, SaleKeyItem, SaleSetting
 use sluice_protocol::ticket::SECRET_LEN;
 use sluice_protocol::{Answer, RefusedField, Status};
 
-use super::command::SaleCommand;
-use super::effect::EffectSink;
-use super::entry_applier::EntryApplier;
-use super::sales::{LedgerSale, NO_SALE, SaleKey, first_out_of_range};
+use crate::command::SaleCommand;
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
 use crate::fault::{self, Mutant};
 use crate::formats::Formats;
+use crate::sales::{LedgerSale, NO_SALE, SaleKey, first_out_of_range};
 
 impl<E: EffectSink> EntryApplier<'_, E> {
     pub(super) fn apply_sale_command(&mut self, command: &SaleCommand) -> Answer {

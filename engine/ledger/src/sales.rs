@@ -19,7 +19,7 @@ use sluice_protocol::sale::{
 use sluice_protocol::ticket::{KeySecret, SECRET_LEN, TicketKey};
 use zerocopy::IntoBytes;
 
-use super::wire_bytes::WireBytes;
+use crate::wire_bytes::WireBytes;
 
 /// The sale id of a product that belongs to no sale.
 pub(super) const NO_SALE: u64 = 0;

@@ -19,8 +19,8 @@
 
 use std::hash::{BuildHasher, Hash};
 
-use super::shard_lines::ShardLines;
 use crate::hash_key::HashKey;
+use crate::shard_lines::ShardLines;
 
 /// A shard grows when `LOAD_NUMERATOR / LOAD_DENOMINATOR` of its places are in use.
 const LOAD_DENOMINATOR: usize = 8;

@@ -8,9 +8,9 @@
 use sluice_protocol::{Answer, ReservationState, Status};
 
 use super::Ledger;
-use super::command::ReserveCommand;
-use super::record_row::{IdPayload, IdUse, OutcomeRecord};
+use crate::command::ReserveCommand;
 use crate::fault::{self, Mutant};
+use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
 
 /// What the ledger knows about the id of a reserve command.
 pub enum IdLookup {

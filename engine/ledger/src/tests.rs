@@ -6,11 +6,11 @@
 
 use sluice_protocol::request::ProductTerms;
 
-use super::outcome_records::OutcomeRecords;
-use super::product::{LedgerProduct, ProductTable};
-use super::quota::Quotas;
-use super::record_row::OutcomeRecord;
 use crate::hash_key::HashKey;
+use crate::outcome_records::OutcomeRecords;
+use crate::product::{LedgerProduct, ProductTable};
+use crate::quota::Quotas;
+use crate::record_row::OutcomeRecord;
 
 const KEYS: u64 = 100_000;
 

@@ -17,10 +17,13 @@ use sluice_protocol::response::{
 use sluice_protocol::sale::{SaleName, SaleSettings, SaleView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
 
-use super::product::LedgerProduct;
-use super::record_row::OutcomeRecord;
-use super::{Ledger, LedgerSale, ProductTiers};
+use super::Ledger;
 use crate::fault::{self, Mutant};
+use crate::grace::GracePeriod;
+use crate::product::LedgerProduct;
+use crate::record_row::OutcomeRecord;
+use crate::sales::LedgerSale;
+use crate::tiers::ProductTiers;
 
 /// The state of a product that is published after each entry. The frontend uses it to answer from
 /// committed state.
@@ -154,6 +157,24 @@ impl LedgerMemory {
     /// The sum of all tables.
     pub fn total(&self) -> u64 {
         self.records + self.ids + self.quotas + self.products + self.bans
+    }
+}
+
+impl LedgerProduct {
+    /// The fields that are published after each entry.
+    pub(super) fn state(&self, grace: GracePeriod, sale: Option<SaleSettings>) -> ProductState {
+        let (opens_ms, closes_ms) = self.window(sale);
+        ProductState {
+            product: ProductId(self.id),
+            free: self.free(),
+            held: self.held(),
+            earliest_return_ms: self.earliest_return_ms(grace),
+            opens_ms,
+            closes_ms,
+            per_user_limit: self.per_user_limit,
+            unlimited: self.is_unlimited(),
+            sealed: self.sealed,
+        }
     }
 }
 

@@ -22,9 +22,9 @@ use super::partitions::{
     PARTITION_COUNT, partitions_of,
 };
 use super::settings_rules;
-use crate::ImageError::{self, Damaged};
 use crate::command::StoredGroupSettings;
-use crate::image_section::IMAGE_COUNTER_MAX;
+use crate::image_parts::IMAGE_COUNTER_MAX;
+use crate::image_parts::ImageError::{self, Damaged};
 
 /// A section of an image, which contains one group. An image without groups has a single section
 /// without a group, so that `last_id` is still stored.

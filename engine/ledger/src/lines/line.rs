@@ -22,9 +22,11 @@ use sluice_protocol::ticket::KeySecret;
 use super::STEP_MS;
 use super::admissions::{LineAdmission, LineAdmissions};
 use super::early_list::EarlyList;
-use super::waves::WIDENINGS_MAX;
 use crate::fault::{self, Mutant};
 use crate::wire_bytes::WireBytes;
+
+/// After this many periods without an applicant, a wave calls all remaining users.
+pub(super) const WIDENINGS_MAX: u8 = 7;
 
 /// How far a line has come for one tier. [`TierProgress`] describes the fields.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default)]

@@ -31,11 +31,10 @@ use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketFault;
 
 use super::Ledger;
-use super::command::{ArchivedCommandBatch, ArchivedEntryPayload, ReserveCommand};
-use super::image::{ArchivedRowSection, ImageError};
-use super::image_section::check_section_position;
+use crate::command::{ArchivedCommandBatch, ArchivedEntryPayload, ReserveCommand};
 use crate::fault::{self, Mutant};
 use crate::formats::Formats;
+use crate::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 pub(super) use commands::SupplyMemo;
 use line::LedgerLine;
 pub(super) use line::LineRow;

@@ -19,7 +19,7 @@ use sluice_protocol::line::order::{places_between, position_after};
 use sluice_protocol::line::{FULL_TURNOUT_PPM, LinePhase, LineSettings};
 
 use super::admissions::LineAdmission;
-use super::line::{LedgerLine, LineState, TierCursor, Wave};
+use super::line::{LedgerLine, LineState, TierCursor, WIDENINGS_MAX, Wave};
 use super::supply::SaleSupply;
 use crate::fault::{self, Mutant};
 use crate::settings::LINE_REACTION_MS;
@@ -35,9 +35,6 @@ const EXTRA_PLACES: u64 = 16;
 
 /// The expected turnout falls by at most this factor after each wave.
 const WIDENING_FACTOR: u32 = 8;
-
-/// After this many periods without an applicant, a wave calls all remaining users.
-pub(super) const WIDENINGS_MAX: u8 = 7;
 
 impl LedgerLine {
     /// Does everything that depends on time and on the stock.

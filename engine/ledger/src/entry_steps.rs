@@ -1,0 +1,142 @@
+//! Applies one log entry: executes its commands in order and answers each of them once. Then it
+//! expires due holds, which are holds whose deadline has passed, and forgets old outcomes.
+//!
+//! Deliberately not here: how each command is executed (`reservation`, `product_commands`,
+//! `sale_commands`, `tier_commands`, `ban_commands`, `lines` and `groups`).
+
+use sluice_protocol::{Answer, UserId};
+
+use crate::command::{ArchivedCommandBatch, ArchivedEntryPayload};
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::lines::SupplyMemo;
+use crate::prefetch_batch::PREFETCH_BATCH;
+use crate::wire_bytes::read_item;
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, and
+    /// forgets old outcomes. Returns the number of commands.
+    pub(super) fn apply(mut self, payload: &ArchivedEntryPayload) -> u32 {
+        self.ledger.step_lines(payload, self.format);
+        let commands = payload.batches.iter().map(|batch| self.apply_batch(batch)).sum();
+        self.changed_sales.iter().for_each(|sale| self.ledger.reschedule_line(*sale));
+        self.expire_due();
+        self.sweep_bans();
+        self.forget_old_outcomes();
+        commands
+    }
+
+    fn apply_batch(&mut self, batch: &ArchivedCommandBatch) -> u32 {
+        match batch {
+            ArchivedCommandBatch::Reserve(items) => {
+                self.apply_each(items, Self::prefetch_reserves, |applier, item| {
+                    applier.reserve(&item.into())
+                })
+            }
+            ArchivedCommandBatch::Confirm(ids) => {
+                self.apply_each(ids, Self::prefetch_ids, |applier, id| {
+                    applier.confirm(id.to_native())
+                })
+            }
+            ArchivedCommandBatch::Cancel(items) => {
+                self.apply_each(items, Self::prefetch_cancels, |applier, item| {
+                    applier.cancel(item.id.to_native(), item.reason.to_native())
+                })
+            }
+            ArchivedCommandBatch::Resolve(ids) => {
+                self.apply_each(ids, Self::prefetch_ids, |applier, id| {
+                    applier.resolve(id.to_native())
+                })
+            }
+            ArchivedCommandBatch::PutProduct(items) => {
+                self.apply_each(items, |_, _| (), Self::put_product)
+            }
+            ArchivedCommandBatch::Restock(items) => {
+                self.apply_each(items, |_, _| (), Self::restock)
+            }
+            ArchivedCommandBatch::WriteOff(items) => {
+                self.apply_each(items, |_, _| (), Self::write_off)
+            }
+            ArchivedCommandBatch::Seal(products) => {
+                self.apply_each(products, |_, _| (), |applier, id| applier.seal(id.to_native()))
+            }
+            ArchivedCommandBatch::Retire(products) => {
+                self.apply_each(products, |_, _| (), |applier, id| applier.retire(id.to_native()))
+            }
+            ArchivedCommandBatch::RaiseLimits(items) => {
+                self.apply_each(items, |_, _| (), Self::raise_limits)
+            }
+            ArchivedCommandBatch::ConsumerGroups(items) => {
+                self.apply_each(items, |_, _| (), Self::apply_group_command)
+            }
+            ArchivedCommandBatch::HandOver(refusals) => {
+                self.effects.on_hand_over(refusals);
+                0
+            }
+            batch => self.apply_access_batch(batch),
+        }
+    }
+
+    /// Executes a batch of commands about sales, tiers, bans or lines.
+    fn apply_access_batch(&mut self, batch: &ArchivedCommandBatch) -> u32 {
+        match batch {
+            ArchivedCommandBatch::Sales(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, item| applier.apply_sale_command(&item.into()),
+            ),
+            ArchivedCommandBatch::PutTier(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, item| applier.put_tier(&read_item(item)),
+            ),
+            ArchivedCommandBatch::AddBan(items) => {
+                self.apply_each(items, |_, _| (), |applier, item| applier.add_ban(&read_item(item)))
+            }
+            ArchivedCommandBatch::RemoveBan(users) => self.apply_each(
+                users,
+                |_, _| (),
+                |applier, id| applier.remove_ban(UserId(id.into())),
+            ),
+            ArchivedCommandBatch::Lines(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, item| applier.apply_line_command(&item.into()),
+            ),
+            ArchivedCommandBatch::JoinLine(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, item| applier.join_line(&read_item(item)),
+            ),
+            ArchivedCommandBatch::Claim(items) => {
+                let mut memo = SupplyMemo::default();
+                self.apply_each(
+                    items,
+                    |_, _| (),
+                    |applier, item| applier.claim(&item.into(), &mut memo),
+                )
+            }
+            ArchivedCommandBatch::PauseLines => 0,
+            _ => unreachable!("`apply_batch` executes the other commands"),
+        }
+    }
+
+    /// Executes the items in order, and reports one answer for each. The items are divided into
+    /// chunks, and the memory for each chunk is prefetched first.
+    #[inline]
+    fn apply_each<T>(
+        &mut self,
+        items: &[T],
+        mut prefetch: impl FnMut(&mut Self, &[T]),
+        mut execute: impl FnMut(&mut Self, &T) -> Answer,
+    ) -> u32 {
+        for chunk in items.chunks(PREFETCH_BATCH) {
+            prefetch(self, chunk);
+            for item in chunk {
+                let answer = execute(self, item);
+                self.effects.on_answer(answer);
+            }
+        }
+        items.len() as u32
+    }
+}
