@@ -50,8 +50,8 @@ pub struct LedgerPosition {
 pub struct Answer {
     status: u8,
     state: u8,
-    flags: u8,
-    reserved: u8,
+    /// The flags and the reserved byte. The types of the fields are part of the derived traits.
+    flags: [u8; 2],
     aux: U32,
     index: U64,
     time_ms: U64,
@@ -65,8 +65,7 @@ impl Answer {
         Self {
             status: status as u8,
             state: ReservationState::None as u8,
-            flags: 0,
-            reserved: 0,
+            flags: [0; 2],
             aux: U32::ZERO,
             index: U64::new(at.index),
             time_ms: U64::new(at.time_ms),
@@ -446,8 +445,8 @@ impl std::fmt::Debug for Answer {
         if self.state() != ReservationState::None {
             write!(f, "/{:?}", self.state())?;
         }
-        if self.flags != 0 {
-            write!(f, "/flags{}", self.flags)?;
+        if self.flags[0] != 0 {
+            write!(f, "/flags{}", self.flags[0])?;
         }
         let LedgerPosition { index, time_ms } = self.as_of();
         write!(f, "@{index}t{time_ms}(aux {} a {} b {} c {})", self.aux, self.a, self.b, self.c)

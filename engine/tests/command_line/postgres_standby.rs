@@ -28,8 +28,8 @@ impl DatabaseShop {
     async fn open() -> Self {
         let server = TestServer::start();
         let client = Client::builder()
-            .deadline(TIMEOUT)
-            .connect_deadline(TIMEOUT)
+            .deadline(TIMEOUT / 2)
+            .connect_deadline(TIMEOUT / 2)
             .connect(&server.url())
             .await
             .unwrap();

@@ -43,7 +43,7 @@ impl Answer {
     #[must_use]
     pub fn with_final_expiry(mut self, is_final: bool) -> Self {
         if is_final && self.state() == ReservationState::Expired {
-            self.flags |= FLAG_FINAL_EXPIRY;
+            self.flags[0] |= FLAG_FINAL_EXPIRY;
         }
         self
     }
@@ -54,7 +54,7 @@ impl Answer {
         match self.state() {
             ReservationState::None | ReservationState::Held => false,
             ReservationState::Expired => {
-                self.status() == Some(Status::Expired) || self.flags & FLAG_FINAL_EXPIRY != 0
+                self.status() == Some(Status::Expired) || self.flags[0] & FLAG_FINAL_EXPIRY != 0
             }
             _ => true,
         }

@@ -52,8 +52,8 @@ impl SinkFixture {
     pub(crate) async fn open_with(postgres: PostgresServer) -> Self {
         let server = TestServer::start();
         let client = Client::builder()
-            .deadline(TIMEOUT)
-            .connect_deadline(TIMEOUT)
+            .deadline(TIMEOUT / 2)
+            .connect_deadline(TIMEOUT / 2)
             .connect(&server.url())
             .await
             .unwrap();
