@@ -4,8 +4,8 @@ It needs only the standard library.
 
     python_client.py HOST:PORT           Run two small sales, the second with tickets, and print
                                          each answer as a line of JSON
-    python_client.py --page SESSION.md   Compare this client's requests with those of the example
-                                         session, and parse the example replies
+    python_client.py --page PROTOCOL.md  Compare this client's requests with the examples in the
+                                         document, and parse the example replies
 
 Deliberately not here: retries and reconnecting. The document describes both.
 """
@@ -333,7 +333,7 @@ def sale(address):
 
 
 def requests_of_page():
-    """Builds the requests of the example session in example_session.md."""
+    """Builds the requests of the example session in PROTOCOL.md."""
     annas, bens, cleos, delivery, damage = (
         id_bytes(uuid.UUID(f"01990000-0000-7000-8000-0000000000{end}").int)
         for end in ("a1", "b2", "c3", "d4", "e5")
