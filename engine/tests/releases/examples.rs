@@ -103,9 +103,12 @@ fn the_released_examples_are_unchanged() {
     let checksum = |folder: &str, file: &str| {
         let text = fs::read_to_string(Path::new(folder).join(file));
         let text = text.unwrap_or_else(|error| panic!("{file}: {error}"));
-        // Their comments name two pages, which the release had elsewhere.
-        let text = text.replace("docs/start/from-redis.md", "docs/FROM-REDIS.md");
-        crc32fast::hash(text.replace("docs/reference/protocol.md", "docs/PROTOCOL.md").as_bytes())
+        // Their comments name pages that the release had elsewhere.
+        let text = text
+            .replace("docs/start/from-redis.md", "docs/FROM-REDIS.md")
+            .replace("docs/reference/http.md", "docs/HTTP.md")
+            .replace("docs/reference/protocol.md", "docs/PROTOCOL.md");
+        crc32fast::hash(text.as_bytes())
     };
     for (file, released) in COPIES {
         assert_eq!(checksum(DATA, file), *released, "{file} is a released file: restore it");
