@@ -39,10 +39,11 @@ const UNDETECTABLE: &[(&str, &str)] = &[
     ),
 ];
 
-/// Bugs that show only if an old leader still believes that it leads. Small runs create this
-/// situation much more often for the same processor time. So the command searches for these bugs
-/// only with small runs, unless the user has chosen a kind of run.
-const FOUND_IN_SMALL_RUNS: &[&str] = &["read_index_reused", "unknown_key_without_read_index"];
+/// Bugs that show only in a rare order of messages, as when an old leader still believes that it
+/// leads. Small runs create such orders much more often for the same processor time. So the command
+/// searches for these bugs only with small runs, unless the user has chosen a kind of run.
+const FOUND_IN_SMALL_RUNS: &[&str] =
+    &["read_index_reused", "unknown_key_without_read_index", "copy_in_flight_ignored"];
 
 /// The arguments of `bugs`.
 #[derive(Debug, Args)]
