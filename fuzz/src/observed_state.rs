@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::Ledger;
-use sluice_core::ledger::effect::{LedgerChange, LedgerEvent};
+use sluice_ledger::effect::{LedgerChange, LedgerEvent};
 use sluice_protocol::response::{ProductView, ReservationView};
 use sluice_protocol::{ProductId, ReservationId, ReservationState};
 

@@ -248,11 +248,11 @@ pub fn check_body(header: &ReferenceHeader, frame: &[u8]) -> Result<(), u16> {
 pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
     match kind {
         0x20 => Some((40, 255)), // PutProduct
-        0x30 => Some((44, 1)),  // PutGroup
-        0x3a => Some((32, 1)),  // Nak
-        0x40 => Some((72, 63)), // PutSale
-        0x4c => Some((20, 1)),  // AddBan
-        0x50 => Some((44, 15)), // PutLine
+        0x30 => Some((44, 1)),   // PutGroup
+        0x3a => Some((32, 1)),   // Nak
+        0x40 => Some((72, 63)),  // PutSale
+        0x4c => Some((20, 1)),   // AddBan
+        0x50 => Some((44, 15)),  // PutLine
         _ => None,
     }
 }

@@ -86,7 +86,14 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ),
     (
         "sluice-fuzz",
-        &["sluice-protocol", "sluice-core", "sluice-storage", "sluice-access", "sluice-adapter"],
+        &[
+            "sluice-protocol",
+            "sluice-ledger",
+            "sluice-core",
+            "sluice-storage",
+            "sluice-access",
+            "sluice-adapter",
+        ],
     ),
 ];
 
