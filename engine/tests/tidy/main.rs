@@ -14,6 +14,7 @@ mod commands;
 mod crates;
 mod layers;
 mod modules;
+mod outcomes;
 mod scan;
 
 use commands::KnownCommands;

@@ -8,8 +8,8 @@
 //! by the method of [`Report`] with its name. Each enum also gets the variant `Invalid`.
 //!
 //! The ports and the command line print the report, so a new outcome needs no code there. Other
-//! crates cannot match these enums without a wildcard. So code that decides by the outcome denies
-//! `clippy::wildcard_enum_match_arm`, and fails the lint until it names the new variant.
+//! crates cannot match these enums without a wildcard. So the test `tidy` demands that a `match`
+//! which names two outcomes names all of them.
 
 use std::time::Duration;
 

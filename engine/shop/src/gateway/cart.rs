@@ -176,7 +176,22 @@ impl ShopGateway {
                 Err(ApiError::AccountLimited(retry_after))
             }
             // The state shows an earlier order, or why the ticket no longer works.
-            _ => self.state_of(buyer).await,
+            ReserveOutcome::Confirmed { .. }
+            | ReserveOutcome::Changed { .. }
+            | ReserveOutcome::AlreadyConfirmed { .. }
+            | ReserveOutcome::UnknownReservation { .. }
+            | ReserveOutcome::HoldEnded { .. }
+            | ReserveOutcome::Insufficient { .. }
+            | ReserveOutcome::SoldOut { .. }
+            | ReserveOutcome::Closed { .. }
+            | ReserveOutcome::UnknownProduct { .. }
+            | ReserveOutcome::IdConflict { .. }
+            | ReserveOutcome::Tombstone { .. }
+            | ReserveOutcome::Banned { .. }
+            | ReserveOutcome::BadTicket { .. }
+            | ReserveOutcome::RefusedEarlier { .. }
+            | ReserveOutcome::Invalid(_) => self.state_of(buyer).await,
+            other => Err(ApiError::unexpected(other)),
         }
     }
 
@@ -196,7 +211,26 @@ impl ShopGateway {
                 ReserveOutcome::Queueing { .. } => {
                     Err(ApiError::Unavailable("the order system lags".into()))
                 }
-                _ => Ok(result.failed_items.iter().map(|item| item.product.to_string()).collect()),
+                ReserveOutcome::Reserved { .. }
+                | ReserveOutcome::Confirmed { .. }
+                | ReserveOutcome::Changed { .. }
+                | ReserveOutcome::AlreadyConfirmed { .. }
+                | ReserveOutcome::UnknownReservation { .. }
+                | ReserveOutcome::HoldEnded { .. }
+                | ReserveOutcome::Insufficient { .. }
+                | ReserveOutcome::SoldOut { .. }
+                | ReserveOutcome::Closed { .. }
+                | ReserveOutcome::UnknownProduct { .. }
+                | ReserveOutcome::IdConflict { .. }
+                | ReserveOutcome::Tombstone { .. }
+                | ReserveOutcome::Banned { .. }
+                | ReserveOutcome::BadTicket { .. }
+                | ReserveOutcome::LimitReached { .. }
+                | ReserveOutcome::NotOpen { .. }
+                | ReserveOutcome::Invalid(_) => {
+                    Ok(result.failed_items.iter().map(|item| item.product.to_string()).collect())
+                }
+                other => Err(ApiError::unexpected(other)),
             };
         }
         Err(ApiError::Invalid("This cart cannot change again. Pay it, or give it back.".to_owned()))

@@ -154,11 +154,15 @@ pub(super) async fn leave(
     let (BuyerState::Admitted { .. }, Some(place)) = (&state, buyer.place) else {
         return Ok((None, reply(buyer, state)));
     };
-    match gateway.engine.leave_line(SALE, &buyer.user, &place).await? {
+    let outcome = gateway.engine.leave_line(SALE, &buyer.user, &place).await?;
+    match outcome {
         LeaveLineOutcome::Done { .. } => {}
         LeaveLineOutcome::Limited { retry_after, .. } => {
             return Err(ApiError::AccountLimited(retry_after));
         }
+        LeaveLineOutcome::BadPlace { .. }
+        | LeaveLineOutcome::UnknownLine { .. }
+        | LeaveLineOutcome::Invalid(_) => return Err(ApiError::unexpected(outcome)),
         other => return Err(ApiError::unexpected(other)),
     }
     Ok((Some(set_cookie("place", "", source)), reply(buyer, BuyerState::New)))

@@ -25,13 +25,12 @@ pub(super) async fn take_back(
     // The id follows from the order, so a repetition changes nothing.
     let request =
         |word| Return::new(cart.id).with_id(format!("{word}-{}", cart.id)).user(&buyer.user);
-    let outcome = match gateway.return_rest(&cart, request("return")).await? {
-        ReturnOutcome::Sealed { .. }
-        | ReturnOutcome::RefusedEarlier { status: Status::Sealed, .. } => {
-            gateway.return_rest(&cart, request("write-off").write_off(true)).await?
-        }
-        outcome => outcome,
-    };
+    let mut outcome = gateway.return_rest(&cart, request("return")).await?;
+    if let ReturnOutcome::Sealed { .. }
+    | ReturnOutcome::RefusedEarlier { status: Status::Sealed, .. } = outcome
+    {
+        outcome = gateway.return_rest(&cart, request("write-off").write_off(true)).await?;
+    }
     if !outcome.is_done() {
         tracing::warn!(order = cart.order, ?outcome, "Sluice has refused a return");
         return Err(ApiError::Invalid("We cannot take this order back here.".to_owned()));

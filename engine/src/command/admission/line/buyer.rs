@@ -136,26 +136,35 @@ impl LineClaimArgs {
                 None => client.claim_ticket(sale, user, place, self.quantity).await,
             };
             let time_left = self.wait.unwrap_or_default().saturating_sub(started.elapsed());
-            let pause = match &result {
+            let (pause, mut cause) = match &result {
                 _ if time_left.is_zero() => return Ok(result?),
+                Ok(ClaimOutcome::Queueing { retry_after, .. }) => (*retry_after, String::new()),
+                Ok(ClaimOutcome::Blocked { obstacle: WishObstacle::AllTaken, retry_after }) => {
+                    (*retry_after, blocked_text(WishObstacle::AllTaken).to_owned())
+                }
+                Ok(ClaimOutcome::Limited { retry_after }) => {
+                    (*retry_after, "the rate limit of the user is reached; waiting".to_owned())
+                }
                 Ok(
-                    ClaimOutcome::Queueing { retry_after, .. }
-                    | ClaimOutcome::Blocked { obstacle: WishObstacle::AllTaken, retry_after }
-                    | ClaimOutcome::Limited { retry_after },
-                ) => *retry_after,
-                Err(error) if error.is_retryable() => PAUSE_MIN,
+                    ClaimOutcome::Admitted { .. }
+                    | ClaimOutcome::UnknownProduct { .. }
+                    | ClaimOutcome::PlacePassed { .. }
+                    | ClaimOutcome::BadPlace { .. }
+                    | ClaimOutcome::LimitReached { .. }
+                    | ClaimOutcome::UnknownLine { .. }
+                    | ClaimOutcome::Banned { .. }
+                    | ClaimOutcome::Closed { .. }
+                    | ClaimOutcome::Invalid(_),
+                ) => return Ok(result?),
+                Err(error) if error.is_retryable() => (PAUSE_MIN, format!("{error}; retrying")),
                 _ => return Ok(result?),
             };
             if reported.is_none_or(|time| time.elapsed() >= REPORT_INTERVAL) {
                 reported = Some(Instant::now());
-                printer::report(&match result {
-                    Ok(ClaimOutcome::Queueing { stage, .. }) => {
-                        waiting_text(stage, self.estimate(client).await)
-                    }
-                    Ok(ClaimOutcome::Blocked { obstacle, .. }) => blocked_text(obstacle).to_owned(),
-                    Ok(_) => "the rate limit of the user is reached; waiting".to_owned(),
-                    Err(error) => format!("{error}; retrying"),
-                });
+                if let Ok(ClaimOutcome::Queueing { stage, .. }) = result {
+                    cause = waiting_text(stage, self.estimate(client).await);
+                }
+                printer::report(&cause);
             }
             tokio::time::sleep(pause.max(PAUSE_MIN).min(time_left)).await;
         }
