@@ -4,6 +4,7 @@
 //!
 //! - [`views`]: products, reservations, sales, lines and consumer groups
 //! - [`event`]: committed changes
+//! - [`lookup`]: reservations as rows of CSV
 //! - [`port`]: how the ports write JSON, and the views that only they have
 //! - [`released`]: the released spellings that the command line adds
 //!
@@ -17,6 +18,7 @@
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod event;
+pub mod lookup;
 pub mod port;
 pub mod released;
 pub mod views;

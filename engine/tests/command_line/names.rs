@@ -57,7 +57,7 @@ fn each_text_comes_back_and_stays_text() {
         assert_eq!(objects[1]["note"], *text);
         let csv = shop.run(&format!("sluice reservations --csv --user={}", word(text)));
         let [row] = &csv_rows(&csv)[..] else { panic!("{csv}") };
-        assert_eq!([&row[0], &row[2], &row[3], &row[10]], [text; 4], "{csv}");
+        assert_eq!([&row[0], &row[2], &row[3], &row[11]], [text; 4], "{csv}");
         assert_printable(csv.strip_prefix('\u{feff}').unwrap());
     }
     let list = shop.run("sluice product list");

@@ -6,10 +6,9 @@
 use axum::body::Body;
 use hyper::Response;
 use hyper::header::{CONTENT_DISPOSITION, HeaderValue};
-use sluice_client::Utc;
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
-use sluice_json::views::{ReservationJson, ReservationPageJson};
-use sluice_protocol::report::NumberOrText;
+use sluice_json::lookup::{CSV_COLUMNS, csv_rows};
+use sluice_json::views::ReservationPageJson;
 
 use super::problem::response;
 
@@ -21,14 +20,11 @@ const CSV_IN_UTF8: &str = "text/csv; charset=utf-8";
 pub(super) const NEXT_HEADER: &str = "sluice-next";
 pub(super) const HORIZON_HEADER: &str = "sluice-remembers-from-ms";
 
-const COLUMNS: &str = "id,status,product,user,quantity,sequence,deadline,ended,final,reason,cause,\
-    note,note_base64,order,version,drawn,returned,remembers_from,next\n";
-
 pub(super) fn respond(page: &ReservationPageJson) -> Response<Body> {
-    let mut csv = [BYTE_ORDER_MARK, COLUMNS].concat();
-    let about_page = [time(page.remembers_from_ms), cell(page.next)];
-    for reservation in &page.reservations {
-        push_row(&mut csv, cells(reservation).iter().chain(&about_page));
+    let mut csv = [BYTE_ORDER_MARK, CSV_COLUMNS, ",next\n"].concat();
+    let next = page.next.map(|next| next.to_string()).unwrap_or_default();
+    for cells in csv_rows(page) {
+        push_row(&mut csv, cells.iter().chain([&next]));
     }
     let mut response = response(CSV_IN_UTF8, csv);
     let headers = response.headers_mut();
@@ -39,39 +35,4 @@ pub(super) fn respond(page: &ReservationPageJson) -> Response<Body> {
         headers.insert(NEXT_HEADER, next.into());
     }
     response
-}
-
-fn cells(ReservationJson { id, report, ended_ms, .. }: &ReservationJson) -> [String; 17] {
-    let name = |key: &Option<NumberOrText>| match key {
-        Some(NumberOrText::Number(number)) => number.to_string(),
-        Some(NumberOrText::Text(text)) => text.clone(),
-        None => String::new(),
-    };
-    [
-        id.clone(),
-        report.status.name().to_owned(),
-        name(&report.product),
-        name(&report.user),
-        cell(report.quantity),
-        cell(report.sequence),
-        time(report.deadline_ms.unwrap_or(0)),
-        time(*ended_ms),
-        cell(report.is_final.map(u8::from)),
-        cell(report.reason),
-        cell(report.cause),
-        cell(report.note.as_ref()),
-        cell(report.note_base64.as_ref()),
-        report.order.as_ref().unwrap_or(id).clone(),
-        report.version.unwrap_or(1).to_string(),
-        u8::from(report.drawn == Some(true)).to_string(),
-        report.returned.unwrap_or(0).to_string(),
-    ]
-}
-
-fn cell(value: Option<impl ToString>) -> String {
-    value.map(|value| value.to_string()).unwrap_or_default()
-}
-
-fn time(time_ms: u64) -> String {
-    cell((time_ms != 0).then_some(Utc(time_ms)))
 }

@@ -8,7 +8,8 @@ use sluice_client::{
     Client, Lookup, NamedReservation, ProductKey, ReservationPage, ReservationState, UserKey, Utc,
 };
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
-use sluice_json::views::{cause_of, note_fields};
+use sluice_json::lookup::{CSV_COLUMNS, csv_rows, time_cell};
+use sluice_json::views::cause_of;
 use sluice_protocol::limits::RESERVATIONS_PAGE_MAX;
 
 use super::product::unknown_product;
@@ -30,9 +31,6 @@ Examples:
   sluice reservations --product SNK-42 --state confirmed --csv > winners.csv";
 
 const TABLE_COLUMNS: [&str; 6] = ["id", "state", "product", "user", "quantity", "end of hold"];
-
-const CSV_COLUMNS: &str = "id,state,product,user,quantity,deadline,ended,reason,cause,sequence,note,note_base64,\
-    order,version,drawn,returned\n";
 
 /// List the reservations of a user or of a product.
 #[derive(Debug, Args)]
@@ -80,7 +78,7 @@ impl ReservationsArgs {
         let (limit, mut widths) = (self.limit.unwrap_or(u64::MAX), [0; TABLE_COLUMNS.len()]);
         let (mut listed, mut cursor) = (0, 0);
         let mut text =
-            if self.csv { [BYTE_ORDER_MARK, CSV_COLUMNS].concat() } else { String::new() };
+            if self.csv { [BYTE_ORDER_MARK, CSV_COLUMNS, "\n"].concat() } else { String::new() };
         loop {
             let page_max = (limit - listed).min(RESERVATIONS_PAGE_MAX as u64) as u32;
             let result = client.look_up(&lookup.clone().cursor(cursor).limit(page_max)).await;
@@ -93,7 +91,7 @@ impl ReservationsArgs {
             };
             page.reservations.sort_by_key(|found| found.sequence);
             if self.csv {
-                page.reservations.iter().for_each(|found| push_row(&mut text, csv_cells(found)));
+                csv_rows(&(&page).into()).for_each(|cells| push_row(&mut text, cells));
             } else if self.remote.is_json() {
                 for found in &page.reservations {
                     text += &printer::row_line(reservation_output(found)?.into_json());
@@ -210,31 +208,4 @@ fn table_cells(found: &NamedReservation) -> [String; TABLE_COLUMNS.len()] {
         found.quantity.to_string(),
         time_cell(found.ended_ms.max(found.deadline_ms)),
     ]
-}
-
-fn csv_cells(found: &NamedReservation) -> [String; 16] {
-    let (note, note_base64) = note_fields(&found.texts);
-    let is_cancelled = found.state == ReservationState::Cancelled;
-    [
-        found.id_key().to_string(),
-        found.state.name().to_owned(),
-        found.product_key().to_string(),
-        found.user_key().to_string(),
-        found.quantity.to_string(),
-        time_cell(found.deadline_ms),
-        time_cell(found.ended_ms),
-        if is_cancelled { found.reason.to_string() } else { String::new() },
-        cause_of(found.reason).unwrap_or_default().to_owned(),
-        found.sequence.to_string(),
-        note.unwrap_or_default(),
-        note_base64.unwrap_or_default(),
-        found.order_key().to_string(),
-        found.texts.order().map_or(1, |part| part.version).to_string(),
-        u8::from(found.is_drawn()).to_string(),
-        found.returned.to_string(),
-    ]
-}
-
-fn time_cell(time_ms: u64) -> String {
-    if time_ms == 0 { String::new() } else { Utc(time_ms).to_string() }
 }
