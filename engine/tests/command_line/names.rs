@@ -122,6 +122,8 @@ fn a_count_below_the_holds_shows_its_shortfall_everywhere() {
 
     shop.expect("sluice confirm A-1", 0, "confirmed");
     assert_eq!(shop.expect("sluice confirm A-2", 1, "cancelled")["cause"], "shortfall");
+    let text = shop.run("sluice confirm A-2 || true");
+    assert!(text.matches("A count has").count() == 1 && text.contains("Refund"), "{text}");
     assert!(shop.run("sluice reservations --user 2").contains("cancelled (shortfall)"));
     let moment =
         shop.expect("sluice product show SNK", 0, "product")["counted_ms"].as_u64().unwrap();

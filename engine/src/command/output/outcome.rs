@@ -156,7 +156,8 @@ fn notes(command: &str, report: &Report) -> Vec<String> {
         notes.push(CANCEL_FIRST);
     }
     if report.cause == Some("shortfall") {
-        notes.push(SHORTFALL);
+        // The detail says the same, but has no advice.
+        notes = vec![SHORTFALL];
     }
     if notes.is_empty() && !report.is_success && report.status.class() == StatusClass::Decided {
         notes.push(report.status.description());
