@@ -17,6 +17,36 @@ use crate::call::CallRequest;
 use crate::error::Error;
 use crate::ids::new_reservation_id;
 
+macro_rules! item_list_methods {
+    () => {
+        /// Adds an item. It includes the units on which its product draws. Items of one product
+        /// count together.
+        pub fn item(self, product: impl Into<ProductKey>, quantity: u32) -> Self {
+            self.items([(product, quantity)])
+        }
+
+        /// Adds items: products with their quantities.
+        pub fn items(
+            mut self,
+            items: impl IntoIterator<Item = (impl Into<ProductKey>, u32)>,
+        ) -> Self {
+            self.items
+                .extend(items.into_iter().map(|(product, quantity)| (product.into(), quantity)));
+            self
+        }
+
+        /// Sets the id of the request, which may have been sent before. A repeat changes nothing.
+        pub fn with_id(self, id: impl Into<ReservationKey>) -> Self {
+            Self { id: id.into(), id_origin: IdOrigin::Reused, ..self }
+        }
+
+        /// Like [`StockChange::passed_on`](super::StockChange::passed_on).
+        pub fn passed_on(self) -> Self {
+            Self { id_origin: IdOrigin::Unmarked, ..self }
+        }
+    };
+}
+
 /// A request to reserve 1 to 100 items for a user, all or none, or to replace the items of a hold.
 /// Pass it to [`Client::reserve_basket`](crate::Client::reserve_basket).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,31 +79,12 @@ impl Basket {
         }
     }
 
-    /// Adds an item. Items of one product count together.
-    pub fn item(self, product: impl Into<ProductKey>, quantity: u32) -> Self {
-        self.items([(product, quantity)])
-    }
-
-    /// Adds items: products with their quantities.
-    pub fn items(mut self, items: impl IntoIterator<Item = (impl Into<ProductKey>, u32)>) -> Self {
-        self.items.extend(items.into_iter().map(|(product, quantity)| (product.into(), quantity)));
-        self
-    }
-
-    /// Like [`NamedReserve::with_id`](super::NamedReserve::with_id).
-    pub fn with_id(self, id: impl Into<ReservationKey>) -> Self {
-        Self { id: id.into(), id_origin: IdOrigin::Reused, ..self }
-    }
+    item_list_methods!();
 
     /// Like [`Reserve::with_new_id`](super::Reserve::with_new_id). For a change, it says that this
     /// version was never sent before.
     pub fn with_new_id(self, id: impl Into<ReservationKey>) -> Self {
         Self { id: id.into(), id_origin: IdOrigin::New, ..self }
-    }
-
-    /// Like [`StockChange::passed_on`](super::StockChange::passed_on).
-    pub fn passed_on(self) -> Self {
-        Self { id_origin: IdOrigin::Unmarked, ..self }
     }
 
     /// With a version from 2 to 1,000, the request is a *change*: its items replace those of the
@@ -203,26 +214,7 @@ impl Return {
         }
     }
 
-    /// Adds an item. The units on which its product draws come back with it.
-    pub fn item(self, product: impl Into<ProductKey>, quantity: u32) -> Self {
-        self.items([(product, quantity)])
-    }
-
-    /// Adds items: products with their quantities.
-    pub fn items(mut self, items: impl IntoIterator<Item = (impl Into<ProductKey>, u32)>) -> Self {
-        self.items.extend(items.into_iter().map(|(product, quantity)| (product.into(), quantity)));
-        self
-    }
-
-    /// Sets the id of the return, which may have been sent before. A repeat changes nothing.
-    pub fn with_id(self, id: impl Into<ReservationKey>) -> Self {
-        Self { id: id.into(), id_origin: IdOrigin::Reused, ..self }
-    }
-
-    /// Like [`StockChange::passed_on`](super::StockChange::passed_on).
-    pub fn passed_on(self) -> Self {
-        Self { id_origin: IdOrigin::Unmarked, ..self }
-    }
+    item_list_methods!();
 
     /// Names the buyer. An order that the ledger has folded needs this, and the items.
     pub fn user(self, user: impl Into<UserKey>) -> Self {
