@@ -205,8 +205,8 @@ fn trim_line(line: &str) -> &str {
 }
 
 fn starts_with_error(text: &str) -> bool {
-    let word = text.split([',', ';', '|', '\t', ' ']).next().unwrap_or_default();
-    SPREADSHEET_ERRORS.split(' ').any(|error| error == word)
+    let word = || text.split([',', ';', '|', '\t', ' ']).next();
+    text.starts_with('#') && SPREADSHEET_ERRORS.split(' ').any(|error| Some(error) == word())
 }
 
 /// Whether the text is one word, and no number with the marks of a spreadsheet.

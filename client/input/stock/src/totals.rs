@@ -23,7 +23,8 @@ pub(crate) fn add_up(
     });
     // Countries with a decimal comma separate cells with another character.
     let has_english_commas = marks.is_empty() && separator == Some(b',');
-    let (mut products, mut indexes, mut rows) = (Vec::new(), HashMap::new(), HashMap::new());
+    let mut indexes = HashMap::with_capacity(list.len().min(FILE_PRODUCTS_MAX));
+    let (mut products, mut rows) = (Vec::new(), HashMap::with_capacity(list.len()));
     for record in &list {
         let index = *indexes.entry(&record.product).or_insert(products.len());
         let supply = read_supply(record, mark, has_english_commas, &mut notes);

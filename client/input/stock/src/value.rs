@@ -32,9 +32,8 @@ pub(crate) fn read_key(cell: &str) -> Result<(Cow<'_, str>, bool), String> {
     if text.len() < cell.len() {
         return Ok((text, true));
     }
-    let is_word = |words: &[&str]| {
-        words.iter().any(|word| word.eq_ignore_ascii_case(cell.trim_end_matches(':')))
-    };
+    let bare = cell.trim_end_matches(':');
+    let is_word = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(bare));
     // Without the sign, a text such as `12E4` is a usual name.
     let has_exponent =
         cell.contains('+') && matches!(read_count(cell), Err(InputError::Unclear(_)));
