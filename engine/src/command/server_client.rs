@@ -198,15 +198,16 @@ fn unresolved_advice(id: ReservationId) -> String {
 mod tests {
     use super::*;
 
+    fn server_args(flags: &str) -> ServerArgs {
+        let command = ServerArgs::augment_args(clap::Command::new("sluice").no_binary_name(true));
+        let matches = command.mut_args(|arg| arg.env(None)).get_matches_from(flags.split(' '));
+        clap::FromArgMatches::from_arg_matches(&matches).expect("the flags are valid")
+    }
+
     #[test]
     fn the_error_for_an_unknown_outcome_suggests_the_resolve_command() {
         let server = "sluice://10.0.0.1,10.0.0.2";
-        let args = ServerArgs {
-            credentials: CredentialArgs::default(),
-            server: server.to_owned(),
-            deadline: Duration::from_secs(1),
-            json: true,
-        };
+        let args = server_args(&format!("--server {server}"));
         let error = args.with_resolve_command(Error::Unresolved { id: ReservationId(0xab) }.into());
         let json = error.json();
         assert_eq!(json["exit"], 3);
@@ -219,9 +220,7 @@ mod tests {
     #[test]
     fn the_suggested_command_keeps_the_credentials() {
         let flags = "--server db1:7400 --token-file token --trust ca.pem";
-        let command = ServerArgs::augment_args(clap::Command::new("sluice").no_binary_name(true));
-        let matches = command.get_matches_from(flags.split(' '));
-        let args = <ServerArgs as clap::FromArgMatches>::from_arg_matches(&matches).unwrap();
+        let args = server_args(flags);
         let json =
             args.with_resolve_command(Error::Unresolved { id: ReservationId(1) }.into()).json();
         assert!(json["message"].as_str().unwrap().ends_with(flags), "{json}");
@@ -229,9 +228,7 @@ mod tests {
 
     #[test]
     fn the_suggested_command_has_the_text_of_the_id() {
-        let command = ServerArgs::augment_args(clap::Command::new("sluice").no_binary_name(true));
-        let matches = command.get_matches_from(["--server", "db1:7400"]);
-        let args = <ServerArgs as clap::FromArgMatches>::from_arg_matches(&matches).unwrap();
+        let args = server_args("--server db1:7400");
         for (text, end) in [("A 1", "'A 1' --server db1:7400"), ("-1", "--server db1:7400 -- -1")] {
             let id = sluice_client::ReservationKey::from(text);
             let error = CommandError::from(Error::Unresolved { id: id.id() }).naming_id(&id);
@@ -244,12 +241,7 @@ mod tests {
 
     #[test]
     fn an_invalid_url_is_a_usage_error() {
-        let args = ServerArgs {
-            credentials: CredentialArgs::default(),
-            server: "http://localhost:7400".to_owned(),
-            deadline: Duration::from_secs(1),
-            json: true,
-        };
+        let args = server_args("--server http://localhost:7400");
         let error = args
             .connect_and_run::<CommandOutput>(async |_| panic!("there is no server"))
             .unwrap_err();
@@ -260,12 +252,7 @@ mod tests {
     fn a_missing_server_is_unavailable() {
         // The port was bound and released, so no process listens on it.
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let args = ServerArgs {
-            credentials: CredentialArgs::default(),
-            server: format!("sluice://127.0.0.1:{port}"),
-            deadline: Duration::from_millis(50),
-            json: true,
-        };
+        let args = server_args(&format!("--server sluice://127.0.0.1:{port} --deadline 50ms"));
         let error = args
             .connect_and_run::<CommandOutput>(async |_| panic!("there is no server"))
             .unwrap_err();

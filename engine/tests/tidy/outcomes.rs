@@ -1,7 +1,7 @@
 //! Checks that no `match` forgets an outcome.
 //!
-//! The outcomes are `#[non_exhaustive]`, so the compiler demands a wildcard in other crates. Clippy
-//! can list what a wildcard hides, but not inside a `Result` or a tuple, and only for all enums.
+//! The outcomes are `#[non_exhaustive]`, so the compiler demands a wildcard in other crates. The
+//! lint of clippy for this sees no outcome inside a `Result` or a tuple, and covers every enum.
 
 use std::collections::BTreeMap;
 

@@ -3,3 +3,18 @@
 pub(super) mod ban;
 pub(super) mod line;
 pub(super) mod sale;
+
+use clap::Args;
+
+use crate::command::input::arguments::parse_sale;
+use crate::command::server_client::ServerArgs;
+
+/// The name of a sale, and the servers that have it.
+#[derive(Debug, Args)]
+pub struct SaleNameArgs {
+    /// Name of the sale, such as black-friday
+    #[arg(value_name = "SALE", value_parser = parse_sale)]
+    name: String,
+    #[command(flatten)]
+    remote: ServerArgs,
+}

@@ -25,7 +25,7 @@ pub(crate) fn print_clap_error(error: &Error) -> Exit {
         let error = CommandError::new(Exit::Usage, "usage", summary(&error.to_string()));
         return printer::print_result(Err(error), true);
     }
-    printer::write_to_stderr(&text(error));
+    printer::report(&text(error));
     Exit::Usage
 }
 

@@ -174,8 +174,7 @@ pub(crate) fn parse_small_count(text: &str) -> Result<u32, String> {
 }
 
 pub(crate) fn parse_group(text: &str) -> Result<String, String> {
-    let is_valid = GroupName::new(text).is_some();
-    is_valid.then(|| text.to_owned()).ok_or_else(|| {
+    GroupName::new(text).map(|_| text.to_owned()).ok_or_else(|| {
         format!(
             "the name of a group has 1 to {GROUP_NAME_MAX} characters of a-z, 0-9, '-', '_' and '.', for \
             example order-system"

@@ -31,7 +31,7 @@ impl QuestionArgs {
         if !self.must_ask() {
             return Ok(());
         }
-        printer::write_to_stderr(effect);
+        printer::report(effect);
         let _ = write!(io::stderr(), "This cannot be undone. Continue? [y/N] ");
         let mut answer = String::new();
         let is_read = io::stdin().read_line(&mut answer).is_ok();

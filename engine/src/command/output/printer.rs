@@ -145,7 +145,7 @@ pub(crate) fn print_result(result: Result<CommandOutput, CommandError>, as_json:
         Ok(output) => print(&output.text(), output.exit()),
         Err(error) if as_json => print(&json_line(error.json()), error.exit),
         Err(error) => {
-            write_to_stderr(&error.text());
+            report(&error.text());
             error.exit
         }
     }
@@ -163,7 +163,7 @@ pub(crate) fn row_line(mut object: Json) -> String {
     static WARNING: Once = Once::new();
     if let Some(name) = released::add_id_strings(&mut object) {
         WARNING.call_once(|| {
-            write_to_stderr(&format!(
+            report(&format!(
                 "sluice: warning: JavaScript and jq may round the number in `{name}` to another \
                 id. Read `{name}_str` instead, and the fields with `_str` for all other ids"
             ));
@@ -197,31 +197,19 @@ pub(crate) fn try_print(text: &str) -> Result<bool, CommandError> {
 
 /// Writes to standard output. A closed pipe (`| head`) is not an error, but a full disk is.
 pub(crate) fn print(text: &str, exit: Exit) -> Exit {
-    let mut out = io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        Ok(()) => exit,
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => exit,
-        Err(error) => {
-            print_error(&format!("cannot write to standard output: {error}"), Exit::Internal)
-        }
-    }
-}
-
-/// Prints the progress of a long command to standard error.
-pub(crate) fn report(progress: &str) {
-    write_to_stderr(progress);
+    try_print(text).map_or_else(|error| print_error(&error.message, error.exit), |_| exit)
 }
 
 /// Prints an error or a notice to standard error, and returns `exit` unchanged. For a notice,
 /// callers pass [`Exit::Done`].
 pub(crate) fn print_error(message: &str, exit: Exit) -> Exit {
-    write_to_stderr(&format!("sluice: {message}"));
+    report(&format!("sluice: {message}"));
     exit
 }
 
 /// Writes text to standard error. Long lines are broken only for a terminal, so that a message in a
 /// log file stays on one line.
-pub(crate) fn write_to_stderr(text: &str) {
+pub(crate) fn report(text: &str) {
     let is_terminal = io::stderr().is_terminal();
     let text = if is_terminal { wrap(text) } else { text.to_owned() };
     // Standard error may be closed. There is no other place to report this.

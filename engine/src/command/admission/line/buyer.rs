@@ -13,7 +13,7 @@ use sluice_client::{
 };
 use sluice_protocol::report::Report;
 
-use super::{LineNameArgs, parse_place};
+use super::{SaleNameArgs, parse_place};
 use crate::command::input::arguments::{parse_quantity, parse_tier, parse_user_key};
 use crate::command::input::time::{HumanDuration, parse_duration};
 use crate::command::output::{CommandError, CommandOutput, Exit, count_of, printer, user_json};
@@ -47,12 +47,12 @@ pub struct LineJoinArgs {
     #[arg(long, value_name = "TIER", value_parser = parse_tier)]
     tier: Option<u8>,
     #[command(flatten)]
-    line: LineNameArgs,
+    line: SaleNameArgs,
 }
 
 impl LineJoinArgs {
     pub(super) fn run(&self) -> Exit {
-        let LineNameArgs { name, remote } = &self.line;
+        let SaleNameArgs { name, remote } = &self.line;
         remote.run_lines(async |client| {
             let outcome = client.join_line(name, &self.user, self.tier.unwrap_or(0)).await?;
             let fields = json!({ "sale": name, "user": user_json(&self.user) });
@@ -97,12 +97,12 @@ pub struct LineClaimArgs {
     )]
     wait: Option<Duration>,
     #[command(flatten)]
-    line: LineNameArgs,
+    line: SaleNameArgs,
 }
 
 impl LineClaimArgs {
     pub(super) fn run(&self) -> Exit {
-        let LineNameArgs { name, remote } = &self.line;
+        let SaleNameArgs { name, remote } = &self.line;
         remote.run_lines(async |client| {
             let outcome = self.claim(&client).await?;
             let (report, fields) =
@@ -195,12 +195,12 @@ pub struct LineLeaveArgs {
     #[arg(long, value_name = "PLACE", value_parser = parse_place)]
     place: Place,
     #[command(flatten)]
-    line: LineNameArgs,
+    line: SaleNameArgs,
 }
 
 impl LineLeaveArgs {
     pub(super) fn run(&self) -> Exit {
-        let LineNameArgs { name, remote } = &self.line;
+        let SaleNameArgs { name, remote } = &self.line;
         remote.run(async |client| {
             let outcome = client.leave_line(name, &self.user, &self.place).await?;
             let fields = json!({ "sale": name, "user": user_json(&self.user) });

@@ -16,7 +16,7 @@ use sluice_input::{quote, read_id, trim};
 use tempfile::NamedTempFile;
 
 use super::state::state_output;
-use super::{LineNameArgs, unknown_line};
+use super::{SaleNameArgs, unknown_line};
 use crate::command::input::file::{is_standard_input, usage_error};
 use crate::command::output::{CommandError, CommandOutput, Exit, grouped, printer};
 
@@ -36,7 +36,7 @@ pub struct LineExportArgs {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     file: PathBuf,
     #[command(flatten)]
-    line: LineNameArgs,
+    line: SaleNameArgs,
 }
 
 impl LineExportArgs {

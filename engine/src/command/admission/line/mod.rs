@@ -20,9 +20,8 @@ use sluice_client::outcome::Outcome;
 use sluice_client::{Bytes32, Client, Place};
 use sluice_protocol::report::ReportStatus;
 
-use crate::command::input::arguments::parse_sale;
+use super::SaleNameArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit};
-use crate::command::server_client::ServerArgs;
 use buyer::{LineClaimArgs, LineJoinArgs, LineLeaveArgs};
 use early_list::LineExportArgs;
 use put::LinePutArgs;
@@ -34,7 +33,7 @@ pub enum LineSubcommand {
     /// Give a sale a line, or change the settings of its line
     Put(LinePutArgs),
     /// Show the public state of a line
-    Show(LineNameArgs),
+    Show(SaleNameArgs),
     /// Remove a line. All its places and tickets become invalid
     Remove(LineRemoveArgs),
     /// Pass in the value of the beacon, after the early list has closed and before the start
@@ -77,21 +76,11 @@ impl LineSubcommand {
     }
 }
 
-/// The sale of a line, and the servers that have it.
-#[derive(Debug, Args)]
-pub struct LineNameArgs {
-    /// Name of the sale, such as black-friday
-    #[arg(value_name = "SALE", value_parser = parse_sale)]
-    name: String,
-    #[command(flatten)]
-    remote: ServerArgs,
-}
-
 /// Arguments of `sluice line value`.
 #[derive(Debug, Args)]
 pub struct LineValueArgs {
     #[command(flatten)]
-    line: LineNameArgs,
+    line: SaleNameArgs,
     /// Value of the announced round, as 64 hexadecimal digits. For drand, it is `randomness`
     #[arg(value_name = "HEX", value_parser = parse_value)]
     value: Bytes32,
@@ -104,7 +93,7 @@ pub struct LineRemoveArgs {
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    line: LineNameArgs,
+    line: SaleNameArgs,
 }
 
 impl LineRemoveArgs {

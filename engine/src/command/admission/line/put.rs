@@ -9,7 +9,7 @@ use sluice_client::{
     Beacon, BeaconSchedule, BeaconSource, Client, LineAnnouncement, LineChange, RateLimit,
 };
 
-use super::LineNameArgs;
+use super::SaleNameArgs;
 use super::state::{value_location, with_settings};
 use crate::command::input::arguments::parse_count;
 use crate::command::input::file::usage_error;
@@ -65,7 +65,7 @@ pub struct LinePutArgs {
     #[arg(long, value_name = "WHEN", value_parser = parse_moment)]
     beacon_time: Option<TimeArg>,
     #[command(flatten)]
-    line: LineNameArgs,
+    line: SaleNameArgs,
 }
 
 impl LinePutArgs {

@@ -21,7 +21,8 @@ use sluice_client::{Client, NOT_SCHEDULED, Sale, SaleSettings};
 use sluice_json::views::{RateJson, SaleJson};
 use sluice_protocol::report::{Report, ReportStatus};
 
-use crate::command::input::arguments::{parse_sale, parse_user_limit};
+use super::SaleNameArgs;
+use crate::command::input::arguments::parse_user_limit;
 use crate::command::output::{CommandError, CommandOutput, Exit, merged};
 use crate::command::server_client::ServerArgs;
 use keys::{KeySubcommand, TicketArgs};
@@ -105,16 +106,6 @@ impl SaleSubcommand {
 /// Arguments of `sluice sale list`.
 #[derive(Debug, Args)]
 pub struct SaleListArgs {
-    #[command(flatten)]
-    remote: ServerArgs,
-}
-
-/// The name of a sale, and the servers that have it.
-#[derive(Debug, Args)]
-pub struct SaleNameArgs {
-    /// Name of the sale, such as black-friday
-    #[arg(value_name = "SALE", value_parser = parse_sale)]
-    name: String,
     #[command(flatten)]
     remote: ServerArgs,
 }
