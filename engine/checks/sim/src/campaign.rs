@@ -4,12 +4,13 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use crate::coverage::Coverage;
 use crate::panics;
 use crate::plan::{RunMode, RunPlan, RunScope};
+use crate::workload::line_sizes;
 use crate::world::{RunFailure, RunOutcome, World};
 use sluice_checker::checkers::CheckCounts;
 
@@ -29,6 +30,8 @@ pub struct Campaign {
     /// The time during which faults and client jobs can start in each run, in microseconds of
     /// virtual time. If it is `None`, the seed determines it.
     pub span_us: Option<u64>,
+    /// Whether to skip the seeds without a line whose users name products.
+    pub only_wishes: bool,
     /// The number of runs that are executed at the same time.
     pub threads: usize,
     /// Whether to stop after the first failure.
@@ -96,15 +99,14 @@ impl Campaign {
     /// Executes all runs. Calls `progress` after each run. If it returns false, no other run is
     /// started.
     pub fn run(&self, progress: &(dyn Fn(&RunOutcome) -> bool + Sync)) -> CampaignReport {
-        let (next, stop) = (AtomicU64::new(0), AtomicBool::new(false));
+        let seeds = (self.first_seed..).filter(|seed| !self.only_wishes || self.has_wishes(*seed));
+        let (seeds, stop) = (Mutex::new((0..self.seeds).zip(seeds)), AtomicBool::new(false));
         let report = Mutex::new(CampaignReport::default());
         let worker = || {
             while !stop.load(Ordering::Relaxed) {
-                let number = next.fetch_add(1, Ordering::Relaxed);
-                if number >= self.seeds {
-                    return;
-                }
-                let outcome = self.run_one(self.first_seed + number);
+                let next = seeds.lock().expect("no thread panics while it holds the lock").next();
+                let Some((_, seed)) = next else { return };
+                let outcome = self.run_one(seed);
                 let continues =
                     progress(&outcome) && !(self.stops_at_failure && outcome.failure.is_some());
                 stop.fetch_or(!continues, Ordering::Relaxed);
@@ -119,6 +121,12 @@ impl Campaign {
         let mut report = report.into_inner().expect("no thread panics while it holds the lock");
         report.failed.sort_by_key(|failed| failed.seed);
         report
+    }
+
+    /// A small run has no line, so its seed is judged like that of a large one.
+    fn has_wishes(&self, seed: u64) -> bool {
+        let plan = RunPlan::new(seed, RunMode::Liveness, self.span_us, RunScope::default());
+        plan.line_users > 0 && !line_sizes(&plan).is_empty()
     }
 
     fn run_one(&self, seed: u64) -> RunOutcome {

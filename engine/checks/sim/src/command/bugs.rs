@@ -45,6 +45,19 @@ const UNDETECTABLE: &[(&str, &str)] = &[
 const FOUND_IN_SMALL_RUNS: &[&str] =
     &["read_index_reused", "unknown_key_without_read_index", "copy_in_flight_ignored"];
 
+/// Bugs that show only while the users of a line compete for the products that they name. One run
+/// in twelve has such users, and in a long run they rarely meet. So the command searches only with
+/// these runs, and makes them short, unless the user has chosen a kind of run.
+const FOUND_AMONG_WISHES: &[&str] = &["line_forgets_waiting_wish", "ticket_takes_promised_units"];
+const WISHES_SPAN_MINUTES: f64 = 0.5;
+
+/// The runs with which the command searches for a bug.
+#[derive(Clone, Copy)]
+struct BugSearch {
+    mode: RunMode,
+    only_wishes: bool,
+}
+
 /// The arguments of `bugs`.
 #[derive(Debug, Args)]
 pub(crate) struct BugsArgs {
@@ -68,13 +81,17 @@ pub(crate) fn bugs(args: &BugsArgs) -> Result<bool, String> {
     let names = mutant_names()?.filter(|name| is_selected(name));
     let (mut times, mut missed) = (Vec::new(), Vec::new());
     // The kinds of runs, each with the highest number of runs that a bug has needed.
-    let mut searches = [(args.run_options.mode, 1), (RunMode::Small, 1)];
+    let mut searches =
+        [(args.run_options.mode, false), (RunMode::Small, false), (RunMode::Liveness, true)]
+            .map(|(mode, only_wishes)| (BugSearch { mode, only_wishes }, 1));
     for name in names {
         let start = Instant::now();
-        let is_small =
-            args.run_options.mode == RunMode::Mixed && FOUND_IN_SMALL_RUNS.contains(&name);
-        let (mode, runs_max) = &mut searches[usize::from(is_small)];
-        let report = run_with_mutant(args, *mode, Some(name), None)?;
+        let (search, runs_max) = match args.run_options.mode {
+            RunMode::Mixed if FOUND_IN_SMALL_RUNS.contains(&name) => &mut searches[1],
+            RunMode::Mixed if FOUND_AMONG_WISHES.contains(&name) => &mut searches[2],
+            _ => &mut searches[0],
+        };
+        let report = run_with_mutant(args, *search, Some(name), None)?;
         let seconds = start.elapsed().as_secs_f64();
         let runs = report["runs"].as_u64().unwrap_or(0);
         match report["failed"].get(0) {
@@ -103,10 +120,10 @@ pub(crate) fn bugs(args: &BugsArgs) -> Result<bool, String> {
         );
     }
     let mut failed = 0;
-    for (mode, runs) in searches {
-        let report = run_with_mutant(args, mode, None, Some(runs))?;
+    for (search, runs) in searches {
+        let report = run_with_mutant(args, search, None, Some(runs))?;
         for run in report["failed"].as_array().into_iter().flatten() {
-            println!("FAILED without a bug: seed {}, mode {mode}", run["seed"]);
+            println!("FAILED without a bug: {}", run["replay"]);
             failed += 1;
         }
     }
@@ -124,7 +141,7 @@ pub(crate) fn bugs(args: &BugsArgs) -> Result<bool, String> {
 /// process ends after the first failed run, after `seeds` runs, or at the time limit.
 fn run_with_mutant(
     args: &BugsArgs,
-    mode: RunMode,
+    BugSearch { mode, only_wishes }: BugSearch,
     mutant: Option<&str>,
     seeds: Option<u64>,
 ) -> Result<Value, String> {
@@ -133,7 +150,10 @@ fn run_with_mutant(
     let mut command = Command::new(program);
     command.args(["run", "--json", "--mode", &mode.to_string()]);
     command.args(["--first-seed", &args.first_seed.to_string()]);
-    if let Some(minutes) = args.run_options.span_minutes {
+    command.args(only_wishes.then_some("--only-wishes"));
+    if let Some(minutes) =
+        args.run_options.span_minutes.or(only_wishes.then_some(WISHES_SPAN_MINUTES))
+    {
         command.args(["--span-minutes", &minutes.to_string()]);
     }
     match seeds {

@@ -23,6 +23,9 @@ pub(crate) struct RunArgs {
     /// First seed
     #[arg(long, default_value_t = 1)]
     first_seed: u64,
+    /// Skip the seeds without a line whose users name products
+    #[arg(long, hide = true, requires = "json")]
+    only_wishes: bool,
     /// Start new runs for this many minutes
     #[arg(long)]
     minutes: Option<f64>,
@@ -63,6 +66,7 @@ pub(crate) fn run(args: &RunArgs) -> Result<bool, String> {
         seeds,
         mode: args.run_options.mode,
         span_us: args.run_options.span_us(),
+        only_wishes: args.only_wishes,
         threads: args.threads,
         stops_at_failure: !args.keep_going,
     };

@@ -30,7 +30,7 @@ pub(super) const LINE_PRODUCT: ProductId = ProductId(100);
 
 /// The products that users can name. In half of the runs there are none, and the sale has only
 /// [`LINE_PRODUCT`].
-pub(super) fn line_sizes(plan: &RunPlan) -> Vec<ProductId> {
+pub(crate) fn line_sizes(plan: &RunPlan) -> Vec<ProductId> {
     let count = *plan.random("line sizes", 0).pick(&[0, 0, 0, 1, 2, 3]);
     (0..count).map(|nth: u64| ProductId(LINE_PRODUCT.0 + nth)).collect()
 }

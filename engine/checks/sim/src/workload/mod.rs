@@ -48,6 +48,7 @@ use self::access_paths::AccessPaths;
 pub(crate) use self::consumers::ConsumerAction;
 use self::consumers::SimConsumers;
 pub(crate) use self::exchange::{FrameRequest, WorkloadContext};
+pub(crate) use self::line_jobs::line_sizes;
 use self::line_users::LineUsers;
 use crate::plan::RunPlan;
 use crate::random::SimRng;

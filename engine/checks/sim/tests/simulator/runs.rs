@@ -45,6 +45,7 @@ fn campaign(mode: RunMode, seeds: u64) {
         seeds,
         mode,
         span_us: Some(SPAN_US),
+        only_wishes: false,
         threads: 2,
         stops_at_failure: true,
     };
