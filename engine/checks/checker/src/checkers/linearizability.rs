@@ -62,10 +62,9 @@ impl LinearizabilityChecker {
         for answer in reply.answers() {
             let index = answer.as_of().index;
             // "Sold out" is final, because the product is sealed. So any node may return it, even
-            // with an old index. The same holds for a malformed basket.
-            let is_malformed = source == AnswerSource::State
-                && matches!(call.request, RecordedRequest::Basket(_))
-                && answer.status() == Some(Status::Invalid);
+            // with an old index. The same holds for a basket that no state allows.
+            let is_malformed =
+                source == AnswerSource::State && timeline.is_malformed_basket(call, answer.as_of());
             if index < lowest_index && answer.status() != Some(Status::SoldOut) && !is_malformed {
                 return violation!(
                     "linearizability",

@@ -8,6 +8,7 @@ mod scripted;
 
 mod access;
 mod answers;
+mod baskets;
 mod copies;
 mod correct_runs;
 mod lookups;

@@ -3,6 +3,7 @@
 
 use sluice_ledger::command::{BasketLine, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::BasketItem;
+use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status, Texts};
 
@@ -13,6 +14,15 @@ use crate::checkout_request::basket_line;
 use crate::history::{RecordedCall, RecordedRequest};
 
 impl Timeline {
+    /// Whether the call is a basket with a field out of its range. The result is the same at each
+    /// position. Too many summed units do not count, because they depend on the draws.
+    pub fn is_malformed_basket(&self, call: &RecordedCall, at: LedgerPosition) -> bool {
+        let RecordedRequest::Basket(basket) = &call.request else { return false };
+        let items: Vec<_> = basket.wire_items().iter().map(basket_line).collect();
+        let shop: &dyn ShopState = &PastState(self, at);
+        shop.invalid_basket(&items, &call.item_texts()).is_some()
+    }
+
     /// Like [`Self::check_reply`]. The position of the first answer is valid.
     pub(super) fn check_run(
         &self,
