@@ -12,23 +12,11 @@ use sluice_protocol::request::{
 use sluice_protocol::response::{ProductReply, ReservationReply};
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
-use crate::scripted::run::{NODES, ScriptedRun, TERMS, command_batch};
-
-/// A xorshift generator. With another one, the fixed seed below would lose its rare case.
-struct TestRng(u64);
-
-impl TestRng {
-    fn below(&mut self, n: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % n
-    }
-}
+use crate::scripted::run::{NODES, ScriptedRun, TERMS, command_batch, reserve};
 
 struct RandomClients {
     run: ScriptedRun,
-    random: TestRng,
+    random: fastrand::Rng,
     /// Requests that were sent, but neither proposed nor answered.
     open: Vec<(CallId, RecordedRequest)>,
     /// Replies that were sent, but not received.
@@ -40,9 +28,9 @@ struct RandomClients {
 
 impl RandomClients {
     fn random_request(&mut self) -> RecordedRequest {
-        let product = 1 + self.random.below(2);
-        let id = match self.random.below(3) {
-            0 if self.next_id > 1 => 1 + u128::from(self.random.below(self.next_id as u64)),
+        let product = 1 + self.random.u64(..2);
+        let id = match self.random.u64(..3) {
+            0 if self.next_id > 1 => 1 + u128::from(self.random.u64(..self.next_id as u64)),
             _ => self.next_id,
         };
         self.next_id = self.next_id.max(id + 1);
@@ -50,9 +38,9 @@ impl RandomClients {
         let stock = StockChangeItem::new(
             ReservationId(id),
             ProductId(product),
-            1 + self.random.below(2) as u32,
+            1 + self.random.u64(..2) as u32,
         );
-        match self.random.below(20) {
+        match self.random.u64(..20) {
             0..=7 => self.reserve(id, product),
             8..=9 => RecordedRequest::Confirm(item),
             10 => RecordedRequest::Cancel(item),
@@ -60,17 +48,17 @@ impl RandomClients {
             12 => RecordedRequest::Restock(stock),
             13 => RecordedRequest::WriteOff(stock),
             14 => {
-                let per_user_limit = self.random.below(3) as u32 * 2;
-                let hold_ms = 20 + self.random.below(3) as u32 * 10;
+                let per_user_limit = self.random.u64(..3) as u32 * 2;
+                let hold_ms = 20 + self.random.u64(..3) as u32 * 10;
                 let terms = ProductTerms { per_user_limit, hold_ms, ..TERMS };
                 RecordedRequest::PutProduct(PutProductItem::new(ProductId(product), Some(4), terms))
             }
-            15 if self.random.below(20) == 0 => {
+            15 if self.random.u64(..20) == 0 => {
                 RecordedRequest::Seal(ProductIdItem::new(ProductId(product)))
             }
             16 => RecordedRequest::ListProducts(ListProductsItem::new(
-                ProductId(self.random.below(4)),
-                1 + self.random.below(3) as u32,
+                ProductId(self.random.u64(..4)),
+                1 + self.random.u64(..3) as u32,
             )),
             17 | 15 => RecordedRequest::QueryProduct(ProductIdItem::new(ProductId(product))),
             _ => RecordedRequest::QueryReservation(item),
@@ -81,7 +69,7 @@ impl RandomClients {
     fn reserve(&mut self, id: u128, product: u64) -> RecordedRequest {
         let before = self.used.iter().find(|(used, ..)| *used == id).copied();
         let (.., product, user, quantity) = before.unwrap_or_else(|| {
-            (id, product, self.random.below(3), 1 + self.random.below(2) as u32)
+            (id, product, self.random.u64(..3), 1 + self.random.u64(..2) as u32)
         });
         let mut item =
             ReserveItem::new(ReservationId(id), ProductId(product), UserId(user), quantity);
@@ -91,24 +79,24 @@ impl RandomClients {
     }
 
     fn step(&mut self) {
-        match self.random.below(10) {
+        match self.random.u64(..10) {
             0..=4 => {
                 let request = self.random_request();
-                self.run.client = self.random.below(5) as u32;
+                self.run.client = self.random.u64(..5) as u32;
                 let call = self.run.send(request);
                 self.open.push((call, request));
             }
             5..=6 => self.commit(),
             7 => self.read(),
             8 => {
-                let ms = self.random.below(12);
+                let ms = self.random.u64(..12);
                 self.run.advance_ms(ms);
             }
             _ => {
-                for _ in 0..self.random.below(4).min(self.replies_in_flight.len() as u64) {
-                    let at = self.random.below(self.replies_in_flight.len() as u64) as usize;
+                for _ in 0..self.random.u64(..4).min(self.replies_in_flight.len() as u64) {
+                    let at = self.random.u64(..self.replies_in_flight.len() as u64) as usize;
                     let (call, reply) = self.replies_in_flight.swap_remove(at);
-                    if self.random.below(12) != 0 {
+                    if self.random.u64(..12) != 0 {
                         self.run.receive_reply(call, reply).unwrap();
                     }
                 }
@@ -121,7 +109,7 @@ impl RandomClients {
     fn commit(&mut self) {
         let mut taken = Vec::new();
         for (call, request) in std::mem::take(&mut self.open) {
-            match self.random.below(12) {
+            match self.random.u64(..12) {
                 0..=6 if request.command_kind().is_some() => taken.push((call, request)),
                 7 => self
                     .replies_in_flight
@@ -134,7 +122,7 @@ impl RandomClients {
             self.run.commit(taken.iter().map(|(_, request)| command_batch(request)).collect());
         for ((call, _), answer) in taken.into_iter().zip(answers) {
             let answer =
-                if self.random.below(15) == 0 { Answer::outcome_unknown() } else { answer };
+                if self.random.u64(..15) == 0 { Answer::outcome_unknown() } else { answer };
             self.replies_in_flight.push((call, RecordedReply::Answer(answer)));
         }
     }
@@ -213,7 +201,7 @@ fn run_random_clients(seed: u64, steps: u64, settings: LedgerSettings) -> CheckC
     };
     let mut clients = RandomClients {
         run: ScriptedRun::with(setup),
-        random: TestRng(seed | 1),
+        random: fastrand::Rng::with_seed(seed),
         open: Vec::new(),
         replies_in_flight: Vec::new(),
         used: Vec::new(),
@@ -226,12 +214,23 @@ fn run_random_clients(seed: u64, steps: u64, settings: LedgerSettings) -> CheckC
     clients.finish()
 }
 
-/// With this seed, one entry stores a refusal and evicts it again, and the same request is also
+/// One entry stores a refusal and evicts it again, and the same request is also
 /// refused from the state at this index. The checkers must accept both answers.
 #[test]
 fn a_refusal_that_its_own_entry_has_evicted_can_be_repeated_without_the_log() {
     let settings = LedgerSettings { records_max: 1, ..LedgerSettings::default() };
-    run_random_clients(14_338_090_810_876_725_899, 250, settings);
+    let mut run = ScriptedRun::with(CheckerSetup { settings, ..CheckerSetup::new(&NODES) });
+    run.put(1, 4, TERMS);
+    let requests = [1, 2, 1].map(|id| reserve(id, 1, 7, 5));
+    let calls = requests.map(|request| run.send(request));
+    let mut answers = run.commit(requests[..2].iter().map(command_batch).collect());
+    assert!(run.log.ledger.reservation(ReservationId(1)).is_none(), "the refusal is evicted");
+    answers.push(run.shortage(1));
+    assert_eq!(answers[0], answers[2]);
+    for (call, answer) in calls.into_iter().zip(answers) {
+        run.receive(call, answer).unwrap();
+    }
+    run.finish().unwrap();
 }
 
 proptest! {
