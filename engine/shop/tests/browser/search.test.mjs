@@ -171,6 +171,7 @@ const STEPS = {
     await sees("#found-order", "Return RMA-1");
     await button("CART-1").click();
     await sees("#found-order", /soldVersion2.*0024-BLK2.*0027-BLK2, 2 returned/);
+    await sees(".timeline", /^ReservedChanged to version 2Sold on \d.*Returned 2 of 4$/);
     await screenshot("order");
     await button("eve").click();
     await sees("#found-user", /(?=.*CART-1SNK-AIR-0021-BLKreplaced)(?=.*CART-1SNK-AIR-0027-BLKsold)/);

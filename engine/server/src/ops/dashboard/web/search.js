@@ -35,6 +35,14 @@ const STATES = {
   tombstone: ["quiet", "blocked before it took units"],
 };
 
+/** @type {Record<string, string>} The end of the hold, for each state that has taken units. */
+const HOLD_ENDS = {
+  reserved: "Expires",
+  confirmed: "Sold",
+  cancelled: "Cancelled",
+  expired: "Expired",
+};
+
 /** @type {{query: Query, found?: Found, error?: string, at?: number} | null} */
 let current = null;
 
@@ -187,7 +195,28 @@ function orderStory(order) {
         [["Product"], ["units", "number"]],
         order.items.map((item) => [link(item.product), unitsOf(item)]),
       ),
+    !isPart && timeline(order),
   );
+}
+
+/**
+ * The steps that have led to the state of an order. The node knows only when its hold ends.
+ * @param {Reservation} order
+ */
+function timeline(order) {
+  const end = HOLD_ENDS[order.status];
+  if (!end) return null;
+  const { version = 1, items = [order] } = order;
+  const total = (/** @type {"quantity" | "returned"} */ field) =>
+    items.reduce((sum, item) => sum + (item.drawn ? 0 : Number(item[field] ?? 0)), 0);
+  const steps = [
+    "Reserved",
+    version > 1 && `Changed to version ${version}`,
+    timeOf(order) ? `${end} on ${timeOf(order)}` : end,
+    total("returned") > 0 && `Returned ${count(total("returned"))} of ${count(total("quantity"))}`,
+  ];
+  const rows = steps.map((step) => step && h("li", {}, step));
+  return h("ol", { class: "timeline", "aria-label": "Timeline" }, rows);
 }
 
 /** @param {Item} item */
