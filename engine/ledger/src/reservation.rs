@@ -25,6 +25,7 @@
 //! Deliberately not here: whether a user may have the units (`admission`), deadlines and sweeps
 //! (`expiry`), and counters (`product`).
 
+use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::stock::REASON_SHORTFALL;
 use sluice_protocol::{
@@ -115,7 +116,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     /// Cancels a hold (held → cancelled). Returns the sequence of the event.
     pub(super) fn cancel_hold(&mut self, slot: u32, reason: u32) -> u64 {
-        let change = LedgerChange::Cancelled { reason };
+        // Consumers would wait for the next version of the order. A plain reservation keeps any
+        // reason, because released clients may use all of them.
+        let looks_replaced = reason == REASON_CHANGED && self.ledger.records.get(slot).is_line();
+        let change = LedgerChange::Cancelled { reason: if looks_replaced { 0 } else { reason } };
         self.end_hold(slot, ReservationState::Cancelled, change, self.at.time_ms)
     }
 

@@ -1,6 +1,7 @@
 //! Starts and ends holds. The lines of an order always end together.
 
 use sluice_protocol::ReservationState;
+use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::event::EventKind;
 
 use super::applier::ModelApplier;
@@ -63,6 +64,7 @@ impl ModelApplier<'_> {
     /// at its deadline, and not at the time of the sweep.
     pub(super) fn end_hold(&mut self, id: u128, state: ReservationState, reason: u32) -> u64 {
         let lines = self.shop().lines(id);
+        let reason = if reason == REASON_CHANGED && lines[0].1.link.is_some() { 0 } else { reason };
         let is_expiry = state == ReservationState::Expired;
         let ended_ms = if is_expiry { lines[0].1.deadline_ms } else { self.at.time_ms };
         lines.iter().for_each(|(id, _)| self.end_line(*id, state, reason, ended_ms));
