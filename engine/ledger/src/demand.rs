@@ -64,7 +64,7 @@ pub struct BasketDemand {
     items: Vec<usize>,
     /// The product of each line, and whether the line is drawn.
     lines: Vec<(usize, bool)>,
-    /// A product, one on which it draws, and the units for each of its own.
+    /// A product, one on which it draws, and the units for each of its own. Sorted by product.
     draws: Vec<(usize, usize, u32)>,
 }
 
@@ -106,15 +106,26 @@ impl BasketDemand {
         &self.products[self.items[item]]
     }
 
-    /// The products that the basket needs of one sale.
+    /// The products that count towards the limit of a sale: all that draw on no other one in it.
     pub fn in_sale(&self, sale: u64) -> impl Iterator<Item = &ProductDemand> + Clone {
+        let draws_in_sale = move |nth: usize| {
+            let from = self.draws.partition_point(|draw| draw.0 < nth);
+            let mut own = self.draws[from..].iter().take_while(|draw| draw.0 == nth);
+            own.any(|draw| self.products[draw.1].sale == sale)
+        };
+        let products = self.products.iter().enumerate();
+        products.filter(move |(nth, it)| it.sale == sale && !draws_in_sale(*nth)).map(|(_, it)| it)
+    }
+
+    /// The products that the basket needs of one sale.
+    pub(crate) fn all_in_sale(&self, sale: u64) -> impl Iterator<Item = &ProductDemand> + Clone {
         self.products.iter().filter(move |demand| demand.sale == sale)
     }
 
     /// The verdict on the ticket for the items in a sale.
     #[inline]
     pub fn ticket_in(&self, sale: u64) -> TicketVerdict {
-        let first = self.in_sale(sale).next().filter(|_| sale != 0);
+        let first = self.all_in_sale(sale).next().filter(|_| sale != 0);
         first.map_or(TicketVerdict::Absent, |demand| demand.ticket)
     }
 

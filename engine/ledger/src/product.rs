@@ -87,6 +87,9 @@ pub(super) struct LedgerProduct {
     /// Whether the limit of its sale covers it.
     #[rkyv(with = Skip)]
     pub(super) is_sale_limited: bool,
+    /// Whether it draws on a product of its limited sale. Then only the drawn units count.
+    #[rkyv(with = Skip)]
+    pub(super) counts_by_draws: bool,
     /// The sale whose sums have its units, or 0: see `user_units`.
     #[rkyv(with = Skip)]
     pub(super) summed_sale: u32,
@@ -219,7 +222,7 @@ impl LedgerProduct {
 
     /// The id of the sale whose limit covers it, or 0.
     pub(super) fn limiting_sale(&self) -> u64 {
-        if self.is_sale_limited { self.sale } else { 0 }
+        if self.is_sale_limited && !self.counts_by_draws { self.sale } else { 0 }
     }
 
     /// Whether a reserve depends on other products.

@@ -73,19 +73,42 @@ impl Ledger {
         self.sales.get(sale).map_or(0, |sale| sale.per_user_limit())
     }
 
-    /// Puts a product into a sale, or applies a new limit of its sale or its retirement.
+    /// Puts a product into a sale, or applies a new limit, new draws or its retirement.
     pub(super) fn assign_sale(&mut self, slot: u32, sale: u64) {
-        let has_buyers = self.products.get(slot).has_buyers();
-        self.assign_sum(slot, sale, !has_buyers);
+        let product = self.products.get(slot);
+        let (earlier, is_source) = (product.sale, product.drawn_by() > 0);
+        self.assign_sum(slot, sale, !product.has_buyers());
+        if is_source && earlier != sale {
+            self.reassign_drawing(earlier, slot);
+            self.reassign_drawing(sale, slot);
+        }
+    }
+
+    /// Updates the products of a sale that draw on a product which has joined or left it.
+    fn reassign_drawing(&mut self, sale: u64, source: u32) {
+        if self.sale_limit(sale) == 0 {
+            return;
+        }
+        let draws = |slot: &u32| self.products.get(*slot).draws().iter().any(|it| it.0 == source);
+        let drawing: Vec<u32> = self.sales.products(sale).values().copied().filter(draws).collect();
+        for slot in drawing {
+            self.assign_sale(slot, sale);
+        }
+        if !self.lists_all_buyers(sale) {
+            self.sales.products(sale).values().for_each(|it| self.products.mark_changed(*it));
+        }
     }
 
     fn assign_sum(&mut self, slot: u32, sale: u64, can_move: bool) {
         let (is_limited, was_listed) = (self.sale_limit(sale) != 0, self.lists_all_buyers(sale));
+        let mut sources = self.products.get(slot).draws().iter();
+        let draws_in_sale = sources.any(|(source, _)| self.products.get(*source).sale == sale);
         let (product, strays) = (self.products.get_mut(slot), &mut self.sale_quotas.strays);
         for earlier in [product.sale, product.summed_sale.into()] {
             strays.remove(&(earlier, slot));
         }
         (product.sale, product.is_sale_limited) = (sale, is_limited && !product.retired);
+        product.counts_by_draws = product.is_sale_limited && draws_in_sale;
         if can_move {
             product.summed_sale = sum_key(product.limiting_sale());
         }

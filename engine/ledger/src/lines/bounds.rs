@@ -132,7 +132,7 @@ impl Ledger {
         let limit = self.sale_limit(product.sale);
         of_parts.chain((limit != 0).then(|| {
             let parts = self.parts_of(product, tier).filter(|it| it.product.sale == product.sale);
-            let each = parts.map(|part| part.each).sum();
+            let each = parts.filter(|it| !it.product.counts_by_draws).map(|it| it.each).sum();
             UserAllowance {
                 key: WHOLE_SALE,
                 each,

@@ -29,7 +29,7 @@ fn units_where(old: &[OldLine], counts: impl Fn(&OldLine) -> bool) -> u64 {
 
 /// The ordered units in a sale that a ticket must cover.
 pub(super) fn ticket_units(demand: &BasketDemand, old: &[OldLine], sale: u64) -> u32 {
-    let ordered: u64 = demand.in_sale(sale).map(|product| product.ordered).sum();
+    let ordered: u64 = demand.all_in_sale(sale).map(|product| product.ordered).sum();
     let covered = units_where(old, |line| line.sale == sale && !line.is_drawn);
     ordered.saturating_sub(covered).try_into().unwrap_or(u32::MAX)
 }
@@ -183,11 +183,15 @@ impl Ledger {
             excess = exceeds(offer.per_user_limit, self.quotas.units(user, slot), more);
         }
         if excess.is_none() && product.is_sale_limited {
+            // The demand of a late confirm has no draws, so the products must say what counts.
+            let counts = |slot| !self.products.get(slot).counts_by_draws;
+            let counted = demand.all_in_sale(sale).filter(|it| counts(it.known_slot()));
             let units = match fault::is_on(Mutant::BasketSlipsLimit) {
                 true => wanted.units(),
-                false => demand.in_sale(sale).map(ProductDemand::units).sum(),
+                false => counted.map(ProductDemand::units).sum(),
             };
-            let more = units.saturating_sub(units_where(old, |line| line.sale == sale));
+            let held = units_where(old, |line| line.sale == sale && counts(line.product));
+            let more = units.saturating_sub(held);
             excess = exceeds(self.sale_limit(sale), self.sale_units(sale, user), more);
         }
         let wanted = &mut demand.products[nth];

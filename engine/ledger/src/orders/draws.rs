@@ -40,6 +40,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         let sequence = self.emit_terms_changed(slot);
         self.ledger.replace_draws(slot, draws);
+        self.ledger.assign_sale(slot, self.ledger.products.get(slot).sale);
         self.ledger.products.get_mut(slot).extras.get_or_insert_default().draws_sequence = sequence;
         Ok(Answer::done(self.at, sequence))
     }

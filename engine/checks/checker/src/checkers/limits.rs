@@ -53,7 +53,7 @@ impl LimitChecker {
             let is_put = |command: &LogCommand| {
                 let may_be_same = command.subject == u128::from(product) || command.texts.is_some();
                 matches!(command.kind, CommandKind::Put | CommandKind::ReuseName) && may_be_same
-                    || command.kind == CommandKind::Access
+                    || matches!(command.kind, CommandKind::Access | CommandKind::SetDraws)
             };
             let was_put = (entries.after + 1..=entries.last)
                 .filter_map(|index| timeline.applied_entry(index))
@@ -67,9 +67,12 @@ impl LimitChecker {
             {
                 let counts =
                     |id: &&u64| ledger.product(ProductId(**id)).is_some_and(|it| !it.retired);
+                let products = sale.products.iter().filter(|id| {
+                    !ledger.draws_of(ProductId(**id)).any(|(it, _)| sale.products.contains(&it.0))
+                });
                 let before =
-                    sale.products.iter().map(|id| timeline.units(*id, user, entries.after)).sum();
-                let products = sale.products.iter().filter(counts);
+                    products.clone().map(|id| timeline.units(*id, user, entries.after)).sum();
+                let products = products.filter(counts);
                 let units =
                     products.map(|id| ledger.user_units(ProductId(*id), UserId(user))).sum();
                 self.check_user(

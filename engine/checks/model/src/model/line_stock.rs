@@ -152,7 +152,7 @@ impl ModelApplier<'_> {
         user: u64,
         taken: &UnitsByProduct,
     ) -> Option<Answer> {
-        let in_sale = taken.iter().filter(|(part, _)| sale.products.contains(&part.0));
+        let in_sale = taken.iter().filter(|(part, _)| self.shop().is_counted(sale, part.0));
         let (more, has) = (in_sale.map(|it| it.1).sum::<u64>(), self.shop().sale_units(sale, user));
         let limit = sale.per_user_limit;
         let is_over = limit != 0 && has + more > limit.into();

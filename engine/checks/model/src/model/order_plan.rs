@@ -151,7 +151,7 @@ impl OrderPlan {
     /// The refusal if the lines exceed the limit of the sale of this product.
     pub(super) fn sale_limit(&self, shop: &dyn ShopState, product: u64) -> Option<Answer> {
         let sale = shop.access().sale_of(product)?;
-        let more = self.growth(|line| line.sale == Some(sale.name));
+        let more = self.growth(|line| shop.is_counted(sale, line.product));
         exceeded(shop, sale.per_user_limit, shop.sale_units(sale, self.user), more)
     }
 

@@ -41,7 +41,14 @@ impl dyn ShopState + '_ {
     /// The units that count towards the limit of a sale.
     pub(super) fn sale_units(&self, sale: &ModelSale, user: u64) -> u64 {
         let counts = |id: &&u64| self.product(**id).is_some_and(|product| !product.retired);
-        sale.products.iter().filter(counts).map(|id| self.units(*id, user)).sum()
+        let products = sale.products.iter().filter(|id| self.is_counted(sale, **id));
+        products.filter(counts).map(|id| self.units(*id, user)).sum()
+    }
+
+    /// Whether a product is in this sale, and draws on no other product of it.
+    pub(super) fn is_counted(&self, sale: &ModelSale, id: u64) -> bool {
+        let mut draws = self.product(id).into_iter().flat_map(ModelProduct::draws);
+        sale.products.contains(&id) && !draws.any(|(source, _)| sale.products.contains(&source))
     }
 
     /// The current lines of the order for which an id stands. A replaced line and any other record
