@@ -10,6 +10,7 @@ mod ledger_support;
 mod mutants;
 
 mod access_limits;
+mod checkout_cases;
 mod checkout_model;
 mod colliding_keys;
 mod extensions;

@@ -1,10 +1,10 @@
 //! Baskets, changes, returns, draws and the limit of a sale on the HTTP port and in the dashboard.
 
 use serde_json::{Value, json};
-use sluice_testkit::http_request;
+use sluice_testkit::{http_request, until};
 
 use super::names::{order, with_id};
-use super::{dashboard, start, with_new_key};
+use super::{dashboard, start, start_with, with_new_key};
 
 /// A request of the user `ada` with these items.
 fn request(route: &str, items: &[(&str, u32)], mut body: Value) -> String {
@@ -111,6 +111,49 @@ fn a_ticket_buys_one_of_five_sizes_and_a_return_allows_another() {
     let product = http.done("GET /v1/products/S-40");
     assert_eq!([&product["stock"], &product["free"], &product["sold"]], ["2", "2", "0"]);
     with_new_key(&http).0.expect(&buy("S-40"), 200, "confirmed");
+}
+
+#[tokio::test]
+async fn a_folded_order_comes_back_with_its_user_and_its_items() {
+    let (_server, http) = start_with(|config| config.with("cluster.outcome_retention", "1s"));
+    http.done(r#"PUT /v1/products/A {"stock":2,"per_user_limit":1}"#);
+    let buy = request("POST /v1/baskets", &[("A", 1)], json!({ "confirm": true }));
+    with_id(&http, "A-1").expect(&buy, 200, "confirmed");
+    until("the folding", async || {
+        // Only a log entry moves ledger time.
+        http.done(r#"PUT /v1/products/B {"stock":1}"#);
+        http.send("GET /v1/reservations/A-1").json["code"] == "maybe_forgotten"
+    })
+    .await;
+    with_id(&http, "A-2").expect(&buy, 409, "limit_reached");
+
+    let take_back = request("POST /v1/returns", &[("A", 1)], json!({ "order": "A-1" }));
+    with_id(&http, "R-1").expect(&take_back.replace("ada", "eve"), 409, "not_sold");
+    with_id(&http, "R-2").expect(r#"POST /v1/returns {"order":"A-1"}"#, 409, "folded");
+    assert_eq!(with_id(&http, "R-2").done(&take_back)["folded"], true);
+    assert_eq!(with_id(&http, "R-2").done(&take_back)["repeated"], true);
+    with_id(&http, "R-3").expect(&take_back, 409, "not_sold");
+    let product = http.done("GET /v1/products/A");
+    assert_eq!([&product["stock"], &product["free"], &product["sold"]], ["2", "2", "0"]);
+    with_id(&http, "A-3").expect(&buy, 200, "confirmed");
+}
+
+#[test]
+fn a_pool_in_a_limited_sale_lets_a_user_buy_up_to_the_limit() {
+    let (_server, http) = start();
+    http.done(r#"PUT /v1/sales/gig {"requires_ticket":false}"#);
+    http.done(r#"PUT /v1/sales/gig/limit {"per_user_limit":2}"#);
+    for product in ["ADULT", "CHILD", "HALL"] {
+        http.done(&format!(r#"PUT /v1/products/{product} {{"stock":9}}"#));
+        http.done(&format!("PUT /v1/sales/gig/products/{product}"));
+    }
+    let draws = json!({ "draws": [{ "product": "HALL", "quantity": 1 }] });
+    http.done(&format!("PUT /v1/products/ADULT/draws {draws}"));
+    http.done(&format!("PUT /v1/products/CHILD/draws {draws}"));
+    http.done("POST /v1/sales/gig/open");
+    with_new_key(&http).0.expect(&basket(&[("ADULT", 2), ("CHILD", 1)]), 409, "limit_reached");
+    with_new_key(&http).0.expect(&basket(&[("ADULT", 1), ("CHILD", 1)]), 200, "reserved");
+    with_new_key(&http).0.expect(&basket(&[("CHILD", 1)]), 409, "limit_reached");
 }
 
 #[test]

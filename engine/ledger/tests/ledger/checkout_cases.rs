@@ -1,0 +1,107 @@
+//! Single cases of a checkout with their expected answers. The model must agree with each.
+
+use sluice_ledger::command::{BasketLine, CancelCommand, CommandBatch as Batch, SaleCommand};
+use sluice_ledger::effect::LedgerChange;
+use sluice_protocol::basket::{DrawsItem, REASON_CHANGED, ReturnItem, SaleLimitItem};
+use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
+use sluice_protocol::{ProductId, ReservationId, Status, UserId};
+
+use crate::ledger_support::RecordedEffects;
+use crate::ledger_support::commands::{put_command, reserve_command};
+use crate::ledger_support::model_comparison::{ModelComparison, ModelStep, SETTINGS};
+
+const ADULT: u64 = 1;
+const CHILD: u64 = 2;
+const HALL: u64 = 3;
+const HOLD_MS: u32 = 100;
+
+struct TicketShop(ModelComparison);
+
+impl TicketShop {
+    fn new() -> Self {
+        let mut shop = Self(ModelComparison::new());
+        let products = [ADULT, CHILD, HALL].map(|product| put_command(product, 9, HOLD_MS));
+        shop.expect(Batch::PutProduct(products.to_vec()), Status::Done);
+        shop
+    }
+
+    #[track_caller]
+    fn expect(&mut self, batch: Batch, status: Status) -> RecordedEffects {
+        let effects = self.0.apply_step(&ModelStep::Entry(0, vec![batch]));
+        assert_eq!(effects.answers[0].status(), Some(status), "{:?}", effects.answers);
+        effects
+    }
+
+    fn wait(&mut self, ms: u64) {
+        self.0.apply_step(&ModelStep::Entry(ms as i64, Vec::new()));
+    }
+}
+
+/// One unit for each item, for user 1.
+fn basket(id: u128, version: u16, products: &[u64]) -> Batch {
+    let lines = products.len() as u8;
+    let line =
+        |product: &u64| BasketLine { version, lines, ..reserve_command(id, *product, 1, 1).into() };
+    Batch::Basket(products.iter().map(line).collect())
+}
+
+#[test]
+fn a_ticket_and_its_place_count_once_towards_the_limit_of_their_sale() {
+    let name = SaleName::new("concert").unwrap();
+    let member = |product| SaleProductItem::new(name, ProductId(product));
+    let add = |product| Batch::Sales(vec![SaleCommand::AddProduct(member(product))]);
+    let draw = |product| DrawsItem::new(ProductId(product), &[(ProductId(HALL), 1)]).unwrap();
+    let limit = Batch::Sales(vec![SaleCommand::SetLimit(SaleLimitItem::new(name, 2))]);
+    let mut setup =
+        [add(ADULT), add(CHILD), add(HALL), Batch::SetDraws(vec![draw(ADULT), draw(CHILD)]), limit];
+    for _ in 0..setup.len() {
+        let mut shop = TicketShop::new();
+        let open = PutSaleItem::new(name, SaleChange { opens_ms: Some(0), ..Default::default() });
+        shop.expect(Batch::Sales(vec![SaleCommand::Put(open)]), Status::Done);
+        setup.rotate_left(1);
+        for batch in setup.clone() {
+            shop.expect(batch, Status::Done);
+        }
+        shop.expect(basket(1, 1, &[ADULT]), Status::Reserved);
+        shop.expect(basket(1, 2, &[ADULT, ADULT, CHILD]), Status::LimitReached);
+        shop.expect(basket(1, 3, &[ADULT, CHILD]), Status::Reserved);
+        shop.0.apply_step(&ModelStep::Reload);
+        shop.wait(HOLD_MS.into());
+        shop.expect(Batch::Confirm(vec![1]), Status::Confirmed);
+        shop.expect(basket(2, 1, &[HALL]), Status::LimitReached);
+        shop.wait(SETTINGS.retention_ms);
+        shop.expect(Batch::Sales(vec![SaleCommand::RemoveProduct(member(HALL))]), Status::Done);
+        shop.expect(basket(3, 1, &[CHILD]), Status::LimitReached);
+    }
+}
+
+#[test]
+fn a_cancelled_basket_never_looks_replaced() {
+    let mut shop = TicketShop::new();
+    for (id, products, reason) in [(1, &[ADULT, CHILD][..], 0), (2, &[ADULT], REASON_CHANGED)] {
+        shop.expect(basket(id, 1, products), Status::Reserved);
+        let cancel = Batch::Cancel(vec![CancelCommand { id, reason: REASON_CHANGED }]);
+        let events = shop.expect(cancel, Status::Cancelled).events;
+        let changes: Vec<_> = events.iter().map(|event| event.change).collect();
+        assert_eq!(changes, vec![LedgerChange::Cancelled { reason }; products.len()]);
+    }
+}
+
+#[test]
+fn a_repeated_return_changes_nothing_after_one_of_its_products_was_retired() {
+    let whole = ReturnItem::new(ReservationId(2), ReservationId(1), Some(UserId(1)));
+    let half =
+        Batch::Return([ADULT, CHILD].map(|it| whole.with_line(ProductId(it), 1, 2)).to_vec());
+    // The id of the return is that of its first line, and is forgotten with it.
+    for (retired, later) in [(ADULT, Status::Retired), (CHILD, Status::Already)] {
+        let mut shop = TicketShop::new();
+        shop.expect(basket(1, 1, &[ADULT, ADULT, CHILD, CHILD]), Status::Reserved);
+        shop.expect(Batch::Confirm(vec![1]), Status::Confirmed);
+        shop.expect(half.clone(), Status::Done);
+        shop.expect(Batch::Retire(vec![retired]), Status::Done);
+        assert!(shop.expect(half.clone(), Status::Already).events.is_empty());
+        shop.wait(SETTINGS.retention_ms);
+        shop.0.apply_step(&ModelStep::Reload);
+        assert!(shop.expect(half.clone(), later).events.is_empty());
+    }
+}
