@@ -81,7 +81,9 @@ pub fn drive(
     Ok(meter.finish(unsent, unanswered))
 }
 
-struct LoadDriver {
+/// The connections of a load. A closed loop can run again, and continues with the requests in
+/// flight. Their latencies are then wrong.
+pub(crate) struct LoadDriver {
     plan: LoadPlan,
     epoll: OwnedFd,
     connections: Vec<LoadConnection>,
@@ -93,7 +95,7 @@ struct LoadDriver {
 }
 
 impl LoadDriver {
-    fn open(
+    pub(crate) fn open(
         adapter: &mut impl ProtocolAdapter,
         address: SocketAddr,
         plan: &LoadPlan,
@@ -119,7 +121,7 @@ impl LoadDriver {
         })
     }
 
-    fn run(
+    pub(crate) fn run(
         &mut self,
         adapter: &mut impl ProtocolAdapter,
         server: Option<&ProcessStats>,

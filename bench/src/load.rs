@@ -82,6 +82,8 @@ enum LoadWorkload {
     Mixed,
     /// Baskets of three items, with one hot product
     Basket,
+    /// Like hot, with a SKU, a UUID as the user, and an order number
+    Texts,
     /// A sale with tickets, in which 95 % of the requests come from scripts
     Bots,
 }
@@ -123,10 +125,13 @@ impl LoadArgs {
             LoadWorkload::Zipf => WorkloadKind::Zipf,
             LoadWorkload::SoldOut => WorkloadKind::SoldOut,
             LoadWorkload::Mixed => WorkloadKind::Mixed,
-            LoadWorkload::Basket if self.client.is_some() => {
-                return Err(BenchError::Usage("--client cannot send the workload basket"));
+            LoadWorkload::Basket | LoadWorkload::Texts if self.client.is_some() => {
+                return Err(BenchError::Usage(
+                    "--client cannot send the workloads basket and texts",
+                ));
             }
             LoadWorkload::Basket => WorkloadKind::Basket,
+            LoadWorkload::Texts => WorkloadKind::Texts,
             LoadWorkload::Bots => return bots::run(&self.bots_plan()?, &self.started_server),
         };
         if self.bans.is_some() || self.rounds.is_some() {

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use sluice_bench::catch_up::CatchUpArgs;
 use sluice_bench::compare::CompareCommand;
+use sluice_bench::compare::goals::GoalsArgs;
 use sluice_bench::failover::FailoverArgs;
 use sluice_bench::idle::IdleArgs;
 use sluice_bench::line::LineBenchCommand;
@@ -46,9 +47,14 @@ enum BenchCommand {
     Relay(RelayBenchArgs),
     /// Measure how fast the PostgreSQL sink is, compared with one insert for each event
     Postgres(PostgresArgs),
-    /// Compare Sluice with Redis, or one node with a cluster
-    #[command(subcommand)]
-    Compare(CompareCommand),
+    /// Compare Sluice with Valkey and PostgreSQL, or run one detailed comparison
+    #[command(args_conflicts_with_subcommands = true)]
+    Compare {
+        #[command(subcommand)]
+        command: Option<CompareCommand>,
+        #[command(flatten)]
+        goals: GoalsArgs,
+    },
     /// Measure the fairness and the costs of a waiting room
     #[command(subcommand)]
     Line(LineBenchCommand),
@@ -66,7 +72,8 @@ fn main() -> ExitCode {
         BenchCommand::Stream(args) => args.run(),
         BenchCommand::Relay(args) => args.run(),
         BenchCommand::Postgres(args) => args.run(),
-        BenchCommand::Compare(command) => command.run(),
+        BenchCommand::Compare { command: Some(command), .. } => command.run(),
+        BenchCommand::Compare { command: None, goals } => goals.run(),
         BenchCommand::Line(command) => command.run(),
     };
     match result {

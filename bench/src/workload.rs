@@ -47,6 +47,8 @@ pub enum WorkloadKind {
     Mixed,
     /// Baskets of three items: one hot product, and two of a hundred others.
     Basket,
+    /// Like `Hot`, with a SKU, a UUID as the user, and an order number.
+    Texts,
 }
 
 /// The sequence of requests of one run.
@@ -91,7 +93,7 @@ impl Workload {
     /// The products of the run, with their stock.
     pub fn products(&self) -> impl Iterator<Item = (ProductId, u64)> {
         let (count, stock) = match self.kind {
-            WorkloadKind::Hot | WorkloadKind::Mixed => (1, PLENTY),
+            WorkloadKind::Hot | WorkloadKind::Mixed | WorkloadKind::Texts => (1, PLENTY),
             WorkloadKind::Zipf => (ZIPF_PRODUCTS, PLENTY / ZIPF_PRODUCTS),
             WorkloadKind::SoldOut => (1, FEW),
             WorkloadKind::Basket => (1 + 2 * BASKET_CHOICES, PLENTY),
@@ -124,10 +126,27 @@ impl Workload {
         [0, second, BASKET_CHOICES + third].map(|rank| self.product_of(rank))
     }
 
+    /// The name of the product of the workload `texts`.
+    pub fn sku(&self) -> String {
+        format!("SNK-{:010X}", self.run >> 24)
+    }
+
     /// Products of different runs differ, so that one server can be used for several runs.
     fn product_of(&self, rank: u64) -> ProductId {
         ProductId((self.run | 1).wrapping_add(rank).max(1))
     }
+}
+
+/// Replaces each `#` by a hexadecimal digit of the number, which is faster than `format!`.
+#[inline]
+pub(crate) fn with_hex_digits<const LEN: usize>(
+    mut text: [u8; LEN],
+    mut number: u128,
+) -> [u8; LEN] {
+    for digit in text.iter_mut().rev().filter(|byte| **byte == b'#') {
+        (*digit, number) = (b"0123456789abcdef"[number as usize % 16], number >> 4);
+    }
+    text
 }
 
 /// Scatters numbers over the whole range of `u64`, in no visible order. Different numbers have

@@ -1,4 +1,5 @@
 //! `sluice-bench compare`: compares Sluice with Redis, and one node with a cluster ([`nodes`]).
+//! Without a subcommand, it runs [`goals`].
 //!
 //! Both sides are measured alternately, on the same machine and with the same load generator.
 //! [`cell`] measures one system under one load, [`benchmark`] runs `redis-benchmark`, and [`table`]
@@ -13,6 +14,7 @@
 
 pub mod benchmark;
 pub mod cell;
+pub mod goals;
 pub mod nodes;
 pub mod redis_port;
 pub mod table;

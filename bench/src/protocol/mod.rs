@@ -5,6 +5,7 @@
 //! Redis commands. Deliberately not here: sockets and time.
 
 pub(crate) mod frames;
+pub(crate) mod ports;
 pub mod redis;
 pub mod sluice;
 

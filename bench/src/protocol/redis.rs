@@ -172,7 +172,7 @@ fn append_bulk_string(out: &mut Vec<u8>, word: &str) {
 }
 
 /// Appends a number as a bulk string, without allocating memory.
-fn append_number(out: &mut Vec<u8>, mut number: u64) {
+pub(super) fn append_number(out: &mut Vec<u8>, mut number: u64) {
     /// Number of digits of `u64::MAX`.
     const DIGITS_MAX: usize = 20;
     let mut digits = [0; DIGITS_MAX];

@@ -11,8 +11,10 @@ use sluice_protocol::header::{complete_frame, write_header};
 use sluice_protocol::limits::ITEMS_MAX;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::request::{PutProductItem, ReservationIdItem, ReserveItem};
+use sluice_protocol::text::TextFields;
 use sluice_protocol::{
-    Answer, FrameKind, FrameType, PROTOCOL_VERSION, PROTOCOL_VERSION_MAX, ReservationId, Status,
+    Answer, FrameKind, FrameType, PROTOCOL_VERSION, PROTOCOL_VERSION_MAX, ProductId, ReservationId,
+    Status,
 };
 use zerocopy::IntoBytes;
 
@@ -21,7 +23,10 @@ use super::frames::{
 };
 use super::{ProtocolAdapter, ReceivedAnswers, ResponseCounts, SentBurst};
 use crate::error::BenchError;
-use crate::workload::{self, BASKET_ITEMS, Workload};
+use crate::workload::{self, BASKET_ITEMS, PLENTY, Workload, with_hex_digits};
+
+/// Workload `texts`: the most requests in a frame. With their texts, they nearly fill its body.
+pub(crate) const TEXT_ITEMS_MAX: u32 = 512;
 
 /// This bit marks the tags of frames that confirm or cancel. The tag of a reserve frame is the
 /// number of its first request, which is always smaller.
@@ -75,6 +80,9 @@ impl SluiceAdapter {
     /// # Errors
     /// If the server refuses a product, or does not answer.
     pub fn prepare(&mut self, stream: &mut TcpStream) -> Result<(), BenchError> {
+        if self.has_texts() {
+            return self.put_named_product(stream);
+        }
         send_hello(stream)?;
         let terms = self.workload.terms();
         let items: Vec<_> = self
@@ -97,6 +105,41 @@ impl SluiceAdapter {
         }
         self.next += u64::from(items);
         write_header(&mut out[start..], FrameKind::Reserve, PROTOCOL_VERSION, items as u16, 0, tag);
+        SentBurst { tag, items }
+    }
+
+    fn has_texts(&self) -> bool {
+        self.workload.kind() == workload::WorkloadKind::Texts
+    }
+
+    fn put_named_product(&self, stream: &TcpStream) -> Result<(), BenchError> {
+        let address = stream.peer_addr().map_err(BenchError::io("reading the server's address"))?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        runtime.map_err(BenchError::io("starting a runtime"))?.block_on(async {
+            let client = sluice_client::Client::connect(&format!("sluice://{address}")).await?;
+            let put =
+                client.put_product(self.workload.sku(), PLENTY, self.workload.terms()).await?;
+            put.is_done().then_some(()).ok_or(BenchError::CheckFailed("the product was refused"))
+        })
+    }
+
+    /// A server trusts the numbers beside the texts. So scattered numbers stand in for the hashes,
+    /// which would take processor time from the server. A lookup by text does not find them.
+    fn write_named_reserves(&mut self, items: u32, out: &mut Vec<u8>) -> SentBurst {
+        let (tag, start, sku) = (self.next, append_empty_header(out), self.workload.sku());
+        self.next += u64::from(items);
+        for planned in (tag..self.next).map(|number| self.workload.reservation(number)) {
+            let item = ReserveItem::new(planned.id, ProductId(0), planned.user, 1);
+            out.extend_from_slice(item.as_bytes());
+        }
+        for number in tag..self.next {
+            let user = self.workload.reservation(number).user.0;
+            let user = &with_hex_digits(*b"7c9e6679-####-40de-944b-############", user.into());
+            let id = &with_hex_digits(*b"26-########", number.into());
+            TextFields { product: sku.as_bytes(), user, id, ..TextFields::NONE }.encode(out);
+        }
+        let kind = FrameType::Request(Operation::Reserve);
+        complete_frame(&mut out[start..], kind, PROTOCOL_VERSION_MAX, items as u16, 0, tag);
         SentBurst { tag, items }
     }
 
@@ -164,7 +207,11 @@ impl SluiceAdapter {
 impl ProtocolAdapter for SluiceAdapter {
     fn handshake(&mut self, stream: &mut TcpStream) -> Result<(), BenchError> {
         send_hello_of(
-            if self.has_baskets() { PROTOCOL_VERSION_MAX } else { PROTOCOL_VERSION },
+            if self.has_baskets() || self.has_texts() {
+                PROTOCOL_VERSION_MAX
+            } else {
+                PROTOCOL_VERSION
+            },
             stream,
         )
     }
@@ -173,6 +220,9 @@ impl ProtocolAdapter for SluiceAdapter {
         let items = items.min((ITEMS_MAX / self.answers_per_request()) as u32);
         if self.has_baskets() {
             return self.write_baskets(items, out);
+        }
+        if self.has_texts() {
+            return self.write_named_reserves(items.min(TEXT_ITEMS_MAX), out);
         }
         if self.reserved.len() >= items as usize {
             return self.write_confirms_and_cancels(items, out);

@@ -68,10 +68,19 @@ impl SluiceCluster {
     /// # Errors
     /// If the binary does not exist, or the nodes do not form a cluster.
     pub fn start(parent: &Path, nodes: usize, settings: &[String]) -> Result<Self, BenchError> {
+        Self::start_binary(&binary()?, parent, nodes, settings)
+    }
+
+    pub(crate) fn start_binary(
+        binary: &Path,
+        parent: &Path,
+        nodes: usize,
+        settings: &[String],
+    ) -> Result<Self, BenchError> {
         let data = create_data_folder(parent)?;
         let log_flags = ["--log-filter", "warn"].map(str::to_owned);
         let launch = ClusterLaunch {
-            binary: binary()?,
+            binary: binary.to_owned(),
             dir: data.path().to_owned(),
             nodes,
             flags: log_flags.into_iter().chain(settings.iter().cloned()).collect(),

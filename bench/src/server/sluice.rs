@@ -45,8 +45,8 @@ impl SluiceServer {
     /// # Errors
     /// As [`start`](SluiceServer::start).
     pub fn start_on(data: &Path, settings: &[String]) -> Result<Self, BenchError> {
-        let binary = binary()?;
-        let child = Command::new(&binary)
+        let mut command = Command::new(binary()?);
+        command
             .args([
                 "serve",
                 "--json",
@@ -59,21 +59,37 @@ impl SluiceServer {
             ])
             .arg("--data")
             .arg(data)
-            .args(settings)
+            .args(settings);
+        Self::spawn(&mut command, None)
+    }
+
+    /// Starts a front node before this node. Its address for native clients is that of this node.
+    pub(crate) fn start_front(&self) -> Result<Self, BenchError> {
+        let (mut command, url) = (Command::new(binary()?), self.url());
+        command.args(["front", "--json", "--server", &url]);
+        for flag in ["--redis-listen", "--http-listen", "--ops-listen"] {
+            command.args([flag, "127.0.0.1:0"]);
+        }
+        Self::spawn(&mut command, Some(&url))
+    }
+
+    fn spawn(command: &mut Command, leader_url: Option<&str>) -> Result<Self, BenchError> {
+        let child = command
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .map_err(BenchError::io("starting sluice serve"))?;
+            .map_err(BenchError::io("starting sluice"))?;
         let mut child = OwnedChild(child);
         let mut line = String::new();
         let stdout = child.0.stdout.take().expect("stdout is piped");
         // If reading fails, `line` does not contain a URL, and the check below returns the error.
         let _ = BufReader::new(stdout).read_line(&mut line);
         let startup_report: Value = serde_json::from_str(&line).unwrap_or_default();
-        let Some(url) = startup_report["url"].as_str() else {
+        let url = leader_url.or(startup_report["url"].as_str());
+        let Some(url) = url.filter(|_| startup_report["ops"].is_string()) else {
             return Err(BenchError::NotStarted {
-                program: binary.display().to_string(),
-                output: child.kill_and_read_stderr(),
+                program: command.get_program().display().to_string(),
+                output: line + &child.kill_and_read_stderr(),
             });
         };
         let address_of = |port: &str, scheme: &str| {

@@ -1,0 +1,108 @@
+//! The rows of the comparison: which trials each one compares, by which figure, and its goal.
+
+use clap::ValueEnum;
+use serde::Serialize;
+
+use super::trial::{Contender, Trial};
+use crate::protocol::sluice::TEXT_ITEMS_MAX;
+use crate::server::redis::RedisDurability::{Always, Memory};
+use crate::workload::WorkloadKind::{Basket, Hot, SoldOut, Texts};
+
+/// The connections of a front node. With fewer, its batches are smaller than in a large sale. With
+/// many more, the usual limit of 1,024 open files is too low.
+const FRONT_CONNECTIONS: usize = 500;
+
+/// The values of `--rows`.
+#[derive(Clone, Copy, Debug, Serialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum RowName {
+    /// Redis port ÷ Valkey, one call each
+    Single,
+    /// Redis port ÷ Valkey without a disk, one call each
+    SingleNoDisk,
+    /// Redis port ÷ Valkey, pipeline of 16
+    Pipeline,
+    /// Redis port ÷ Valkey, sold out, one call each
+    SoldOut,
+    /// HTTP ÷ native, one call each
+    Http,
+    /// Native ÷ Valkey, best batch
+    Batch,
+    /// Native ÷ Valkey, baskets of three items
+    Basket,
+    /// Texts ÷ numbers, native
+    Texts,
+    /// CPU of three nodes ÷ that of the baseline, or else of one node
+    ThreeNodes,
+    /// Leader's CPU for a refusal, through a front node ÷ direct
+    FrontRefusal,
+    /// Leader's CPU for a sale, through a front node ÷ direct
+    FrontSale,
+    /// Resident memory without the index for lookups ÷ Valkey, measured once
+    Memory,
+    /// Redis port ÷ PostgreSQL with UPDATE of one row
+    PostgresUpdate,
+    /// Redis port ÷ PostgreSQL with a row for each unit and SKIP LOCKED
+    PostgresSkipLocked,
+}
+
+/// What a row compares. The goal of a rate is a minimum, and that of a cost is a maximum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum RowFigure {
+    Rate,
+    Cpu,
+    Bytes,
+}
+
+pub(super) struct RowPlan {
+    pub(super) name: RowName,
+    pub(super) figure: RowFigure,
+    pub(super) goal: Option<f64>,
+    /// The numerator and the denominator. On each side, the trial with the best median rate counts.
+    pub(super) sides: [Vec<Trial>; 2],
+}
+
+impl RowName {
+    pub(super) fn plan(self, has_baseline: bool) -> RowPlan {
+        use Contender::{Front, Native, RedisPort, Valkey};
+        use RowFigure::{Bytes, Cpu, Rate};
+        let load = |connections, pipeline| {
+            move |server, workload, frame| {
+                vec![Trial { server, workload, connections, pipeline, frame }]
+            }
+        };
+        let (calls, crowd, peak) = (load(50, 1), load(FRONT_CONNECTIONS, 1), load(16, 2));
+        let single = |server| calls(server, Hot, 1);
+        let best_batch = |kind, frame| {
+            let valkey = [16, 64].map(|frame| calls(Valkey(Always), kind, frame)).concat();
+            [[calls(Native, kind, 256), peak(Native, kind, frame)].concat(), valkey]
+        };
+        let port = |kind, frame| [RedisPort, Valkey(Always)].map(|it| calls(it, kind, frame));
+        let front = |kind| [Front, RedisPort].map(|it| crowd(it, kind, 1));
+        let cluster = |other| [Contender::ThreeNodes, other].map(|it| peak(it, Hot, 1024));
+        let (figure, goal, sides) = match self {
+            Self::Single => (Rate, Some(1.7), port(Hot, 1)),
+            Self::SingleNoDisk => (Rate, Some(1.1), [RedisPort, Valkey(Memory)].map(single)),
+            Self::Pipeline => (Rate, Some(7.0), port(Hot, 16)),
+            Self::SoldOut => (Rate, Some(1.8), port(SoldOut, 1)),
+            Self::Http => (Rate, Some(0.85), [Contender::Http, Native].map(single)),
+            Self::Batch => (Rate, Some(25.0), best_batch(Hot, 1024)),
+            Self::Basket => (Rate, Some(10.0), best_batch(Basket, 341)),
+            Self::Texts => (Rate, None, [Texts, Hot].map(|it| peak(Native, it, TEXT_ITEMS_MAX))),
+            Self::ThreeNodes if has_baseline => (Cpu, Some(0.55), cluster(Contender::Baseline)),
+            Self::ThreeNodes => (Cpu, None, cluster(Native)),
+            Self::FrontRefusal => (Cpu, Some(0.05), front(SoldOut)),
+            Self::FrontSale => (Cpu, None, front(Hot)),
+            Self::Memory => {
+                let servers = [Contender::SluiceFill, Contender::ValkeyFill];
+                (Bytes, Some(1.0), servers.map(|it| load(1, 1)(it, Hot, 1000)))
+            }
+            Self::PostgresUpdate => (Rate, None, [RedisPort, Contender::PostgresRow].map(single)),
+            Self::PostgresSkipLocked => {
+                (Rate, None, [RedisPort, Contender::PostgresUnits].map(single))
+            }
+        };
+        RowPlan { name: self, figure, goal, sides }
+    }
+}

@@ -1,0 +1,166 @@
+//! Protocol adapter for the Redis port and the HTTP port of Sluice.
+//!
+//! A burst is a pipeline of reserves. The adapter allocates no memory, and reads only the status of
+//! each reply. Deliberately not here: baskets, texts and retries.
+
+use std::io::Write;
+use std::net::TcpStream;
+
+use super::redis::append_number;
+use super::{ProtocolAdapter, ReceivedAnswers, ResponseCounts, SentBurst};
+use crate::error::BenchError;
+use crate::workload::{PlannedReservation, Workload, with_hex_digits};
+
+/// The protocol of a port.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum PortDialect {
+    Redis,
+    Http,
+}
+
+/// Writes one request for each reservation of a workload, and counts the replies. The products must
+/// be on sale already.
+#[derive(Debug)]
+pub(crate) struct PortAdapter {
+    dialect: PortDialect,
+    workload: Workload,
+    /// Number of the next request.
+    next: u64,
+    counts: ResponseCounts,
+}
+
+impl PortAdapter {
+    pub(crate) fn new(dialect: PortDialect, workload: Workload) -> Self {
+        Self { dialect, workload, next: 0, counts: ResponseCounts::default() }
+    }
+}
+
+impl ProtocolAdapter for PortAdapter {
+    fn handshake(&mut self, _: &mut TcpStream) -> Result<(), BenchError> {
+        Ok(())
+    }
+
+    fn write_burst(&mut self, items: u32, out: &mut Vec<u8>) -> SentBurst {
+        let tag = self.next;
+        self.next += u64::from(items);
+        for reservation in (tag..self.next).map(|number| self.workload.reservation(number)) {
+            match self.dialect {
+                PortDialect::Redis => write_command(reservation, out),
+                PortDialect::Http => write_post(reservation, out),
+            }
+        }
+        SentBurst { tag, items }
+    }
+
+    fn read_replies(
+        &mut self,
+        bytes: &[u8],
+        answers: &mut Vec<ReceivedAnswers>,
+    ) -> Result<usize, BenchError> {
+        let split_reply = match self.dialect {
+            PortDialect::Redis => split_array,
+            PortDialect::Http => split_response,
+        };
+        let (mut rest, mut items) = (bytes, 0);
+        while let Some((status, after)) = split_reply(rest) {
+            match status {
+                b"reserved" => self.counts.accepted += 1,
+                b"insufficient" | b"sold_out" => self.counts.refused += 1,
+                _ => {
+                    let reply = String::from_utf8_lossy(&rest[..rest.len() - after.len()]);
+                    return Err(BenchError::Protocol(format!("unexpected reply: {reply:?}")));
+                }
+            }
+            (rest, items) = (after, items + 1);
+        }
+        answers.push(ReceivedAnswers { tag: None, items });
+        Ok(bytes.len() - rest.len())
+    }
+
+    fn response_counts(&self) -> ResponseCounts {
+        self.counts
+    }
+}
+
+fn write_command(PlannedReservation { id, product, user }: PlannedReservation, out: &mut Vec<u8>) {
+    out.extend_from_slice(b"*5\r\n$14\r\nSLUICE.RESERVE\r\n");
+    append_number(out, product.0);
+    out.extend_from_slice(b"$32\r\n");
+    out.extend_from_slice(&with_hex_digits([b'#'; 32], id.0));
+    out.extend_from_slice(b"\r\n");
+    append_number(out, user.0);
+    out.extend_from_slice(b"$1\r\n1\r\n");
+}
+
+fn write_post(PlannedReservation { id, product, user }: PlannedReservation, out: &mut Vec<u8>) {
+    /// The length of a body with the longest numbers. Blanks fill a shorter one.
+    const BODY_LEN: usize = 77;
+    out.extend_from_slice(
+        b"POST /v1/reservations HTTP/1.1\r\nHost: localhost\r\n\
+          Content-Type: application/json\r\nIdempotency-Key: ",
+    );
+    out.extend_from_slice(&with_hex_digits([b'#'; 32], id.0));
+    let mut body = [b' '; BODY_LEN];
+    write!(&mut body[..], r#"{{"product":"{}","user":"{}","quantity":1}}"#, product.0, user.0)
+        .expect("the longest numbers fit");
+    write!(out, "\r\nContent-Length: {BODY_LEN}\r\n\r\n").expect("a vector accepts all bytes");
+    out.extend_from_slice(&body);
+}
+
+/// Returns the first string of an array, or the line of any other reply, and the bytes after the
+/// reply. `None` if it is incomplete. No string in the reply to a reserve contains a line end.
+fn split_array(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (head, rest) = split_line(bytes)?;
+    let Some(strings) = head.strip_prefix(b"*").and_then(parse_length) else {
+        return Some((head, rest));
+    };
+    let (status, mut rest) = split_line(split_line(rest)?.1)?;
+    for _ in 2..2 * strings {
+        rest = split_line(rest)?.1;
+    }
+    Some((status, rest))
+}
+
+/// Like [`split_array`], for the field `status` of a success, or else the whole body.
+fn split_response(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    const LENGTH: &[u8] = b"content-length: ";
+    let ((mut line, mut rest), mut length) = (split_line(bytes)?, 0);
+    while !line.is_empty() {
+        if line.get(..LENGTH.len()).is_some_and(|name| name.eq_ignore_ascii_case(LENGTH)) {
+            length = parse_length(&line[LENGTH.len()..]).unwrap_or(0);
+        }
+        (line, rest) = split_line(rest)?;
+    }
+    let (body, rest) = rest.split_at_checked(length)?;
+    let value = body.strip_prefix(br#"{"status":""#);
+    Some((value.and_then(|value| value.split(|byte| *byte == b'"').next()).unwrap_or(body), rest))
+}
+
+fn split_line(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let end = bytes.iter().position(|byte| *byte == b'\r')?;
+    Some((&bytes[..end], bytes.get(end + 2..)?))
+}
+
+fn parse_length(digits: &[u8]) -> Option<usize> {
+    str::from_utf8(digits).ok()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workload::WorkloadKind;
+
+    #[test]
+    fn only_complete_replies_with_a_known_status_are_counted() {
+        let array = "*3\r\n$8\r\nreserved\r\n$8\r\nsequence\r\n$1\r\n3\r\n";
+        let response = "HTTP/1.1 200 OK\r\nContent-Length: 21\r\n\r\n{\"status\":\"reserved\"}";
+        for (dialect, reply) in [(PortDialect::Redis, array), (PortDialect::Http, response)] {
+            let mut adapter = PortAdapter::new(dialect, Workload::new(WorkloadKind::Hot));
+            let mut read = |text: &str| adapter.read_replies(text.as_bytes(), &mut Vec::new()).ok();
+            assert!((0..reply.len()).all(|len| read(&reply[..len]) == Some(0)));
+            assert_eq!(read(&reply.repeat(2)), Some(2 * reply.len()));
+            assert_eq!(read(&reply.replace("reserved", "not_open")), None);
+            assert_eq!(adapter.counts.accepted, 2);
+        }
+    }
+}
