@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  # Only the nightly run has the thorough checks, which include fuzzing and rustdoc.
   schedule:
     - cron: "17 2 * * *"
 permissions:
