@@ -49,6 +49,7 @@ pub struct Builder {
     resolve_budget: Duration,
     reply_grace: Duration,
     sends_at_once: bool,
+    paces_frames: bool,
     connect_deadline: Duration,
 }
 
@@ -83,6 +84,7 @@ impl Builder {
             resolve_budget: RESOLVE_BUDGET_DEFAULT,
             reply_grace: REPLY_GRACE_DEFAULT,
             sends_at_once: false,
+            paces_frames: false,
             connect_deadline: CONNECT_DEADLINE_DEFAULT,
         }
     }
@@ -170,11 +172,18 @@ impl Builder {
     /// # Panics
     /// If it is called outside of a tokio runtime.
     pub async fn connect(self, url: &str) -> Result<Client, Error> {
+        let connector = self.tcp_connector(url)?;
+        self.connect_over(connector, url).await
+    }
+
+    /// The connector that [`Builder::connect`] uses. It is not for applications.
+    #[doc(hidden)]
+    pub fn tcp_connector(&self, url: &str) -> Result<Arc<dyn Connector>, Error> {
         let tls = match &self.tls {
             None if url::requires_tls(url) => Some(ClientTls::from_system()?),
             tls => tls.clone(),
         };
-        self.connect_over(Arc::new(TcpConnector { tls }), url).await
+        Ok(Arc::new(TcpConnector { tls }))
     }
 
     pub(crate) async fn connect_over(
@@ -196,6 +205,14 @@ impl Builder {
         self
     }
 
+    /// Under load, delays calls by about a millisecond, so that they share a frame. Front nodes
+    /// use it.
+    #[doc(hidden)]
+    pub fn pace_frames(mut self) -> Self {
+        self.paces_frames = true;
+        self
+    }
+
     /// Creates a client that connects with `connector`, and does not wait for a leader. Nodes use
     /// it for their Redis port and their HTTP port. It is not for applications.
     #[doc(hidden)]
@@ -207,6 +224,7 @@ impl Builder {
             token: self.token,
             reply_grace: self.reply_grace,
             sends_at_once: self.sends_at_once,
+            paces_frames: self.paces_frames,
             connector,
             router: Router::new(addresses.clone()),
             cluster: PinnedCluster::default(),

@@ -283,7 +283,8 @@ impl ConnectionTask {
                 context.router.reset_useless_connections();
             }
         };
-        ConnectionLoop::new(session, inbound, watchdog, needs_leader, context.sends_at_once)
+        let pacer = context.paces_frames.then(Default::default);
+        ConnectionLoop::new(session, inbound, watchdog, needs_leader, context.sends_at_once, pacer)
             .run(transport, &mut self.call_queue, on_first_answer)
             .await
     }

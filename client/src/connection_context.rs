@@ -20,6 +20,7 @@ pub(crate) struct ConnectionContext {
     pub(crate) token: SecretText,
     pub(crate) reply_grace: Duration,
     pub(crate) sends_at_once: bool,
+    pub(crate) paces_frames: bool,
     pub(crate) connector: Arc<dyn Connector>,
     pub(crate) router: Router,
     pub(crate) cluster: PinnedCluster,

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::call_queue::CallQueue;
 use crate::connector::Transport;
+use crate::frame_pacer::FramePacer;
 use crate::handshake::EstablishedConnection;
 use crate::leader_watchdog::LeaderWatchdog;
 use crate::server_failure::ServerFailure;
@@ -50,6 +51,7 @@ pub(crate) struct ConnectionLoop {
     needs_leader: bool,
     /// Whether to send calls without letting other tasks add theirs first.
     sends_at_once: bool,
+    pacer: Option<FramePacer>,
     /// Set when the server has stopped being the leader. Then no calls are sent any longer, and the
     /// loop waits until this time for the outstanding replies.
     drain_until: Option<Instant>,
@@ -64,6 +66,7 @@ impl ConnectionLoop {
         watchdog: LeaderWatchdog,
         needs_leader: bool,
         sends_at_once: bool,
+        pacer: Option<FramePacer>,
     ) -> Self {
         Self {
             session,
@@ -73,6 +76,7 @@ impl ConnectionLoop {
             watchdog,
             needs_leader,
             sends_at_once,
+            pacer,
             drain_until: None,
             has_useful_answer: false,
         }
@@ -101,17 +105,11 @@ impl ConnectionLoop {
         let timer = sleep_until(Instant::now());
         tokio::pin!(timer);
         loop {
-            if self.outbound.is_empty() && self.drain_until.is_none() {
-                self.session.write_calls(
-                    &mut call_queue.send_queues,
-                    Instant::now(),
-                    &mut self.outbound,
-                );
-            }
+            let held_until = self.write_calls(call_queue);
             if self.drain_until.is_some() && self.outbound.is_empty() && self.session.is_idle() {
                 return DisconnectReason::NotLeader(self.session.reported_leader().flatten());
             }
-            let timer_at = self.next_timer();
+            let timer_at = self.next_timer().into_iter().chain(held_until).min();
             if let Some(at) = timer_at.filter(|at| *at != timer.deadline()) {
                 timer.as_mut().reset(at);
             }
@@ -153,6 +151,21 @@ impl ConnectionLoop {
                 }
             }
         }
+    }
+
+    /// Writes the waiting calls if possible. If the pacer holds them, returns until when.
+    fn write_calls(&mut self, call_queue: &mut CallQueue) -> Option<Instant> {
+        if !self.outbound.is_empty() || self.drain_until.is_some() {
+            return None;
+        }
+        let (queues, now) = (&mut call_queue.send_queues, Instant::now());
+        let held_until = self.pacer.as_mut().and_then(|pacer| {
+            pacer.hold_until(queues.items(), self.session.items_in_flight(), now)
+        });
+        if held_until.is_none() {
+            self.session.write_calls(queues, now, &mut self.outbound);
+        }
+        held_until
     }
 
     /// Returns the time at which the next timer expires.

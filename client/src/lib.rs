@@ -86,7 +86,7 @@
 //!    - `session`: converts calls to bytes, and bytes to replies
 //!    - `handshake`, `leader_search`, `leader_watchdog`: the connection to one address, the search
 //!      for the leader, and the detection of a leader that stops answering
-//!    - `connection_loop`, `connection`: the task of a connection
+//!    - `connection_loop`, `frame_pacer`, `connection`: the task of a connection
 //! 3. Calls, which run in the futures of their callers
 //!    - `retry_policy`: when a call is retried
 //!    - `read_router`: distributes queries over all servers
@@ -122,6 +122,7 @@ pub mod connector;
 pub mod consume;
 mod error;
 mod first_release;
+mod frame_pacer;
 mod handshake;
 mod ids;
 mod leader_search;

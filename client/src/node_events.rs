@@ -74,6 +74,7 @@ impl NodeEventReader {
             token: SecretText(token.to_owned()),
             reply_grace: RESPONSE_TIMEOUT,
             sends_at_once: false,
+            paces_frames: false,
             connector: Arc::new(TcpConnector { tls }),
             router: Router::new(vec![address.clone()]),
             cluster: PinnedCluster::new(cluster),

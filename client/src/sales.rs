@@ -5,14 +5,15 @@
 
 use sluice_protocol::basket::SaleLimitItem;
 use sluice_protocol::limits::SALES_PAGE_MAX;
+use sluice_protocol::line::SignedReply;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ProductIdItem;
 use sluice_protocol::sale::{
     PutSaleItem, SaleChange, SaleKeyItem, SaleName, SalePageItem, SaleProductItem,
 };
-use sluice_protocol::ticket::KeySecret;
+use sluice_protocol::ticket::{KeySecret, SignTicketItem, Ticket, TicketClaims};
 use sluice_protocol::tier::{PutTierItem, TierTerms};
-use sluice_protocol::{ProductId, ProductKey};
+use sluice_protocol::{ProductId, ProductKey, Status};
 
 use crate::client::Client;
 use crate::error::Error;
@@ -20,6 +21,20 @@ use crate::outcome::{SaleOutcome, SaleProductOutcome, TierOutcome};
 use crate::view::{Product, Sale, Tier};
 
 impl Client {
+    /// Lets the leader sign a ticket. `None` if the sale has a line, or lacks the key. Nodes use
+    /// it. Applications use a [`TicketIssuer`](crate::TicketIssuer), which needs no request.
+    #[doc(hidden)]
+    pub async fn sign_ticket(
+        &self,
+        key_id: u32,
+        claims: &TicketClaims,
+    ) -> Result<Option<Ticket>, Error> {
+        let item = SignTicketItem::new(key_id, claims);
+        let reply = self.send(RequestItems::SignTicket(&[item])).await?;
+        let reply: &SignedReply = reply.rows().first().ok_or(Error::Unanswered)?;
+        Ok((reply.answer.status() == Some(Status::Done)).then(|| reply.ticket()))
+    }
+
     /// Creates a sale, or changes a part of its settings. The other settings stay unchanged. A new
     /// sale is not open until it gets an opening time, or until [`Client::open_sale`].
     ///

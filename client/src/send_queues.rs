@@ -30,13 +30,15 @@ pub(crate) struct SendQueues {
     queues: [VecDeque<QueuedCall>; KINDS.len()],
     /// The number of calls in all queues.
     len: usize,
+    /// The number of their items.
+    items: usize,
     /// The queue at which the next search for a waiting call starts.
     next_queue: usize,
 }
 
 impl Default for SendQueues {
     fn default() -> Self {
-        Self { queues: std::array::from_fn(|_| VecDeque::new()), len: 0, next_queue: 0 }
+        Self { queues: std::array::from_fn(|_| VecDeque::new()), len: 0, items: 0, next_queue: 0 }
     }
 }
 
@@ -44,6 +46,11 @@ impl SendQueues {
     /// Returns the number of waiting calls.
     pub(crate) fn len(&self) -> usize {
         self.len
+    }
+
+    /// Returns the number of items in the waiting calls.
+    pub(crate) fn items(&self) -> usize {
+        self.items
     }
 
     /// Returns whether no call waits.
@@ -57,6 +64,7 @@ impl SendQueues {
             .iter()
             .position(|kind| *kind == call.request.operation)
             .expect("each call has one of these kinds");
+        self.items += call.request.item_count();
         self.queues[index].push_back(call);
         self.len += 1;
     }
@@ -84,6 +92,7 @@ impl SendQueues {
         let index = KINDS.iter().position(|other| *other == kind)?;
         let call = self.queues[index].pop_front_if(|call| accepts(call))?;
         self.len -= 1;
+        self.items -= call.request.item_count();
         Some(call)
     }
 
@@ -93,6 +102,7 @@ impl SendQueues {
             queue.retain(|call| call.reply_sender.is_awaited());
         }
         self.len = self.queues.iter().map(VecDeque::len).sum();
+        self.items = self.queues.iter().flatten().map(|call| call.request.item_count()).sum();
     }
 
     /// Ends all waiting calls with the same failure.
@@ -100,6 +110,6 @@ impl SendQueues {
         for queue in &mut self.queues {
             queue.drain(..).for_each(|call| call.reply_sender.send(Err(failure)));
         }
-        self.len = 0;
+        (self.len, self.items) = (0, 0);
     }
 }

@@ -210,6 +210,10 @@ impl ClientSession {
         Some(long_poll_ended_at.max(self.silent_since))
     }
 
+    pub(crate) fn items_in_flight(&self) -> usize {
+        self.in_flight().map(|frame| usize::from(frame.count)).sum()
+    }
+
     fn in_flight(&self) -> impl Iterator<Item = &SentFrame> {
         self.frames.iter().filter(|frame| frame.correlation != 0)
     }

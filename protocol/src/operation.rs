@@ -41,7 +41,7 @@ use crate::request::{
 use crate::response::{Answer, ProductReply, ReservationReply};
 use crate::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply};
 use crate::stock::{CountItem, ListReservationsItem};
-use crate::ticket::TicketReserveItem;
+use crate::ticket::{SignTicketItem, TicketReserveItem};
 use crate::tier::{PutTierItem, TierReply};
 
 operations! {
@@ -226,4 +226,8 @@ operations! {
     /// Gives back the ticket of a place, or withdraws its claim. The quantity is ignored.
     LeaveLine = 0x57, since 2: [ClaimItem], LINE_ITEMS_MAX => Answer, Each;
         [Buy], Write(ExistingReservations);
+
+    /// Signs a ticket with a key of a sale that has no line.
+    SignTicket = 0x58, since 2: [SignTicketItem], LINE_ITEMS_MAX => SignedReply, Each;
+        [Operate], ReadStream;
 }

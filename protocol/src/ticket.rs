@@ -274,3 +274,53 @@ layouts! {
         pub ticket: Ticket as WireForm::Unchecked(&Ticket::FORM),
     }
 }
+
+layouts! {
+    /// Asks for a ticket with these fields.
+    pub struct SignTicketItem: Debug, RequestItem {
+        /// The sale.
+        sale: SaleName,
+        /// The user.
+        user: U64,
+        /// The first valid time.
+        earliest_ms: U64,
+        /// The last valid time.
+        latest_ms: U64,
+        /// The only id for this ticket. 0 = any.
+        reservation: U128,
+        /// The id of the key that signs.
+        key_id: U32 => u32,
+        /// 0 = none.
+        tier: u8,
+        reserved: [u8; 3] as WireForm::Reserved,
+    }
+}
+
+impl SignTicketItem {
+    /// Creates the item.
+    pub fn new(key_id: u32, claims: &TicketClaims) -> Self {
+        Self {
+            sale: claims.sale,
+            user: U64::new(claims.user.0),
+            earliest_ms: U64::new(claims.earliest_ms),
+            latest_ms: U64::new(claims.latest_ms),
+            reservation: U128::new(claims.reservation.map_or(0, |id| id.0)),
+            key_id: U32::new(key_id),
+            tier: claims.tier,
+            reserved: [0; 3],
+        }
+    }
+
+    /// What the ticket will allow.
+    pub fn claims(&self) -> TicketClaims {
+        let reservation = self.reservation.get();
+        TicketClaims {
+            sale: self.sale,
+            user: UserId(self.user.get()),
+            tier: self.tier,
+            earliest_ms: self.earliest_ms.get(),
+            latest_ms: self.latest_ms.get(),
+            reservation: (reservation != 0).then_some(ReservationId(reservation)),
+        }
+    }
+}

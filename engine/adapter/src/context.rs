@@ -61,13 +61,22 @@ pub struct AdapterMetrics {
     pub handshakes_failed: Counter,
 }
 
+/// How the adapters reach the leader.
+#[derive(Clone)]
+pub enum AdapterUpstream {
+    /// A member of the cluster connects to itself first.
+    Member(LocalConnect),
+    /// A front node starts a client with this function, on the runtime of the caller.
+    Front(Arc<dyn Fn() -> Client + Send + Sync>),
+}
+
 /// What the adapters need from their node.
 #[derive(Clone)]
 pub struct AdapterNode {
     /// The accounts and the certificates.
     pub access: Arc<Access>,
-    /// Opens a connection to this node.
-    pub local: LocalConnect,
+    /// The way to the leader.
+    pub upstream: AdapterUpstream,
     /// Finds a ticket key in the state of this node.
     pub ticket_key: TicketKeyLookup,
     /// The limits.
@@ -121,7 +130,11 @@ impl AdapterContext {
     /// permission first. It is created at its first use, so that an unused port costs nothing.
     pub(crate) fn client(&self) -> &Client {
         self.client.get_or_init(|| {
-            let AdapterNode { access, local, limits, .. } = self.node.clone();
+            let AdapterNode { access, upstream, limits, .. } = self.node.clone();
+            let local = match upstream {
+                AdapterUpstream::Member(local) => local,
+                AdapterUpstream::Front(start_client) => return start_client(),
+            };
             let builder = Client::builder()
                 .name("sluice-adapter")
                 .token(access.accounts.node_token().reveal())

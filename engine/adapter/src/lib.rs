@@ -25,7 +25,7 @@ pub mod redis;
 mod threads;
 mod wish_cache;
 
-pub use context::{AdapterLimits, AdapterMetrics, AdapterNode, TicketKeyLookup};
+pub use context::{AdapterLimits, AdapterMetrics, AdapterNode, AdapterUpstream, TicketKeyLookup};
 pub use handle::AdapterHandle;
 pub use node_connector::LocalConnect;
 pub use threads::{AdapterListeners, AdapterThreads};

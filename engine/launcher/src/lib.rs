@@ -6,6 +6,7 @@
 //! server is needed.
 //!
 //! [`cluster`] starts several servers as one cluster. [`cluster_view`] reads their status.
+//! [`FrontProcess`] is a front node.
 //!
 //! Deliberately not here: a server inside this process (`sluice-testkit`).
 //!
@@ -13,6 +14,7 @@
 
 pub mod cluster;
 pub mod cluster_view;
+mod front;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader};
@@ -27,6 +29,8 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal};
 use thiserror::Error;
 use tokio::sync::oneshot;
+
+pub use self::front::{FrontLaunch, FrontProcess};
 
 /// The ports for servers. They lie below the range from which operating systems choose the local
 /// port of an outgoing connection. Otherwise an outgoing connection could get the port of a killed
@@ -150,9 +154,6 @@ impl ServerProcess {
     /// # Errors
     /// [`LaunchError::Spawn`].
     pub fn start(launch: &ServerLaunch) -> Result<Self, LaunchError> {
-        let spawn_error = |source| LaunchError::Spawn { binary: launch.binary.clone(), source };
-        let log: File =
-            OpenOptions::new().create(true).append(true).open(&launch.log).map_err(spawn_error)?;
         let mut command = Command::new(&launch.binary);
         command.args(["serve", "--json", "--data"]).arg(&launch.data);
         command.arg("--listen").arg(launch.listen.to_string()).args(&launch.flags);
@@ -169,6 +170,13 @@ impl ServerProcess {
                 command.args([flag, value]);
             }
         }
+        Self::spawn(command, launch)
+    }
+
+    fn spawn(mut command: Command, launch: &ServerLaunch) -> Result<Self, LaunchError> {
+        let spawn_error = |source| LaunchError::Spawn { binary: launch.binary.clone(), source };
+        let log: File =
+            OpenOptions::new().create(true).append(true).open(&launch.log).map_err(spawn_error)?;
         command.envs(launch.variables.iter().map(|(name, value)| (name, value)));
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log);
         #[expect(

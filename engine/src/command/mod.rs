@@ -52,6 +52,8 @@ pub struct SluiceCli {
 pub enum SluiceCommand {
     /// Run a node
     Serve(cluster::serve::ServeArgs),
+    /// Run a front node: the Redis port and the HTTP port, without a disk
+    Front(cluster::front::FrontArgs),
     /// Create the data directory of a new cluster
     Init(cluster::bootstrap::InitArgs),
     /// Create the data directory of a new node in an existing cluster
@@ -144,6 +146,7 @@ impl SluiceCli {
     pub fn run(self) -> Exit {
         match self.command {
             SluiceCommand::Serve(args) => args.run(),
+            SluiceCommand::Front(args) => args.run(),
             SluiceCommand::Init(args) => args.run(),
             SluiceCommand::Join(args) => args.run(),
             SluiceCommand::Node(command) => command.run(),

@@ -4,7 +4,7 @@
 
 #[allow(dead_code, reason = "these tests use a part of it")]
 #[path = "../harness/http_client.rs"]
-mod client;
+pub mod client;
 #[allow(dead_code, reason = "these tests use a part of it")]
 #[path = "../harness/line_port.rs"]
 mod line_port;

@@ -15,6 +15,7 @@ mod checkers;
 mod client_access;
 mod consumers;
 mod documented_setup;
+mod front_nodes;
 mod full_disk;
 mod http_port;
 mod membership;

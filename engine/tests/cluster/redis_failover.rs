@@ -17,23 +17,27 @@ use crate::harness::{ClusterHarness, run, seed};
 
 /// What the buyers and the test share.
 #[derive(Default)]
-struct RedisSale {
+pub struct RedisSale {
     /// The Redis port of each node.
-    addresses: Mutex<Vec<String>>,
+    pub addresses: Mutex<Vec<String>>,
     sold: [AtomicUsize; 6],
     is_over: AtomicBool,
 }
 
 /// A client that behaves like a Redis library behind a load balancer.
-struct RepeatingClient {
+pub struct RepeatingClient {
     sale: Arc<RedisSale>,
     node: usize,
     connection: Option<RespClient>,
 }
 
 impl RepeatingClient {
+    pub fn new(sale: &Arc<RedisSale>, node: usize) -> Self {
+        Self { sale: Arc::clone(sale), node, connection: None }
+    }
+
     /// Repeats a command until it has an outcome. Changes the node if the connection fails.
-    fn call(&mut self, line: &str) -> RespValue {
+    pub fn call(&mut self, line: &str) -> RespValue {
         let started = Instant::now();
         loop {
             assert!(started.elapsed() < TIMEOUT, "{line} has no outcome");
@@ -86,7 +90,7 @@ fn a_fail_over_is_invisible_to_redis_clients_that_retry() {
         let mut harness = ClusterHarness::start(seed(), &[]).await;
         let sale = Arc::new(RedisSale::default());
         publish_addresses(&harness, &sale);
-        let client = |node| RepeatingClient { sale: Arc::clone(&sale), node, connection: None };
+        let client = |node| RepeatingClient::new(&sale, node);
         assert_eq!(client(0).call("SLUICE.PRODUCT 7 PUT 100000000").status(), "done");
         // Each node answers by itself, and not only the leader.
         for node in 0..3 {
@@ -152,7 +156,7 @@ async fn a_refusal_stays_final_when_the_leader_stops_in_order() {
 }
 
 /// Sends bytes over TLS, and reads until the node closes the connection.
-async fn exchange(tls: &ClientTls, address: &str, request: &str) -> String {
+pub async fn exchange(tls: &ClientTls, address: &str, request: &str) -> String {
     let connector = TcpConnector { tls: Some(tls.clone()) };
     let mut transport = connector.connect(&address.parse().unwrap()).await.unwrap();
     transport.writer.write_all(request.as_bytes()).await.unwrap();

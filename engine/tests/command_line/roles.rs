@@ -105,8 +105,8 @@ const EXAMPLES: &str = "
     ? node replace 9 --by 8
     ? node remove 9";
 
-/// The commands that need another server. A test of its own runs them.
-const CONNECTORS: [&str; 3] = ["postgres-sink", "reconcile", "relay"];
+/// The commands that need another server. Tests of their own run them.
+const CONNECTORS: [&str; 4] = ["front", "postgres-sink", "reconcile", "relay"];
 
 /// Returns the grants that each allow a command line. The set is empty if it needs no account.
 fn documented_grants(line: &str) -> u8 {

@@ -193,11 +193,11 @@ impl ClaimItem {
 }
 
 layouts! {
-    /// The reply to one join or claim.
+    /// The reply to one join, claim or SignTicket.
     pub struct SignedReply: Debug {
         /// The answer.
         pub answer: Answer,
-        /// The place after a join, or the ticket after a claim. Zero unless the answer is `Done`.
+        /// The place after a join, or else the ticket. Zero unless the answer is `Done`.
         signed: [u8; TICKET_LEN] as WireForm::Secret,
     }
 }

@@ -10,7 +10,7 @@ use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem, ReserveItem};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::stock::{CountItem, ListReservationsItem};
-use sluice_protocol::ticket::Ticket;
+use sluice_protocol::ticket::{SignTicketItem, Ticket, TicketClaims};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
 use zerocopy::{FromBytes, IntoBytes};
 
@@ -99,6 +99,17 @@ fn a_wish_and_its_obstacle_have_their_bytes() {
 }
 
 #[test]
+fn a_ticket_to_sign_has_its_bytes() {
+    let (sale, user) = (sluice_protocol::sale::SaleName::new("a").unwrap(), UserId(7));
+    let reservation = Some(ReservationId(0xa1));
+    let claims = TicketClaims { sale, user, tier: 2, earliest_ms: 5, latest_ms: 6, reservation };
+    let item = SignTicketItem::new(9, &claims);
+    let fields = [(0x61, 32), (7, 8), (5, 8), (6, 8), (0xa1, 16), (9, 4), (2, 4)];
+    assert_bytes(RequestItems::SignTicket(&[item]), 0x58, &fields);
+    assert_eq!(item.claims(), claims);
+}
+
+#[test]
 fn a_failed_line_has_its_flag() {
     let answer = Answer::not_sold(LedgerPosition { index: 6, time_ms: 9 }, 3).for_failed_line();
     assert_eq!(answer.as_bytes(), bytes_of(&[(44, 2), (2, 6), (6, 8), (9, 8), (3, 24)]));
@@ -141,6 +152,7 @@ fn their_reserved_bytes_must_be_zero() {
         (Operation::Return, vec![54, 55]),
         (Operation::ClaimItems, vec![44, 45, 46, 47]),
         (Operation::LeaveLine, vec![44, 45, 46, 47]),
+        (Operation::SignTicket, vec![77, 78, 79]),
         (Operation::SetDraws, vec![]),
         (Operation::SetSaleLimit, vec![36, 37, 38, 39]),
         (Operation::SetCount, vec![36, 37, 38, 39]),

@@ -129,6 +129,10 @@ impl From<Error> for AdapterReply {
             ),
             Error::MaybeForgotten { .. } => Self::error(ReportStatus::MaybeForgotten, error),
             Error::InvalidSetting { .. } => Self::error(ReportStatus::Invalid, error),
+            Error::Forbidden { .. } => Self::error(
+                ReportStatus::Forbidden,
+                format_args!("the cluster has refused the account of this front node: {error}"),
+            ),
             Error::Full { .. } => Self::error(ReportStatus::Full, error),
             _ => Self::error(
                 ReportStatus::Unavailable,

@@ -165,8 +165,8 @@ pub(super) async fn list_bans(client: &Client, input: &BanPageInput) -> AdapterR
     Ok(ReplyView::Bans(BanPageJson { bans, next }).into())
 }
 
-/// Signs a ticket. The sale comes from the leader. No reply contains a secret, so the key comes
-/// from the state of this node.
+/// Signs a ticket. The sale comes from the leader. No reply contains a secret, so the leader signs
+/// if this node lacks the key.
 pub(super) async fn issue_ticket(context: &AdapterContext, input: &TicketInput) -> AdapterResult {
     let (client, name) = (context.client(), input.sale.as_str());
     // The cache would not know a line that an operator has just created or removed.
@@ -177,11 +177,6 @@ pub(super) async fn issue_ticket(context: &AdapterContext, input: &TicketInput) 
     }
     let wanted = sale.keys.iter().rfind(|key| input.key.get().is_none_or(|id| id == key.id));
     let wanted = wanted.ok_or(ReportStatus::NoKey)?;
-    let key = (context.node.ticket_key)(sale.name, wanted.id);
-    let Some(key) = key.filter(|key| key.fingerprint() == wanted.fingerprint) else {
-        let detail = "this node has not received the key yet: send the same request again";
-        return Err(AdapterReply::error(ReportStatus::Unavailable, detail));
-    };
     let earliest_ms = sale.at.time_ms;
     let latest_ms = earliest_ms.saturating_add(input.valid_ms.get().into());
     let reservation = input.single_use.get().unwrap_or(false).then(|| {
@@ -191,7 +186,15 @@ pub(super) async fn issue_ticket(context: &AdapterContext, input: &TicketInput) 
     });
     let (user, tier) = (input.user.0.id(), input.tier.get());
     let claims = TicketClaims { sale: sale.name, user, tier, earliest_ms, latest_ms, reservation };
-    let (ticket, id) = (key.sign(&claims).to_string(), reservation.map(|id| id.to_string()));
-    let issued = IssuedTicketJson { ticket, key: key.id(), earliest_ms, latest_ms, id };
+    let key = (context.node.ticket_key)(sale.name, wanted.id);
+    let ticket = match key.filter(|key| key.fingerprint() == wanted.fingerprint) {
+        Some(key) => key.sign(&claims),
+        None => client.sign_ticket(wanted.id, &claims).await?.ok_or_else(|| {
+            let detail = "the keys of the sale have just changed: send the same request again";
+            AdapterReply::error(ReportStatus::Unavailable, detail)
+        })?,
+    };
+    let (ticket, id) = (ticket.to_string(), reservation.map(|id| id.to_string()));
+    let issued = IssuedTicketJson { ticket, key: wanted.id, earliest_ms, latest_ms, id };
     Ok(ReplyView::Ticket(issued).into())
 }

@@ -13,11 +13,11 @@ use sluice_protocol::line::{
     WishObstacle,
 };
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
-use sluice_protocol::ticket::{TicketClaims, TicketFault};
+use sluice_protocol::ticket::{SignTicketItem, TicketClaims, TicketFault};
 use sluice_protocol::{Answer, ProductId, Status, UserId};
 
 use super::pending_frames::NewFrame;
-use super::{FrameReply, Frontend};
+use super::{FrameReply, Frontend, ReplyTarget};
 use crate::fault::{self, Mutant};
 use crate::gate::{PublishedLine, PublishedLines, UserBucket};
 use crate::ledger::command::{ClaimCommand, CommandBatch, WishCommand};
@@ -70,6 +70,21 @@ impl Frontend {
         };
         let decisions = items.iter().map(|item| self.check_claim(&lines, item, now, position));
         self.send_line_commands(frame, decisions.collect(), CommandBatch::LeaveLine);
+    }
+
+    /// Signs for a node that lacks the key. This needs no ReadIndex, because a ticket is checked
+    /// against the current keys when it is used.
+    pub(super) fn sign_tickets(&mut self, target: ReplyTarget, items: &[SignTicketItem]) {
+        let at = self.published.applied();
+        let done = Answer::status_only(at, Status::Done);
+        let items = ReplyItems::from_rows(items.iter().map(|item| {
+            let claims = item.claims();
+            match self.published.ticket_key(claims.sale, item.key_id()) {
+                Some(key) => SignedReply::with_ticket(done, key.sign(&claims)),
+                None => Answer::bad_ticket(at, TicketFault::UnknownKey).into(),
+            }
+        }));
+        self.replies.push(FrameReply { target, items });
     }
 
     /// Sends the reply to the frame with this key. It adds a place or a ticket to each success.

@@ -32,6 +32,7 @@ impl Frontend {
             R::ClaimTicket(items) => return self.submit_claims(frame, items, now),
             R::ClaimItems(items) => return self.submit_wishes(frame, items, now),
             R::LeaveLine(items) => return self.submit_leaves(frame, items, now),
+            R::SignTicket(items) => return self.sign_tickets(to, items),
             R::Fetch(item) => return self.submit_fetch(to, item, now),
             R::QueryStream(item) => return self.answer_stream_query(to, item, until_ms),
             R::QueryQueuePosition(items) => return self.answer_queue_positions(to, items),
@@ -77,12 +78,10 @@ impl Frontend {
             R::QueryReservation(ids) => ReplicaOperation::ReadReservations(each(ids, |id| id.id())),
             R::QueryProduct(ids) => ReplicaOperation::ReadProducts(each(ids, |id| id.product())),
             R::ListReservations(item) => ReplicaOperation::ListReservations(*item),
-            R::ListProducts(item) => product_page(item),
+            R::ListProducts(_) | R::ListTiers(_) | R::ListDraws(_) => product_read(request),
             R::ListGroups(_) | R::ListMembers(_) | R::ListDeadLetters(_) => group_read(request),
             R::ListSales(item) => ReplicaOperation::ListSales(*item),
             R::ListSaleProducts(item) => ReplicaOperation::ListSaleProducts(*item),
-            R::ListTiers(item) => ReplicaOperation::ListTiers(item.product()),
-            R::ListDraws(item) => ReplicaOperation::ListDraws(item.product()),
             R::ListBans(item) => ReplicaOperation::ListBans(*item),
             R::QueryLine(name) => ReplicaOperation::ReadLine(*name),
         };
@@ -143,6 +142,15 @@ fn puts(
 
 fn stock_change(item: &StockChangeItem) -> StockChangeCommand {
     StockChangeCommand { id: item.id().0, product: item.product().0, quantity: item.quantity() }
+}
+
+fn product_read(request: R<'_>) -> ReplicaOperation {
+    match request {
+        R::ListProducts(item) => product_page(item),
+        R::ListTiers(item) => ReplicaOperation::ListTiers(item.product()),
+        R::ListDraws(item) => ReplicaOperation::ListDraws(item.product()),
+        _ => unreachable!("the request lists products or their parts"),
+    }
 }
 
 fn product_page(item: &ListProductsItem) -> ReplicaOperation {

@@ -38,7 +38,7 @@ pub use settings::{
     AccessConfig, AdaptersConfig, ClusterConfig, Config, LimitsConfig, LogConfig, NodeConfig,
     OpsConfig, PeersConfig, StreamConfig, TimeConfig, TlsConfig,
 };
-pub use source::ConfigArgs;
+pub use source::{ConfigArgs, FrontConfigArgs};
 pub use value::{AdapterAddress, IoChoice, SettingValue};
 
 use settings::{SETTINGS, SettingDeclaration};

@@ -20,6 +20,23 @@ use crate::first_release;
 /// Maximum edit distance between an unknown key and a suggested one.
 const SUGGESTION_DISTANCE_MAX: usize = 3;
 
+/// A front node uses the settings whose keys start with one of these texts.
+const FRONT_KEYS: &[&str] = &[
+    "node.net_threads",
+    "node.io",
+    "node.insecure_",
+    "node.log_filter",
+    "adapters.",
+    "access.",
+    "tls.certificate",
+    "tls.key",
+    "limits.connections_max",
+    "limits.buffer_bytes_max",
+    "limits.handshake_timeout",
+    "limits.frame_timeout",
+    "ops.",
+];
+
 /// The configuration arguments of the command line: a file, and one flag for each setting.
 #[derive(Clone, Debug, Default)]
 pub struct ConfigArgs {
@@ -83,15 +100,33 @@ impl ConfigArgs {
     }
 }
 
+/// Like [`ConfigArgs`], with only the flags that have an effect on a front node.
+#[derive(Clone, Debug)]
+pub struct FrontConfigArgs(pub ConfigArgs);
+
+impl Args for FrontConfigArgs {
+    fn augment_args(command: Command) -> Command {
+        add_flags(command, |key| FRONT_KEYS.iter().any(|start| key.starts_with(start)))
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for FrontConfigArgs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        ConfigArgs::from_arg_matches(matches).map(Self)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        self.0.update_from_arg_matches(matches)
+    }
+}
+
 impl Args for ConfigArgs {
     fn augment_args(command: Command) -> Command {
-        let file = Arg::new("config")
-            .long("config")
-            .value_name("FILE")
-            .value_hint(ValueHint::FilePath)
-            .value_parser(clap::value_parser!(PathBuf))
-            .help("TOML file with settings. Flags override it");
-        SETTINGS.iter().fold(command.arg(file), |command, setting| command.arg(clap_arg(setting)))
+        add_flags(command, |_| true)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -102,7 +137,8 @@ impl Args for ConfigArgs {
 impl FromArgMatches for ConfigArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let flag_value = |setting: &'static SettingDeclaration| {
-            matches.get_one::<String>(setting.key).map(|text| (setting, text.clone()))
+            // A front node lacks some flags.
+            matches.try_get_one::<String>(setting.key).ok()?.map(|text| (setting, text.clone()))
         };
         Ok(Self {
             file: matches.get_one("config").cloned(),
@@ -114,6 +150,16 @@ impl FromArgMatches for ConfigArgs {
         *self = Self::from_arg_matches(matches)?;
         Ok(())
     }
+}
+
+fn add_flags(command: Command, has_key: fn(&str) -> bool) -> Command {
+    let file = Arg::new("config")
+        .long("config")
+        .value_name("FILE")
+        .value_hint(ValueHint::FilePath)
+        .value_parser(clap::value_parser!(PathBuf))
+        .help("TOML file with settings. Flags override it");
+    command.arg(file).args(SETTINGS.iter().filter(|setting| has_key(setting.key)).map(clap_arg))
 }
 
 fn clap_arg(setting: &'static SettingDeclaration) -> Arg {

@@ -90,8 +90,14 @@ macro_rules! metrics {
         }
 
         impl Metrics {
-            fn encode_declared(&self, encoder: &mut DescriptorEncoder<'_>) -> std::fmt::Result {
-                $(export(encoder, $name, concat!($($help),+), &self.$field)?;)*
+            fn encode_declared(
+                &self,
+                encoder: &mut DescriptorEncoder<'_>,
+                is_wanted: fn(&str) -> bool,
+            ) -> std::fmt::Result {
+                $(if is_wanted($name) {
+                    export(encoder, $name, concat!($($help),+), &self.$field)?;
+                })*
                 Ok(())
             }
         }
@@ -338,9 +344,31 @@ where
     labels.for_each(|label| drop(family.get_or_create(&label)));
 }
 
+/// The metrics that a front node updates. The zeros of the others would raise alerts.
+#[derive(Debug)]
+pub(crate) struct FrontMetrics(pub(crate) Arc<Metrics>);
+
+impl Collector for FrontMetrics {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
+        const NAMES: [&str; 10] = [
+            "sluice_start_time_seconds",
+            "sluice_connections_refused",
+            "sluice_connections_open",
+            "sluice_connections_max",
+            "sluice_redis_connections",
+            "sluice_http_connections",
+            "sluice_logins_refused",
+            "sluice_requests_forbidden",
+            "sluice_tls_handshakes_failed",
+            "sluice_reload_errors",
+        ];
+        self.0.encode_declared(&mut encoder, |name| NAMES.contains(&name))
+    }
+}
+
 impl Collector for Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
-        self.encode_declared(&mut encoder)?;
+        self.encode_declared(&mut encoder, |_| true)?;
         members::encode(&self.members.get(), &mut encoder)?;
         groups::encode(&self.groups.get(), &mut encoder)?;
         self.lines.encode(&mut encoder)?;

@@ -8,14 +8,16 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use sluice_access::Access;
 use sluice_adapter::{
     AdapterHandle, AdapterLimits, AdapterListeners, AdapterMetrics, AdapterNode, AdapterThreads,
-    LocalConnect,
+    AdapterUpstream, LocalConnect,
 };
 
 use super::NodeError;
 use crate::config::{AdapterAddress, Config, LimitsConfig};
 use crate::listener;
+use crate::metrics::Metrics;
 use crate::ops::server::OpsServer;
 use crate::shared::{AcceptedSocket, NodeShared};
 
@@ -52,16 +54,39 @@ pub(super) fn start(
 ) -> io::Result<AdapterPorts> {
     let (metrics, threads) = (&shared.metrics, config.adapters.threads);
     let published = Arc::clone(&shared.published);
+    let upstream = AdapterUpstream::Member(local_connect(Arc::clone(shared)));
     let node = AdapterNode {
-        access: Arc::clone(&shared.access),
-        local: local_connect(Arc::clone(shared)),
         ticket_key: Arc::new(move |sale, id| published.ticket_key(sale, id)),
+        ..adapter_node(config, limits, &shared.access, metrics, upstream)
+    };
+    ops.set_adapter(AdapterHandle::new(node.clone()));
+    let address =
+        |socket: &Option<TcpListener>| socket.as_ref().map(TcpListener::local_addr).transpose();
+    Ok(AdapterPorts {
+        redis_address: address(&listeners.redis)?,
+        http_address: address(&listeners.http)?,
+        _threads: AdapterThreads::start(listeners, &node, threads)?,
+    })
+}
+
+/// Describes a node that has no ticket keys.
+pub(super) fn adapter_node(
+    config: &Config,
+    limits: &LimitsConfig,
+    access: &Arc<Access>,
+    metrics: &Metrics,
+    upstream: AdapterUpstream,
+) -> AdapterNode {
+    AdapterNode {
+        access: Arc::clone(access),
+        upstream,
+        ticket_key: Arc::new(|_, _| None),
         limits: AdapterLimits {
             connections_max: limits.connections_max,
             deadline: config.adapters.deadline,
             handshake_timeout: limits.handshake_timeout,
             request_timeout: limits.frame_timeout,
-            reply_bytes_max: limits.buffer_bytes_max / threads,
+            reply_bytes_max: limits.buffer_bytes_max / config.adapters.threads,
         },
         metrics: AdapterMetrics {
             connections_open: metrics.connections_open.clone(),
@@ -72,15 +97,7 @@ pub(super) fn start(
             requests_forbidden: metrics.requests_forbidden.clone(),
             handshakes_failed: metrics.handshakes_failed.clone(),
         },
-    };
-    ops.set_adapter(AdapterHandle::new(node.clone()));
-    let address =
-        |socket: &Option<TcpListener>| socket.as_ref().map(TcpListener::local_addr).transpose();
-    Ok(AdapterPorts {
-        redis_address: address(&listeners.redis)?,
-        http_address: address(&listeners.http)?,
-        _threads: AdapterThreads::start(listeners, &node, threads)?,
-    })
+    }
 }
 
 /// Returns a function that connects to the net threads in rotation. Such a connection is accepted

@@ -13,6 +13,7 @@
 //! - `snapshot_worker`: the thread for snapshot files
 //! - `event_threads`: the threads for the files of the event stream
 //! - `adapters`: the Redis port and the HTTP port
+//! - `front`: a node with only these two ports
 //! - `error`: why a node did not start
 //! - `disk_space`: which requests the free disk space allows
 //! - `readiness`, `capacity`, `clock_monitor`: what the node reports about its condition
@@ -30,6 +31,7 @@ mod cluster_status;
 mod disk_space;
 mod error;
 mod event_threads;
+mod front;
 mod log_writer;
 mod operators;
 mod peer_driver;
@@ -67,6 +69,7 @@ pub use self::bootstrap::{BootstrapError, bootstrap_cluster, join_cluster};
 use self::disk_space::DiskSpace;
 pub use self::error::NodeError;
 use self::event_threads::EventThreads;
+pub use self::front::{FrontNode, FrontUpstream};
 use self::log_writer::LogWriter;
 use self::peer_driver::PeerDriver;
 use self::peer_port::PeerPortParts;
@@ -85,7 +88,7 @@ use crate::listener;
 use crate::metrics::health::NodeHealth;
 use crate::metrics::{Metrics, NodeIdentity};
 use crate::net::ClientPort;
-use crate::ops::server::OpsServer;
+use crate::ops::server::{OpsScope, OpsServer};
 use crate::peers::{self, PeerOutbox, PeerThread};
 use crate::shared::{NetHandle, NodeShared};
 use crate::statement::StatementBuilder;
@@ -121,7 +124,7 @@ impl Node {
     /// [`NodeError`].
     pub fn start(config: &Config) -> Result<Self, NodeError> {
         failpoint::load_plan();
-        let (services, ops, file_watcher) = NodeServices::start(config)?;
+        let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Member)?;
         let NodeServices { metrics, access, health, .. } = &services;
         let limits = effective_limits(config, metrics)?;
         let (listener, address) = listen_for_clients(config.node.listen)?;

@@ -11,7 +11,7 @@ use crate::clock::NodeClock;
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::metrics::health::NodeHealth;
-use crate::ops::server::OpsServer;
+use crate::ops::server::{OpsScope, OpsServer};
 
 /// The parts that all threads of a node use.
 pub(super) struct NodeServices {
@@ -26,6 +26,7 @@ impl NodeServices {
     /// port, so that monitoring can see that the node is starting.
     pub(super) fn start(
         config: &Config,
+        scope: OpsScope,
     ) -> Result<(Self, OpsServer, Option<FileWatcher>), NodeError> {
         let (metrics, health, clock) = (Metrics::new(), NodeHealth::new(), NodeClock::start());
         metrics.started.set(Duration::from_millis(clock.now().system_ms).as_secs_f64());
@@ -35,7 +36,13 @@ impl NodeServices {
             reload_errors.set(errors as u64);
         });
         let watcher = watcher.map_err(NodeError::Thread)?;
-        let ops = OpsServer::start(&config.ops, access.clone(), metrics.clone(), health.clone())?;
+        let ops = OpsServer::start_for(
+            scope,
+            &config.ops,
+            access.clone(),
+            metrics.clone(),
+            health.clone(),
+        )?;
         Ok((Self { access, clock, metrics, health }, ops, watcher))
     }
 }

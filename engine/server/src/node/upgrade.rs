@@ -13,7 +13,7 @@ use sluice_storage::recovery::StorageError;
 use super::recovery::RecoveryError;
 use super::services::NodeServices;
 use crate::config::Config;
-use crate::ops::server::OpsServer;
+use crate::ops::server::{OpsScope, OpsServer};
 
 /// Opens the ops port if only an upgrade can solve this error. The caller keeps the port and the
 /// reload of its files until the operator stops the process. Returns `None` for other errors, or if
@@ -29,7 +29,7 @@ pub fn report_needed_upgrade(
     else {
         return None;
     };
-    let (services, ops, file_watcher) = NodeServices::start(config).ok()?;
+    let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Member).ok()?;
     let reason = format!("this node waits for an upgrade: {error}");
     services.health.set_not_ready(reason.clone());
     tracing::error!("{reason}");

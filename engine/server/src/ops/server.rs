@@ -33,9 +33,9 @@ use super::statement;
 use super::stream::OpsListener;
 use crate::config::OpsConfig;
 use crate::first_release;
-use crate::metrics::Metrics;
 use crate::metrics::health::{NodeCondition, NodeHealth};
 use crate::metrics::stats::Stats;
+use crate::metrics::{FrontMetrics, Metrics};
 use crate::statement::StatementBuilder;
 
 const PATHS: [&str; 7] =
@@ -58,6 +58,14 @@ pub enum OpsError {
     /// The thread or its runtime could not be started.
     #[error("cannot start the ops thread: {0}")]
     Start(#[source] io::Error),
+}
+
+/// Which paths and metrics the port has.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum OpsScope {
+    Member,
+    /// Only the probes, and the metrics of connections.
+    Front,
 }
 
 /// The running ops port. Dropping it closes the port.
@@ -94,6 +102,16 @@ impl OpsServer {
         metrics: Arc<Metrics>,
         health: Arc<NodeHealth>,
     ) -> Result<Self, OpsError> {
+        Self::start_for(OpsScope::Member, config, access, metrics, health)
+    }
+
+    pub(crate) fn start_for(
+        scope: OpsScope,
+        config: &OpsConfig,
+        access: Arc<Access>,
+        metrics: Arc<Metrics>,
+        health: Arc<NodeHealth>,
+    ) -> Result<Self, OpsError> {
         let listen_error = |source| OpsError::Listen { address: config.listen, source };
         let listener = crate::listener::listen(config.listen).map_err(listen_error)?;
         let address = listener.local_addr().map_err(listen_error)?;
@@ -104,8 +122,14 @@ impl OpsServer {
         let statement_builder = StatementBuilderSlot::default();
         let guard = OpsGuard { access: Arc::clone(&access), metrics: Arc::clone(&metrics) };
         let dashboard = Dashboard::new(guard.clone(), Arc::clone(&health));
-        let router =
-            router(guard, Arc::clone(&metrics), health, Arc::clone(&statement_builder), &dashboard);
+        let router = router(
+            scope,
+            guard,
+            Arc::clone(&metrics),
+            health,
+            Arc::clone(&statement_builder),
+            &dashboard,
+        );
         let (stop_sender, stop_receiver) = oneshot::channel::<()>();
         let limits = (config.connections_max, config.request_timeout);
         let serve = async move {
@@ -162,6 +186,7 @@ impl Drop for OpsServer {
 }
 
 fn router(
+    scope: OpsScope,
     guard: OpsGuard,
     metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
@@ -169,22 +194,29 @@ fn router(
     dashboard: &Arc<Dashboard>,
 ) -> Router {
     let mut registry = Registry::default();
-    registry.register_collector(Box::new(Arc::clone(&metrics)));
+    registry.register_collector(match scope {
+        OpsScope::Member => Box::new(Arc::clone(&metrics)),
+        OpsScope::Front => Box::new(FrontMetrics(Arc::clone(&metrics))),
+    });
     let registry = Arc::new(registry);
     let state = OpsState { guard: guard.clone(), registry, metrics, health, statement_builder };
     let needs = |permission| from_fn_with_state((guard.clone(), permission), guard::require);
     // A statement names the user of each reservation, as the whole event stream does.
     let read_all_events = Permission::Consume(ALL_GROUPS);
-    Router::new()
-        .merge(super::reports::routes(&guard))
+    let routes = match scope {
+        OpsScope::Member => Router::new()
+            .merge(super::reports::routes(&guard))
+            .route(PATHS[3], get(stats).route_layer(needs(Permission::Observe)))
+            .route(PATHS[4], get(statement::digest).route_layer(needs(Permission::Observe)))
+            .route(PATHS[5], get(statement::statement).route_layer(needs(read_all_events)))
+            .merge(dashboard.router())
+            .fallback(unknown_path),
+        OpsScope::Front => Router::new().fallback(unknown_front_path),
+    };
+    routes
         .route(PATHS[0], get(healthz))
         .route(PATHS[1], get(readyz))
         .route(PATHS[2], get(metrics_text).route_layer(needs(Permission::Observe)))
-        .route(PATHS[3], get(stats).route_layer(needs(Permission::Observe)))
-        .route(PATHS[4], get(statement::digest).route_layer(needs(Permission::Observe)))
-        .route(PATHS[5], get(statement::statement).route_layer(needs(read_all_events)))
-        .merge(dashboard.router())
-        .fallback(unknown_path)
         .method_not_allowed_fallback(method_not_allowed)
         .layer(from_fn_with_state(guard, guard::reject_web_pages))
         .layer(axum::middleware::map_response(close_connection_after))
@@ -239,6 +271,11 @@ async fn stats(State(state): State<OpsState>) -> Json<Value> {
 
 async fn unknown_path(uri: Uri) -> Response {
     error_response(StatusCode::NOT_FOUND, &format!("there is nothing at {}", uri.path()))
+}
+
+async fn unknown_front_path(uri: Uri) -> Response {
+    let error = format!("a front node has nothing at {}: ask a member of the cluster", uri.path());
+    (StatusCode::NOT_FOUND, Json(json!({ "error": error, "paths": PATHS[..3] }))).into_response()
 }
 
 async fn method_not_allowed() -> Response {

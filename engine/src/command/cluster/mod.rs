@@ -1,7 +1,7 @@
 //! The commands that set up, run and check nodes and clusters.
 //!
-//! - `serve`, `check_config`, `digest`, `limits`, `account`, `certificates`: the commands of these
-//!   names
+//! - `serve`, `front`, `check_config`, `digest`, `limits`, `account`, `certificates`: the commands
+//!   of these names
 //! - `bootstrap`: `sluice init` and `join`
 //! - `node`: `sluice node`, with `promotion` for `promote` and `replace`
 //! - `status`: `sluice status`, with `diagnosis` for what counts as a problem
@@ -12,6 +12,7 @@ pub(super) mod certificates;
 pub(super) mod check_config;
 mod diagnosis;
 pub(super) mod digest;
+pub(super) mod front;
 pub(super) mod limits;
 pub(super) mod node;
 mod promotion;

@@ -135,7 +135,7 @@ impl ServeArgs {
 /// Returns the exit code for a node that did not start: 2 if the operator can fix the error in the
 /// configuration, 4 if the data directory cannot be used, and 70 for all other errors, including a
 /// full disk.
-fn exit_code_of(error: &NodeError) -> Exit {
+pub(super) fn exit_code_of(error: &NodeError) -> Exit {
     match error {
         NodeError::Recovery(RecoveryError::Bootstrap(BootstrapError::Random(_)))
         | NodeError::Ops(OpsError::Start(_))
@@ -152,7 +152,7 @@ fn exit_code_of(error: &NodeError) -> Exit {
     }
 }
 
-fn log_to_stderr(filter: &str) {
+pub(super) fn log_to_stderr(filter: &str) {
     let filter =
         EnvFilter::try_new(filter).expect("the configuration has already checked the filter");
     // This fails only if the calling program has already set a subscriber. That subscriber stays in
@@ -165,7 +165,7 @@ fn log_to_stderr(filter: &str) {
 }
 
 /// Notifies systemd, if the process runs under it.
-fn notify_systemd(state: NotifyState<'_>) {
+pub(super) fn notify_systemd(state: NotifyState<'_>) {
     if let Err(error) = sd_notify::notify(&[state]) {
         tracing::warn!(%error, "cannot notify the supervisor (systemd)");
     }
