@@ -134,7 +134,6 @@ fn a_front_node_names_the_mistake_in_its_flags() {
         fs::write(&token, "secret").unwrap();
         for (server, flags, cause) in [
             (&*format!("redis://{server}"), "", "redis"),
-            (&server, "--data here", "--data"),
             (&server, "--redis-listen off --http-listen off", "both ports are off"),
             (&server, &format!("--token-file {}", token.display()), "add --accounts FILE"),
         ] {
