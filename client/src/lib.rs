@@ -137,6 +137,8 @@ pub mod member_requests;
 pub mod node_events;
 mod order;
 pub mod outcome;
+#[doc(hidden)]
+pub mod passed_on;
 mod pauses;
 mod products;
 mod read_router;

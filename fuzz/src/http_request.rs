@@ -5,7 +5,7 @@
 //! valid head. With a valid head, the fuzzer reaches the checks of the fields. Deliberately not
 //! here: tokens, and the execution of a request.
 
-use sluice_adapter::http::parse_connection;
+use sluice_adapter::http::{parse_connection, parse_hot};
 
 /// The fuzz target.
 pub fn target(data: &[u8]) {
@@ -18,6 +18,11 @@ pub fn target(data: &[u8]) {
         assert_eq!(document["code"], "invalid");
         let detail = document["detail"].as_str().expect("a problem has a detail");
         assert!((1..1000).contains(&detail.len()), "a problem quotes little of the request");
+    }
+    // A net thread must read a request exactly as hyper does.
+    if let Some((command, len)) = parse_hot(&bytes) {
+        assert_eq!(parse_connection(&bytes[..len]), [Ok(command)]);
+        assert_eq!(parse_connection(&bytes[..len - 1]), []);
     }
     // A request that is cut off must never become another valid request.
     let cut = bytes.len().saturating_sub(usize::from(mode >> 1) + 1);

@@ -51,7 +51,7 @@ fn run(bytes: &[u8], piece_len: usize) -> RespTranscript {
             check_batch(batch);
             commands.extend_from_slice(batch);
             let reply = BatchReply::Other(success(ReportStatus::Done).sequence(1_u64).into());
-            session.complete_batch(&vec![reply; batch.len()]);
+            session.complete_batch(std::iter::repeat_n(reply, batch.len()));
         }
         if needs_input {
             assert!(input.len() < COMMAND_BYTES_MAX + 16);

@@ -1,7 +1,6 @@
 //! What the connections of one adapter thread share: the parts of their node, and one client.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -37,7 +36,7 @@ pub struct AdapterLimits {
     pub handshake_timeout: Duration,
     /// How long a client may need to complete a request, or may not read its replies.
     pub request_timeout: Duration,
-    /// The most bytes of unread replies on all Redis connections of one thread. Beyond it, the
+    /// The most bytes of unread replies on all connections of one net thread. Beyond it, the
     /// thread stops reading from the connections that have many.
     pub reply_bytes_max: usize,
 }
@@ -88,8 +87,6 @@ pub struct AdapterNode {
 /// What the connections of one thread share.
 pub(crate) struct AdapterContext {
     pub(crate) node: AdapterNode,
-    /// The unread replies of all Redis connections, in bytes.
-    pub(crate) unread_bytes: AtomicUsize,
     /// For each group id, one permit for each poll or event stream that may start.
     group_readers: Mutex<BTreeMap<u32, Arc<Semaphore>>>,
     /// Connections that earlier polls have used.
@@ -104,7 +101,6 @@ impl AdapterContext {
     pub(crate) fn new(node: AdapterNode, line_cache: Arc<OnceLock<LineCache>>) -> Self {
         Self {
             node,
-            unread_bytes: AtomicUsize::new(0),
             group_readers: Mutex::default(),
             idle_fetch_connections: Mutex::default(),
             wish_cache: WishCache::default(),

@@ -1,13 +1,16 @@
 //! The Redis port and the HTTP port of a node.
 //!
-//! These ports translate requests, and decide nothing about the stock. They send each request to
-//! the leader with the client crate. So they work on every node, the requests of many connections
-//! share a frame, and a request waits for the next leader during a fail-over.
+//! These ports translate requests, and decide nothing about the stock. The net threads serve their
+//! connections. On the leader, a net thread passes the frequent requests to its own frontend. The
+//! adapter threads send all others to the leader with the client crate. So the ports work on every
+//! node, and a request waits for the next leader during a fail-over.
 //!
 //! The modules from the top down. No module uses one above it:
-//! - `threads`: the threads of both ports, and the acceptance of connections
+//! - [`ports`]: the connections of one net thread
+//! - `threads`: the adapter threads, and the acceptance of connections
 //! - `handle`: the commands and the routes, for the dashboard on the ops port
 //! - [`redis`]: the Redis protocol; [`http`]: HTTP and JSON
+//! - `session`: what both protocols provide; `link`: the queues between the threads
 //! - [`command`]: the commands of both ports, and their replies
 //! - `context`: what the connections of one thread share
 //! - `node_connector`: connections to this node and to the leader
@@ -20,12 +23,16 @@ pub mod command;
 mod context;
 mod handle;
 pub mod http;
+mod link;
 mod node_connector;
+pub mod ports;
 pub mod redis;
+mod session;
 mod threads;
 mod wish_cache;
 
 pub use context::{AdapterLimits, AdapterMetrics, AdapterNode, AdapterUpstream, TicketKeyLookup};
 pub use handle::AdapterHandle;
+pub use link::{ConnectionSlot, PortLink};
 pub use node_connector::LocalConnect;
 pub use threads::{AdapterListeners, AdapterThreads};

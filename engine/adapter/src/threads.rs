@@ -1,24 +1,33 @@
-//! The threads of the Redis port and the HTTP port. Each thread accepts connections on both ports,
-//! makes their TLS handshakes, and serves them.
+//! The adapter threads. Each accepts connections on both ports, makes their TLS handshakes, and
+//! passes them to the net threads. It also completes the batches that net threads forward, and runs
+//! hyper for them.
 //!
 //! Deliberately not here: the protocols.
 
+use std::future::poll_fn;
 use std::io;
 use std::net::TcpListener;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
+use std::task::{Poll, Waker};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
-use prometheus_client::metrics::gauge::Gauge;
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::sync::watch;
+use tokio::task::{AbortHandle, unconstrained};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
+use crate::command::ForwardedBatch;
 use crate::context::{AdapterContext, AdapterNode};
+use crate::link::{
+    AdapterPort, AdapterWorker, ConnectionSlot, PortLink, PortMessage, PortSender, PortSocket,
+};
 use crate::{http, redis};
 
 /// How long a thread waits after it could not accept a connection, usually for lack of descriptors.
@@ -34,10 +43,6 @@ const TLS_FIRST_BYTE: u8 = 0x16;
 /// How many bytes a port with TLS reads and discards from a client without TLS.
 const DISCARDED_BYTES_MAX: u64 = 32 * 1024;
 
-/// A thread reads from at most this many sockets before its client sends their commands. So the
-/// engine can work on the first commands while the thread reads the next ones.
-const SOCKETS_PER_FRAME: usize = 16;
-
 /// The listening sockets. They must be non-blocking. `None` if the port is off.
 #[derive(Debug, Default)]
 pub struct AdapterListeners {
@@ -47,25 +52,17 @@ pub struct AdapterListeners {
     pub http: Option<TcpListener>,
 }
 
-/// The running threads. Dropping this value closes both ports and all their connections.
+/// The running threads. Dropping this value closes both ports. End the net threads first.
 #[derive(Debug)]
 pub struct AdapterThreads {
     stop: watch::Sender<()>,
+    acceptors: Vec<AbortHandle>,
     threads: Vec<JoinHandle<()>>,
 }
 
-/// One of the two ports.
-#[derive(Clone, Copy, Debug)]
-enum AdapterPort {
-    Redis,
-    Http,
-}
-
-/// Counts a connection in the metrics until it is dropped.
-struct ConnectionSlot([Gauge; 2]);
-
 impl AdapterThreads {
-    /// Starts `count` threads, or none if both ports are off.
+    /// Starts `count` threads, or none if both ports are off. `wakers` has one waker for each net
+    /// thread, and the result has its link.
     ///
     /// # Errors
     /// The I/O error if a thread or its runtime cannot be created.
@@ -73,28 +70,54 @@ impl AdapterThreads {
         listeners: &AdapterListeners,
         node: &AdapterNode,
         count: usize,
-    ) -> io::Result<Self> {
+        wakers: impl Iterator<Item = Waker>,
+    ) -> io::Result<(Self, Vec<PortLink>)> {
+        let new_link = |waker| {
+            let (sender, inbox) = mpsc::channel();
+            PortLink {
+                inbox,
+                sender: PortSender(sender, waker),
+                node: node.clone(),
+                workers: Vec::new(),
+            }
+        };
+        let mut links: Vec<_> = wakers.map(new_link).collect();
         let ports = [(AdapterPort::Redis, &listeners.redis), (AdapterPort::Http, &listeners.http)];
         let ports: Vec<_> =
             ports.iter().filter_map(|(port, socket)| Some((*port, socket.as_ref()?))).collect();
-        let mut running = Self { stop: watch::Sender::new(()), threads: Vec::new() };
+        let mut running =
+            Self { stop: watch::Sender::new(()), acceptors: Vec::new(), threads: Vec::new() };
         let line_cache = Arc::default();
         for index in 0..if ports.is_empty() { 0 } else { count } {
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .max_io_events_per_tick(SOCKETS_PER_FRAME)
-                .enable_all()
-                .build()?;
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             let context = Arc::new(AdapterContext::new(node.clone(), Arc::clone(&line_cache)));
             for (port, listener) in &ports {
                 let _runtime = runtime.enter();
                 let listener = tokio::net::TcpListener::from_std(listener.try_clone()?)?;
-                runtime.spawn(accept_loop(*port, listener, Arc::clone(&context)));
+                let mut nets: Vec<_> = links.iter().map(|link| link.sender.clone()).collect();
+                nets.rotate_left(index % links.len());
+                let task = runtime.spawn(accept_loop(*port, listener, Arc::clone(&context), nets));
+                running.acceptors.push(task.abort_handle());
+            }
+            for link in &mut links {
+                let ((batches, queue), context) = (unbounded_channel(), Arc::clone(&context));
+                runtime.spawn(complete_batches(queue, Arc::clone(&context), link.sender.clone()));
+                link.workers.push(AdapterWorker {
+                    runtime: runtime.handle().clone(),
+                    context,
+                    batches,
+                });
             }
             let mut stop = running.stop.subscribe();
             let run = move || drop(runtime.block_on(stop.changed()));
             running.threads.push(Builder::new().name(format!("adapter-{index}")).spawn(run)?);
         }
-        Ok(running)
+        Ok((running, links))
+    }
+
+    /// Closes both ports. The threads continue to work for the open connections.
+    pub fn stop_accepting(&self) {
+        self.acceptors.iter().for_each(AbortHandle::abort);
     }
 }
 
@@ -108,17 +131,43 @@ impl Drop for AdapterThreads {
     }
 }
 
+/// Runs the batches of one net thread concurrently, so that they share the frames of the client,
+/// and a slow one delays no other. Those that end together return in one message.
+async fn complete_batches(
+    mut queue: UnboundedReceiver<Vec<ForwardedBatch>>,
+    context: Arc<AdapterContext>,
+    net: PortSender,
+) {
+    let mut running = FuturesUnordered::new();
+    // With the budget of tokio, a frame would end after about 100 calls.
+    unconstrained(poll_fn(|cx| {
+        while let Poll::Ready(Some(batches)) = queue.poll_recv(cx) {
+            running.extend(batches.into_iter().map(|batch| batch.complete(&context)));
+        }
+        let mut replies = Vec::new();
+        while let Poll::Ready(Some(reply)) = running.poll_next_unpin(cx) {
+            replies.push(reply);
+        }
+        if !replies.is_empty() {
+            net.send(PortMessage::Replies(replies));
+        }
+        Poll::<()>::Pending
+    }))
+    .await;
+}
+
 async fn accept_loop(
     port: AdapterPort,
     listener: tokio::net::TcpListener,
     context: Arc<AdapterContext>,
+    nets: Vec<PortSender>,
 ) {
     let AdapterNode { metrics, limits, access, .. } = &context.node;
     let (port_connections, too_many) = match port {
         AdapterPort::Redis => (&metrics.redis_connections, redis::TOO_MANY_CONNECTIONS),
         AdapterPort::Http => (&metrics.http_connections, http::TOO_MANY_CONNECTIONS),
     };
-    loop {
+    for net in nets.iter().cycle() {
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
             Err(error) => {
@@ -135,40 +184,46 @@ async fn accept_loop(
             }
             continue;
         }
-        let slot =
-            ConnectionSlot::new([metrics.connections_open.clone(), port_connections.clone()]);
-        let context = Arc::clone(&context);
+        let slots = [&metrics.connections_open, port_connections].map(|gauge| {
+            gauge.inc();
+            ConnectionSlot(gauge.clone())
+        });
+        let (context, net) = (Arc::clone(&context), net.clone());
         tokio::spawn(async move {
-            if let Err(error) = serve(port, stream, context).await {
-                tracing::debug!(%error, ?port, "a client connection has failed");
+            match prepare(port, stream, slots, &context.node).await {
+                Ok(socket) => net.send(PortMessage::Accepted(socket)),
+                Err(error) => tracing::debug!(%error, ?port, "a client connection has failed"),
             }
-            drop(slot);
         });
         // Established connections must not wait until a flood of new ones has ended.
         tokio::task::yield_now().await;
     }
 }
 
-async fn serve(
+async fn prepare(
     port: AdapterPort,
     stream: TcpStream,
-    context: Arc<AdapterContext>,
-) -> io::Result<()> {
+    slots: [ConnectionSlot; 2],
+    node: &AdapterNode,
+) -> io::Result<PortSocket> {
     stream.set_nodelay(true)?;
     SockRef::from(&stream).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_IDLE))?;
-    let Some(tls) = context.node.access.tls() else {
-        return serve_protocol(port, stream, context).await;
+    let (stream, tls) = match node.access.tls() {
+        None => (stream, None),
+        Some(tls) => {
+            let handshake = accept_tls(port, stream, TlsAcceptor::from(Arc::clone(&tls.server)));
+            let result = timeout(node.limits.handshake_timeout, Box::pin(handshake)).await;
+            let stream = result.unwrap_or_else(|late| Err(late.into())).inspect_err(|_| {
+                node.metrics.handshakes_failed.inc();
+            })?;
+            let (stream, tls) = stream.into_inner();
+            (stream, Some(Box::new(tls)))
+        }
     };
-    // The state of TLS is large. In a box, it costs no memory for connections without TLS.
-    Box::pin(async move {
-        let handshake = accept_tls(port, stream, TlsAcceptor::from(Arc::clone(&tls.server)));
-        let result = timeout(context.node.limits.handshake_timeout, handshake).await;
-        let stream = result.unwrap_or_else(|late| Err(late.into())).inspect_err(|_| {
-            context.node.metrics.handshakes_failed.inc();
-        })?;
-        serve_protocol(port, stream, context).await
-    })
-    .await
+    let stream = stream.into_std()?;
+    // The drivers get all sockets in the mode in which the kernel has created them.
+    stream.set_nonblocking(false)?;
+    Ok(PortSocket { port, stream, tls, slots })
 }
 
 /// Makes the TLS handshake. A client without TLS gets an error in the protocol of the port.
@@ -190,32 +245,4 @@ async fn accept_tls(
     // If the socket were closed with unread bytes, the reset could destroy the reply.
     tokio::io::copy(&mut stream.take(DISCARDED_BYTES_MAX), &mut tokio::io::sink()).await?;
     Err(io::Error::other("the client does not use TLS"))
-}
-
-async fn serve_protocol(
-    port: AdapterPort,
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    context: Arc<AdapterContext>,
-) -> io::Result<()> {
-    match port {
-        AdapterPort::Redis => redis::serve(stream, &context).await,
-        AdapterPort::Http => Box::pin(http::serve(stream, context)).await,
-    }
-}
-
-impl ConnectionSlot {
-    fn new(gauges: [Gauge; 2]) -> Self {
-        for gauge in &gauges {
-            gauge.inc();
-        }
-        Self(gauges)
-    }
-}
-
-impl Drop for ConnectionSlot {
-    fn drop(&mut self) {
-        for gauge in &self.0 {
-            gauge.dec();
-        }
-    }
 }

@@ -42,7 +42,7 @@ pub(crate) struct NetHandle {
     /// New connections. `limits.connections_max` limits their number.
     pub(crate) accepted: SegQueue<AcceptedSocket>,
     /// Woken when a queue above has a new item, or when an applied entry matters to this thread.
-    pub(crate) waker: NetWaker,
+    pub(crate) waker: Arc<NetWaker>,
     /// Whether the thread must be woken after each applied entry, because requests are deferred or
     /// fetches wait for events.
     pub(crate) needs_recheck: AtomicBool,

@@ -1,8 +1,9 @@
 //! Wakes a thread that sleeps while it has no work.
 
 use std::fmt;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::task::Waker;
 use std::thread::Thread;
 
 /// Wakes a thread that sleeps while it has no work. The thread must call `register_current` before
@@ -55,6 +56,11 @@ impl NetWaker {
         }
     }
 
+    /// Returns a waker of the standard library that calls [`Self::wake`].
+    pub(crate) fn to_waker(self: &Arc<Self>) -> Waker {
+        Arc::clone(self).into()
+    }
+
     /// Calls `wait` with `true` if the thread may sleep, or with `false` if it was already woken.
     pub(crate) fn sleep_with(&self, wait: impl FnOnce(bool)) {
         wait(self.change(RUNNING, SLEEPING));
@@ -69,6 +75,12 @@ impl NetWaker {
     /// Changes the state if it is `from`. Returns whether it was.
     fn change(&self, from: u8, to: u8) -> bool {
         self.state.compare_exchange(from, to, Ordering::SeqCst, Ordering::SeqCst).is_ok()
+    }
+}
+
+impl std::task::Wake for NetWaker {
+    fn wake(self: Arc<Self>) {
+        Self::wake(&self);
     }
 }
 

@@ -7,7 +7,10 @@
 use std::fmt::{self, Display};
 
 use serde::de::value::SeqDeserializer;
-use serde::de::{self, DeserializeSeed, Deserializer, IntoDeserializer, SeqAccess, Visitor};
+use serde::de::{
+    self, Deserialize, DeserializeSeed, Deserializer, IntoDeserializer, MapAccess, SeqAccess,
+    Visitor,
+};
 use serde_json::{Number, Value as Json};
 use thiserror::Error;
 
@@ -51,7 +54,7 @@ pub(crate) fn check_names<'a>(
 impl<'a> Argument<'a> {
     /// Gets a single value back from a deserialiser. A list or an object becomes an empty list.
     pub(super) fn single(deserializer: impl Deserializer<'a>) -> Self {
-        deserializer.deserialize_any(SingleVisitor).unwrap_or(Self::List(Vec::new()))
+        deserializer.deserialize_any(ArgumentVisitor).unwrap_or(Self::List(Vec::new()))
     }
 
     /// Says that this is not what was expected.
@@ -75,6 +78,13 @@ impl<'a> From<&'a Json> for Argument<'a> {
                 Self::Object(fields.iter().map(|(name, value)| (&name[..], value.into())).collect())
             }
         }
+    }
+}
+
+/// Reads JSON without a copy. It fails for a string with an escape, and for a repeated field.
+impl<'de> Deserialize<'de> for Argument<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(ArgumentVisitor)
     }
 }
 
@@ -171,9 +181,9 @@ impl<'de> SeqAccess<'de> for StructFields<'de> {
     }
 }
 
-struct SingleVisitor;
+struct ArgumentVisitor;
 
-impl<'de> Visitor<'de> for SingleVisitor {
+impl<'de> Visitor<'de> for ArgumentVisitor {
     type Value = Argument<'de>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -206,5 +216,21 @@ impl<'de> Visitor<'de> for SingleVisitor {
 
     fn visit_bool<E>(self, flag: bool) -> Result<Self::Value, E> {
         Ok(Argument::Flag(flag))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
+        let values = std::iter::from_fn(|| list.next_element().transpose());
+        values.collect::<Result<_, _>>().map(Argument::List)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Self::Value, A::Error> {
+        let mut fields: Vec<(&str, _)> = Vec::with_capacity(8);
+        while let Some((name, value)) = object.next_entry::<&str, _>()? {
+            if fields.iter().any(|(other, _)| *other == name) {
+                return Err(de::Error::custom("a field is repeated"));
+            }
+            fields.push((name, value));
+        }
+        Ok(Argument::Object(fields))
     }
 }

@@ -154,8 +154,8 @@ macro_rules! commands {
             pub(super) fn call<'a>(
                 &'a self,
                 $context: &'a AdapterContext,
+                $client: &'a sluice_client::Client,
             ) -> BoxFuture<'a, AdapterResult> {
-                let $client = $context.client();
                 match self { $(Self::$name($it) => Box::pin(async move { Ok($call.into()) }),)* }
             }
         }

@@ -5,7 +5,7 @@ use futures_util::future::{join_all, join3};
 use sluice_access::AUDIT_TARGET;
 use sluice_access::accounts::Login;
 use sluice_access::role::{ALL_GROUPS, Account, Permission};
-use sluice_client::{HoldOutcome, ReserveOutcome};
+use sluice_client::{Client, HoldOutcome, ReserveOutcome};
 use sluice_json::views::with_finality;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::outcome::Outcome;
@@ -29,6 +29,15 @@ pub(crate) async fn execute(
     account: &Account,
     command: &AdapterCommand,
 ) -> AdapterReply {
+    execute_with(context, context.client(), account, command).await
+}
+
+async fn execute_with(
+    context: &AdapterContext,
+    client: &Client,
+    account: &Account,
+    command: &AdapterCommand,
+) -> AdapterReply {
     if let Err(forbidden) = authorize(context, account, command) {
         return forbidden;
     }
@@ -38,7 +47,7 @@ pub(crate) async fn execute(
     if is_logged {
         tracing::info!(target: AUDIT_TARGET, %account, ?command, "an operator sent a change");
     }
-    let (Ok(mut reply) | Err(mut reply)) = command.call(context).await;
+    let (Ok(mut reply) | Err(mut reply)) = command.call(context, client).await;
     if let Some(operation) = command.basis().operation() {
         reply = reply.explain_full(operation);
     }
@@ -82,19 +91,19 @@ pub(crate) fn authorize_again(
 ///
 /// The reserves bypass the call in their row: one call of the client for all of them costs less
 /// than one for each, and their outcomes need no report.
-pub(crate) async fn execute_all(
+pub(super) async fn execute_all(
     context: &AdapterContext,
+    client: &Client,
     account: &Account,
     commands: &[AdapterCommand],
 ) -> Vec<BatchReply> {
-    let client = context.client();
     let may_buy = account.check_request(Operation::Reserve, ALL_GROUPS).is_ok();
     // The futures for orders are in boxes, so that a shop with numbers does not move their bytes.
     let mut replies = if let [command] = commands {
         vec![match reserve_of(command, may_buy) {
             Some(Plain(reserve)) => client.reserve_with(*reserve).await.into(),
             Some(Named(order)) => Box::pin(client.reserve_order(order)).await.into(),
-            _ => BatchReply::Other(execute(context, account, command).await),
+            _ => BatchReply::Other(execute_with(context, client, account, command).await),
         }]
     } else {
         let mut reserves = Vec::with_capacity(commands.len());
@@ -103,7 +112,7 @@ pub(crate) async fn execute_all(
             match reserve_of(command, may_buy) {
                 Some(Plain(reserve)) => reserves.push(*reserve),
                 Some(Named(order)) => orders.push(&**order),
-                _ => others.push(execute(context, account, command)),
+                _ => others.push(execute_with(context, client, account, command)),
             }
         }
         let ordered = async {

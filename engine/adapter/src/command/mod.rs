@@ -4,6 +4,7 @@
 //!
 //! A new command is a row in `table`, and a struct for its input in the module of its subject.
 //!
+//! - `direct`: the commands that a net thread submits itself; `forwarded`: all other batches
 //! - `execute`: checks the permission, makes the call, and writes the audit log
 //! - `table`: all commands; `declaration`: its columns
 //! - `reserve`, `reservations`, `checkout`, `lookups`, `products`, `sales`, `lines`, `groups`: the
@@ -17,7 +18,9 @@
 mod arguments;
 mod checkout;
 mod declaration;
+mod direct;
 mod execute;
+mod forwarded;
 mod group_reader;
 mod groups;
 mod lines;
@@ -37,7 +40,9 @@ pub(crate) use self::arguments::{Argument, ArgumentError, check_names};
 pub(crate) use self::declaration::{
     CommandDeclaration, CommandSubject, ReplyDelivery, ReplyShape, SchemaSource,
 };
-pub(crate) use self::execute::{authorize, authorize_again, execute, execute_all};
+pub(crate) use self::direct::CommandProgress;
+pub(crate) use self::execute::{authorize, authorize_again, execute};
+pub(crate) use self::forwarded::ForwardedBatch;
 pub(crate) use self::group_reader::GroupReader;
 pub(crate) use self::groups::StreamInput;
 pub(crate) use self::number_pattern::number_pattern;

@@ -28,9 +28,9 @@ pub struct ConfirmInput {
     /// The id of the reservation: a UUID, or a text of up to 128 bytes.
     pub id: IdValue,
     #[schemars(skip)]
-    product: Option<ProductValue>,
+    pub(super) product: Option<ProductValue>,
     /// The version that was paid. If the order has another one, nothing is sold. Default: any.
-    version: Option<VersionValue<1>>,
+    pub(super) version: Option<VersionValue<1>>,
 }
 
 /// A hold, and its new deadline.

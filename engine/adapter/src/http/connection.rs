@@ -4,13 +4,13 @@
 
 use std::convert::Infallible;
 use std::future::poll_fn;
-use std::io;
 use std::pin::Pin;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Poll;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
-use hyper::body::{Body as _, Incoming};
+use hyper::body::{Body as _, Bytes, Incoming};
 use hyper::header::{CONNECTION, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::server::conn::http1::Builder;
@@ -31,7 +31,7 @@ const BODY_BYTES_MAX: usize = 64 * 1024;
 
 /// How long a connection may be idle between two requests. Most load balancers close theirs after
 /// 60 seconds, so they do not send a request while this port closes.
-const IDLE_MAX: Duration = Duration::from_secs(75);
+pub(super) const IDLE_MAX: Duration = Duration::from_secs(75);
 
 /// The detail of the problem with a body that cannot be read.
 const INCOMPLETE_BODY: &str = "the body is incomplete or malformed: send the request again";
@@ -43,16 +43,20 @@ pub(super) fn settings() -> Builder {
     settings
 }
 
-/// Passes the head and the body of each request to `respond`, until the connection ends.
-pub(super) async fn serve<F: Future<Output = Response<Body>>>(
+/// Passes the head and the body of each request to `respond`. The first request must be complete at
+/// `deadline`, and each later one within `timeout`.
+///
+/// When all responses are written and no further head has arrived, returns the bytes that hyper has
+/// read but not used, and the stream. Returns `None` if the connection has ended.
+pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin, F: Future<Output = Response<Body>>>(
     settings: &Builder,
-    stream: impl AsyncRead + AsyncWrite + Unpin,
-    timeout: Duration,
+    stream: S,
+    (timeout, deadline): (Duration, Instant),
     respond: impl Fn(Parts, Vec<u8>) -> F,
-) -> io::Result<()> {
-    let (stream, is_receiving) = TimedStream::new(stream, timeout);
-    let (respond, is_receiving) = (&respond, &is_receiving);
-    let service = service_fn(move |request: Request<Incoming>| async move {
+) -> Option<(Bytes, S)> {
+    let (stream, flags) = TimedStream::new(stream, timeout, deadline.into());
+    let (respond, flags, is_answered) = (&respond, &flags, &AtomicBool::new(false));
+    let answer = move |request: Request<Incoming>| async move {
         let (head, body) = request.into_parts();
         // The stream does not notice the start of a request that hyper has already buffered. So
         // the body needs its own timeout.
@@ -60,8 +64,11 @@ pub(super) async fn serve<F: Future<Output = Response<Body>>>(
         let body = tokio::time::timeout(timeout, read_body(body)).await.map_err(too_slow);
         Ok::<_, Infallible>(match body.flatten() {
             Ok(body) => {
-                is_receiving.store(false, Ordering::Relaxed);
-                respond(head, body).await
+                flags.is_receiving.store(false, Ordering::Relaxed);
+                let response = respond(head, body).await;
+                // hyper keeps a connection with an event stream, whose end is not visible here.
+                is_answered.store(response.body().size_hint().exact().is_some(), Ordering::Relaxed);
+                response
             }
             Err(problem) => {
                 let mut response = problem.into_response();
@@ -69,8 +76,28 @@ pub(super) async fn serve<F: Future<Output = Response<Body>>>(
                 response
             }
         })
+    };
+    let service = service_fn(move |request| {
+        is_answered.store(false, Ordering::Relaxed);
+        answer(request)
     });
-    settings.serve_connection(TokioIo::new(stream), service).await.map_err(io::Error::other)
+    let mut connection = settings.serve_connection(TokioIo::new(stream), service);
+    let is_idle = poll_fn(|cx| {
+        // hyper may yield just before it closes the connection, so it must be idle twice.
+        for _ in 0..2 {
+            if let Poll::Ready(result) = Pin::new(&mut connection).poll(cx) {
+                tracing::debug!(?result, "an HTTP connection has ended");
+                return Poll::Ready(false);
+            }
+            if !is_answered.load(Ordering::Relaxed) || flags.is_sending.load(Ordering::Relaxed) {
+                return Poll::Pending;
+            }
+        }
+        Poll::Ready(true)
+    })
+    .await;
+    let parts = is_idle.then(|| connection.into_parts())?;
+    Some((parts.read_buf, parts.io.into_inner().stream))
 }
 
 async fn read_body(mut body: Incoming) -> Result<Vec<u8>, HttpProblem> {

@@ -55,10 +55,7 @@ async fn try_respond(
     }
     let reply = run(context, login, &command).await;
     if !reply.report.is_success {
-        let is_at_limit = reply.report.status == ReportStatus::LimitReached;
-        let mut problem = HttpProblem::from(reply);
-        problem.lookup = is_at_limit.then(|| lookup_target(&command)).flatten();
-        return Err(problem);
+        return Err(problem_of(reply, &command));
     }
     if let Some(page) = reply.reservation_page().filter(|_| wants_csv(&command)) {
         return Ok(lookup_csv::respond(page));
@@ -68,6 +65,22 @@ async fn try_respond(
         response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static(CACHEABLE));
     }
     Ok(response)
+}
+
+/// The problem for a reply that is no success.
+pub(super) fn problem_of(reply: AdapterReply, command: &AdapterCommand) -> HttpProblem {
+    let is_at_limit = reply.report.status == ReportStatus::LimitReached;
+    let mut problem = HttpProblem::from(reply);
+    problem.lookup = is_at_limit.then(|| lookup_target(command)).flatten();
+    problem
+}
+
+/// The token in the header `Authorization`. Empty without the header, and `None` if it has another
+/// scheme.
+pub(super) fn bearer_token(header: Option<&[u8]>) -> Option<&[u8]> {
+    let Some(value) = header else { return Some(&[]) };
+    let (scheme, token) = value.split_at_checked("Bearer ".len())?;
+    scheme.eq_ignore_ascii_case(b"Bearer ").then(|| token.trim_ascii())
 }
 
 fn wants_csv(command: &AdapterCommand) -> bool {
@@ -115,13 +128,8 @@ fn log_in(context: &AdapterContext, head: &Parts) -> Result<Login, HttpProblem> 
         context.node.metrics.logins_refused.inc();
         HttpProblem::from(AdapterReply::error(ReportStatus::Unauthenticated, detail))
     };
-    let token = match head.headers.get(AUTHORIZATION) {
-        None => &[],
-        Some(value) => match value.as_bytes().split_at_checked("Bearer ".len()) {
-            Some((scheme, token)) if scheme.eq_ignore_ascii_case(b"Bearer ") => token.trim_ascii(),
-            _ => return Err(refuse("send the header as Authorization: Bearer TOKEN".to_owned())),
-        },
-    };
+    let token = bearer_token(head.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes))
+        .ok_or_else(|| refuse("send the header as Authorization: Bearer TOKEN".to_owned()))?;
     context.node.access.accounts.log_in(token).map_err(|error| refuse(error.to_string()))
 }
 

@@ -1,6 +1,8 @@
 //! The HTTP port: JSON over HTTP/1.1. `docs/reference/http.md` describes it for users.
 //!
 //! The modules from the top down. No module uses one above it:
+//! - `session`: a connection on a net thread; `hot_request`: the requests that it parses itself
+//! - `tunnel`: passes all other requests to hyper
 //! - `handler`: answers one request; `event_stream`: the body with server-sent events
 //! - `request`: converts a request to its command
 //! - `openapi`: generates `/openapi.json` from the routes
@@ -14,25 +16,24 @@
 mod connection;
 mod event_stream;
 mod handler;
+mod hot_request;
 mod lookup_csv;
 mod openapi;
 mod problem;
 mod request;
 mod routes;
 mod schema;
+mod session;
 mod text_forms;
 mod timed_stream;
-
-use std::io;
-use std::sync::Arc;
-
-use tokio::io::{AsyncRead, AsyncWrite};
+mod tunnel;
 
 pub(crate) use self::handler::respond;
+pub use self::hot_request::parse_hot;
 pub use self::problem::HttpProblem;
 pub use self::request::parse_connection;
 pub(crate) use self::request::parse_get;
-use crate::context::AdapterContext;
+pub(crate) use self::session::HttpSession;
 
 /// The response to a connection beyond the maximum.
 pub(crate) const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\n\
@@ -41,13 +42,3 @@ pub(crate) const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailabl
 /// The response to a connection without TLS, if the port uses TLS. It ends with the connection.
 pub(crate) const TLS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\
     content-type: text/plain\r\n\r\nthis port requires TLS: connect with https://\n";
-
-/// Serves one connection until it ends.
-pub(crate) async fn serve(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    context: Arc<AdapterContext>,
-) -> io::Result<()> {
-    let timeout = context.node.limits.request_timeout;
-    let answer = |head, body| respond(Arc::clone(&context), head, body);
-    connection::serve(&connection::settings(), stream, timeout, answer).await
-}

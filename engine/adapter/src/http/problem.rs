@@ -7,7 +7,7 @@ use hyper::header::{
     ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE,
 };
 use hyper::{Response, StatusCode};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use sluice_protocol::report::{ReportStatus, StatusClass, refusal};
 
 use crate::command::{AdapterReply, ArgumentError};
@@ -23,7 +23,7 @@ pub(super) const CACHEABLE: &str = "public, max-age=1";
 /// Why a request has not succeeded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpProblem {
-    status: StatusCode,
+    pub(super) status: StatusCode,
     pub(super) reply: AdapterReply,
     /// The methods of the path, if the request has another one.
     allow: Option<String>,
@@ -34,23 +34,33 @@ pub struct HttpProblem {
 impl HttpProblem {
     /// The problem document.
     pub fn document(&self) -> Json {
-        let code = self.reply.report.status;
-        let mut document = json!({
-            "type": format!("urn:sluice:problem:{}", code.name()),
-            "title": code.name().replace('_', " "),
-            "status": self.status.as_u16(),
-            "detail": self.reply.report.explanation(),
-            "code": code.name(),
-        });
-        if let Json::Object(fields) = sluice_json::port::to_value(&self.reply.report) {
-            for (name, value) in fields.into_iter().filter(|(name, _)| name != "status") {
-                document[name] = value;
-            }
-        }
+        serde_json::from_str(&self.clone().into_body()).expect("the body is JSON")
+    }
+
+    /// The text of the document. Most responses of a sale are refusals, so it builds no tree.
+    pub(super) fn into_body(mut self) -> String {
+        use sluice_json::port::to_string;
+        let report = &mut *self.reply.report;
+        let (code, detail) = (report.status.name(), to_string(report.explanation()));
+        report.detail = None;
+        let fields = to_string(report);
+        // The report starts with its own field `status`, which is the code here.
+        let code_and_fields = &fields[r#"{"status":"#.len()..fields.len() - 1];
+        let mut body = String::with_capacity(128 + detail.len() + fields.len());
+        body.extend([r#"{"type":"urn:sluice:problem:"#, code, r#"","title":""#]);
+        body.extend(code.chars().map(|letter| if letter == '_' { ' ' } else { letter }));
+        body.extend([r#"","status":"#, self.status.as_str(), r#","detail":"#, &detail]);
+        body.extend([r#","code":"#, code_and_fields]);
         if let Some(lookup) = &self.lookup {
-            document["lookup"] = lookup.as_str().into();
+            body.extend([r#","lookup":"#, &to_string(lookup)]);
         }
-        document
+        body + "}"
+    }
+
+    /// The value of the header `Retry-After`.
+    pub(super) fn retry_after_s(&self) -> Option<u32> {
+        matches!(self.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE)
+            .then(|| self.reply.report.retry_after_ms.unwrap_or(0).div_ceil(1000).max(1))
     }
 
     /// Creates the problem of a request that the port cannot read.
@@ -64,21 +74,18 @@ impl HttpProblem {
         Self { allow: Some(allow), ..Self::invalid(StatusCode::METHOD_NOT_ALLOWED, detail) }
     }
 
-    pub(super) fn into_response(self) -> Response<Body> {
-        let mut response = response(PROBLEM_JSON, self.document().to_string());
-        *response.status_mut() = self.status;
+    pub(super) fn into_response(mut self) -> Response<Body> {
+        let (status, retry_after_s, allow) = (self.status, self.retry_after_s(), self.allow.take());
+        let mut response = response(PROBLEM_JSON, self.into_body());
+        *response.status_mut() = status;
         let headers = response.headers_mut();
-        match self.status {
-            StatusCode::UNAUTHORIZED => {
-                headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-            }
-            StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
-                let seconds = self.reply.report.retry_after_ms.unwrap_or(0).div_ceil(1000);
-                headers.insert(RETRY_AFTER, seconds.max(1).into());
-            }
-            _ => {}
+        if status == StatusCode::UNAUTHORIZED {
+            headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
-        if let Some(allow) = self.allow {
+        if let Some(seconds) = retry_after_s {
+            headers.insert(RETRY_AFTER, seconds.into());
+        }
+        if let Some(allow) = allow {
             headers.insert(ALLOW, allow.try_into().expect("the names of methods are ASCII"));
         }
         response

@@ -3,7 +3,7 @@
 
 use std::cell::RefCell;
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
@@ -32,11 +32,16 @@ pub fn parse_connection(bytes: &[u8]) -> Vec<Result<AdapterCommand, HttpProblem>
     let mut settings = connection::settings();
     // The end of the bytes must not cancel the last request.
     settings.half_close(true);
-    let stream = tokio::io::join(bytes, tokio::io::sink());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
-    let served = connection::serve(&settings, stream, Duration::from_secs(60), respond);
-    // Malformed HTTP ends the connection with an error. The results before it are valid.
-    let _ = runtime.expect("a runtime without I/O needs no resources").block_on(served);
+    let runtime = runtime.expect("a runtime without I/O needs no resources");
+    let (timeout, mut rest) = (Duration::from_secs(60), bytes.to_vec());
+    while !rest.is_empty() {
+        let stream = tokio::io::join(&rest[..], tokio::io::sink());
+        let limits = (timeout, Instant::now() + timeout);
+        // Malformed HTTP ends the connection. The results before it are valid.
+        let unused = runtime.block_on(connection::serve(&settings, stream, limits, respond));
+        rest = unused.map_or(Vec::new(), |(read, stream)| [&read[..], *stream.reader()].concat());
+    }
     results.into_inner()
 }
 

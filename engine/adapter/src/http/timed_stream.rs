@@ -10,27 +10,33 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
 /// A connection with two timeouts. A request must be complete within `timeout` after its first
 /// byte, and a write must make progress within `timeout`.
 pub(super) struct TimedStream<S> {
-    stream: S,
+    pub(super) stream: S,
     timeout: Duration,
-    /// Whether a request has started and is not complete. The reader of the request clears it. It
-    /// is set on a new connection, so a client that sends nothing is disconnected too.
-    is_receiving: Arc<AtomicBool>,
+    flags: Arc<StreamFlags>,
     request_deadline: Pin<Box<Sleep>>,
     /// Exists while a write waits for the client.
     write_deadline: Option<Pin<Box<Sleep>>>,
 }
 
+/// What a stream shares with the reader of its requests.
+pub(super) struct StreamFlags {
+    /// Whether a request has started and is not complete. The reader of the request clears it.
+    pub(super) is_receiving: AtomicBool,
+    /// Whether the last write had to wait.
+    pub(super) is_sending: AtomicBool,
+}
+
 impl<S> TimedStream<S> {
-    /// Returns the stream, and the flag that the caller must clear after each complete request.
-    pub(super) fn new(stream: S, timeout: Duration) -> (Self, Arc<AtomicBool>) {
-        let flag = Arc::new(AtomicBool::new(true));
-        let (is_receiving, request_deadline) = (Arc::clone(&flag), Box::pin(sleep(timeout)));
-        (Self { stream, timeout, is_receiving, request_deadline, write_deadline: None }, flag)
+    /// The first request has started already, and must be complete at `deadline`.
+    pub(super) fn new(stream: S, timeout: Duration, deadline: Instant) -> (Self, Arc<StreamFlags>) {
+        let shared = Arc::new(StreamFlags { is_receiving: true.into(), is_sending: false.into() });
+        let (flags, request_deadline) = (Arc::clone(&shared), Box::pin(sleep_until(deadline)));
+        (Self { stream, timeout, flags, request_deadline, write_deadline: None }, shared)
     }
 
     fn limit_write<T>(
@@ -38,6 +44,7 @@ impl<S> TimedStream<S> {
         cx: &mut Context<'_>,
         result: Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
+        self.flags.is_sending.store(result.is_pending(), Ordering::Relaxed);
         if result.is_ready() {
             self.write_deadline = None;
             return result;
@@ -57,10 +64,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for TimedStream<S> {
         let this = self.get_mut();
         let result = Pin::new(&mut this.stream).poll_read(cx, buffer);
         if result.is_ready() {
-            if !this.is_receiving.swap(true, Ordering::Relaxed) {
+            if !this.flags.is_receiving.swap(true, Ordering::Relaxed) {
                 this.request_deadline.as_mut().reset(Instant::now() + this.timeout);
             }
-        } else if this.is_receiving.load(Ordering::Relaxed) {
+        } else if this.flags.is_receiving.load(Ordering::Relaxed) {
             ready!(this.request_deadline.as_mut().poll(cx));
             let error = io::Error::new(io::ErrorKind::TimedOut, "the request is not complete");
             return Poll::Ready(Err(error));

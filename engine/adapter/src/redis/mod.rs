@@ -1,6 +1,5 @@
 //! The Redis port. It speaks RESP2 and RESP3, and has the commands `SLUICE.*`.
 //!
-//! - `connection`: reads and writes the socket, with limits and deadlines
 //! - [`session`]: the state of one connection, without its socket
 //! - `connection_commands`: `HELLO`, `AUTH`, and what else clients send first
 //! - `catalog`: the list of commands, and the replies to `COMMAND`
@@ -12,14 +11,11 @@
 
 mod array;
 mod catalog;
-mod connection;
 mod connection_commands;
 mod encoder;
 pub mod parser;
 pub mod session;
 mod syntax;
-
-pub(crate) use self::connection::serve;
 
 /// The reply to a connection beyond the maximum. Clients recognise the words of Redis.
 pub(crate) const TOO_MANY_CONNECTIONS: &[u8] = b"-ERR max number of clients reached\r\n";

@@ -11,8 +11,10 @@
 //! - It is a join or a claim, and the batch has one of the same user.
 //! - It is a join or a claim and the batch has reservations, or the reverse.
 
-use sluice_access::accounts::Accounts;
-use sluice_access::role::Account;
+use std::time::Duration;
+
+use bytes::Buf;
+use sluice_access::accounts::{Accounts, Login};
 use sluice_protocol::report::ReportStatus;
 
 use super::catalog::{self, CatalogEntry, RedisVerb};
@@ -22,6 +24,7 @@ use super::parser::{COMMAND_BYTES_MAX, RespEvent, RespParser, WORDS_MAX};
 use super::syntax;
 use crate::command::{AdapterCommand, AdapterReply, BatchReply, CommandSubject};
 use crate::context::AdapterMetrics;
+use crate::session::{PortSession, SessionInput, SessionNeed};
 
 /// The most commands in a batch.
 pub const BATCH_COMMANDS_MAX: usize = 256;
@@ -114,16 +117,15 @@ impl<'a> RedisSession<'a> {
     }
 
     /// The commands to execute, and the account that has sent them. `None` if there are none.
-    pub fn batch(&self) -> Option<(&Account, &[AdapterCommand])> {
+    pub fn batch(&self) -> Option<(&Login, &[AdapterCommand])> {
         let login = self.client.login.as_ref().ok().filter(|_| !self.commands.is_empty())?;
-        Some((login.account(), &self.commands))
+        Some((login, &self.commands))
     }
 
     /// Takes one reply for each command of the batch.
-    pub fn complete_batch(&mut self, replies: &[BatchReply]) {
-        assert_eq!(replies.len(), self.commands.len(), "each command has one reply");
-        for (reply, (_, form)) in replies.iter().zip(self.batch_entries.drain(..)) {
-            match reply {
+    pub fn complete_batch(&mut self, mut replies: impl Iterator<Item = BatchReply>) {
+        for (_, form) in self.batch_entries.drain(..) {
+            match &replies.next().expect("each command has a reply") {
                 BatchReply::Reserve(outcome) => self.out.reserve_outcome(outcome, form),
                 BatchReply::Other(reply) => self.out.reply(reply, form),
             }
@@ -142,21 +144,8 @@ impl<'a> RedisSession<'a> {
         self.has_failed || self.client.has_quit
     }
 
-    /// Whether the connection has an account.
-    pub(super) fn is_logged_in(&self) -> bool {
+    fn is_logged_in(&self) -> bool {
         self.client.login.is_ok()
-    }
-
-    /// Whether the rest of an oversized command is missing.
-    pub(super) fn is_skipping(&self) -> bool {
-        self.parser.is_skipping()
-    }
-
-    /// Frees the memory that large batches have needed.
-    pub(super) fn shrink(&mut self) {
-        self.commands.shrink_to(1);
-        self.batch_entries.shrink_to(1);
-        self.out.bytes.shrink_to(0);
     }
 
     fn may_call_engine(&self, entry: &CatalogEntry) -> bool {
@@ -219,6 +208,57 @@ impl<'a> RedisSession<'a> {
                 );
             }
         }
+    }
+}
+
+impl PortSession for RedisSession<'_> {
+    fn step(&mut self, input: SessionInput<'_>) -> SessionNeed {
+        let mut rest = &input.bytes[..];
+        let needs_input = self.receive(&mut rest);
+        let consumed = input.bytes.len() - rest.len();
+        input.bytes.advance(consumed);
+        match needs_input {
+            _ if self.is_closed() => SessionNeed::Close,
+            false => SessionNeed::Step,
+            true if input.bytes.is_empty() && !self.parser.is_skipping() => {
+                SessionNeed::NextRequest
+            }
+            true => SessionNeed::RestOfRequest,
+        }
+    }
+
+    fn batch(&self) -> Option<(&Login, &[AdapterCommand])> {
+        self.batch()
+    }
+
+    fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) {
+        self.complete_batch(replies);
+    }
+
+    fn outgoing(&self) -> &[u8] {
+        &self.out.bytes
+    }
+
+    fn output(&mut self) -> &mut Vec<u8> {
+        self.output()
+    }
+
+    fn shrink(&mut self) {
+        self.commands.shrink_to(1);
+        self.batch_entries.shrink_to(1);
+        self.out.bytes.shrink_to(0);
+    }
+
+    fn needs_login(&self) -> bool {
+        !self.is_logged_in()
+    }
+
+    fn may_buffer_replies(&self) -> bool {
+        self.is_logged_in()
+    }
+
+    fn idle_max(&self) -> Option<Duration> {
+        None
     }
 }
 

@@ -117,6 +117,11 @@ impl ConnectionAdmission {
         self.paused_for_memory > 0 || !self.queue.is_empty()
     }
 
+    /// Whether a new request would overtake one in the queue.
+    pub(super) fn has_queue(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
     /// Admits the next request of a connection, or adds the connection to the queue.
     pub(super) fn try_admit(
         &mut self,

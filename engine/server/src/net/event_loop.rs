@@ -9,18 +9,19 @@
 //!
 //! Deliberately not here: system calls (`thread`, `driver`).
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use sluice_adapter::ports::{IdMap, PortFrontend, PortLoop};
 use sluice_core::frontend::FrameReply;
 use sluice_protocol::FaultCode;
 
 use super::admission::ConnectionAdmission;
 use super::connection::{ClientConnection, NetContext};
 use super::driver::SocketInterest;
-use super::requests::RequestExchange;
+use super::requests::{RequestExchange, SHARED_FRAME};
 use super::session::ConnectionSession;
 use crate::config::LimitsConfig;
 use crate::shared::NodeShared;
@@ -37,7 +38,7 @@ const BATCH_ITEMS_MAX: usize = 256;
 /// other inputs, `advance`, `outgoing` and `sent`, `drain_interests`, and `next_deadline`.
 pub(super) struct EventLoop {
     context: NetContext,
-    connections: HashMap<u64, ConnectionEntry>,
+    connections: IdMap<ConnectionEntry>,
     /// The connections that had an input since the last `drain_interests`.
     changed: Vec<u64>,
     /// One timer for each connection: a time and the id of the connection. The time is not later
@@ -72,7 +73,7 @@ impl EventLoop {
         let requests = RequestExchange::new(index, &limits, shared, now);
         Self {
             context: NetContext { limits, requests, admission, now },
-            connections: HashMap::new(),
+            connections: IdMap::default(),
             changed: Vec::new(),
             timers: BTreeSet::new(),
             next_check: now,
@@ -121,8 +122,8 @@ impl EventLoop {
     }
 
     /// Takes the answers of other threads, checks the deadlines, and passes requests and replies
-    /// on. Returns whether the replica has new work.
-    pub(super) fn advance(&mut self, is_woken: bool) -> bool {
+    /// on, also those of `ports`. Returns whether the replica has new work.
+    pub(super) fn advance(&mut self, is_woken: bool, ports: &mut PortLoop<'_>) -> bool {
         let now = self.context.now;
         self.context.requests.collect(is_woken, now);
         if now >= self.next_check {
@@ -134,9 +135,16 @@ impl EventLoop {
             self.change(id, ClientConnection::admit_from_queue)
                 .expect("a connection that ends leaves the queue");
         }
+        let NetContext { requests, admission, .. } = &mut self.context;
+        let is_open = !admission.has_queue() && requests.published().gate().is_some();
+        ports.advance(is_open.then_some(requests as &mut dyn PortFrontend));
         let mut replies = std::mem::take(&mut self.replies);
         let has_replica_work = self.context.requests.flush(&mut replies);
         for reply in replies.drain(..) {
+            if reply.target.connection == SHARED_FRAME {
+                reply.items.visit_answers(|all| ports.answered(reply.target.correlation, all));
+                continue;
+            }
             self.change(reply.target.connection, |connection, context| {
                 connection.queue_reply(&reply, context);
             });

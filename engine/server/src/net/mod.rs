@@ -1,6 +1,7 @@
 //! Connections of clients. Each net thread has its own sockets, sessions and frontend.
 //!
 //! - `thread`: a net thread, which connects a driver with the event loop
+//! - `front_ports`: the net threads of a front node
 //! - `acceptor`: accepts connections, and distributes them to the threads
 //! - `handshakes`: the thread for TLS handshakes; `tls_session`: an encrypted connection
 //! - `event_loop`: all connections of a thread, as a state machine without sockets
@@ -20,6 +21,7 @@ mod audit;
 mod connection;
 mod driver;
 mod event_loop;
+mod front_ports;
 mod handshakes;
 mod mistakes;
 mod permissions;
@@ -33,16 +35,23 @@ use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::thread::{Builder, JoinHandle};
+use std::time::{Duration, Instant};
 
+use sluice_adapter::PortLink;
 use sluice_core::session::ServerInfo;
 
 use self::acceptor::Acceptor;
 use self::driver::NewDriver;
+use self::event_loop::EventLoop;
+pub(crate) use self::front_ports::FrontPorts;
 use self::handshakes::HandshakeQueue;
-use self::thread::NetThreadParts;
+use self::thread::{MemberParts, NetThreadParts};
 use crate::config::{LimitsConfig, NodeConfig};
 use crate::metrics::Metrics;
 use crate::shared::{NodeShared, ReplicaScheduler};
+
+/// How long clients can read their last replies when the node shuts down.
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
 
 /// The port for clients, and a driver for each net thread.
 pub(crate) struct ClientPort {
@@ -75,6 +84,7 @@ impl ClientPort {
         server_info: &ServerInfo,
         shared: &Arc<NodeShared>,
         replica: &Arc<dyn ReplicaScheduler>,
+        links: Vec<PortLink>,
     ) -> io::Result<Vec<JoinHandle<()>>> {
         let (connections_max, info) = (limits.connections_max, server_info.clone());
         let start_handshakes =
@@ -88,18 +98,19 @@ impl ClientPort {
             handshakes,
         ));
         let mut threads = Vec::from_iter(thread);
-        for (index, (driver, signal)) in self.drivers.into_iter().enumerate() {
-            shared.nets[index].waker.register(signal);
-            let parts = NetThreadParts {
-                index,
-                limits: limits.clone(),
-                server_info: server_info.clone(),
-                shared: Arc::clone(shared),
-                replica: Arc::clone(replica),
-                driver,
-                acceptor: acceptor.take(),
+        for (index, ((driver, signal), link)) in self.drivers.into_iter().zip(links).enumerate() {
+            let (waker, acceptor) = (Arc::clone(&shared.nets[index].waker), acceptor.take());
+            waker.register(signal);
+            let (limits, server_info) = (limits.clone(), server_info.clone());
+            let (node, replica) = (Arc::clone(shared), Arc::clone(replica));
+            let run = move || {
+                let event_loop = EventLoop::new(index, limits, Arc::clone(&node), Instant::now());
+                let shared = Arc::clone(&node);
+                let member = Some(MemberParts { index, server_info, shared, replica, event_loop });
+                let parts = NetThreadParts { waker, driver, acceptor, member };
+                thread::run(parts, &link, &|| node.is_all_answered(), SHUTDOWN_GRACE);
             };
-            threads.push(Builder::new().name(format!("net-{index}")).spawn(|| thread::run(parts))?);
+            threads.push(Builder::new().name(format!("net-{index}")).spawn(run)?);
         }
         Ok(threads)
     }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use prometheus_client::metrics::counter::Counter;
 use sluice_access::accounts::{Accounts, Login};
+use sluice_adapter::ports::PortFrontend;
 use sluice_core::frontend::{
     EVENTS_PER_FILE_READ_MAX, EventFileRead, EventFileReadFailure, EventFileReadResult, FrameReply,
     Frontend, FrontendCounts, FrontendLimits, ReplyTarget,
@@ -18,6 +19,7 @@ use sluice_core::request::{FrameTexts, ReplyItems};
 use sluice_core::session::RequestItems;
 use sluice_protocol::NodeId;
 use sluice_protocol::operation::Operation;
+use sluice_protocol::text::TextList;
 use sluice_storage::failpoint::{self, Point};
 
 use super::audit::ChangeAudit;
@@ -32,6 +34,10 @@ use crate::shared::{NetHandle, NodeShared};
 /// Interval at which the frontend checks deferred requests again. It also checks them after each
 /// applied entry.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(2);
+
+/// The connection in the target of a frame that Redis connections and HTTP connections share. No
+/// real connection has this id.
+pub(super) const SHARED_FRAME: u64 = u64::MAX;
 
 /// The frontend of one net thread, connected to the queues of the node. Connections pass their
 /// requests to [`Self::submit`]. In each turn, the event loop calls [`Self::collect`] and
@@ -127,11 +133,8 @@ impl RequestExchange {
         budget_ms: u32,
         waited_ms: u64,
     ) {
+        self.count_frame(items.len());
         let metrics = &self.shared.metrics;
-        metrics.frames.inc();
-        metrics.items.inc_by(items.len() as u64);
-        metrics.frame_items.record(items.len() as u64);
-        self.unflushed_items += items.len();
         let account = login.account();
         match check_frame(account, items, &self.shared.published) {
             FrameVerdict::Allowed => {}
@@ -235,6 +238,14 @@ impl RequestExchange {
         is_sent || self.frontend.has_deferred()
     }
 
+    fn count_frame(&mut self, items: usize) {
+        let metrics = &self.shared.metrics;
+        metrics.frames.inc();
+        metrics.items.inc_by(items as u64);
+        metrics.frame_items.record(items as u64);
+        self.unflushed_items += items;
+    }
+
     fn own_handle(&self) -> &NetHandle {
         &self.shared.nets[self.index]
     }
@@ -316,5 +327,20 @@ impl RequestExchange {
         sent_to_ledger.inc_by(now.sent_to_ledger - before.sent_to_ledger);
         metrics.events_delivered.inc_by(now.delivered_events - before.delivered_events);
         metrics.deferred_requests.inc_by(now.deferred_now as i64 - before.deferred_now as i64);
+    }
+}
+
+impl PortFrontend for RequestExchange {
+    fn has_capacity(&self, items: usize) -> bool {
+        self.frontend.has_capacity(items)
+    }
+
+    fn submit(&mut self, number: u64, items: RequestItems<'_>, texts: TextList, budget_ms: u32) {
+        self.count_frame(items.len());
+        let (operation, arrived_us) = (items.operation(), self.now_us());
+        let target =
+            ReplyTarget { connection: SHARED_FRAME, correlation: number, operation, arrived_us };
+        let now = self.shared.clock.now();
+        self.frontend.submit_with_texts(target, (items, texts.into()), budget_ms, now);
     }
 }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use sluice_access::Access;
 use sluice_adapter::{
     AdapterHandle, AdapterLimits, AdapterListeners, AdapterMetrics, AdapterNode, AdapterThreads,
-    AdapterUpstream, LocalConnect,
+    AdapterUpstream, LocalConnect, PortLink,
 };
 
 use super::NodeError;
@@ -43,15 +43,15 @@ pub(super) fn listen(config: &Config) -> Result<AdapterListeners, NodeError> {
     })
 }
 
-/// Starts the threads of both ports, and gives the dashboard its adapter. The net threads must be
-/// running.
+/// Starts the threads of both ports, and gives the dashboard its adapter. Returns a link for each
+/// net thread.
 pub(super) fn start(
     listeners: &AdapterListeners,
     config: &Config,
     limits: &LimitsConfig,
     shared: &Arc<NodeShared>,
     ops: &OpsServer,
-) -> io::Result<AdapterPorts> {
+) -> io::Result<(AdapterPorts, Vec<PortLink>)> {
     let (metrics, threads) = (&shared.metrics, config.adapters.threads);
     let published = Arc::clone(&shared.published);
     let upstream = AdapterUpstream::Member(local_connect(Arc::clone(shared)));
@@ -62,11 +62,10 @@ pub(super) fn start(
     ops.set_adapter(AdapterHandle::new(node.clone()));
     let address =
         |socket: &Option<TcpListener>| socket.as_ref().map(TcpListener::local_addr).transpose();
-    Ok(AdapterPorts {
-        redis_address: address(&listeners.redis)?,
-        http_address: address(&listeners.http)?,
-        _threads: AdapterThreads::start(listeners, &node, threads)?,
-    })
+    let (redis_address, http_address) = (address(&listeners.redis)?, address(&listeners.http)?);
+    let wakers = shared.nets.iter().map(|net| net.waker.to_waker());
+    let (running, links) = AdapterThreads::start(listeners, &node, threads, wakers)?;
+    Ok((AdapterPorts { redis_address, http_address, _threads: running }, links))
 }
 
 /// Describes a node that has no ticket keys.
@@ -86,7 +85,7 @@ pub(super) fn adapter_node(
             deadline: config.adapters.deadline,
             handshake_timeout: limits.handshake_timeout,
             request_timeout: limits.frame_timeout,
-            reply_bytes_max: limits.buffer_bytes_max / config.adapters.threads,
+            reply_bytes_max: limits.buffer_bytes_max / config.node.net_threads,
         },
         metrics: AdapterMetrics {
             connections_open: metrics.connections_open.clone(),

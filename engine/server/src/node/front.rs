@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sluice_access::FileWatcher;
-use sluice_adapter::{AdapterThreads, AdapterUpstream};
+use sluice_adapter::AdapterUpstream;
 use sluice_client::connector::Connector;
 use sluice_client::{Builder, Client, Error};
 
@@ -15,6 +15,7 @@ use super::services::NodeServices;
 use super::{NodeError, adapters, effective_limits};
 use crate::config::Config;
 use crate::metrics::health::NodeHealth;
+use crate::net::FrontPorts;
 use crate::ops::server::{OpsScope, OpsServer};
 
 /// The pause between two checks of the cluster. Each costs the leader one ReadIndex.
@@ -53,7 +54,7 @@ pub struct FrontNode {
     pub redis_address: Option<SocketAddr>,
     /// The address of the HTTP port, unless it is off.
     pub http_address: Option<SocketAddr>,
-    ports: AdapterThreads,
+    ports: FrontPorts,
     ops: OpsServer,
     health: Arc<NodeHealth>,
     probe: Client,
@@ -83,7 +84,7 @@ impl FrontNode {
         Ok(Self {
             redis_address: address(&listeners.redis)?,
             http_address: address(&listeners.http)?,
-            ports: AdapterThreads::start(&listeners, &node, config.adapters.threads)
+            ports: FrontPorts::start(listeners, &node, config, &metrics)
                 .map_err(NodeError::Thread)?,
             ops,
             health,

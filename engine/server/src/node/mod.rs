@@ -5,7 +5,7 @@
 //! - `recovery`: loads a replica from the data directory
 //! - `bootstrap`: creates the data directory
 //! - `scheduler`: which thread runs the replica, and which one writes the log
-//! - `replica_loop`: the turns of the replica
+//! - `replica_loop`: the turns of the replica; `product_check`: one check of its requests
 //! - `peer_port`: loads the cluster secret, and starts the peer thread
 //! - `peer_driver` and `operators`: what the replica thread does for peers and operators
 //! - `cluster_status`: the cluster as this node sees it
@@ -36,6 +36,7 @@ mod log_writer;
 mod operators;
 mod peer_driver;
 mod peer_port;
+mod product_check;
 mod readiness;
 mod recovery;
 mod replica_loop;
@@ -92,7 +93,7 @@ use crate::ops::server::{OpsScope, OpsServer};
 use crate::peers::{self, PeerOutbox, PeerThread};
 use crate::shared::{NetHandle, NodeShared};
 use crate::statement::StatementBuilder;
-use crate::thread_waker::{NetWaker, ThreadWaker};
+use crate::thread_waker::ThreadWaker;
 
 /// Capacity of the queue of reports to the replica thread. The replica thread has far fewer log
 /// steps and snapshot jobs in progress.
@@ -170,10 +171,10 @@ impl Node {
         let builder =
             StatementBuilder::new(Arc::clone(&shared), identity, snapshot_reader, event_reader);
         ops.set_statement_builder(builder);
-        let nets = client_port
-            .start(&limits, &server_info(identity, &limits), &shared, &(scheduler as _))
+        let (adapters, links) = adapters::start(&adapter_listeners, config, &limits, &shared, &ops)
             .map_err(NodeError::Thread)?;
-        let adapters = adapters::start(&adapter_listeners, config, &limits, &shared, &ops)
+        let nets = client_port
+            .start(&limits, &server_info(identity, &limits), &shared, &(scheduler as _), links)
             .map_err(NodeError::Thread)?;
         Ok(Self {
             adapters,
@@ -254,7 +255,7 @@ impl Node {
         for thread in threads {
             thread.join().expect("the threads of a node end without a panic");
         }
-        // The adapters have had the time to pass on the last replies of the net threads.
+        // The net threads need the adapter threads for their last replies.
         drop(self.adapters);
         // All threads that send jobs to the two event threads have ended.
         self.shared.event_writer.stop();
@@ -394,7 +395,7 @@ fn new_shared(
         completed: ArrayQueue::new(requests_max),
         event_read_results: ArrayQueue::new(FILE_READS_MAX),
         accepted: SegQueue::new(),
-        waker: NetWaker::default(),
+        waker: Arc::default(),
         needs_recheck: AtomicBool::new(false),
     });
     NodeShared {

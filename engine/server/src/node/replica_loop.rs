@@ -21,6 +21,7 @@ use super::capacity::report_capacity;
 use super::clock_monitor::{ClockMonitor, log_jump};
 use super::disk_space::DiskSpace;
 use super::peer_driver::PeerDriver;
+use super::product_check::check_products;
 use super::readiness::update_readiness;
 use super::snapshot_worker::{CHUNKS_IN_PROGRESS_MAX, SnapshotJob};
 use crate::metrics::cells::StockTotals;
@@ -264,11 +265,14 @@ impl ReplicaLoop {
         had_input |= self.peer_driver.receive(&mut self.replica);
         let mut item_count = 0;
         while item_count < ITEMS_PER_ITERATION {
-            let Some(request) = self.shared.replica_requests.pop() else { break };
+            let Some(mut request) = self.shared.replica_requests.pop() else { break };
             had_input = true;
             item_count += request.len();
             failpoint::reach(Point::ReplicaReceived);
-            self.replica.submit(request);
+            match check_products(&mut request, &self.replica) {
+                true => self.replica.submit(request),
+                false => self.actions.completed.push(request),
+            }
         }
         had_input
     }

@@ -15,8 +15,8 @@ use std::net::TcpStream;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::time::Duration;
 
-use prometheus_client::metrics::gauge::Gauge;
 use rustix::net::SendFlags;
+use sluice_adapter::ConnectionSlot;
 
 use self::epoll::EpollDriver;
 pub(super) use self::ring::COMPLETIONS_MAX as ACCEPTS_PER_WAIT_MAX;
@@ -70,14 +70,7 @@ pub(super) enum SocketEvent<'a> {
 #[derive(Debug)]
 pub(super) struct ClientSocket {
     pub(super) stream: OwnedFd,
-    /// The number of open connections, which includes this one.
-    pub(super) open_count: Gauge,
-}
-
-impl Drop for ClientSocket {
-    fn drop(&mut self) {
-        self.open_count.dec();
-    }
+    pub(super) _slot: ConnectionSlot,
 }
 
 /// Bytes for a socket.

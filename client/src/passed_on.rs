@@ -1,0 +1,35 @@
+//! For a node that passes the requests of its Redis port and its HTTP port directly to its own
+//! frontend. It needs the items and the outcomes that a call of the client would have.
+
+use sluice_protocol::limits::ATTEMPT_UNMARKED;
+use sluice_protocol::operation::RequestItems;
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, ReservationId};
+
+use crate::client::retry_loop::outcome_about;
+use crate::error::Error;
+use crate::outcome::Outcome;
+use crate::request::{IdempotentRequest, NamedReserve, Reserve};
+
+/// Passes the unmarked item of a request to `visit`.
+#[inline]
+pub fn visit_reserve(request: &Reserve, visit: impl FnOnce(RequestItems<'_>, TextFields<'_>)) {
+    request.with_item(ATTEMPT_UNMARKED, |item| visit(item, TextFields::NONE));
+}
+
+/// Like [`visit_reserve`]. Does nothing if a text is invalid.
+#[inline]
+pub fn visit_order(order: &NamedReserve, visit: impl FnOnce(RequestItems<'_>, TextFields<'_>)) {
+    if order.check().is_ok() {
+        order.with_item(ATTEMPT_UNMARKED, |item| visit(item, order.texts()));
+    }
+}
+
+/// Decodes a final answer about an id that may have been sent before.
+///
+/// # Errors
+/// The error of a call with this answer.
+#[inline]
+pub fn outcome<O: Outcome>(id: ReservationId, answer: Answer) -> Result<O, Error> {
+    outcome_about(id, Ok(answer))
+}

@@ -1,0 +1,186 @@
+//! Parses the requests that each buyer causes, in their usual form, without hyper.
+//!
+//! This parser reports no error. It leaves each invalid or unusual request to hyper. So it must
+//! accept only requests for which hyper and `request` give the same command and the same length.
+
+use std::borrow::Cow;
+use std::mem::MaybeUninit;
+use std::sync::LazyLock;
+
+use sluice_access::web_guard::WebRequest;
+use sluice_input::plain_digits;
+
+use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, path_field};
+use super::text_forms::{read_id_header, read_segment};
+use crate::command::{AdapterCommand, Argument};
+
+/// The most bytes of a head, and of a body. An incomplete request is parsed again after each read.
+const PART_BYTES_MAX: usize = 4 * 1024;
+
+const HEADERS_MAX: usize = 48;
+
+/// Each of these is a `POST` without a query, whose response no cache may store.
+static HOT_ROUTES: LazyLock<[&HttpRoute; 6]> = LazyLock::new(|| {
+    ["Reserve", "Confirm", "Cancel", "ReserveBasket", "JoinLine", "ClaimTicket"].map(|name| {
+        ROUTES.iter().find(|route| route.command.name == name).expect("the table has the command")
+    })
+});
+
+/// A complete request. The caller must check `web` and `authorization`.
+pub(super) struct HotRequest<'a> {
+    pub(super) command: AdapterCommand,
+    pub(super) web: WebRequest<'a>,
+    pub(super) authorization: Option<&'a [u8]>,
+    /// The bytes of the head and the body.
+    pub(super) len: usize,
+}
+
+/// Why the bytes do not start with a hot request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum HotMiss {
+    Incomplete,
+    Unusual,
+}
+
+/// The command and the length of the first request, if it is hot. The fuzz target `http_request`
+/// compares them with those of hyper.
+pub fn parse_hot(bytes: &[u8]) -> Option<(AdapterCommand, usize)> {
+    parse(bytes).ok().map(|request| (request.command, request.len))
+}
+
+pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
+    use HotMiss::{Incomplete, Unusual};
+    if !b"POST /".starts_with(&bytes[..bytes.len().min(6)]) {
+        return Err(Unusual);
+    }
+    let mut headers = [const { MaybeUninit::uninit() }; HEADERS_MAX];
+    let mut head = httparse::Request::new(&mut []);
+    let start = &bytes[..bytes.len().min(PART_BYTES_MAX)];
+    let head_len = match head.parse_with_uninit_headers(start, &mut headers) {
+        Ok(httparse::Status::Complete(len)) if head.version == Some(1) => len,
+        Ok(httparse::Status::Partial) if start.len() < PART_BYTES_MAX => return Err(Incomplete),
+        _ => return Err(Unusual),
+    };
+    let (route, in_path) = head.path.and_then(find_route).ok_or(Unusual)?;
+    let [host, origin, content_type, authorization, length, key] =
+        read_headers(head.headers).ok_or(Unusual)?;
+    let body_len = length.map_or(Some(0), plain_digits).filter(|len| *len <= PART_BYTES_MAX as u64);
+    let len = head_len + body_len.ok_or(Unusual)? as usize;
+    let body = bytes.get(head_len..len).ok_or(Incomplete)?;
+    let command = read_command(route, in_path, key, body).ok_or(Unusual)?;
+    let web = WebRequest { method: "POST", host, origin, content_type };
+    Ok(HotRequest { command, web, authorization, len })
+}
+
+/// The name of a field in a path, and its encoded value.
+type PathField<'a> = Option<(&'static str, &'a str)>;
+
+fn find_route(path: &str) -> Option<(&'static HttpRoute, PathField<'_>)> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~%:@".contains(&byte);
+    HOT_ROUTES.iter().find_map(|&route| {
+        let Some(start) = route.path.find('{') else {
+            return (route.path == path).then_some((route, None));
+        };
+        let (before, rest) = route.path.split_at(start);
+        let (field, after) = rest.split_at(rest.find('/')?);
+        let text = path.strip_prefix(before)?.strip_suffix(after)?;
+        text.bytes().all(is_plain).then_some((route, Some((path_field(field)?, text))))
+    })
+}
+
+/// `None` if one of these headers occurs twice, or if another one concerns the connection.
+fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]>; 6]> {
+    let names = ["host", "origin", "content-type", "authorization", "content-length", ID_HEADER];
+    let mut values = [None; 6];
+    for header in headers {
+        let is = |name: &&str| header.name.eq_ignore_ascii_case(name);
+        let is_unusual = match names.iter().position(is) {
+            Some(index) => values[index].replace(header.value).is_some(),
+            // The HTTP client of Java offers an upgrade in each request, which the port ignores.
+            None if is(&"connection") => ![&b"keep-alive"[..], b"upgrade, http2-settings"]
+                .iter()
+                .any(|value| header.value.eq_ignore_ascii_case(value)),
+            None => ["transfer-encoding", "expect"].iter().any(is),
+        };
+        if is_unusual {
+            return None;
+        }
+    }
+    Some(values)
+}
+
+fn read_command(
+    route: &HttpRoute,
+    in_path: PathField<'_>,
+    key: Option<&[u8]>,
+    body: &[u8],
+) -> Option<AdapterCommand> {
+    let (name, text): (_, Cow<'_, str>) = match (in_path, route.has_id_header) {
+        (Some((name, text)), false) if text.contains('%') => (name, read_segment(text)?.into()),
+        (Some((name, text)), false) => (name, text.into()),
+        (None, true) if key?.ends_with(b"\"") => (ID_FIELD, read_id_header(key?)?.into()),
+        (None, true) => (ID_FIELD, str::from_utf8(key?).ok()?.into()),
+        _ => return None,
+    };
+    let json = if body.is_empty() { "{}" } else { str::from_utf8(body).ok()? };
+    let Argument::Object(mut fields) = serde_json::from_str(json).ok()? else { return None };
+    if !fields.iter().all(|(name, _)| route.body.iter().any(|known| known == name)) {
+        return None;
+    }
+    fields.push((name, Argument::Text(&text)));
+    (route.command.parse)(&Argument::Object(fields)).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::http::parse_connection;
+
+    const BODY: &str = r#"{"product":"7","user":8,"quantity":1,"note":null}"#;
+
+    fn post(path: &str, headers: &str, body: &str) -> Vec<u8> {
+        let len = body.len();
+        format!("POST /v1/{path} HTTP/1.1\r\n{headers}Content-Length: {len}\r\n\r\n{body}").into()
+    }
+
+    #[test]
+    fn hot_requests_and_their_mutations_have_the_command_that_hyper_gives() {
+        let basket = r#"{"user":"a","items":[{"product":"b","quantity":2}],"confirm":true}"#;
+        for request in [
+            post("reservations", "idempotency-key: order-1\r\nConnection: Keep-Alive\r\n", BODY),
+            post("baskets", "Idempotency-Key: \"a b\"\r\n", basket),
+            post("reservations/a%2Fb/confirm", "", ""),
+            post("reservations/a/cancel", "", r#"{"reason":3}"#),
+            post("sales/s/line/join", "", r#"{"user":"a"}"#),
+        ] {
+            assert_eq!(parse(&request).map(|hot| hot.len), Ok(request.len()));
+            for at in 0..request.len() {
+                assert_eq!(parse(&request[..at]).err(), Some(HotMiss::Incomplete));
+                for byte in *b" \n\"%+,/?#0\\\xff" {
+                    let mut changed = request.clone();
+                    changed[at] = byte;
+                    if let Ok(hot) = parse(&changed) {
+                        assert_eq!(parse_connection(&changed[..hot.len]), [Ok(hot.command)]);
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_ambiguous_request_is_left_to_hyper() {
+        for (header, body) in [
+            ("Content-Length: 0", BODY),
+            ("Transfer-Encoding: chunked", BODY),
+            ("Connection: keep-alive, close", BODY),
+            ("Expect: 100-continue", BODY),
+            ("Idempotency-Key: b", BODY),
+            ("A: b", &BODY.replace("note", "user")),
+            ("A: b", &BODY.replace("\"note\":null", "\"id\":\"b\"")),
+        ] {
+            let request =
+                post("reservations", &format!("Idempotency-Key: a\r\n{header}\r\n"), body);
+            assert_eq!(parse(&request).err(), Some(HotMiss::Unusual), "{header} {body}");
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! One HTTP connection on a net thread. It serves one request at a time: a hot one itself, and any
+//! other one through a tunnel to hyper.
+
+use std::cell::RefCell;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use bytes::Buf;
+use hyper::StatusCode;
+use sluice_access::accounts::Login;
+use sluice_protocol::outcome::Outcome;
+
+use super::connection::IDLE_MAX;
+use super::handler::{bearer_token, problem_of};
+use super::hot_request::{self, HotMiss};
+use super::problem::{JSON, PROBLEM_JSON};
+use super::tunnel::HyperTunnel;
+use crate::command::{AdapterCommand, AdapterReply, BatchReply};
+use crate::link::PortLink;
+use crate::session::{PortSession, SessionInput, SessionNeed};
+
+thread_local! {
+    /// A second since 1970, and its text for the header `Date`.
+    static DATE: RefCell<(u64, String)> = const { RefCell::new((u64::MAX, String::new())) };
+}
+
+pub(crate) struct HttpSession<'a> {
+    link: &'a PortLink,
+    connection: u64,
+    request: Option<(Login, [AdapterCommand; 1])>,
+    tunnel: Option<HyperTunnel>,
+    /// A new connection must send its first request within the timeout of a request.
+    is_new: bool,
+    output: Vec<u8>,
+}
+
+impl<'a> HttpSession<'a> {
+    pub(crate) fn new(link: &'a PortLink, connection: u64) -> Self {
+        Self { link, connection, request: None, tunnel: None, is_new: true, output: Vec::new() }
+    }
+
+    /// Returns the length of the request. hyper explains and counts each refused one.
+    fn accept_hot(&mut self, bytes: &[u8]) -> Result<usize, HotMiss> {
+        let (request, access) = (hot_request::parse(bytes)?, &self.link.node.access);
+        access.web_guard.check(&request.web).map_err(|_| HotMiss::Unusual)?;
+        let token = bearer_token(request.authorization).ok_or(HotMiss::Unusual)?;
+        let login = access.accounts.log_in(token).map_err(|_| HotMiss::Unusual)?;
+        self.request = Some((login, [request.command]));
+        Ok(request.len)
+    }
+
+    /// Writes the same headers as hyper does, in the same order.
+    fn respond(&mut self, status: StatusCode, retry_after_s: Option<u32>, body: &str) {
+        let mut write = |parts: &[&str]| {
+            parts.iter().for_each(|part| self.output.extend_from_slice(part.as_bytes()));
+        };
+        let media_type = if status == StatusCode::OK { JSON } else { PROBLEM_JSON };
+        write(&["HTTP/1.1 ", status.as_str(), " ", status.canonical_reason().unwrap_or_default()]);
+        write(&["\r\ncontent-type: ", media_type, "\r\ncache-control: no-store"]);
+        if let Some(seconds) = retry_after_s {
+            write(&["\r\nretry-after: ", itoa::Buffer::new().format(seconds)]);
+        }
+        write(&["\r\ncontent-length: ", itoa::Buffer::new().format(body.len())]);
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        DATE.with_borrow_mut(|date| {
+            if date.0 != now.as_secs() {
+                *date = (now.as_secs(), httpdate::fmt_http_date(UNIX_EPOCH + now));
+            }
+            write(&["\r\ndate: ", &date.1, "\r\n\r\n", body]);
+        });
+    }
+}
+
+impl PortSession for HttpSession<'_> {
+    fn step(&mut self, mut input: SessionInput<'_>) -> SessionNeed {
+        use SessionNeed::{NextRequest, RestOfRequest, Step};
+        if self.tunnel.is_none() {
+            // Some clients send an empty line after a body.
+            while input.bytes.starts_with(b"\r\n") {
+                input.bytes.advance(2);
+            }
+            if input.bytes.is_empty() {
+                return if self.is_new { RestOfRequest } else { NextRequest };
+            }
+            self.is_new = false;
+            match self.accept_hot(input.bytes) {
+                Ok(len) => input.bytes.advance(len),
+                Err(HotMiss::Incomplete) if !input.has_ended && input.now < input.deadline => {
+                    return RestOfRequest;
+                }
+                Err(_) => {
+                    self.tunnel = Some(HyperTunnel::open(self.link, self.connection, &mut input));
+                }
+            }
+        }
+        let need = self.tunnel.as_mut().and_then(|it| it.step(&mut input, &mut self.output));
+        need.unwrap_or_else(|| {
+            self.tunnel = None;
+            if input.bytes.is_empty() { NextRequest } else { Step }
+        })
+    }
+
+    fn batch(&self) -> Option<(&Login, &[AdapterCommand])> {
+        self.request.as_ref().map(|(login, command)| (login, &command[..]))
+    }
+
+    fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) {
+        let (_, [command]) = self.request.take().expect("a reply has a request");
+        let reply: AdapterReply = match replies.next().expect("each command has a reply") {
+            BatchReply::Reserve(outcome) => outcome.report().into(),
+            BatchReply::Other(reply) => reply,
+        };
+        if reply.report.is_success {
+            return self.respond(StatusCode::OK, None, &sluice_json::port::to_string(&reply));
+        }
+        let problem = problem_of(reply, &command);
+        self.respond(problem.status, problem.retry_after_s(), &problem.into_body());
+    }
+
+    fn outgoing(&self) -> &[u8] {
+        &self.output
+    }
+
+    fn output(&mut self) -> &mut Vec<u8> {
+        &mut self.output
+    }
+
+    fn shrink(&mut self) {
+        self.output.shrink_to_fit();
+    }
+
+    fn needs_login(&self) -> bool {
+        false
+    }
+
+    fn may_buffer_replies(&self) -> bool {
+        false
+    }
+
+    fn idle_max(&self) -> Option<Duration> {
+        Some(IDLE_MAX)
+    }
+}

@@ -1,0 +1,310 @@
+//! One connection of the Redis port or the HTTP port, without its socket: its session, its current
+//! batch, its limits and its deadlines.
+//!
+//! Many Redis libraries write a whole pipeline before they read the first reply. So a connection
+//! continues to read while replies are unread, until they exceed the limit of the thread.
+
+use std::time::{Duration, Instant};
+
+use bytes::BytesMut;
+use sluice_access::role::Permission;
+use sluice_protocol::Answer;
+
+use super::frames::{PortFrontend, SharedFrames};
+use super::tls_records::TlsRecords;
+use crate::command::{AdapterCommand, BatchReply, CommandProgress, ForwardedBatch};
+use crate::link::{ConnectionSlot, PortLink};
+use crate::session::{PortSession, SessionInput, SessionNeed};
+
+/// The socket is not read while this many bytes wait. No session needs more for its next request.
+const INPUT_BYTES_MAX: usize = 32 * 1024;
+
+/// A connection may always have this many bytes of unread replies.
+const UNREAD_BYTES_MIN: usize = 4 * 1024;
+
+/// A connection frees its buffers when it has made no progress for this long.
+const SHRINK_AFTER: Duration = Duration::from_secs(1);
+
+/// What all connections of a net thread use.
+pub(super) struct PortContext<'a> {
+    pub(super) link: &'a PortLink,
+    pub(super) now: Instant,
+    pub(super) frames: SharedFrames,
+    /// For each adapter thread, the batches of this turn.
+    pub(super) forwarded: Vec<Vec<ForwardedBatch>>,
+    /// The waiting input and the unread replies of all connections, in bytes.
+    pub(super) input_bytes: usize,
+    pub(super) unread_bytes: usize,
+    pub(super) is_stopping: bool,
+}
+
+pub(super) struct PortConnection<'a> {
+    id: u64,
+    session: Box<dyn PortSession + 'a>,
+    tls: Option<TlsRecords>,
+    need: SessionNeed,
+    input: BytesMut,
+    /// How many bytes of the session's output are sent, if the connection has no TLS.
+    written: usize,
+    /// When the current batch started. `None` if there is none.
+    batch_started: Option<Instant>,
+    /// The commands of a batch that is at the frontend, and how many lack their answer.
+    progress: Vec<CommandProgress>,
+    unanswered: usize,
+    /// The shares of this connection in `input_bytes` and `unread_bytes` of the context.
+    reported: (usize, usize),
+    /// When the client last completed a request, started one, or read replies.
+    last_progress: Instant,
+    logged_out_since: Option<Instant>,
+    is_shrunk: bool,
+    is_half_closed: bool,
+    pub(super) is_socket_full: bool,
+    pub(super) is_aborted: bool,
+    _slot: ConnectionSlot,
+}
+
+impl<'a> PortConnection<'a> {
+    pub(super) fn new(
+        id: u64,
+        session: Box<dyn PortSession + 'a>,
+        tls: Option<TlsRecords>,
+        slot: ConnectionSlot,
+        now: Instant,
+    ) -> Self {
+        let mut connection = Self {
+            id,
+            session,
+            tls,
+            need: SessionNeed::Step,
+            input: BytesMut::new(),
+            written: 0,
+            batch_started: None,
+            progress: Vec::new(),
+            unanswered: 0,
+            reported: (0, 0),
+            last_progress: now,
+            logged_out_since: None,
+            is_shrunk: true,
+            is_half_closed: false,
+            is_socket_full: false,
+            is_aborted: false,
+            _slot: slot,
+        };
+        // A request may have arrived together with the end of the handshake.
+        connection.append(&[]);
+        connection
+    }
+
+    /// Takes bytes from the socket. None mean that the client has closed its sending side.
+    pub(super) fn receive(&mut self, bytes: &[u8], now: Instant) {
+        self.is_half_closed |= bytes.is_empty();
+        if self.need == SessionNeed::Close {
+            return;
+        }
+        if self.need == SessionNeed::NextRequest && !self.is_socket_full {
+            self.last_progress = now;
+        }
+        (self.need, self.is_shrunk) = (SessionNeed::Step, false);
+        self.append(bytes);
+    }
+
+    /// Lets the session make one step, and passes its new batch on.
+    pub(super) fn step(&mut self, context: &mut PortContext, frontend: Option<&dyn PortFrontend>) {
+        if !self.may_step(context) || self.need == SessionNeed::NextRequest {
+            return self.encrypt();
+        }
+        let (now, output_len) = (context.now, self.session.outgoing().len());
+        let deadline = self.last_progress + context.link.node.limits.request_timeout;
+        let (bytes, has_ended) = (&mut self.input, self.is_half_closed);
+        self.need = self.session.step(SessionInput { bytes, has_ended, deadline, now });
+        if self.session.outgoing().len() > output_len {
+            (self.last_progress, self.is_shrunk) = (now, false);
+        }
+        if self.input.is_empty() && self.input.try_reclaim(4 * INPUT_BYTES_MAX) {
+            self.input = BytesMut::new();
+        }
+        let since = self.logged_out_since.unwrap_or(now);
+        self.logged_out_since = self.session.needs_login().then_some(since);
+        self.encrypt();
+        self.start_batch(context, frontend);
+    }
+
+    /// Takes the frontend's answer to the command with this index.
+    pub(super) fn answer(&mut self, index: usize, answer: Answer, context: &mut PortContext) {
+        let (_, commands) = self.session.batch().expect("a batch waits for all its answers");
+        self.progress[index] = commands[index].progress_after(answer);
+        self.unanswered -= 1;
+        if self.unanswered > 0 {
+            return;
+        }
+        if !self.progress.iter().all(|it| matches!(it, CommandProgress::Answered(_))) {
+            return self.forward(context);
+        }
+        let mut progress = std::mem::take(&mut self.progress);
+        let to_reply = |progress| match progress {
+            CommandProgress::Answered(reply) => reply,
+            _ => unreachable!("all commands are answered"),
+        };
+        self.complete(&mut progress.drain(..).map(to_reply), context.now);
+        self.progress = progress;
+    }
+
+    /// Takes the replies to the whole batch.
+    pub(super) fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>, now: Instant) {
+        self.session.complete(replies);
+        (self.batch_started, self.last_progress, self.is_shrunk) = (None, now, false);
+        self.encrypt();
+    }
+
+    /// The bytes to send now.
+    pub(super) fn outgoing(&self) -> &[u8] {
+        if self.is_socket_full || self.is_aborted { &[] } else { self.unsent() }
+    }
+
+    pub(super) fn mark_sent(&mut self, bytes: usize, now: Instant) {
+        if let Some(tls) = &mut self.tls {
+            tls.mark_written(bytes);
+        } else {
+            self.written += bytes;
+            // Each byte is moved at most once on average.
+            let output = self.session.output();
+            if 2 * self.written >= output.len() {
+                output.drain(..std::mem::take(&mut self.written));
+            }
+        }
+        self.is_socket_full = !self.unsent().is_empty();
+        if bytes > 0 && self.reported.1 > 0 {
+            self.last_progress = now;
+        }
+    }
+
+    /// Ends the turn of this connection. Returns `false` if the caller must drop it.
+    pub(super) fn settle(&mut self, context: &mut PortContext) -> bool {
+        use SessionNeed::{Close, NextRequest, RestOfRequest};
+        let lacks_input = matches!(self.need, NextRequest | RestOfRequest)
+            && (self.is_half_closed || context.is_stopping);
+        let is_done = (self.need == Close || lacks_input) && self.batch_started.is_none();
+        if let Some(tls) = self.tls.as_mut().filter(|it| is_done && it.outgoing().is_empty()) {
+            tls.end_output();
+            (self.need, self.last_progress) = (Close, context.now);
+        }
+        let is_late = self.deadline(context).is_some_and(|deadline| deadline <= context.now);
+        if is_late {
+            tracing::debug!(connection = self.id, "closing a slow or idle connection");
+        }
+        let has_ended = self.is_aborted || is_late || is_done && self.unsent().is_empty();
+        if !self.is_shrunk && context.now >= self.last_progress + SHRINK_AFTER {
+            (self.input, self.is_shrunk) = (BytesMut::from(&self.input[..]), true);
+            self.progress.shrink_to(1);
+            self.session.shrink();
+        }
+        let usage = if has_ended { (0, 0) } else { (self.input.len(), self.unsent().len()) };
+        let before = std::mem::replace(&mut self.reported, usage);
+        context.input_bytes = context.input_bytes + usage.0 - before.0;
+        context.unread_bytes = context.unread_bytes + usage.1 - before.1;
+        !has_ended
+    }
+
+    /// Whether the connection needs another turn, even without an input.
+    pub(super) fn has_work(&self, context: &PortContext) -> bool {
+        self.need == SessionNeed::Step && self.may_step(context) || !self.outgoing().is_empty()
+    }
+
+    /// Records that an adapter thread has something for the session.
+    pub(super) fn wake(&mut self) {
+        if self.need == SessionNeed::Worker {
+            self.need = SessionNeed::Step;
+        }
+    }
+
+    /// How many bytes may be read from the socket now.
+    pub(super) fn read_limit(&self, context: &PortContext) -> usize {
+        let has_ended = self.is_half_closed || self.need == SessionNeed::Close;
+        let is_paused = has_ended || context.is_stopping;
+        if is_paused { 0 } else { INPUT_BYTES_MAX.saturating_sub(self.input.len()) }
+    }
+
+    /// When the connection needs a turn at the latest.
+    pub(super) fn next_check(&self, context: &PortContext) -> Option<Instant> {
+        let shrink_at = (!self.is_shrunk).then(|| self.last_progress + SHRINK_AFTER);
+        self.deadline(context).into_iter().chain(shrink_at).min()
+    }
+
+    fn deadline(&self, context: &PortContext) -> Option<Instant> {
+        let limits = &context.link.node.limits;
+        let patience = match self.need {
+            _ if self.is_socket_full => Some(limits.request_timeout),
+            _ if self.batch_started.is_some() => None,
+            SessionNeed::RestOfRequest => Some(limits.request_timeout),
+            SessionNeed::NextRequest => self.session.idle_max(),
+            _ => None,
+        };
+        let login = self.logged_out_since.map(|since| since + limits.handshake_timeout);
+        patience.map(|time| self.last_progress + time).into_iter().chain(login).min()
+    }
+
+    /// A connection may have as many unread bytes as are still free, so it cannot take all.
+    fn may_step(&self, context: &PortContext) -> bool {
+        if self.batch_started.is_some() || self.need == SessionNeed::Close || self.is_aborted {
+            return false;
+        }
+        let free = context.link.node.limits.reply_bytes_max.saturating_sub(context.unread_bytes);
+        let unread = self.unsent().len();
+        unread < UNREAD_BYTES_MIN || unread < free && self.session.may_buffer_replies()
+    }
+
+    fn start_batch(&mut self, context: &mut PortContext, frontend: Option<&dyn PortFrontend>) {
+        let Some((login, commands)) = self.session.batch() else { return };
+        self.batch_started = Some(context.now);
+        if commands.iter().all(AdapterCommand::is_direct)
+            && login.account().check(Permission::Buy).is_ok()
+            && frontend
+                .is_some_and(|it| it.has_capacity(context.frames.item_count + commands.len()))
+        {
+            self.progress.resize_with(commands.len(), || CommandProgress::Open);
+            for (index, command) in commands.iter().enumerate() {
+                command.visit_item(|item, texts| {
+                    context.frames.add((self.id, index), item, texts);
+                    self.unanswered += 1;
+                });
+            }
+        }
+        if self.unanswered == 0 {
+            self.forward(context);
+        }
+    }
+
+    fn forward(&mut self, context: &mut PortContext) {
+        let (login, commands) = self.session.batch().expect("the connection has a batch");
+        context.forwarded[context.link.worker_of(self.id)].push(ForwardedBatch {
+            connection: self.id,
+            login: login.clone(),
+            commands: commands.to_vec(),
+            progress: std::mem::take(&mut self.progress),
+            started: self.batch_started.expect("the batch has started"),
+        });
+    }
+
+    fn append(&mut self, bytes: &[u8]) {
+        let Some(tls) = &mut self.tls else { return self.input.extend_from_slice(bytes) };
+        tls.decrypt(bytes, &mut self.input);
+        self.is_half_closed |= tls.has_input_ended;
+    }
+
+    fn encrypt(&mut self) {
+        if let Some(tls) = &mut self.tls {
+            tls.encrypt(self.session.outgoing());
+            self.session.output().clear();
+            if tls.has_output_ended {
+                self.need = SessionNeed::Close;
+            }
+        }
+    }
+
+    fn unsent(&self) -> &[u8] {
+        match &self.tls {
+            Some(tls) => tls.outgoing(),
+            None => &self.session.outgoing()[self.written..],
+        }
+    }
+}
