@@ -28,5 +28,6 @@ mod redis_checkout;
 mod redis_limits;
 mod redis_names;
 mod redis_port;
+mod shared_frames;
 mod statement_details;
 mod statements;

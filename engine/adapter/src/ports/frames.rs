@@ -61,8 +61,12 @@ impl SharedFrames {
     }
 
     pub(super) fn submit(&mut self, frontend: &mut dyn PortFrontend, budget_ms: u32) {
-        // In a batch, no reserve follows a cancel. So no reserve may get the units of one.
-        self.open.sort_by_key(|frame| frame.operation == Operation::Cancel);
+        // A reserve must not see a later confirm or cancel of its batch.
+        self.open.sort_by_key(|frame| match frame.operation {
+            Operation::Cancel => 2,
+            Operation::Confirm | Operation::ConfirmVersion => 1,
+            _ => 0,
+        });
         self.item_count = 0;
         for mut frame in self.open.drain(..) {
             self.last_number += 1;

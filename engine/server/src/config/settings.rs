@@ -135,7 +135,8 @@ sections! {
         /// Address of the HTTP port, or `off`. `auto` is port 7380 on loopback, or a free port if
         /// the client port is not 7400.
         http_listen: AdapterAddress = "http-listen", "auto", SettingKind::AdapterAddress;
-        /// Threads that serve both ports. `auto` is half of the processors, but at least one.
+        /// Threads that accept connections of both ports, and forward their requests. `auto` is
+        /// half of the processors, but at least one.
         threads: usize = "adapter-threads", "auto", SettingKind::Threads;
         /// Maximum time that a request waits for a leader and for its answer.
         deadline: Duration = "adapter-deadline", "2s", SettingKind::duration(10, BUDGET_MS_MAX as u64);

@@ -1,0 +1,143 @@
+//! The net threads serve the frequent Redis commands and HTTP requests themselves, and pass the
+//! others to the adapter threads. A client must not notice where one way ends.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+
+use sluice_client::{Client, ProductPut};
+use sluice_server::http_client;
+use sluice_testkit::resp_client::{RespClient, resp_command};
+use sluice_testkit::{TIMEOUT, TestServer};
+
+use crate::redis_port::{put_product, run_script};
+
+const CHUNKED: &str = "Transfer-Encoding: chunked\r\n\r\n";
+const RARE: &str = "GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n";
+
+fn start(io: &str) -> TestServer {
+    TestServer::start_with_config(|it| {
+        it.with("adapters.deadline", "60s").with("adapters.threads", 1).with("node.io", io)
+    })
+}
+
+fn connect_http(server: &TestServer) -> BufReader<TcpStream> {
+    let socket = TcpStream::connect(server.http_address()).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    socket.set_nodelay(true).unwrap();
+    BufReader::new(socket)
+}
+
+/// hyper serves a chunked request.
+fn reserve(id: &str, is_chunked: bool) -> String {
+    let head =
+        "POST /v1/reservations HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json";
+    let body = r#"{"product":"7","user":"1","quantity":1}"#;
+    let rest = match is_chunked {
+        true => format!("{CHUNKED}{:x}\r\n{body}\r\n0\r\n\r\n", body.len()),
+        false => format!("Content-Length: {}\r\n\r\n{body}", body.len()),
+    };
+    format!("{head}\r\nIdempotency-Key: {id}\r\n{rest}")
+}
+
+/// Sends the bytes, and returns the next response without the value of its date.
+fn exchange(socket: &mut BufReader<TcpStream>, request: &str) -> String {
+    socket.get_mut().write_all(request.as_bytes()).unwrap();
+    let (mut response, mut len) = (String::new(), 0);
+    for line in socket.lines().map(Result::unwrap).take_while(|line| !line.is_empty()) {
+        len = line.strip_prefix("content-length: ").map_or(len, |len| len.parse().unwrap());
+        response += if line.starts_with("date: ") { "date" } else { &line };
+    }
+    socket.take(len).read_to_string(&mut response).unwrap();
+    response
+}
+
+/// An adapter thread opens a connection to its own node for its first command.
+#[test]
+fn frequent_requests_need_no_adapter_thread_even_after_a_rare_one() {
+    let server = start("auto");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let _client = runtime.block_on(async {
+        let client = Client::connect(&server.url()).await.unwrap().with_deadline(TIMEOUT);
+        for put in [ProductPut::new(7, 9), ProductPut::new("shoe", 9)] {
+            let _outcome = client.put_product_with(put).await.unwrap();
+        }
+        client
+    });
+    let open_connections = || {
+        let ops = server.ops_address().to_string();
+        let (_, metrics) = http_client::get(&ops, "/metrics", TIMEOUT).unwrap();
+        let line = metrics.lines().find_map(|it| it.strip_prefix("sluice_connections_open "));
+        line.unwrap().parse::<u64>().unwrap()
+    };
+    let (before, mut http) = (open_connections(), connect_http(&server));
+    // The start of the next request returns from hyper with the connection.
+    let request = reserve("a", false);
+    let (first, rest) = request.split_at(20);
+    assert!(exchange(&mut http, &format!("{RARE}{first}")).contains("openapi"));
+    // One thread runs hyper and accepts connections, so hyper has ended after this reply.
+    let mut redis = RespClient::connect(server.redis_address()).unwrap();
+    redis.call("PING").unwrap();
+    assert!(exchange(&mut http, rest).contains(r#""status":"reserved""#));
+    run_script(
+        &mut redis,
+        "SLUICE.RESERVE 7 #1 1 1 -> reserved
+        SLUICE.RESERVE shoe b ann 1 HOLD_MS 600000 NOTE gift -> reserved
+        SLUICE.CONFIRM shoe b VERSION 1 -> confirmed
+        SLUICE.CONFIRM 7 a -> confirmed
+        SLUICE.CANCEL 7 #1 -> cancelled",
+    );
+    assert_eq!(open_connections(), before + 2);
+    run_script(&mut redis, "SLUICE.CONFIRM 7 b -> id_conflict");
+    assert!(open_connections() > before + 2);
+}
+
+#[test]
+fn both_ways_of_the_http_port_give_the_same_responses_in_the_order_of_the_requests() {
+    for io in ["auto", "epoll"] {
+        let server = start(io);
+        put_product(&mut RespClient::connect(server.redis_address()).unwrap(), 1);
+        let mut http = connect_http(&server);
+        let [_, held, refused] = ["a", "a", "b"].map(|id| exchange(&mut http, &reserve(id, false)));
+        assert!(held.starts_with("HTTP/1.1 200") && refused.starts_with("HTTP/1.1 409"));
+        let pipeline = [("a", true), ("b", false), ("b", true), ("a", false)];
+        let [first, rest @ ..] = pipeline.map(|(id, is_chunked)| reserve(id, is_chunked));
+        let rest = rest.concat();
+        for cut in (0..rest.len()).step_by(13) {
+            let parts =
+                [&format!("{first}{}", &rest[..cut])[..], &rest[cut..], "", ""].map(String::from);
+            let responses = parts.map(|part| exchange(&mut http, &part));
+            assert_eq!(responses.each_ref(), [&held, &refused, &refused, &held], "{io} {cut}");
+        }
+    }
+}
+
+#[test]
+fn each_command_of_a_shared_frame_gets_its_own_reply() {
+    for io in ["auto", "epoll"] {
+        let server = start(io);
+        let mut clients = [(); 4].map(|()| RespClient::connect(server.redis_address()).unwrap());
+        put_product(&mut clients[0], 10_000);
+        let note = format!(" 1 1 NOTE {}", "n".repeat(256));
+        // Some commands name the wrong product. For a confirm, an adapter thread finds this out.
+        let rounds = [
+            ("RESERVE", &note[..], 7, ["reserved"; 2]),
+            ("CONFIRM", "", 8, ["confirmed", "id_conflict"]),
+            ("SHOW", "", 7, ["confirmed", "reserved"]),
+        ];
+        for (verb, options, other_product, statuses) in rounds {
+            let kind = |client: usize, nth: usize| usize::from(nth.is_multiple_of(client + 2));
+            for (index, client) in clients.iter_mut().enumerate() {
+                let command = |nth| {
+                    let product = [7, other_product][kind(index, nth)];
+                    resp_command(&format!("SLUICE.{verb} {product} {index}-{nth}{options}"))
+                };
+                client.send(&(0..300).flat_map(command).collect::<Vec<_>>()).unwrap();
+            }
+            for (index, client) in clients.iter_mut().enumerate() {
+                for nth in 0..300 {
+                    assert_eq!(client.receive().unwrap().status(), statuses[kind(index, nth)]);
+                }
+            }
+        }
+    }
+}
