@@ -1,11 +1,11 @@
 //! Collects the items of all connections of one turn into frames for the frontend, and remembers
 //! which command each item belongs to.
 
+use std::collections::HashMap;
+
 use sluice_protocol::limits::{ITEMS_MAX, REQUEST_BODY_MAX};
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::text::{TextFields, TextList};
-
-use super::id_map::IdMap;
 
 /// A frame with this many bytes gets no further item. The rest leaves space for the last item, and
 /// for the entries of items without texts.
@@ -30,7 +30,7 @@ pub(super) struct SharedFrames {
     open: Vec<SharedFrame>,
     /// The items in `open`.
     pub(super) item_count: usize,
-    submitted: IdMap<SharedFrame>,
+    submitted: HashMap<u64, SharedFrame>,
     last_number: u64,
     /// An answered frame, which is kept to reuse its memory.
     pub(super) spare: Option<SharedFrame>,

@@ -7,14 +7,12 @@
 //!
 //! - `connection`: one connection; `tls_records`: its encryption
 //! - `frames`: the frames that connections share
-//! - `id_map`: the table of connections
 
 mod connection;
 mod frames;
-mod id_map;
 mod tls_records;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::net::TcpStream;
 use std::time::Instant;
@@ -24,7 +22,6 @@ use sluice_protocol::Answer;
 use self::connection::{PortConnection, PortContext};
 pub use self::frames::PortFrontend;
 use self::frames::SharedFrames;
-pub use self::id_map::IdMap;
 pub use self::tls_records::TlsRecords;
 use crate::http::HttpSession;
 use crate::link::{AdapterPort, ConnectionSlot, PortLink, PortMessage, PortSocket};
@@ -40,7 +37,7 @@ const BATCH_BYTES_MAX: usize = 24 * 1024;
 /// `next_deadline`.
 pub struct PortLoop<'a> {
     context: PortContext<'a>,
-    connections: IdMap<Box<PortEntry<'a>>>,
+    connections: HashMap<u64, Box<PortEntry<'a>>>,
     next_id: u64,
     /// The connections that need a turn.
     changed: Vec<u64>,
@@ -83,7 +80,7 @@ impl<'a> PortLoop<'a> {
         };
         Self {
             context,
-            connections: IdMap::default(),
+            connections: HashMap::new(),
             next_id: 1,
             changed: Vec::new(),
             timers: BTreeSet::new(),
@@ -189,11 +186,16 @@ impl<'a> PortLoop<'a> {
     ///
     /// # Panics
     /// If no such frame waits, or if it has another number of items.
-    pub fn answered(&mut self, number: u64, answers: &[Answer]) {
+    pub fn answered(&mut self, number: u64, mut answers: &[Answer]) {
         let frame = self.context.frames.take_answered(number);
         assert_eq!(frame.owners.len(), answers.len(), "each item has one answer");
-        for (&(id, index), answer) in frame.owners.iter().zip(answers) {
-            self.change(id, |connection, context| connection.answer(index, *answer, context));
+        for batch in frame.owners.chunk_by(|first, second| first.0 == second.0) {
+            let own = answers.split_off(..batch.len()).expect("the lengths are equal");
+            self.change(batch[0].0, |connection, context| {
+                for (&(_, index), answer) in batch.iter().zip(own) {
+                    connection.answer(index, *answer, context);
+                }
+            });
         }
         self.context.frames.spare = Some(frame);
     }

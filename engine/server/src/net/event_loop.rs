@@ -9,12 +9,12 @@
 //!
 //! Deliberately not here: system calls (`thread`, `driver`).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use sluice_adapter::ports::{IdMap, PortFrontend, PortLoop};
+use sluice_adapter::ports::{PortFrontend, PortLoop};
 use sluice_core::frontend::FrameReply;
 use sluice_protocol::FaultCode;
 
@@ -38,7 +38,7 @@ const BATCH_ITEMS_MAX: usize = 256;
 /// other inputs, `advance`, `outgoing` and `sent`, `drain_interests`, and `next_deadline`.
 pub(super) struct EventLoop {
     context: NetContext,
-    connections: IdMap<ConnectionEntry>,
+    connections: HashMap<u64, ConnectionEntry>,
     /// The connections that had an input since the last `drain_interests`.
     changed: Vec<u64>,
     /// One timer for each connection: a time and the id of the connection. The time is not later
@@ -73,7 +73,7 @@ impl EventLoop {
         let requests = RequestExchange::new(index, &limits, shared, now);
         Self {
             context: NetContext { limits, requests, admission, now },
-            connections: IdMap::default(),
+            connections: HashMap::new(),
             changed: Vec::new(),
             timers: BTreeSet::new(),
             next_check: now,

@@ -4,6 +4,7 @@
 //!
 //! Deliberately not here: decisions about connections (`event_loop`, [`PortLoop`]).
 
+use std::collections::HashMap;
 use std::io;
 use std::os::fd::AsFd;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
 use rustix::net::{RecvFlags, recv};
-use sluice_adapter::ports::{IdMap, PortLoop};
+use sluice_adapter::ports::PortLoop;
 use sluice_adapter::{ConnectionSlot, PortLink};
 use sluice_core::session::{ServerInfo, ServerSession};
 use sluice_storage::failpoint::{self, Point};
@@ -50,7 +51,7 @@ pub(super) struct MemberParts {
 struct NetThread<'a> {
     parts: NetThreadParts,
     ports: PortLoop<'a>,
-    sockets: IdMap<ClientSocket>,
+    sockets: HashMap<u64, ClientSocket>,
     /// The id of the last native connection.
     last_id: u64,
     read_buffer: Box<[u8]>,
@@ -81,7 +82,7 @@ pub(super) fn run(
     let mut thread = NetThread {
         parts,
         ports: PortLoop::new(link, Instant::now()),
-        sockets: IdMap::default(),
+        sockets: HashMap::new(),
         last_id: LISTENER,
         read_buffer: vec![0; READ_BYTES_MAX].into(),
         send_results: Vec::new(),
