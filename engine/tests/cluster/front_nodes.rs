@@ -14,6 +14,7 @@ use sluice_launcher::{FrontLaunch, FrontProcess, LaunchError, free_address};
 use sluice_testkit::cluster_security::ClusterSecurity;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::{http_request, until};
+use tokio::task::spawn_blocking;
 
 use crate::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
 use crate::http_port::client::HttpClient;
@@ -239,5 +240,28 @@ fn a_front_node_issues_tickets_and_delivers_events() {
         shop.with("Idempotency-Key", id).expect(&reserve, 200, "reserved");
         let batch = orders.done("POST /v1/groups/orders/members/1/poll");
         assert!(batch.to_string().contains(id), "{batch}");
+    });
+}
+
+#[test]
+fn a_stopping_front_node_answers_the_requests_that_it_has_started() {
+    run(async {
+        let (harness, security, front) = start_secured(Role::Operate).await;
+        let (server, log) = (harness.server.as_ref().unwrap(), || front_log(harness.dir.path()));
+        let (http, redis) =
+            (http_as(&front, &security, Role::Operate), front.port_address("redis").to_owned());
+        server.pause().unwrap();
+        let put = spawn_blocking(move || http.done(r#"PUT /v1/products/7 {"stock":"5"}"#));
+        let commands = format!("AUTH {}\nSLUICE.PRODUCT 8 PUT 1\n", security.token(Role::Operate));
+        let stop = async {
+            until("both requests", async || log().matches("sent a change").count() == 2).await;
+            let exit = spawn_blocking(|| front.terminate(TIMEOUT));
+            until("the signal", async || log().contains("stopping")).await;
+            server.resume().unwrap();
+            exit.await.unwrap().unwrap()
+        };
+        let (replies, exit) = tokio::join!(exchange(&security.client_tls, &redis, &commands), stop);
+        assert!(replies.contains("\ndone\r") && exit.success(), "{exit}: {replies}");
+        put.await.unwrap();
     });
 }
