@@ -205,7 +205,7 @@ impl Builder {
         self
     }
 
-    /// Under load, delays calls by about a millisecond, so that they share a frame. Front nodes
+    /// Under load, delays calls by up to 5 ms, so that they share a frame. Front nodes
     /// use it.
     #[doc(hidden)]
     pub fn pace_frames(mut self) -> Self {

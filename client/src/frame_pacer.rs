@@ -10,8 +10,10 @@ use std::time::Duration;
 use sluice_protocol::limits::ITEMS_MAX;
 use tokio::time::Instant;
 
-/// No call waits beyond this time after the previous frame. A longer time makes larger frames.
-const PAUSE_MAX: Duration = Duration::from_millis(1);
+/// No call waits beyond the pause after the previous frame. It grows with the outstanding items,
+/// so a moderate load has little delay. A longer pause makes larger frames.
+const PAUSE_PER_ITEM: Duration = Duration::from_micros(25);
+const PAUSE_MAX: Duration = Duration::from_millis(4);
 
 /// With fewer outstanding items, no call waits.
 const BUSY_ITEMS_MIN: usize = 4;
@@ -21,7 +23,7 @@ const BUSY_ITEMS_MIN: usize = 4;
 pub(crate) struct FramePacer {
     /// The most items that were waiting or in flight at once since the last frame.
     expected: usize,
-    pause_end: Option<Instant>,
+    written_at: Option<Instant>,
 }
 
 impl FramePacer {
@@ -38,9 +40,10 @@ impl FramePacer {
         self.expected = self.expected.max(waiting + in_flight);
         let expects_more =
             self.expected >= BUSY_ITEMS_MIN && waiting < self.expected.min(ITEMS_MAX);
-        let until = self.pause_end.filter(|end| expects_more && now < *end);
+        let pause = PAUSE_MAX.min(PAUSE_PER_ITEM * self.expected as u32);
+        let until = self.written_at.map(|at| at + pause).filter(|end| expects_more && now < *end);
         if until.is_none() {
-            *self = Self { expected: waiting + in_flight, pause_end: Some(now + PAUSE_MAX) };
+            *self = Self { expected: waiting + in_flight, written_at: Some(now) };
         }
         until
     }
@@ -63,8 +66,8 @@ mod tests {
         let (mut pacer, now) = (FramePacer::default(), Instant::now());
         let end = now + PAUSE_MAX;
         assert_eq!(pacer.hold_until(10, 0, now), None);
-        assert_eq!(pacer.hold_until(40, 10, now), Some(end));
-        assert_eq!(pacer.hold_until(49, 0, now), Some(end));
+        assert_eq!(pacer.hold_until(40, 10, now), Some(now + 50 * PAUSE_PER_ITEM));
+        assert_eq!(pacer.hold_until(49, 0, now), Some(now + 50 * PAUSE_PER_ITEM));
         assert_eq!(pacer.hold_until(50, 0, now), None);
         assert_eq!(pacer.hold_until(ITEMS_MAX, 50, now), None);
         assert_eq!(pacer.hold_until(1, 0, now), Some(end));
