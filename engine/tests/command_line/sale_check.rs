@@ -87,7 +87,6 @@ const MISTAKES: &[(&str, &str, &str)] = &[
         "sale limit drop 10; product put 44 --keep-stock --per-user-limit 0",
         "no_sale_limit",
     ),
-    ("product draw 42 44", "product draw 42 --none", "counted_twice[44]"),
 ];
 
 /// Runs commands that are separated by `; `.

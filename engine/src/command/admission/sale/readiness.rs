@@ -4,8 +4,6 @@
 //! that is allowed, but often a mistake. The reads are not atomic, so a concurrent change can be
 //! missed.
 
-use std::collections::HashSet;
-
 use serde_json::{Value as Json, json};
 use sluice_client::{
     Beacon, Client, Error, Group, LinePhase, LineView, NOT_SCHEDULED, Product, ProductId,
@@ -193,8 +191,6 @@ struct ProductFacts {
     sale_has_signer: bool,
     sale_has_limit: bool,
     has_group: bool,
-    /// Whether another product of the sale draws on it.
-    is_drawn: bool,
 }
 
 impl ProductFacts {
@@ -305,14 +301,6 @@ const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
                 && facts.product.terms.per_user_limit == 0
                 && !facts.sale_has_limit
         },
-    },
-    ReadinessRule {
-        severity: ProblemSeverity::Hint,
-        code: "counted_twice",
-        message: "Another product of the sale draws on it, so the limit of the sale counts the \
-            units of both. If it is only a pool, close it with `sluice product put --closes`, and \
-            use `sluice sale product remove`.",
-        applies: |facts| facts.is_drawn && facts.sale_has_limit,
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
@@ -445,10 +433,7 @@ async fn read_products(
     groups: Option<&[Group]>,
 ) -> Result<Vec<ProductFacts>, Error> {
     let products = client.sale_products(sale.name.as_str()).await?.unwrap_or_default();
-    let (mut facts, mut drawn) = (Vec::new(), HashSet::new());
-    for product in products.iter().filter(|product| product.draws > 0 && !product.retired) {
-        drawn.extend(client.draws(product.id).await?.iter().flatten().map(|(source, _)| source.id));
-    }
+    let mut facts = Vec::new();
     for chunk in products.chunks(CONCURRENT_READS) {
         let start_read = |product: &Product| {
             let (client, id) = (client.clone(), product.id);
@@ -468,7 +453,6 @@ async fn read_products(
                 now_ms: sale.at.time_ms,
                 sale_has_signer,
                 sale_has_limit: sale.per_user_limit > 0,
-                is_drawn: drawn.contains(&product.id),
                 has_group: groups.is_none_or(|groups| {
                     groups.iter().any(|group| receives(&group.settings.products))
                 }),
