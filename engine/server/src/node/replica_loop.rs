@@ -32,6 +32,9 @@ use crate::shared::{NodeShared, SnapshotChunkResult, StorageReport, exit_for};
 
 /// Poll interval while chunks of snapshots wait for the rate limiter, in milliseconds.
 const RATE_LIMIT_POLL_MS: u64 = 1;
+/// The totals read all products, so they wait one interval for each this many: 10 s for a million.
+const PRODUCTS_PER_INTERVAL: u64 = 50_000;
+
 /// Interval at which the thread samples expensive metrics and checks the free disk space, in
 /// milliseconds.
 const METRICS_INTERVAL_MS: u64 = 500;
@@ -78,6 +81,7 @@ pub(super) struct ReplicaLoop {
     /// The times of the next tick and of the next sample, in milliseconds of the node's clock.
     next_tick_ms: u64,
     next_sample_ms: u64,
+    next_totals_ms: u64,
     /// The time at which the replica thread ends its sleep without being woken.
     next_turn_ms: u64,
     /// When the replica thread ends at the latest. `None` until the node stops.
@@ -142,6 +146,7 @@ impl ReplicaLoop {
             had_disk_space: true,
             next_tick_ms: 0,
             next_sample_ms: 0,
+            next_totals_ms: 0,
             next_turn_ms: 0,
             stop_deadline_ms: None,
         }
@@ -419,7 +424,10 @@ impl ReplicaLoop {
             metrics.queue_depth.get_or_create(&queue).set(depth as u64);
         }
         let ledger_ms = shared.published.ledger_clock_ms(now).max(status.ledger_ms);
-        self.sample_totals(status.applied, ledger_ms);
+        if now.mono_ms >= self.next_totals_ms {
+            let intervals = self.sample_totals(status.applied, ledger_ms) / PRODUCTS_PER_INTERVAL;
+            self.next_totals_ms = now.mono_ms + intervals * METRICS_INTERVAL_MS;
+        }
         self.sample_group_metrics(ledger_ms);
         self.disk_space.update_admission(shared);
         // A leader without disk space cannot sell, and another node may have space. The transfer is
@@ -432,8 +440,9 @@ impl ReplicaLoop {
         update_readiness(shared, &self.replica, &self.peer_driver);
     }
 
-    /// Samples the totals of the ledger, which has applied the entries up to `index`.
-    fn sample_totals(&self, index: u64, now_ms: u64) {
+    /// Samples the totals of the ledger, which has applied the entries up to `index`. Returns the
+    /// number of products.
+    fn sample_totals(&self, index: u64, now_ms: u64) -> u64 {
         let (shared, metrics) = (&self.shared, &self.shared.metrics);
         let hold_ages = self.replica.ledger().hold_ages(now_ms, HOLDS_COUNTED_MAX);
         let totals = self.replica.totals();
@@ -456,6 +465,7 @@ impl ReplicaLoop {
             hold_ages,
             held_units_not_counted: held_units.saturating_sub(hold_ages.units),
         });
+        totals.products
     }
 
     /// Samples the metrics of consumer groups. Only the leader reports them.
