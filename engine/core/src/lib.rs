@@ -6,7 +6,7 @@
 //! 1. [`session`] decodes requests, and encodes their replies.
 //! 2. [`frontend`] admits, defers or refuses each request. It uses the [`gate`], which has tokens
 //!    for the free units of each product, and the state that the replica has [`published`]. The
-//!    [`refusal_memory`] makes all copies of a request agree, and [`filters`] exclude new ids.
+//!    [`refusal_memory`] makes all copies of a request agree.
 //! 3. [`request`] is the message that carries admitted requests to the replica, and their answers
 //!    back.
 //! 4. [`replica`] writes the admitted requests into log entries, and replicates the entries with
@@ -28,7 +28,6 @@
     reason = "a request passes through several queues before it returns to its frontend: each moves one pointer"
 )]
 
-pub mod filters;
 pub mod frontend;
 pub mod gate;
 pub mod published;

@@ -1,5 +1,5 @@
 //! State that the replica publishes for the net threads: the gate of the current term, the applied
-//! index with its ledger time, the ReadIndex numbers, the bans, and two filters.
+//! index with its ledger time, the ReadIndex numbers, the bans, and the ledger's tables of keys.
 //!
 //! Only the replica thread writes this state, except for the requests for a ReadIndex, the
 //! buckets of rate limits and the refusal memory, which net threads write.
@@ -23,15 +23,15 @@ pub use sluice_protocol::operation::WriteLevel;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
 use sluice_protocol::ticket::TicketKey;
-use sluice_protocol::{Answer, NodeId, ProductId};
+use sluice_protocol::{Answer, NodeId, ProductId, ReservationId};
 
 use crate::fault::{self, Mutant};
 use crate::gate::{
-    AppliedCell, AppliedPosition, BannedUsers, Gate, GrowingFilter, PublishedLines, PublishedSale,
-    UserBucket, UserBuckets,
+    AppliedCell, AppliedPosition, BannedUsers, Gate, PublishedLines, PublishedSale, UserBucket,
+    UserBuckets,
 };
-use crate::hash_key::{HashKey, id_words};
-use crate::join::{Join, in_sequence};
+use crate::hash_key::HashKey;
+use crate::ledger::key_reader::{KeyReader, LedgerKeys};
 use crate::ledger::{Ledger, LedgerSale};
 use crate::refusal_memory::{RefusalLimits, RefusalMemory};
 use crate::stream::{EventStream, RecentEvents};
@@ -70,20 +70,16 @@ pub struct PublishedState {
     /// The lines of these sales.
     pub(crate) lines: ArcSwap<PublishedLines>,
     user_buckets: UserBuckets,
-    pub(crate) buyer_filter: GrowingFilter,
-    pub(crate) id_filter: GrowingFilter,
+    keys: ArcSwapOption<LedgerKeys>,
     /// The ledger may have forgotten ids that were created before this time.
-    pub(crate) id_horizon_ms: AtomicU64,
+    id_horizon_ms: AtomicU64,
     /// Whether the ledger of this node keeps the index for lookups.
     pub(crate) has_lookup_index: bool,
-    join: Join,
     hash_key: HashKey,
 }
 
 impl PublishedState {
-    /// Creates the published state of `node`. Each filter has space for `capacity` keys before it
-    /// grows, and the rate limits have space for this many users. `hash_key` is used by the filters
-    /// and tables.
+    /// Creates the published state of `node`. The rate limits have space for `capacity` users.
     pub fn new(node: NodeId, capacity: usize, hash_key: HashKey) -> Self {
         Self::with_recent_events(node, capacity, hash_key, RecentEvents::default())
     }
@@ -101,7 +97,6 @@ impl PublishedState {
             leader: AtomicU64::new(0),
             id_horizon_ms: AtomicU64::new(0),
             has_lookup_index: true,
-            join: in_sequence,
             clock_offset_ms: AtomicU64::new(0),
             voters_offset_ms: AtomicI64::new(0),
             write_level: AtomicU8::new(WriteLevel::AllRequests as u8),
@@ -116,16 +111,9 @@ impl PublishedState {
             sales: ArcSwap::default(),
             lines: ArcSwap::default(),
             user_buckets: UserBuckets::with_capacity(capacity),
-            buyer_filter: GrowingFilter::with_capacity(capacity),
-            id_filter: GrowingFilter::with_capacity(capacity),
+            keys: ArcSwapOption::empty(),
             hash_key,
         }
-    }
-
-    /// Sets the function that runs the two jobs which fill the filters from a loaded ledger. By
-    /// default they run one after the other.
-    pub fn with_join(self, join: Join) -> Self {
-        Self { join, ..self }
     }
 
     /// Switches the index for lookups on, as it is by default, or off.
@@ -321,22 +309,26 @@ impl PublishedState {
         }
     }
 
-    /// Replaces the contents of both filters with those of a loaded ledger. The gate must be shut.
-    pub(crate) fn refill_filters(&self, ledger: &Ledger) {
+    /// Publishes the tables of a loaded ledger. The gate must be shut.
+    pub(crate) fn set_keys(&self, ledger: &Ledger) {
         self.set_id_horizon(ledger.id_horizon_ms());
-        let mut ids = ledger.known_ids().map(|id| self.hash_key.hash_one(id_words(id.0)));
-        let of_sales = ledger.sale_buyers().map(|(sale, user)| (sale_as_product(sale), user, 0));
-        let buyers = ledger.buyers().chain(of_sales);
-        let mut buyers =
-            buyers.map(|(product, user, _)| self.hash_key.hash_one((product.0, user.0)));
-        let mut fill_ids = || self.id_filter.refill(&mut ids);
-        (self.join)(&mut fill_ids, &mut || self.buyer_filter.refill(&mut buyers));
+        self.keys.store(Some(Arc::new(ledger.keys())));
     }
-}
 
-/// The key of a sale in the filter of buyers. A product with this number only causes false matches.
-pub(crate) fn sale_as_product(sale: u64) -> ProductId {
-    ProductId(!sale)
+    /// A reader of the ledger's tables. Create it after the gate is loaded.
+    pub(crate) fn key_reader(&self) -> Option<KeyReader> {
+        self.keys.load().as_deref().map(LedgerKeys::reader)
+    }
+
+    /// Whether the id may have an outcome. `false` means that the id has none, as of the last
+    /// published index or a later one.
+    #[inline]
+    pub(crate) fn may_know_id(&self, keys: &KeyReader, id: ReservationId) -> bool {
+        // The replica moves the id horizon first, and then removes a forgotten id from its table.
+        // This method reads in the opposite order, so at least one of the two checks finds the id.
+        keys.may_contain_id(id.0)
+            || id.created_ms().is_some_and(|ms| ms < self.id_horizon_ms.load(Ordering::Acquire))
+    }
 }
 
 /// ReadIndex requests of the net threads. A ReadIndex proves that this node was still the leader

@@ -12,7 +12,6 @@
 //! Deliberately not here: the copy of the bans that the net threads read (`gate::banned_users`).
 
 use std::collections::BTreeSet;
-use std::hash::BuildHasher;
 
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ban::{AddBanItem, BanView};
@@ -20,11 +19,11 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Texts, UserId};
 
 use super::Ledger;
-use crate::chunked_table::{ChunkedTable, NO_ROW};
+use crate::chunked_table::ChunkedTable;
 use crate::fault::{self, Mutant};
 use crate::hash_key::HashKey;
 use crate::prefetch_batch::prefetch_all;
-use crate::sharded_table::{ShardedTable, TableEntry, position_hash};
+use crate::sharded_table::{KeySlot, ShardedTable};
 use crate::text_table::TextTable;
 use crate::wire_bytes::WireBytes;
 
@@ -71,37 +70,13 @@ impl BanSweep {
     }
 }
 
-/// An entry of the user table: a user and the slot of the user's ban.
-#[derive(Clone, Copy)]
-struct BanSlot {
-    user: u64,
-    slot: u32,
-}
-
-impl Default for BanSlot {
-    fn default() -> Self {
-        Self { user: 0, slot: NO_ROW }
-    }
-}
-
-impl TableEntry for BanSlot {
-    #[inline]
-    fn is_free(&self) -> bool {
-        self.slot == NO_ROW
-    }
-
-    fn position_hash(&self, hash_key: &HashKey) -> u32 {
-        position_hash(hash_key.hash_one(self.user))
-    }
-}
-
 /// All bans. Only the rows and the sweep are part of an image. The indexes are rebuilt.
 pub(super) struct BanTable {
     /// The rows have no gaps: the last row takes the place of a deleted one.
     pub(super) rows: ChunkedTable<BanRow, BANS_PER_CHUNK>,
     pub(super) texts: TextTable<BANS_PER_CHUNK>,
     pub(super) sweep: BanSweep,
-    slots: ShardedTable<BanSlot, 4>,
+    slots: ShardedTable<KeySlot, 4>,
     sorted_users: BTreeSet<u64>,
     /// The end and the user of each ban that has an end.
     pub(super) ends: BTreeSet<(u64, u64)>,
@@ -167,14 +142,14 @@ impl BanTable {
         if self.rows.len() == 0 {
             return None;
         }
-        let entry = self.slots.find(self.slots.hash(user), |entry| entry.user == user, |_| true);
+        let entry = self.slots.find(self.slots.hash(user), |entry| entry.key == user, |_| true);
         entry.map(|entry| entry.slot)
     }
 
     pub(super) fn insert(&mut self, row: BanRow) {
         let (user, until_ms) = (row.item.user().0, row.item.terms().until_ms);
         let slot = self.rows.push(row);
-        self.slots.insert(self.slots.hash(user), BanSlot { user, slot });
+        self.slots.insert(self.slots.hash(user), KeySlot { key: user, slot });
         self.sorted_users.insert(user);
         if until_ms != 0 {
             self.ends.insert((until_ms, user));
@@ -182,8 +157,8 @@ impl BanTable {
     }
 
     pub(super) fn remove(&mut self, user: u64) {
-        let removed = self.slots.remove(self.slots.hash(user), |entry| entry.user == user);
-        let Some(BanSlot { slot, .. }) = removed else { return };
+        let removed = self.slots.remove(self.slots.hash(user), |entry| entry.key == user);
+        let Some(KeySlot { slot, .. }) = removed else { return };
         self.sorted_users.remove(&user);
         self.ends.remove(&(self.rows.get(slot).item.terms().until_ms, user));
         let last = self.rows.pop();
@@ -194,8 +169,9 @@ impl BanTable {
             self.texts.insert(slot, texts.fields());
             *self.rows.get_mut(slot) = last;
             let user = last.item.user().0;
-            let entry = self.slots.find_mut(self.slots.hash(user), |entry| entry.user == user);
-            entry.expect("each ban is in the user table").slot = slot;
+            let moved =
+                self.slots.update(self.slots.hash(user), |it| it.key == user, |it| it.slot = slot);
+            moved.expect("each ban is in the user table");
         }
     }
 }

@@ -1,5 +1,4 @@
-//! The effects of applying an entry: answers, events, returned units, and updates of the lock-free
-//! filters.
+//! The effects of applying an entry: answers, events, and returned units.
 //!
 //! A replica publishes the effects and answers its clients. A checker needs only the new state. So
 //! the ledger passes the effects to an implementation of [`EffectSink`]. An effect that the
@@ -33,18 +32,14 @@ pub trait EffectSink {
     /// - The initial stock of a new product. The gate gets these tokens together with the product.
     fn on_available_change(&mut self, product: ProductId, units: i64);
 
-    /// Reports whether the user now has units of the product.
-    fn on_buyer(&mut self, product: ProductId, user: UserId, has_units: bool);
+    /// Tells a checker whether the user now has units of the product.
+    fn on_buyer(&mut self, _: ProductId, _: UserId, _has_units: bool) {}
 
-    /// Reports whether the user now has units of the limited sale with this id.
-    fn on_sale_buyer(&mut self, _sale: u64, _: UserId, _has_units: bool) {}
-
-    /// Reports that the ledger now remembers an outcome for the id (`true`), or has forgotten it
-    /// (`false`).
-    fn on_known_id(&mut self, id: ReservationId, is_known: bool);
+    /// Tells a checker that the ledger now remembers an outcome for the id, or forgets it.
+    fn on_known_id(&mut self, _: ReservationId, _is_known: bool) {}
 
     /// Reports the id horizon: the ledger may have forgotten ids that were created before this
-    /// time. It is called before the ledger reports such an id as forgotten.
+    /// time. It is called before such an id leaves the id table.
     fn on_id_horizon(&mut self, _time_ms: u64) {}
 
     /// Reports that the ban of a user may have been added, changed or deleted.
@@ -52,24 +47,8 @@ pub trait EffectSink {
 
     /// Reports refusals that a leader has handed over. The ledger does not store them.
     fn on_hand_over(&mut self, _: &ArchivedHandedRefusals) {}
-
-    /// A hint that [`EffectSink::on_buyer`] may follow soon for these users. An implementation with
-    /// a large table can prefetch the memory.
-    fn prefetch_buyers(&mut self, _: impl Iterator<Item = (ProductId, UserId)>)
-    where
-        Self: Sized,
-    {
-    }
-
-    /// The same hint for [`EffectSink::on_known_id`].
-    fn prefetch_known_ids(&mut self, _: impl Iterator<Item = ReservationId>)
-    where
-        Self: Sized,
-    {
-    }
 }
 
-/// Passes all effects on, but no hints.
 impl EffectSink for &mut dyn EffectSink {
     fn on_answer(&mut self, answer: Answer) {
         (**self).on_answer(answer);
@@ -89,10 +68,6 @@ impl EffectSink for &mut dyn EffectSink {
 
     fn on_buyer(&mut self, product: ProductId, user: UserId, has_units: bool) {
         (**self).on_buyer(product, user, has_units);
-    }
-
-    fn on_sale_buyer(&mut self, sale: u64, user: UserId, has_units: bool) {
-        (**self).on_sale_buyer(sale, user, has_units);
     }
 
     fn on_known_id(&mut self, id: ReservationId, is_known: bool) {
@@ -120,8 +95,6 @@ impl EffectSink for DiscardEffects {
     fn on_answer(&mut self, _: Answer) {}
     fn on_event(&mut self, _: LedgerEvent) {}
     fn on_available_change(&mut self, _: ProductId, _: i64) {}
-    fn on_buyer(&mut self, _: ProductId, _: UserId, _: bool) {}
-    fn on_known_id(&mut self, _: ReservationId, _: bool) {}
 }
 
 /// A committed change, as it appears in the event stream.

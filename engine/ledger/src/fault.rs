@@ -115,7 +115,7 @@ mutants! {
     RefusalForgotten = "refusal_forgotten";
     /// A change of stock is not remembered, so a retry makes it a second time.
     RestockForgotten = "restock_forgotten";
-    /// An id that has an outcome is not added to the filter of known ids.
+    /// A net thread does not find an id that has an outcome.
     KnownIdNotFiltered = "known_id_not_filtered";
     /// Consumers do not receive a gap message for events that retention has deleted.
     EventGapHidden = "event_gap_hidden";

@@ -1,4 +1,4 @@
-//! The hash function of all tables and filters in this crate.
+//! The hash function of all tables in this crate.
 //!
 //! Clients choose reservation ids, users, products and group members. A client that can compute
 //! hashes could choose many keys for the same position of a table. Each lookup at this position

@@ -41,7 +41,8 @@
 //! - `image_parts`: the errors, limits and row sections that tables need to load an image
 //! - [`first_release`]: converts an image of the first release
 //! - `wire_bytes`: items of the protocol in entries and images
-//! - `sharded_table`: hash tables that grow in small steps; `shard_lines`: the memory of a shard
+//! - `sharded_table`: hash tables that grow in small steps; `table_shard`: the lines of a shard;
+//!   `shard_lines`: their memory; [`key_reader`]: how other threads read them
 //! - [`hash_key`]: the hash function of all tables
 //! - [`bulk_load`]: fills a large hash table quickly; [`join`]: runs two jobs of a load at once
 //! - `view`: read access for queries; `hold_ages`: counts holds by their age
@@ -84,6 +85,7 @@ mod image_parts;
 pub mod image_reader;
 mod image_section;
 pub mod join;
+pub mod key_reader;
 mod lines;
 pub mod log_entry;
 mod lookup;
@@ -108,6 +110,7 @@ pub mod settings;
 mod shard_lines;
 mod sharded_table;
 mod stored_outcome;
+mod table_shard;
 #[cfg(test)]
 mod tests;
 mod text_table;
@@ -218,7 +221,7 @@ impl Ledger {
             records: OutcomeRecords::with_capacity(records, hash_key),
             products: ProductTable::new(hash_key),
             quotas: Quotas::with_capacity(records, hash_key),
-            sale_quotas: SaleQuotas::default(),
+            sale_quotas: SaleQuotas::new(hash_key),
             deadlines: DeadlineIndex::default(),
             earlier_hold_times: EarlierHoldTimes::default(),
             sales_history: SalesHistory::default(),

@@ -52,22 +52,26 @@ pub(super) struct ListHeads {
 
 /// An entry of the id table: the slot of an id.
 #[derive(Clone, Copy)]
-struct RecordSlot {
+pub(super) struct RecordSlot {
     /// The part of the id's hash that decides the position in the table.
-    hash_part: u32,
+    pub(super) hash_part: u32,
     slot: u32,
 }
 
-impl Default for RecordSlot {
-    fn default() -> Self {
-        Self { hash_part: 0, slot: NO_ROW }
-    }
+#[inline]
+pub(super) fn hash_id(hashes: &HashMemo<(u64, u64)>, id: u128) -> u64 {
+    hashes.hash(id_words(id), (id ^ id >> 64) as u64)
 }
 
 impl TableEntry for RecordSlot {
     #[inline]
-    fn is_free(&self) -> bool {
-        self.slot == NO_ROW
+    fn to_words(self) -> [u64; 2] {
+        [u64::from(!self.slot) << 32 | u64::from(self.hash_part), 0]
+    }
+
+    #[inline]
+    fn from_words([word, _]: [u64; 2]) -> Self {
+        Self { hash_part: word as u32, slot: !(word >> 32) as u32 }
     }
 
     #[inline]
@@ -82,7 +86,7 @@ pub(super) struct OutcomeRecords {
     pub(super) list_heads: ListHeads,
     pub(super) texts: TextTable<RECORDS_PER_CHUNK>,
     pub(super) index: Option<LookupIndex>,
-    ids: ShardedTable<RecordSlot, 8>,
+    pub(super) ids: ShardedTable<RecordSlot, 8>,
     hashes: HashMemo<(u64, u64)>,
     /// Number of tombstones and pinned refusals. It is not part of an image, and is counted again
     /// when the records are loaded.
@@ -129,7 +133,7 @@ impl OutcomeRecords {
 
     #[inline]
     pub(super) fn hash(&self, id: u128) -> u64 {
-        self.hashes.hash(id_words(id), (id ^ id >> 64) as u64)
+        hash_id(&self.hashes, id)
     }
 
     /// Loads an entry into the processor cache: see [`ShardedTable::prefetch`].

@@ -14,7 +14,6 @@ use std::hint::black_box;
 
 use rkyv::rend::unaligned::u128_ule;
 use sluice_protocol::basket::line_id;
-use sluice_protocol::{ProductId, ReservationId, UserId};
 
 use super::Ledger;
 use crate::chunked_table::NO_ROW;
@@ -77,16 +76,9 @@ impl Ledger {
 }
 
 impl<E: EffectSink> EntryApplier<'_, E> {
-    /// Prefetches what reserve commands need, including the id and buyer filters of the effect
-    /// sink.
+    /// Prefetches what reserve commands need.
     pub(super) fn prefetch_reserves(&mut self, commands: &[ArchivedReserveCommand]) {
         self.ledger.prefetch_reserves(commands.iter().map(ReserveCommand::from));
-        self.effects.prefetch_known_ids(
-            commands.iter().map(|command| ReservationId(command.id.to_native())),
-        );
-        self.effects.prefetch_buyers(commands.iter().map(|command| {
-            (ProductId(command.product.to_native()), UserId(command.user.to_native()))
-        }));
     }
 
     /// The same for the items of baskets, of which each usually becomes one line.
@@ -97,10 +89,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             *command = ReserveCommand { id, ..item.reserve };
             line = if line + 1 < item.lines.into() { line + 1 } else { 0 };
         }
-        let commands = commands.iter().take(items.len());
-        self.ledger.prefetch_reserves(commands.clone().copied());
-        self.effects.prefetch_known_ids(commands.clone().map(|command| command.id.into()));
-        self.effects.prefetch_buyers(commands.map(|it| (it.product.into(), it.user.into())));
+        self.ledger.prefetch_reserves(commands.iter().take(items.len()).copied());
     }
 
     /// Prefetches what changes when the records from `first` on are freed.
@@ -111,12 +100,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         prefetch_all(records().map(|record| ledger.records.hash(record.id)), |hash| {
             ledger.records.prefetch(hash);
         });
-        self.effects.prefetch_known_ids(records().map(|record| ReservationId(record.id)));
         if ledger.records.get(first).user_units() > 0 {
             ledger.prefetch_holds(first);
-            self.effects.prefetch_buyers(records().map(|record| {
-                (ProductId(ledger.products.get(record.product).id), UserId(record.user))
-            }));
         }
     }
 

@@ -1,12 +1,11 @@
 //! All products, and the indexes that find them.
 
 use std::collections::BTreeMap;
-use std::hash::BuildHasher;
 
-use crate::chunked_table::{ChunkedTable, NO_ROW};
+use crate::chunked_table::ChunkedTable;
 use crate::hash_key::{HashKey, HashMemo};
 use crate::product::LedgerProduct;
-use crate::sharded_table::{ShardedTable, TableEntry, position_hash};
+use crate::sharded_table::{KeySlot, ShardedTable};
 
 /// The number of rows in a chunk. A write to a chunk that an image still uses copies the whole
 /// chunk.
@@ -21,34 +20,10 @@ pub(super) const PRODUCTS_PER_CHUNK: usize = 2;
 /// a million products, a shard has about 2,000 entries.
 const SHARD_BITS: u32 = 9;
 
-/// An entry of the id table: a product id and the slot of its row.
-#[derive(Clone, Copy)]
-struct ProductSlot {
-    id: u64,
-    slot: u32,
-}
-
-impl Default for ProductSlot {
-    fn default() -> Self {
-        Self { id: 0, slot: NO_ROW }
-    }
-}
-
-impl TableEntry for ProductSlot {
-    #[inline]
-    fn is_free(&self) -> bool {
-        self.slot == NO_ROW
-    }
-
-    fn position_hash(&self, hash_key: &HashKey) -> u32 {
-        position_hash(hash_key.hash_one(self.id))
-    }
-}
-
 /// All products. They can be found by slot (the order of creation), by id, and in the order of ids.
 pub(super) struct ProductTable {
     pub(super) rows: ChunkedTable<LedgerProduct, PRODUCTS_PER_CHUNK>,
-    ids: ShardedTable<ProductSlot, 4>,
+    ids: ShardedTable<KeySlot, 4>,
     hashes: HashMemo<u64>,
     /// The slots in the order of the product ids.
     slots_by_id: BTreeMap<u64, u32>,
@@ -99,7 +74,7 @@ impl ProductTable {
     #[inline]
     pub(super) fn find(&self, id: u64) -> Option<u32> {
         self.ids
-            .find(self.hashes.hash(id, id), |entry| entry.id == id, |_| true)
+            .find(self.hashes.hash(id, id), |entry| entry.key == id, |_| true)
             .map(|entry| entry.slot)
     }
 
@@ -126,7 +101,7 @@ impl ProductTable {
             self.slots_by_name.insert(product.name().into(), self.rows.len());
         }
         let slot = self.rows.push(product);
-        self.ids.insert(self.ids.hash(id), ProductSlot { id, slot });
+        self.ids.insert(self.ids.hash(id), KeySlot { key: id, slot });
         self.slots_by_id.insert(id, slot);
         self.is_changed.push(false);
         self.mark_changed(slot);

@@ -31,8 +31,8 @@ const _: () = assert!(size_of::<Quota>() == 16);
 
 /// The units of one product that one user has. Users without units have no entry, so a value with 0
 /// units means that this place in the table is empty.
-#[derive(Clone, Copy, Default)]
-struct Quota {
+#[derive(Clone, Copy)]
+pub(super) struct Quota {
     user: u64,
     packed: u64,
 }
@@ -50,16 +50,21 @@ impl Quota {
         self.packed & UNITS_MAX
     }
 
-    fn matches(&self, user: u64, product: u32) -> bool {
-        // `&` and not `&&`: a lookup compares all entries of a cache line without a branch.
-        (self.user == user) & (self.product() == product)
+    #[inline]
+    pub(super) fn matches(&self, user: u64, product: u32) -> bool {
+        self.user == user && self.product() == product
     }
 }
 
 impl TableEntry for Quota {
     #[inline]
-    fn is_free(&self) -> bool {
-        self.units() == 0
+    fn to_words(self) -> [u64; 2] {
+        [self.packed, self.user]
+    }
+
+    #[inline]
+    fn from_words([packed, user]: [u64; 2]) -> Self {
+        Self { user, packed }
     }
 
     #[inline]
@@ -68,12 +73,17 @@ impl TableEntry for Quota {
     }
 }
 
+#[inline]
+pub(super) fn hash_buyer(hashes: &HashMemo<(u64, u32)>, user: u64, product: u32) -> u64 {
+    hashes.hash((user, product), user.wrapping_add(u64::from(product) * 21))
+}
+
 /// The user would have more units than an entry can store. Nothing was changed.
 pub(super) struct QuotaOverflow;
 
 /// The quotas of all users. All methods identify a product by its slot.
 pub(super) struct Quotas {
-    table: ShardedTable<Quota, 4>,
+    pub(super) table: ShardedTable<Quota, 4>,
     hashes: HashMemo<(u64, u32)>,
 }
 
@@ -85,9 +95,8 @@ impl Quotas {
         }
     }
 
-    /// An empty table with the same hash key.
-    pub(super) fn empty_twin(&self) -> Self {
-        Self::with_capacity(0, self.hashes.hash_key())
+    pub(super) fn hash_key(&self) -> HashKey {
+        self.hashes.hash_key()
     }
 
     pub(super) fn can_add(&self, user: u64, product: u32, units: u64) -> bool {
@@ -111,7 +120,7 @@ impl Quotas {
 
     #[inline]
     pub(super) fn hash(&self, user: u64, product: u32) -> u64 {
-        self.hashes.hash((user, product), user.wrapping_add(u64::from(product) * 21))
+        hash_buyer(&self.hashes, user, product)
     }
 
     /// Loads an entry into the processor cache: see [`ShardedTable::prefetch`].
@@ -127,7 +136,7 @@ impl Quotas {
             |quota| quota.matches(user, product),
             |_| true,
         );
-        found.map_or(0, Quota::units)
+        found.map_or(0, |quota| quota.units())
     }
 
     /// Adds units to a user's count. `units` must not be 0. Returns whether these are the user's
@@ -177,15 +186,17 @@ impl Quotas {
         if units > UNITS_MAX {
             return Err(QuotaOverflow);
         }
-        let Some(quota) = self.table.find_mut(hash, |quota| quota.matches(user, product)) else {
-            self.table.insert(hash, Quota::new(user, product, units));
-            return Ok(true);
+        let add = |quota: &mut Quota| {
+            if quota.units() + units > UNITS_MAX {
+                return Err(QuotaOverflow);
+            }
+            quota.packed += units;
+            Ok(false)
         };
-        if quota.units() + units > UNITS_MAX {
-            return Err(QuotaOverflow);
-        }
-        quota.packed += units;
-        Ok(false)
+        self.table.update(hash, |quota| quota.matches(user, product), add).unwrap_or_else(|| {
+            self.table.insert(hash, Quota::new(user, product, units));
+            Ok(true)
+        })
     }
 
     /// Subtracts units from a user's count. Returns whether the user has none left.
@@ -193,14 +204,16 @@ impl Quotas {
     pub(super) fn release(&mut self, user: u64, product: u32, units: u64) -> bool {
         let hash = self.hash(user, product);
         let matches = |quota: &Quota| quota.matches(user, product);
-        let quota =
-            self.table.find_mut(hash, matches).expect("the user has no quota for this product");
+        let quota = self
+            .table
+            .find(hash, matches, |_| true)
+            .expect("the user has no quota for this product");
         let remaining =
             quota.units().checked_sub(units).expect("the user has fewer units than are released");
         if remaining == 0 {
             self.table.remove(hash, matches);
         } else {
-            *quota = Quota::new(user, product, remaining);
+            self.table.update(hash, matches, |quota| quota.packed -= units);
         }
         remaining == 0
     }

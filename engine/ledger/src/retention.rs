@@ -130,12 +130,14 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             if number % PREFETCH_BATCH == 0 {
                 self.prefetch_freed(remaining.head);
             }
-            let record = self.ledger.records.pop(&list);
+            let record = *self.ledger.records.get(remaining.head);
             self.report_forgotten(&record);
+            self.ledger.records.pop(&list);
             on_forgotten(self, &record);
         }
     }
 
+    /// Call it before the record is freed, so that other threads see the id or the new horizon.
     #[inline]
     pub(super) fn report_forgotten(&mut self, record: &OutcomeRecord) {
         self.ledger.horizon.record_forgotten(record, self.stored_id_time_ms(record));

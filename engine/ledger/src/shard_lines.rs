@@ -1,96 +1,114 @@
-//! The memory of one shard of a hash table: an array that keeps its first allocation when it grows.
+//! The memory of a hash table. One thread writes it, and others read it without a lock.
 //!
-//! A table is created on the thread that loads the ledger, and grows on the thread that applies
-//! entries. The allocator has a separate heap for each thread. If a shard freed its first
-//! allocation, this memory would stay resident, and no growing shard could use it.
+//! Lines never move and are never freed, so a reader needs no protection against a growing shard.
+//! *Slab* `n` has the lines from 2ⁿ − 1 to 2ⁿ⁺¹ − 2 of every shard. The operating system provides
+//! a page of a slab only when a shard grows into it.
 //!
-//! Deliberately not here: the contents of a line (`sharded_table`).
+//! Each shard has a seqlock (H. Boehm: Can seqlocks get along with programming language memory
+//! models?, 2012). The writer takes it only to move or remove entries, because a new entry hides
+//! no other one.
 
-use std::ops::{Index, IndexMut};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering, fence};
 
 use prefetch_index::prefetch_index;
+use zerocopy::FromZeros;
 
-/// The lines of a shard, numbered from 0.
-pub(super) struct ShardLines<L> {
-    /// The lines with which the shard was created, and all later ones.
-    parts: [Box<[L]>; 2],
+pub(super) const LINE_WORDS: usize = 8;
+
+/// One cache line. It is empty if all words are 0.
+pub(super) type LineWords = [AtomicU64; LINE_WORDS];
+
+/// One step of the version in the state of a shard. The version is odd during a change.
+const VERSION_STEP: u64 = 1 << u32::BITS;
+
+/// The lines of all shards.
+pub(super) struct ShardLines {
+    slabs: [OnceLock<LineSlab>; u32::BITS as usize],
+    /// For each shard, its version in the upper half and its number of lines in the lower half.
+    states: Box<[AtomicU64]>,
 }
 
-impl<L: Copy> ShardLines<L> {
-    /// Creates `len` copies of `empty`.
-    pub(super) fn new(len: usize, empty: L) -> Self {
-        Self { parts: [vec![empty; len].into(), Box::default()] }
-    }
-
-    #[inline]
-    pub(super) fn len(&self) -> usize {
-        self.parts[0].len() + self.parts[1].len()
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = &L> {
-        self.parts.iter().flatten()
-    }
-
-    /// Starts to load a line into the processor cache. The line need not exist.
-    #[inline]
-    pub(super) fn prefetch(&self, line: usize) {
-        let (part, offset) = self.locate(line);
-        prefetch_index(&self.parts[part], offset);
-    }
-
-    /// Replaces the lines with `len` copies of `empty`, and returns the old lines. `len` must not
-    /// be less than the current length.
-    pub(super) fn grow_and_take(&mut self, len: usize, empty: L) -> Vec<L> {
-        let old = self.parts.concat();
-        self.parts[0].fill(empty);
-        // Free the old part first, so that the allocator can use its memory for the new one.
-        self.parts[1] = Box::default();
-        self.parts[1] = vec![empty; len - self.parts[0].len()].into();
-        old
-    }
-
-    /// The part that contains a line, and the position in this part. It uses no branch, because the
-    /// processor cannot predict the part.
-    #[inline]
-    fn locate(&self, line: usize) -> (usize, usize) {
-        let first_len = self.parts[0].len();
-        let second = (1, line.wrapping_sub(first_len));
-        std::hint::select_unpredictable(line < first_len, (0, line), second)
-    }
+/// The allocator would write to all pages of an aligned allocation, so a slab aligns itself.
+struct LineSlab {
+    words: Box<[AtomicU64]>,
+    first_word: usize,
 }
 
-impl<L: Copy> Index<usize> for ShardLines<L> {
-    type Output = L;
+impl ShardLines {
+    pub(super) fn new(shards: usize) -> Self {
+        Self { slabs: Default::default(), states: zeroed_words(shards) }
+    }
+
+    /// The shard that the upper 16 bits of a hash select.
+    #[inline]
+    pub(super) fn shard_of(&self, hash: u64) -> usize {
+        ((hash >> 48) as usize * self.states.len()) >> 16
+    }
+
+    /// The number of lines in a shard. It never shrinks.
+    #[inline]
+    pub(super) fn len(&self, shard: usize) -> usize {
+        self.states[shard].load(Ordering::Acquire) as u32 as usize
+    }
 
     #[inline]
-    fn index(&self, line: usize) -> &L {
-        let (part, offset) = self.locate(line);
-        &self.parts[part][offset]
+    pub(super) fn line(&self, shard: usize, line: usize) -> &LineWords {
+        let (words, start) = self.locate(shard, line).expect("the shard has this line");
+        words[start..].first_chunk().expect("a slab has whole lines")
     }
-}
 
-impl<L: Copy> IndexMut<usize> for ShardLines<L> {
+    /// Starts to load a line, and the next one, into which it overflows. They need not exist.
     #[inline]
-    fn index_mut(&mut self, line: usize) -> &mut L {
-        let (part, offset) = self.locate(line);
-        &mut self.parts[part][offset]
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn growth_returns_the_old_lines_and_keeps_the_first_allocation() {
-        let mut lines = ShardLines::new(2, 0);
-        let first_address = std::ptr::from_ref(&lines[0]);
-        for len in [3, 5, 9] {
-            let numbers: Vec<usize> = (1..=lines.len()).collect();
-            numbers.iter().for_each(|number| lines[number - 1] = *number);
-            assert_eq!(lines.grow_and_take(len, 0), numbers);
-            assert_eq!(lines.iter().copied().collect::<Vec<_>>(), vec![0; len]);
-            assert_eq!(std::ptr::from_ref(&lines[0]), first_address);
+    pub(super) fn prefetch(&self, shard: usize, line: usize) {
+        if let Some((words, start)) = self.locate(shard, line) {
+            prefetch_index(words, start);
+            prefetch_index(words, start + LINE_WORDS);
         }
     }
+
+    /// Calls `read` with the number of lines. Returns `None` if entries have moved meanwhile.
+    #[inline]
+    pub(super) fn read<T>(&self, shard: usize, read: impl FnOnce(usize) -> T) -> Option<T> {
+        let state = self.states[shard].load(Ordering::Acquire);
+        let result = read(state as u32 as usize);
+        fence(Ordering::Acquire);
+        (state & VERSION_STEP == 0 && self.states[shard].load(Ordering::Relaxed) == state)
+            .then_some(result)
+    }
+
+    /// Lets the writer move entries. Afterwards the shard has `len` lines.
+    #[inline]
+    pub(super) fn change(&self, shard: usize, len: usize, change: impl FnOnce()) {
+        let state = self.states[shard].load(Ordering::Relaxed).wrapping_add(VERSION_STEP);
+        self.states[shard].store(state, Ordering::Release);
+        fence(Ordering::Release);
+        change();
+        let version = state.wrapping_add(VERSION_STEP) & !(VERSION_STEP - 1);
+        self.states[shard].store(version | len as u64, Ordering::Release);
+    }
+
+    /// Gives a shard `len` empty lines, within [`Self::change`].
+    pub(super) fn clear(&self, shard: usize, len: usize) {
+        for slab in 0..=len.ilog2() as usize {
+            self.slabs[slab].get_or_init(|| {
+                let words = zeroed_words(((self.states.len() << slab) + 1) * LINE_WORDS);
+                LineSlab { first_word: words.as_ptr().align_offset(size_of::<LineWords>()), words }
+            });
+        }
+        for line in 0..len {
+            self.line(shard, line).iter().for_each(|word| word.store(0, Ordering::Relaxed));
+        }
+    }
+
+    #[inline]
+    fn locate(&self, shard: usize, line: usize) -> Option<(&[AtomicU64], usize)> {
+        let slab = ((line as u32 + 1) | 1).ilog2() as usize;
+        let LineSlab { words, first_word } = self.slabs[slab].get()?;
+        Some((words, first_word + ((shard << slab) + line + 1 - (1 << slab)) * LINE_WORDS))
+    }
+}
+
+fn zeroed_words(len: usize) -> Box<[AtomicU64]> {
+    <[AtomicU64]>::new_box_zeroed_with_elems(len).expect("cannot allocate memory for a table")
 }

@@ -1,209 +1,99 @@
 //! A hash table that grows in small steps, so that no log entry has to wait until the whole table
-//! is moved.
+//! is moved. Other threads can ask a [`TableReader`] whether it may have a key.
 //!
 //! The upper bits of a hash select one of many *shards*. Each shard is a separate table and grows
 //! on its own. Shards grow by different factors, so they do not grow at the same time, even if they
 //! started with equal sizes. With ten million entries, a few thousand are moved at a time.
 //!
-//! A shard is an array of cache lines. The hash of an entry selects its *home* line. If this line
-//! is full, the entry is stored in the next line that has a free place. So all lines from an
-//! entry's home up to the line before the entry are full. When an entry is removed, later entries
-//! move back to keep this true, so no deletion markers are necessary. Entries in a line have no
-//! gaps, so the last place shows whether the line is full. Most lookups read one line, and
-//! [`ShardedTable::prefetch`] can load it early.
-//!
-//! This is linear probing with buckets (Knuth vol. 3, 6.4). It has little clustering, because a
-//! line with several places rarely overflows.
-//!
-//! Deliberately not here: keys. An entry computes its own position, and the caller compares keys.
+//! An entry computes its own position, and the caller compares keys.
 
 use std::hash::{BuildHasher, Hash};
+use std::marker::PhantomData;
+use std::sync::Arc;
 
 use crate::hash_key::HashKey;
-use crate::shard_lines::ShardLines;
+use crate::shard_lines::{LineWords, ShardLines};
+use crate::table_shard::TableShard;
+pub(super) use crate::table_shard::{TableEntry, position_hash};
 
 /// A shard grows when `LOAD_NUMERATOR / LOAD_DENOMINATOR` of its places are in use.
 const LOAD_DENOMINATOR: usize = 8;
-/// The numerator of this load limit.
 const LOAD_NUMERATOR: usize = 7;
 
 /// The number of different factors by which shards grow. A shard grows by at least a quarter and
 /// less than three quarters of its size.
 const GROWTH_STEPS: usize = 64;
 
-/// An entry of a table. The default value is an empty place.
-pub(super) trait TableEntry: Copy + Default {
-    /// Whether this place is empty.
-    fn is_free(&self) -> bool;
-
-    /// The [`position_hash`] under which the entry was inserted.
-    fn position_hash(&self, hash_key: &HashKey) -> u32;
-}
-
-/// The part of a hash that selects the home line in a shard.
-#[inline]
-pub(super) fn position_hash(hash: u64) -> u32 {
-    (hash >> 16) as u32
-}
-
 /// The [region](crate::bulk_load) of a hash. A region consists of neighbouring shards.
 pub(super) fn region_of(hash: u64) -> u8 {
     (hash >> 56) as u8
 }
 
-/// One cache line of entries.
+/// The entry of a table that finds the rows of products or bans by a number.
 #[derive(Clone, Copy)]
-#[repr(C, align(64))]
-struct CacheLine<E, const N: usize>([E; N]);
+pub(super) struct KeySlot {
+    pub(super) key: u64,
+    pub(super) slot: u32,
+}
 
-impl<E: TableEntry, const N: usize> CacheLine<E, N> {
+impl TableEntry for KeySlot {
     #[inline]
-    fn is_full(&self) -> bool {
-        !self.0[N - 1].is_free()
+    fn to_words(self) -> [u64; 2] {
+        [(!self.slot).into(), self.key]
     }
 
-    /// Returns one bit for each entry for which `may_match` is true. It checks all entries without
-    /// a branch. A loop that ends early would cause one wrong branch prediction in each lookup, and
-    /// the processor would notice it only after the line has arrived from memory.
     #[inline]
-    fn matching(&self, may_match: impl Fn(&E) -> bool) -> u32 {
-        (0..N).fold(0, |bits, number| bits | u32::from(may_match(&self.0[number])) << number)
+    fn from_words([slot, key]: [u64; 2]) -> Self {
+        Self { key, slot: !slot as u32 }
     }
 
-    /// Adds an entry. Returns `false` if the line is full.
-    #[inline]
-    fn add(&mut self, entry: E) -> bool {
-        let used = self.matching(|place| !place.is_free()).count_ones() as usize;
-        self.0.get_mut(used).map(|place| *place = entry).is_some()
-    }
-
-    /// Removes an entry, and moves the last one into its place.
-    fn remove(&mut self, index: usize) -> E {
-        let last = self
-            .0
-            .iter()
-            .rposition(|place| !place.is_free())
-            .expect("the line contains the removed entry");
-        self.0.swap(index, last);
-        std::mem::take(&mut self.0[last])
+    fn position_hash(&self, hash_key: &HashKey) -> u32 {
+        position_hash(hash_key.hash_one(self.key))
     }
 }
 
-/// One shard: a hash table that grows independently of the other shards.
-struct TableShard<E, const N: usize> {
-    lines: ShardLines<CacheLine<E, N>>,
-    len: u32,
-}
+/// Reads a table from any thread, and never waits.
+#[derive(Clone)]
+pub(super) struct TableReader<E, const N: usize>(Arc<ShardLines>, PhantomData<E>);
 
-impl<E: TableEntry, const N: usize> TableShard<E, N> {
-    fn new(lines: usize) -> Self {
-        const { assert!(size_of::<CacheLine<E, N>>() == 64) }
-        Self { lines: ShardLines::new(lines, CacheLine([E::default(); N])), len: 0 }
-    }
-
-    /// The home line of an entry. A multiplication and a shift map the hash to a line, so the
-    /// number of lines need not be a power of two (D. Lemire, 2019).
+impl<E: TableEntry, const N: usize> TableReader<E, N> {
+    /// `false` means that no entry matched at some moment during this call. An entry whose
+    /// insertion happened before the call is found until it is removed.
     #[inline]
-    fn home_line(&self, position_hash: u32) -> usize {
-        ((u64::from(position_hash) * self.lines.len() as u64) >> 32) as usize
+    pub(super) fn may_contain(&self, hash: u64, may_match: impl Fn(&E) -> bool) -> bool {
+        let number = self.0.shard_of(hash);
+        let search = |len| {
+            let shard = TableShard::<E, N>::new(&self.0, number, len);
+            shard.find(position_hash(hash), may_match, |_| true).is_some()
+        };
+        self.0.read(number, search).unwrap_or(true)
+    }
+
+    /// Starts to load the home line for this hash into the processor cache, and does not wait for
+    /// it. Call it well before the lookup.
+    #[inline]
+    pub(super) fn prefetch(&self, hash: u64) {
+        let shard = self.shard_of(hash);
+        self.0.prefetch(shard.number, shard.home_line(position_hash(hash)));
     }
 
     #[inline]
-    fn next_line(&self, line: usize) -> usize {
-        if line + 1 == self.lines.len() { 0 } else { line + 1 }
+    fn shard_of(&self, hash: u64) -> TableShard<'_, E, N> {
+        self.shard(self.0.shard_of(hash))
     }
 
-    /// Number of steps forward from one line to another.
-    fn distance(&self, from: usize, to: usize) -> usize {
-        if to >= from { to - from } else { to + self.lines.len() - from }
-    }
-
-    fn has_capacity(&self) -> bool {
-        (self.len as usize) < self.lines.len() * N * LOAD_NUMERATOR / LOAD_DENOMINATOR
-    }
-
-    /// Finds the entry for which `is_match` returns true. `is_match` is called only for entries for
-    /// which `may_match` returns true. Returns the number of the line and the place in it.
     #[inline]
-    fn find(
-        &self,
-        position_hash: u32,
-        may_match: impl Fn(&E) -> bool,
-        is_match: impl Fn(&E) -> bool,
-    ) -> Option<(usize, usize)> {
-        if self.len == 0 {
-            return None;
-        }
-        let mut line_number = self.home_line(position_hash);
-        loop {
-            let line = &self.lines[line_number];
-            let mut bits = line.matching(&may_match);
-            while bits != 0 {
-                let place = bits.trailing_zeros() as usize;
-                if !line.0[place].is_free() && is_match(&line.0[place]) {
-                    return Some((line_number, place));
-                }
-                bits &= bits - 1;
-            }
-            if !line.is_full() {
-                return None;
-            }
-            line_number = self.next_line(line_number);
-        }
-    }
-
-    /// Adds an entry. The shard must have a free place.
-    #[inline]
-    fn add(&mut self, position_hash: u32, entry: E) {
-        let mut line = self.home_line(position_hash);
-        while !self.lines[line].add(entry) {
-            line = self.next_line(line);
-        }
-        self.len += 1;
-    }
-
-    fn remove(&mut self, line: usize, place: usize, hash_key: &HashKey) -> E {
-        let was_full = self.lines[line].is_full();
-        let removed = self.lines[line].remove(place);
-        self.len -= 1;
-        if was_full {
-            self.close_gap(line, hash_key);
-        }
-        removed
-    }
-
-    /// Fills a free place in a line that was full. Entries that were stored in later lines, because
-    /// this one was full, must move back.
-    fn close_gap(&mut self, mut open_line: usize, hash_key: &HashKey) {
-        let mut line = self.next_line(open_line);
-        // The loop ends, because a shard always has a line that is not full.
-        while line != open_line {
-            let was_full = self.lines[line].is_full();
-            let steps = self.distance(open_line, line);
-            // An entry can move if a search from its home line reaches the open line first.
-            let can_move = |entry: &E| {
-                !entry.is_free()
-                    && self.distance(self.home_line(entry.position_hash(hash_key)), line) >= steps
-            };
-            if let Some(place) = self.lines[line].0.iter().position(can_move) {
-                let entry = self.lines[line].remove(place);
-                let added = self.lines[open_line].add(entry);
-                assert!(added, "the line is full, although an entry was removed");
-                open_line = line;
-            }
-            if !was_full {
-                return;
-            }
-            line = self.next_line(line);
-        }
+    fn shard(&self, number: usize) -> TableShard<'_, E, N> {
+        TableShard::new(&self.0, number, self.0.len(number))
     }
 }
 
 /// A hash table that grows shard by shard, with `N` entries in each cache line. The ledger uses it
-/// for ids, products and quotas.
+/// for ids, products, bans and quotas.
 pub(super) struct ShardedTable<E, const N: usize> {
-    shards: Box<[TableShard<E, N>]>,
-    shard_bits: u32,
+    reader: TableReader<E, N>,
+    /// How many more entries each shard takes before it grows.
+    free_places: Box<[u32]>,
     hash_key: HashKey,
     moved_entries: u64,
 }
@@ -213,22 +103,28 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
     /// entries before a shard grows, unless the hashes are distributed very unevenly.
     pub(super) fn with_capacity(shard_bits: u32, capacity: usize, hash_key: HashKey) -> Self {
         let shards = 1 << shard_bits;
-        let entries = capacity / shards;
-        // The standard deviation of the number of entries in a shard is the square root of the
-        // average. A margin of four standard deviations is enough.
-        let places = if capacity == 0 { 0 } else { entries + 4 * (entries.isqrt() + 1) };
-        let lines = (places * LOAD_DENOMINATOR).div_ceil(LOAD_NUMERATOR * N);
-        // Give some shards up to an eighth more lines than others. Otherwise all of them would grow
-        // at the same time.
-        let extra_lines = |number: usize| lines * (number % GROWTH_STEPS) / (8 * GROWTH_STEPS);
-        Self {
-            shards: (0..shards)
-                .map(|number| TableShard::new(lines + extra_lines(number)))
-                .collect(),
-            shard_bits,
+        let mut table = Self {
+            reader: TableReader(Arc::new(ShardLines::new(shards)), PhantomData),
+            free_places: vec![0; shards].into(),
             hash_key,
             moved_entries: 0,
+        };
+        if capacity > 0 {
+            // The standard deviation of the number of entries in a shard is the square root of the
+            // average. A margin of four standard deviations is enough.
+            let places = capacity / shards + 4 * ((capacity / shards).isqrt() + 1);
+            let lines = (places * LOAD_DENOMINATOR).div_ceil(LOAD_NUMERATOR * N);
+            // Give some shards up to an eighth more lines than others. Otherwise all of them would
+            // grow at the same time.
+            for number in 0..shards {
+                table.resize(number, lines + lines * (number % GROWTH_STEPS) / (8 * GROWTH_STEPS));
+            }
         }
+        table
+    }
+
+    pub(super) fn reader(&self) -> TableReader<E, N> {
+        self.reader.clone()
     }
 
     #[inline]
@@ -236,11 +132,9 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
         self.hash_key.hash_one(key)
     }
 
-    /// Memory of all shards, in bytes.
+    /// Memory of all lines, in bytes.
     pub(super) fn memory_bytes(&self) -> u64 {
-        let lines: usize = self.shards.iter().map(|shard| shard.lines.len()).sum();
-        (lines * size_of::<CacheLine<E, N>>() + self.shards.len() * size_of::<TableShard<E, N>>())
-            as u64
+        self.shards().map(|shard| (shard.len * size_of::<LineWords>()) as u64).sum()
     }
 
     /// Number of entries that were moved because a shard grew, since the table was created.
@@ -248,102 +142,95 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
         self.moved_entries
     }
 
-    #[inline]
-    fn shard_of(&self, hash: u64) -> usize {
-        // A table with one shard needs a shift by 64 bits, which would overflow as a single shift.
-        (hash >> 1 >> (63 - self.shard_bits)) as usize
-    }
-
-    /// Starts to load the home line for this hash into the processor cache, and does not wait for
-    /// it. Call it well before the lookup.
+    /// See [`TableReader::prefetch`].
     #[inline]
     pub(super) fn prefetch(&self, hash: u64) {
-        let shard = &self.shards[self.shard_of(hash)];
-        shard.lines.prefetch(shard.home_line(position_hash(hash)));
+        self.reader.prefetch(hash);
     }
 
     /// Finds the entry with this hash for which `is_match` returns true. `may_match` excludes most
-    /// other entries first, and should only read the entry itself.
+    /// other entries first, and must only read the entry itself.
     #[inline]
     pub(super) fn find(
         &self,
         hash: u64,
         may_match: impl Fn(&E) -> bool,
         is_match: impl Fn(&E) -> bool,
-    ) -> Option<&E> {
-        let shard = &self.shards[self.shard_of(hash)];
-        shard
-            .find(position_hash(hash), may_match, is_match)
-            .map(|(line, place)| &shard.lines[line].0[place])
+    ) -> Option<E> {
+        Some(self.reader.shard_of(hash).find(position_hash(hash), may_match, is_match)?.entry)
     }
 
-    /// Like [`ShardedTable::find`], but returns a mutable reference. The caller must not change the
-    /// key of the entry.
+    /// Changes the matching entry, if there is one. `change` must keep its key.
     #[inline]
-    pub(super) fn find_mut(&mut self, hash: u64, is_match: impl Fn(&E) -> bool) -> Option<&mut E> {
-        let number = self.shard_of(hash);
-        let shard = &mut self.shards[number];
-        shard
-            .find(position_hash(hash), is_match, |_| true)
-            .map(|(line, place)| &mut shard.lines[line].0[place])
+    pub(super) fn update<T>(
+        &mut self,
+        hash: u64,
+        is_match: impl Fn(&E) -> bool,
+        change: impl FnOnce(&mut E) -> T,
+    ) -> Option<T> {
+        let shard = self.reader.shard_of(hash);
+        let mut found = shard.find(position_hash(hash), is_match, |_| true)?;
+        let result = change(&mut found.entry);
+        shard.line(found.line).set(found.place, found.entry);
+        Some(result)
     }
 
     /// Adds an entry. Its key must not exist yet.
     #[inline]
     pub(super) fn insert(&mut self, hash: u64, entry: E) {
-        let number = self.shard_of(hash);
-        if !self.shards[number].has_capacity() {
-            self.grow(number);
+        let number = self.reader.0.shard_of(hash);
+        if self.free_places[number] == 0 {
+            let (lines, step) = (self.reader.0.len(number), number % GROWTH_STEPS);
+            self.resize(number, lines + 1 + lines * (GROWTH_STEPS + 2 * step) / (4 * GROWTH_STEPS));
         }
-        self.shards[number].add(position_hash(hash), entry);
+        self.free_places[number] -= 1;
+        self.reader.shard(number).add(position_hash(hash), entry);
     }
 
     /// Removes and returns the entry with this hash for which `is_match` returns true.
     #[inline]
     pub(super) fn remove(&mut self, hash: u64, is_match: impl Fn(&E) -> bool) -> Option<E> {
-        let number = self.shard_of(hash);
-        let shard = &mut self.shards[number];
-        let (line, place) = shard.find(position_hash(hash), is_match, |_| true)?;
-        Some(shard.remove(line, place, &self.hash_key))
+        let shard = self.reader.shard_of(hash);
+        let found = shard.find(position_hash(hash), is_match, |_| true)?;
+        let remove = || shard.remove(found.line, found.place, &self.hash_key);
+        self.reader.0.change(shard.number, shard.len, remove);
+        self.free_places[shard.number] += 1;
+        Some(found.entry)
     }
 
     /// All entries, in no particular order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = &E> {
-        let lines = self.shards.iter().flat_map(|shard| shard.lines.iter());
-        lines.flat_map(|line| line.0.iter().take_while(|entry| !entry.is_free()))
+    pub(super) fn iter(&self) -> impl Iterator<Item = E> {
+        self.shards().flat_map(TableShard::entries)
     }
 
     /// The most lines that a lookup of any entry reads.
     #[cfg(test)]
     pub(super) fn longest_search(&self) -> usize {
-        let lines_read = |shard: &TableShard<E, N>, line_number: usize, entry: &E| {
-            1 + shard.distance(shard.home_line(entry.position_hash(&self.hash_key)), line_number)
-        };
-        let longest_in_shard = |shard: &TableShard<E, N>| {
-            let lines = shard.lines.iter().enumerate();
-            let entries = lines.flat_map(|(line_number, line)| {
-                line.0.iter().map(move |entry| (line_number, entry))
-            });
-            entries
-                .filter(|(_, entry)| !entry.is_free())
-                .map(|(line_number, entry)| lines_read(shard, line_number, entry))
-                .max()
-        };
-        self.shards.iter().filter_map(longest_in_shard).max().unwrap_or(0)
+        let lines = self.shards().flat_map(|shard| (0..shard.len).map(move |line| (shard, line)));
+        let searches = lines.flat_map(|(shard, line)| {
+            let home = move |entry: E| shard.home_line(entry.position_hash(&self.hash_key));
+            shard.line(line).entries().map(move |entry| 1 + shard.distance(home(entry), line))
+        });
+        searches.max().unwrap_or(0)
     }
 
-    #[cold]
-    fn grow(&mut self, number: usize) {
-        let shard = &mut self.shards[number];
-        let lines = shard.lines.len();
-        let extra_lines = lines * (GROWTH_STEPS + 2 * (number % GROWTH_STEPS)) / (4 * GROWTH_STEPS);
-        let old = shard.lines.grow_and_take(lines + extra_lines + 1, CacheLine([E::default(); N]));
-        self.moved_entries += u64::from(std::mem::take(&mut shard.len));
-        // The entries are in nearly the same order in the new shard. So both shards are accessed
-        // from front to back.
-        for entry in old.iter().flat_map(|line| &line.0).filter(|entry| !entry.is_free()) {
-            shard.add(entry.position_hash(&self.hash_key), *entry);
-        }
+    fn shards(&self) -> impl Iterator<Item = TableShard<'_, E, N>> {
+        (0..self.free_places.len()).map(|number| self.reader.shard(number))
+    }
+
+    #[inline(never)]
+    fn resize(&mut self, number: usize, len: usize) {
+        let (lines, old) = (&*self.reader.0, self.reader.shard(number));
+        let mut entries = Vec::with_capacity(old.len * N);
+        old.entries().for_each(|entry| entries.push((entry.position_hash(&self.hash_key), entry)));
+        self.moved_entries += entries.len() as u64;
+        self.free_places[number] =
+            (len * N * LOAD_NUMERATOR / LOAD_DENOMINATOR - entries.len()) as u32;
+        lines.change(number, len, || {
+            lines.clear(number, len);
+            let shard = TableShard::<E, N>::new(lines, number, len);
+            entries.into_iter().for_each(|(position_hash, entry)| shard.add(position_hash, entry));
+        });
     }
 }
 
@@ -360,8 +247,12 @@ mod tests {
     struct Pair(u64, u64);
 
     impl TableEntry for Pair {
-        fn is_free(&self) -> bool {
-            self.0 == 0
+        fn to_words(self) -> [u64; 2] {
+            [self.0, self.1]
+        }
+
+        fn from_words([key, value]: [u64; 2]) -> Self {
+            Self(key, value)
         }
 
         fn position_hash(&self, hash_key: &HashKey) -> u32 {
@@ -382,26 +273,51 @@ mod tests {
     /// Checks that each lookup reaches its entry, that lines have no gaps, and that no shard is too
     /// full.
     fn assert_valid(table: &Pairs) {
-        for shard in &table.shards {
-            let mut len = 0;
-            for (line_number, line) in shard.lines.iter().enumerate() {
-                let used = line.0.iter().take_while(|pair| !pair.is_free()).count();
-                assert!(line.0[used..].iter().all(TableEntry::is_free), "a line has a gap");
-                len += used;
-                for pair in &line.0[..used] {
-                    let mut passed = shard.home_line(pair.position_hash(&table.hash_key));
-                    while passed != line_number {
-                        assert!(
-                            shard.lines[passed].is_full(),
-                            "a lookup ends before it reaches the entry"
-                        );
-                        passed = shard.next_line(passed);
-                    }
-                }
+        for shard in table.shards() {
+            for number in 0..shard.len {
+                let line = shard.line(number);
+                assert!((0..line.len()).all(|place| line.is_used(place)), "a line has a gap");
+                line.entries().for_each(|pair| assert_eq!(get(table, pair.0), Some(pair.1)));
             }
-            assert_eq!(len, shard.len as usize);
-            assert!(len <= shard.lines.len() * 4 * LOAD_NUMERATOR / LOAD_DENOMINATOR);
+            let places = shard.entries().count() + table.free_places[shard.number] as usize;
+            assert_eq!(places, shard.len * 4 * LOAD_NUMERATOR / LOAD_DENOMINATOR);
         }
+    }
+
+    /// The writer moves the lasting keys, by growth and by removing their neighbours.
+    #[test]
+    fn another_thread_finds_each_lasting_key_while_entries_move() {
+        for secret in 0..100 {
+            let mut table = Pairs::with_capacity(0, 0, HashKey::new(secret));
+            (1..=30).for_each(|key| table.insert(table.hash(key), Pair(key, 0)));
+            let lasting: Vec<_> = (21..=30_u64).map(|key| (key, table.hash(key))).collect();
+            let (reader, start) = (table.reader(), std::sync::Barrier::new(2));
+            std::thread::scope(|scope| {
+                let writer = scope.spawn(|| {
+                    start.wait();
+                    (1..=20).for_each(|key| assert!(remove(&mut table, key).is_some()));
+                    (31..2000).for_each(|key| table.insert(table.hash(key), Pair(key, 0)));
+                });
+                start.wait();
+                for (key, hash) in lasting.iter().cycle().take_while(|_| !writer.is_finished()) {
+                    assert!(reader.may_contain(*hash, |pair| pair.0 == *key), "key {key} is lost");
+                }
+            });
+        }
+    }
+
+    #[test]
+    fn a_search_that_overlaps_a_move_proves_nothing() {
+        let table = std::cell::RefCell::new(Pairs::with_capacity(0, 8, HashKey::new(1)));
+        (1..=2).for_each(|key| table.borrow_mut().insert(0, Pair(key, 0)));
+        let reader = table.borrow().reader();
+        // The reader has passed the first place when key 2 moves there.
+        assert!(reader.may_contain(0, |pair| {
+            table.borrow_mut().remove(0, |first| first.0 == 1);
+            pair.0 == 2
+        }));
+        assert!(!reader.may_contain(0, |pair| pair.0 == 1));
+        reader.0.change(0, reader.0.len(0), || assert!(reader.may_contain(0, |_| false)));
     }
 
     proptest! {
@@ -423,9 +339,11 @@ mod tests {
                 } else if map.insert(key, number).is_none() {
                     table.insert(table.hash(key), Pair(key, number));
                 } else {
-                    table.find_mut(table.hash(key), |pair| pair.0 == key).unwrap().1 = number;
+                    table.update(table.hash(key), |pair| pair.0 == key, |pair| pair.1 = number).unwrap();
                 }
                 table.prefetch(table.hash(key));
+                let is_seen = table.reader().may_contain(table.hash(key), |pair| pair.0 == key);
+                prop_assert_eq!(is_seen, map.contains_key(&key));
             }
             assert_valid(&table);
             let all: HashMap<u64, u64> = table.iter().map(|pair| (pair.0, pair.1)).collect();

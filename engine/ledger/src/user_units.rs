@@ -14,16 +14,16 @@ use sluice_protocol::{Answer, RefusedField, UserId};
 use super::Ledger;
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
+use crate::hash_key::HashKey;
 use crate::quota::Quotas;
 use crate::record_row::OutcomeRecord;
 use crate::sales::{LedgerSale, NO_SALE};
 use crate::settings::PRODUCTS_MAX;
 
 /// The sums of the sales. They are not part of an image.
-#[derive(Default)]
 pub(super) struct SaleQuotas {
     /// It has the id of a sale in the place of a product's slot.
-    sums: Option<Quotas>,
+    pub(super) sums: Quotas,
     /// A sale, and the slot of a product that its sums lack or should lack.
     strays: BTreeSet<(u64, u32)>,
     /// A sum was too large, so each check reads all products of its sale.
@@ -31,8 +31,16 @@ pub(super) struct SaleQuotas {
 }
 
 impl SaleQuotas {
+    pub(super) fn new(hash_key: HashKey) -> Self {
+        Self {
+            sums: Quotas::with_capacity(0, hash_key),
+            strays: BTreeSet::new(),
+            has_overflowed: false,
+        }
+    }
+
     pub(super) fn table_bytes(&self) -> u64 {
-        self.sums.as_ref().map_or(0, Quotas::table_bytes)
+        self.sums.table_bytes()
     }
 
     fn strays_of(&self, sale: u64) -> impl Iterator<Item = u32> {
@@ -48,7 +56,7 @@ impl Ledger {
         if quotas.has_overflowed {
             return self.sales.products(sale).values().copied().filter(counts).map(units).sum();
         }
-        let sum = quotas.sums.as_ref().map_or(0, |sums| sums.units(user, sum_key(sale)));
+        let sum = quotas.sums.units(user, sum_key(sale));
         let correct = |sum, slot| if counts(&slot) { sum + units(slot) } else { sum - units(slot) };
         quotas.strays_of(sale).fold(sum, correct)
     }
@@ -58,13 +66,7 @@ impl Ledger {
         self.sales.by_name(name).map_or(0, |sale| sale.per_user_limit())
     }
 
-    /// Each limited sale with each user who has units in its sums.
-    pub fn sale_buyers(&self) -> impl Iterator<Item = (u64, UserId)> + Send {
-        let sums = self.sale_quotas.sums.as_ref().map(Quotas::iter);
-        sums.into_iter().flatten().map(|(user, sale, _)| (sale.into(), UserId(user)))
-    }
-
-    /// Whether [`Self::sale_buyers`] has all buyers of this limited sale.
+    /// Whether the sums have all buyers of this limited sale.
     pub fn lists_all_buyers(&self, sale: u64) -> bool {
         !self.sale_quotas.has_overflowed && self.sale_quotas.strays_of(sale).next().is_none()
     }
@@ -116,11 +118,8 @@ impl Ledger {
         if sales[0] != sales[1] {
             strays.extend(sales.into_iter().filter(|it| *it != NO_SALE).map(|it| (it, slot)));
         }
-        if is_limited {
-            self.sale_quotas.sums.get_or_insert_with(|| self.quotas.empty_twin());
-            if was_listed != self.lists_all_buyers(sale) {
-                self.sales.products(sale).values().for_each(|it| self.products.mark_changed(*it));
-            }
+        if is_limited && was_listed != self.lists_all_buyers(sale) {
+            self.sales.products(sale).values().for_each(|it| self.products.mark_changed(*it));
         }
     }
 
@@ -129,10 +128,10 @@ impl Ledger {
         for slot in 0..self.products.len() {
             self.assign_sum(slot, self.products.get(slot).sale, true);
         }
-        if let Some(sums) = &mut self.sale_quotas.sums {
+        if self.products.rows.iter().any(|product| product.summed_sale != 0) {
             let summed = |(user, slot, units)| (user, self.products.get(slot).summed_sale, units);
             let amounts = self.quotas.iter().map(summed).filter(|(_, sale, _)| *sale != 0);
-            self.sale_quotas.has_overflowed = sums.add_all(amounts).is_err();
+            self.sale_quotas.has_overflowed = self.sale_quotas.sums.add_all(amounts).is_err();
         }
     }
 
@@ -197,11 +196,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     #[inline(never)]
     fn change_sale_sum(&mut self, user: u64, sale: u32, units: u64, adds: bool) {
         let SaleQuotas { sums, has_overflowed, .. } = &mut self.ledger.sale_quotas;
-        let Some(sums) = sums.as_mut().filter(|_| !*has_overflowed) else { return };
-        match if adds { sums.add(user, sale, units) } else { Ok(sums.release(user, sale, units)) } {
-            Ok(true) => self.effects.on_sale_buyer(sale.into(), UserId(user), adds),
-            Ok(false) => {}
-            Err(_) => *has_overflowed = true,
+        match (*has_overflowed, adds) {
+            (true, _) => {}
+            (false, true) => *has_overflowed = sums.add(user, sale, units).is_err(),
+            (false, false) => _ = sums.release(user, sale, units),
         }
     }
 
@@ -230,6 +228,6 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 }
 
 /// The key of a sale in the table. A sale whose id is too high has none, and only strays.
-fn sum_key(sale: u64) -> u32 {
+pub(super) fn sum_key(sale: u64) -> u32 {
     if sale < PRODUCTS_MAX as u64 { sale as u32 } else { 0 }
 }

@@ -46,11 +46,19 @@ pub(super) struct BasketScratch {
     pub(super) refusals: Vec<Answer>,
 }
 
+impl BasketScratch {
+    /// The slot of a product that a recent basket had.
+    pub(super) fn cached_slot(&self, product: u64) -> Option<u32> {
+        let (cached, gate) = self.gates.get(product as usize % CACHED_GATES)?.as_ref()?;
+        (*cached == product).then(|| gate.state.slot)
+    }
+}
+
 /// The decision about one basket. `Admit` does not occur, because its tokens are lent.
 pub(super) struct BasketDecision<'a> {
     pub(super) context: DecisionContext<'a>,
     pub(super) scratch: &'a mut BasketScratch,
-    /// Stands for the basket in the filter of ids and in the refusal memory.
+    /// Stands for the basket in the id table and in the refusal memory.
     pub(super) whole: &'a ReserveAttempt,
     pub(super) basket: &'a mut BasketAttempt,
     pub(super) ticket: Option<&'a Ticket>,
@@ -72,7 +80,7 @@ impl BasketDecision<'_> {
             decision = other;
         }
         match decision {
-            // The filter was asked only about this version, but the order may have a later one.
+            // The table was asked only about this version, but the order may have a later one.
             Refuse(answer) if is_change => decision = CheckOutcome(answer),
             Refuse(_) | Defer => return decision,
             _ => {}
@@ -104,8 +112,8 @@ impl BasketDecision<'_> {
             return Ok(ReserveDecision::Defer);
         }
         let is_paid = self.basket.sales.iter().any(|(_, attempt)| attempt.has_sale_token);
-        let may_be_repeated = self.whole.is_unmarked
-            && self.context.filters.may_contain_id(self.whole.command.id.into());
+        let may_be_repeated =
+            self.whole.is_unmarked && self.context.may_know_id(self.whole.command.id);
         if !is_retry && (may_reach_limit || may_be_repeated) && !(is_met && is_paid) {
             return Ok(ReserveDecision::CheckLedger);
         }
@@ -216,11 +224,10 @@ impl BasketDecision<'_> {
     /// units that count towards a limit, which only the ledger can check.
     fn add_offers(&mut self) -> bool {
         let (BasketScratch { demand, seen, .. }, context) = (&mut *self.scratch, &self.context);
-        let (at, user, clock_ms) =
-            (context.applied, self.whole.command.user.into(), context.clock_ms());
+        let (at, user, clock_ms) = (context.applied, self.whole.command.user, context.clock_ms());
         let mut may_reach_limit = false;
         for (nth, product) in seen.iter().enumerate() {
-            let Some(SeenProduct { rules, state, .. }) = product else { continue };
+            let Some(SeenProduct { rules, state, gate }) = product else { continue };
             let ProductDemand { product, sale, .. } = demand.products[nth];
             let (mut offer, mut in_sale) = (state.to_product_state(product.into()), (0, 0));
             if let Some(rules) = rules {
@@ -237,10 +244,8 @@ impl BasketDecision<'_> {
             wanted.offer = Some(offer);
             may_reach_limit |= (wanted.obstacle.is_none() || wanted.drawn > 0)
                 && ((offer.per_user_limit != 0
-                    && context.filters.may_contain_buyer(offer.product, user))
-                    || rules
-                        .as_ref()
-                        .is_some_and(|it| context.filters.may_have_sale_units(it, user)));
+                    && context.keys.may_contain_buyer(gate.state.slot, user))
+                    || rules.as_ref().is_some_and(|it| context.may_have_sale_units(it, user)));
         }
         may_reach_limit
     }

@@ -42,8 +42,11 @@ impl Frontend {
                 (&lines[start..][..len], parts(&items[start]), start as u16);
             start += len;
             for later in lines[start..].iter().take(len) {
-                self.filters
-                    .prefetch_buyer_lookup(later.reserve.product.into(), later.reserve.user.into());
+                if let Some((keys, slot)) =
+                    self.keys.as_ref().zip(self.basket_scratch.cached_slot(later.reserve.product))
+                {
+                    keys.prefetch_buyer(slot, later.reserve.user);
+                }
             }
             if let Some(answer) = invalid {
                 self.pending_frames[key as usize].set_answers(item_index, len, answer);
@@ -137,7 +140,7 @@ impl Frontend {
         let (published, stripe) = (&*self.published, usize::from(self.thread));
         let context = DecisionContext {
             published,
-            filters: &self.filters,
+            keys: self.keys.as_ref().expect("requests are decided while the gate is open"),
             stripe,
             applied,
             is_confirmed,

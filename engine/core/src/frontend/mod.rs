@@ -62,8 +62,8 @@ pub use self::event_fetches::{
 pub use self::pending_frames::{FrameReply, ReplyTarget};
 use self::pending_frames::{NewFrame, PendingFrame};
 use self::reserve_requests::DeferredRequest;
-use crate::filters::FilterAccess;
 use crate::gate::{Gate, LentTokens, ProductGate, ProductRules};
+use crate::ledger::key_reader::KeyReader;
 use crate::published::PublishedState;
 use crate::request::{
     FrameTexts, ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin, rows_mut,
@@ -121,7 +121,8 @@ pub struct Frontend {
     thread: u16,
     limits: FrontendLimits,
     published: Arc<PublishedState>,
-    filters: FilterAccess,
+    /// It exists while `gate` does.
+    keys: Option<KeyReader>,
     pending_frames: Slab<PendingFrame>,
     deferred: VecDeque<DeferredRequest>,
     deferred_items: usize,
@@ -155,7 +156,7 @@ impl Frontend {
         Self {
             thread,
             limits,
-            filters: FilterAccess::new(&published),
+            keys: None,
             published,
             pending_frames: Slab::new(),
             deferred: VecDeque::new(),
@@ -468,6 +469,7 @@ impl Frontend {
         if !is_same {
             self.last_product_gate = None;
             self.basket_scratch = BasketScratch::default();
+            self.keys = gate.as_ref().and_then(|_| self.published.key_reader());
             self.gate = gate;
         }
     }

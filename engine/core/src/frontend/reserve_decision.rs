@@ -6,7 +6,7 @@
 //! with other voters, a ReadIndex that started after the request's arrival must also have
 //! completed. The gate alone never refuses a request.
 //!
-//! No check hides an outcome. A rejection is sent only if the filter of known ids excludes the id.
+//! No check hides an outcome. A rejection is sent only if the id table excludes the id.
 //! A retry is never refused here, because an earlier attempt may still be in flight. But a retry
 //! can get `Limited` here, because this answer is not final.
 //!
@@ -23,10 +23,10 @@ use sluice_protocol::{Answer, Status, limits};
 
 use super::access::{AccessCheck, AccessRejection, ReserveAttempt};
 use crate::fault::{self, Mutant};
-use crate::filters::FilterAccess;
 use crate::gate::{ProductGate, ProductRules, Tokens};
 use crate::ledger::ProductState;
 use crate::ledger::command::{ReserveCommand, TicketVerdict};
+use crate::ledger::key_reader::KeyReader;
 use crate::published::PublishedState;
 use crate::refusal_memory::{FlightObstacle, RefusalObstacle};
 use crate::time::Moment;
@@ -76,7 +76,7 @@ pub(super) fn invalid_field_answer(attempt: &ReserveAttempt, at: LedgerPosition)
 /// What the decisions about the requests of one frame have in common.
 pub(super) struct DecisionContext<'a> {
     pub(super) published: &'a PublishedState,
-    pub(super) filters: &'a FilterAccess,
+    pub(super) keys: &'a KeyReader,
     /// The stripe of the gate's tokens that belongs to this thread.
     pub(super) stripe: usize,
     /// The applied position. The caller must have loaded it before the decision.
@@ -166,18 +166,19 @@ impl DecisionContext<'_> {
         if let Some(rules) = rules.as_deref() {
             state = state.for_tier(&rules.tiers, attempt.command.ticket.tier(), at.time_ms);
         }
+        let slot = product_gate.state.slot;
         if !attempt.is_retry
-            && let Some(decision) = self.check_product(&state, &access, attempt)
+            && let Some(decision) = self.check_product(&state, slot, &access, attempt)
         {
             return decision;
         }
         // The replica takes the token of the sale after it has checked the user's limit. Otherwise
         // users who have reached their limit could use up these tokens.
-        let may_reach_limit = (state.per_user_limit != 0 && self.may_have_units(&attempt.command))
+        let may_reach_limit = (state.per_user_limit != 0
+            && self.keys.may_contain_buyer(slot, attempt.command.user))
             || rules.as_deref().is_some_and(|it| self.may_reach_sale_limit(it, &attempt.command));
         // The copy of a request that has succeeded must not cost another log entry.
-        let may_be_repeated =
-            attempt.is_unmarked && self.filters.may_contain_id(attempt.command.id.into());
+        let may_be_repeated = attempt.is_unmarked && self.may_know_id(attempt.command.id);
         if (may_reach_limit || may_be_repeated) && !attempt.is_retry && !attempt.has_sale_token {
             return ReserveDecision::CheckLedger;
         }
@@ -212,6 +213,7 @@ impl DecisionContext<'_> {
     fn check_product(
         &self,
         state: &ProductState,
+        slot: u32,
         access: &AccessCheck<'_>,
         attempt: &ReserveAttempt,
     ) -> Option<ReserveDecision> {
@@ -230,7 +232,9 @@ impl DecisionContext<'_> {
         }
         // The request exceeds the limit for any user. It is refused here, so that it does not hold
         // tokens until the ledger refuses it.
-        let is_over_limit = limit != 0 && command.quantity > limit && !self.may_have_units(command);
+        let is_over_limit = limit != 0
+            && command.quantity > limit
+            && !self.keys.may_contain_buyer(slot, command.user);
         is_over_limit.then(|| self.refuse(Answer::limit_reached(at, limit, 0), attempt))
     }
 
@@ -266,15 +270,12 @@ impl DecisionContext<'_> {
     /// The decision about a first attempt that the published state does not allow.
     #[inline]
     pub(super) fn refuse(&self, answer: Answer, attempt: &ReserveAttempt) -> ReserveDecision {
-        // The filter of known ids is read after the product's state. So it contains every id that
-        // has taken units in that state. Only the ledger knows whether the id really has an
-        // outcome. So the replica looks the id up. Proposing the request instead would be correct
-        // but expensive: an overfull filter matches every id, so every refusal would be written to
-        // the log and stored.
+        // The id table is read after the product's state. So it contains every id that has taken
+        // units in that state. After a match, the replica looks the outcome up without a log entry.
         if !self.is_confirmed {
             return ReserveDecision::Defer;
         }
-        let may_be_known = || self.filters.may_contain_id(attempt.command.id.into());
+        let may_be_known = || self.may_know_id(attempt.command.id);
         let result = match attempt.copy_key {
             Some(key) => {
                 let status = answer.status().expect("this build has created the answer");
@@ -301,7 +302,7 @@ impl DecisionContext<'_> {
     fn answer_unless_known(&self, answer: Answer, command: &ReserveCommand) -> ReserveDecision {
         if !self.is_confirmed {
             ReserveDecision::Defer
-        } else if self.filters.may_contain_id(command.id.into()) {
+        } else if self.may_know_id(command.id) {
             ReserveDecision::CheckOutcome(answer)
         } else {
             ReserveDecision::Refuse(answer)
@@ -353,7 +354,7 @@ impl DecisionContext<'_> {
                 fault::is_on(Mutant::UnknownKeyWithoutReadIndex)
                     && is_unknown_key
                     && !attempt.is_retry
-                    && !self.filters.may_contain_id(attempt.command.id.into())
+                    && !self.may_know_id(attempt.command.id)
             }
         }
     }
@@ -362,12 +363,19 @@ impl DecisionContext<'_> {
     fn may_reach_sale_limit(&self, rules: &ProductRules, command: &ReserveCommand) -> bool {
         rules.sale_limit != 0
             && (command.quantity > rules.sale_limit
-                || self.filters.may_have_sale_units(rules, command.user.into()))
+                || self.may_have_sale_units(rules, command.user))
+    }
+
+    /// Whether the sale of a product has a limit, and the user may have units that count for it.
+    pub(super) fn may_have_sale_units(&self, rules: &ProductRules, user: u64) -> bool {
+        rules.sale.as_ref().filter(|_| rules.sale_limit != 0).is_some_and(|sale| {
+            !rules.has_all_sale_buyers || self.keys.may_contain_sale_buyer(sale.source.id, user)
+        })
     }
 
     #[inline]
-    fn may_have_units(&self, command: &ReserveCommand) -> bool {
-        self.filters.may_contain_buyer(command.product.into(), command.user.into())
+    pub(super) fn may_know_id(&self, id: u128) -> bool {
+        self.published.may_know_id(self.keys, id.into())
     }
 }
 

@@ -207,7 +207,7 @@ impl Frontend {
             }
             let decision = self.decide(&mut attempt, ticket, applied, is_confirmed, now);
             if let Some(later) = items.get(usize::from(item_index) + PREFETCH_DISTANCE) {
-                self.prefetch_for(later.parts().0, last_name.1, decision);
+                self.prefetch_for(later.parts().0, decision);
             }
             match decision {
                 ReserveDecision::Defer if self.deferred_items < self.limits.deferred_max => {
@@ -252,20 +252,20 @@ impl Frontend {
         named.or_else(|| ProductKey::padded_number(name).filter(is_old)).unwrap_or_default().0
     }
 
-    /// Prefetches the ban of a later request, and the part of a filter that it will need if it gets
-    /// the same decision as the current one. Long runs of requests get the same decision. If its
-    /// product has a name, it is probably the one with the number `last_named`.
+    /// Prefetches the ban of a later request, and the line of a table that it will need if it has
+    /// the product and the decision of the current one. Long runs of requests share both.
     #[inline]
-    fn prefetch_for(&self, later: &ReserveItem, last_named: u64, current: ReserveDecision) {
+    fn prefetch_for(&self, later: &ReserveItem, current: ReserveDecision) {
         self.published.bans.prefetch(later.user());
-        match current {
-            ReserveDecision::Refuse(_) => self.filters.prefetch_id_lookup(later.id()),
-            ReserveDecision::Admit => {
-                let product =
-                    if later.product().0 == 0 { last_named.into() } else { later.product() };
-                self.filters.prefetch_buyer_lookup(product, later.user());
+        let Some(keys) = &self.keys else { return };
+        match (current, &self.last_product_gate) {
+            (ReserveDecision::Refuse(_), _) => keys.prefetch_id(later.id().0),
+            (ReserveDecision::Admit, Some((product, product_gate))) => {
+                if [0, product.0].contains(&later.product().0) {
+                    keys.prefetch_buyer(product_gate.state.slot, later.user().0);
+                }
                 if later.attempt == ATTEMPT_UNMARKED {
-                    self.filters.prefetch_id_lookup(later.id());
+                    keys.prefetch_id(later.id().0);
                 }
             }
             _ => {}
@@ -295,7 +295,7 @@ impl Frontend {
         let stripe = usize::from(self.thread);
         let context = DecisionContext {
             published: &self.published,
-            filters: &self.filters,
+            keys: self.keys.as_ref().expect("requests are decided while the gate is open"),
             stripe,
             applied,
             is_confirmed,

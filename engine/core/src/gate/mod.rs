@@ -11,16 +11,14 @@
 //! would refuse are not written to the log. The ledger does not rely on the gate.
 //!
 //! The folder also contains the state that the replica publishes: [`ProductStateCell`],
-//! [`AppliedCell`], [`GrowingFilter`], the bans, and the buckets of the rate limits. All of it
-//! is lock-free and has no `unsafe` code. `tests/gate_loom.rs` checks the tokens, the cells
-//! and the filters with loom.
+//! [`AppliedCell`], the bans, and the buckets of the rate limits. All of it
+//! is lock-free and has no `unsafe` code. `tests/gate_loom.rs` checks the tokens and the cells
+//! with loom.
 //!
 //! Deliberately not here: refusing and deferring requests (`frontend`), and opening and shutting
 //! the gate (`replica`).
 
 mod banned_users;
-pub mod cuckoo_filter;
-pub mod growing_filter;
 mod lent_tokens;
 mod product_rules;
 pub mod product_state;
@@ -37,8 +35,6 @@ use papaya::HashMap;
 use sluice_protocol::ProductId;
 
 pub use banned_users::BannedUsers;
-pub use cuckoo_filter::CuckooFilter;
-pub use growing_filter::GrowingFilter;
 pub use lent_tokens::LentTokens;
 pub(crate) use product_rules::{ProductRules, PublishedSale};
 pub use product_state::{AppliedCell, AppliedPosition, ProductStateCell, PublishedProductState};

@@ -64,6 +64,8 @@ pub struct ProductStateCell {
     rules: ArcSwapOption<ProductRules>,
     /// Whether its number with leading zeros still finds the product.
     pub(crate) predates_names: bool,
+    /// Its slot in the ledger, under which its buyers are stored.
+    pub(crate) slot: u32,
 }
 
 impl ProductStateCell {
@@ -73,6 +75,7 @@ impl ProductStateCell {
             state: Seqlock::new(state.into_words()),
             rules: ArcSwapOption::empty(),
             predates_names: false,
+            slot: 0,
         }
     }
 

@@ -8,7 +8,6 @@ use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, ProductId, UserId};
 
 use super::publisher::{self, EffectCollector, Publisher};
-use crate::filters::FilterAccess;
 use crate::gate::{Gate, PublishedSale};
 use crate::ledger::{Image, Ledger};
 use crate::published::PublishedState;
@@ -40,7 +39,6 @@ pub(super) struct EntryChange {
 pub(super) struct AppliedLedger {
     ledger: Ledger,
     publisher: Publisher,
-    filters: FilterAccess,
     /// The answers of the last entry. This buffer and the next one are reused, to avoid
     /// allocations. Both are empty between two entries.
     answers: Vec<Answer>,
@@ -60,7 +58,6 @@ impl AppliedLedger {
         let publisher = Publisher::new(published, stripes, &mut ledger);
         Self {
             ledger,
-            filters: FilterAccess::new(publisher.published()),
             publisher,
             answers: Vec::new(),
             credits: Vec::new(),
@@ -107,7 +104,6 @@ impl AppliedLedger {
         debug_assert!(self.answers.is_empty(), "the requests of the last entry are answered");
         let mut collector = EffectCollector {
             published: self.publisher.published(),
-            filters: &self.filters,
             answers: &mut self.answers,
             credits: &mut self.credits,
             events: &mut self.events,

@@ -9,10 +9,9 @@ use std::sync::Arc;
 use hashbrown::HashMap;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::text::{TextFields, TextList};
-use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
+use sluice_protocol::{Answer, ProductId, Status, UserId};
 
 use crate::fault::{self, Mutant};
-use crate::filters::FilterAccess;
 use crate::gate::{
     Gate, ProductRules, ProductStateCell, PublishedLine, PublishedLines, PublishedProductState,
     PublishedSale,
@@ -21,7 +20,7 @@ use crate::hash_key::HashKey;
 use crate::ledger::command::{ArchivedHandedRefusals, CommandBatch};
 use crate::ledger::effect::{EffectSink, LedgerEvent};
 use crate::ledger::{Ledger, LedgerSale, ProductState};
-use crate::published::{PublishedState, sale_as_product};
+use crate::published::PublishedState;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 use crate::stream::{EventBlock, EventLogStep};
 
@@ -61,12 +60,10 @@ pub(super) struct Publisher {
     stripes: usize,
 }
 
-/// Collects the effects of one entry. Changes of the filters are not collected, but published at
-/// once.
+/// Collects the effects of one entry. The id horizon is published at once.
 #[derive(Debug)]
 pub(super) struct EffectCollector<'a> {
     pub(super) published: &'a PublishedState,
-    pub(super) filters: &'a FilterAccess,
     pub(super) answers: &'a mut Vec<Answer>,
     /// Changes of the free units: the product and the sum of its changes, in the order of the
     /// effects.
@@ -100,18 +97,6 @@ impl EffectSink for EffectCollector<'_> {
         }
     }
 
-    fn on_buyer(&mut self, product: ProductId, user: UserId, has_units: bool) {
-        self.filters.set_buyer(product, user, has_units);
-    }
-
-    fn on_sale_buyer(&mut self, sale: u64, user: UserId, has_units: bool) {
-        self.filters.set_buyer(sale_as_product(sale), user, has_units);
-    }
-
-    fn on_known_id(&mut self, id: ReservationId, has_outcome: bool) {
-        self.filters.set_known_id(id, has_outcome);
-    }
-
     fn on_id_horizon(&mut self, time_ms: u64) {
         self.published.set_id_horizon(time_ms);
     }
@@ -124,18 +109,10 @@ impl EffectSink for EffectCollector<'_> {
         self.has_refusals = true;
         self.published.refusals.inherit(refusals);
     }
-
-    fn prefetch_buyers(&mut self, buyers: impl Iterator<Item = (ProductId, UserId)>) {
-        self.filters.prefetch_buyers(buyers);
-    }
-
-    fn prefetch_known_ids(&mut self, ids: impl Iterator<Item = ReservationId>) {
-        self.filters.prefetch_ids(ids);
-    }
 }
 
 impl Publisher {
-    /// Publishes a loaded ledger: filters, product states and the applied index. The gate stays
+    /// Publishes a loaded ledger: its tables, product states and the applied index. The gate stays
     /// shut.
     pub(super) fn new(published: Arc<PublishedState>, stripes: usize, ledger: &mut Ledger) -> Self {
         let hash_key = published.hash_key();
@@ -157,7 +134,7 @@ impl Publisher {
         self.published.set_gate(None);
         self.published.stream.recent.reset(ledger.sequence() + 1);
         self.published.stream.replace_groups(ledger.groups());
-        self.published.refill_filters(ledger);
+        self.published.set_keys(ledger);
         self.sales_version = None;
         self.published.bans.clear();
         for ban in ledger.stored_bans() {
@@ -267,6 +244,7 @@ impl Publisher {
         let cell = shard.entry(state.product).or_insert_with(|| {
             is_new = true;
             let mut cell = ProductStateCell::new(published_state);
+            cell.slot = ledger.product_slot(state.product).expect("the ledger has the product");
             cell.predates_names = ledger.predates_names(state.product);
             Arc::new(cell)
         });

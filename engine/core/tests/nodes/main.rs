@@ -13,7 +13,6 @@ mod support;
 mod access;
 mod baskets;
 mod clocks;
-mod colliding_keys;
 mod digests;
 mod follower_reads;
 mod full_disk;

@@ -368,12 +368,12 @@ fn a_frame_is_answered_once_if_the_replica_refuses_some_items_and_proposes_other
 }
 
 #[test]
-fn refusals_are_not_written_to_the_log_even_if_the_id_filter_is_overfull() {
+fn refusals_are_not_written_to_the_log_after_the_id_table_has_grown() {
     let mut node = TestNode::new();
     node.put(1, 1, TERMS);
     node.reserve(1, 1, 1, 1);
     node.put(2, 1, ProductTerms { opens_ms: START_MS + 5000, ..TERMS });
-    // The filter of known ids was created for far fewer ids than these.
+    // The table was created for far fewer ids than these.
     for id in 2..=10_000 {
         node.resolve(id);
     }

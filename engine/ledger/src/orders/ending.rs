@@ -143,9 +143,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Forgets the anchor of a line that is about to be forgotten, if it has one.
     pub(crate) fn forget_anchor(&mut self, line: u32) {
         if let Some(slot) = self.ledger.anchor_of(line) {
-            let mut anchor = self.ledger.records.free(slot);
+            let mut anchor = *self.ledger.records.get(slot);
             anchor.time_ms = anchor.time_ms.max(self.ledger.records.get(line).time_ms);
             self.report_forgotten(&anchor);
+            self.ledger.records.free(slot);
         }
     }
 }

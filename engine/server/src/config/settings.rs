@@ -213,7 +213,7 @@ sections! {
         /// Maximum requests that the replica processes for one net thread at a time. Further
         /// requests wait, and the server stops reading from the connections that send most.
         replica_items_max: usize = "replica-items-max", "65536", SettingKind::count(1024, 10_000_000);
-        /// Expected number of records. Tables and filters start with this capacity, and grow in
+        /// Expected number of records. Tables start with this capacity, and grow in
         /// small steps beyond it.
         records_expected: usize = "records-expected", "1000000", SettingKind::count(1_000, 200_000_000);
         /// Number of refusals of Redis and HTTP requests that the leader remembers, so that a late

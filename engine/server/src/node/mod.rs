@@ -61,7 +61,6 @@ use sluice_core::session::ServerInfo;
 use sluice_protocol::{ClusterId, NodeId};
 use sluice_storage::data_dir::DataDir;
 use sluice_storage::failpoint::{self, Point};
-use sluice_storage::recovery::on_two_threads;
 use sluice_storage::snapshot::SnapshotReader;
 use sluice_storage::wal::LogStore;
 
@@ -351,13 +350,11 @@ fn listen_for_peers(address: SocketAddr) -> Result<TcpListener, NodeError> {
     listener::listen(address).map_err(|source| NodeError::ListenForPeers { address, source })
 }
 
-/// Creates the empty published state. A full filter grows by adding a layer, and each layer makes
-/// lookups slower. So the filters start with capacity for all existing records.
+/// Creates the empty published state. The rate limits get space for all existing users.
 fn new_published(config: &Config, opened: &RecoveredNode) -> PublishedState {
     let records = opened.recovered.ledger.totals().records as usize;
     let keys = config.limits.records_expected.max(records + records / 4);
     PublishedState::new(opened.identity.node, keys, opened.hash_key)
-        .with_join(on_two_threads)
         .with_lookup_index(config.node.lookup_index)
         .with_refusal_limits(config.limits.refusal_limits())
 }
