@@ -11,8 +11,8 @@
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering, fence};
 
+use memmap2::{MmapMut, MmapRaw};
 use prefetch_index::prefetch_index;
-use zerocopy::FromZeros;
 
 pub(super) const LINE_WORDS: usize = 8;
 
@@ -29,15 +29,38 @@ pub(super) struct ShardLines {
     states: Box<[AtomicU64]>,
 }
 
-/// The allocator would write to all pages of an aligned allocation, so a slab aligns itself.
-struct LineSlab {
-    words: Box<[AtomicU64]>,
-    first_word: usize,
+/// A mapping of its own, because the allocator might write to all its pages at once.
+struct LineSlab(MmapRaw);
+
+impl LineSlab {
+    fn new(lines: usize) -> Self {
+        let pages = MmapMut::map_anon(lines * size_of::<LineWords>());
+        Self(pages.expect("cannot allocate memory for a table").into())
+    }
+
+    #[inline]
+    #[allow(unsafe_code, reason = "a mapping has no safe view as atomics")]
+    fn lines(&self) -> &[LineWords] {
+        let (start, len) = (self.0.as_mut_ptr(), self.0.len() / size_of::<LineWords>());
+        // SAFETY: The private mapping is zeroed, starts at a page, and lives as long as `self`.
+        // It is accessed only through these atomics.
+        unsafe { std::slice::from_raw_parts(start.cast(), len) }
+    }
 }
 
 impl ShardLines {
     pub(super) fn new(shards: usize) -> Self {
-        Self { slabs: Default::default(), states: zeroed_words(shards) }
+        Self { slabs: Default::default(), states: (0..shards).map(|_| AtomicU64::new(0)).collect() }
+    }
+
+    /// Asks for huge pages, because all shards will get `len` lines. A lookup then waits less for
+    /// the page tables. They make a whole slab resident, so it must be used to at least a third.
+    pub(super) fn expect_len(&self, len: usize) {
+        for slab in 0..(len * 3 / 2).ilog2() as usize {
+            // Without huge pages, the table is only slower.
+            #[cfg(target_os = "linux")]
+            let _ = self.slab(slab).0.advise(memmap2::Advice::HugePage);
+        }
     }
 
     /// The shard that the upper 16 bits of a hash select.
@@ -54,16 +77,16 @@ impl ShardLines {
 
     #[inline]
     pub(super) fn line(&self, shard: usize, line: usize) -> &LineWords {
-        let (words, start) = self.locate(shard, line).expect("the shard has this line");
-        words[start..].first_chunk().expect("a slab has whole lines")
+        let (lines, index) = self.locate(shard, line).expect("the shard has this line");
+        &lines[index]
     }
 
     /// Starts to load a line, and the next one, into which it overflows. They need not exist.
     #[inline]
     pub(super) fn prefetch(&self, shard: usize, line: usize) {
-        if let Some((words, start)) = self.locate(shard, line) {
-            prefetch_index(words, start);
-            prefetch_index(words, start + LINE_WORDS);
+        if let Some((lines, index)) = self.locate(shard, line) {
+            prefetch_index(lines, index);
+            prefetch_index(lines, index + 1);
         }
     }
 
@@ -91,24 +114,20 @@ impl ShardLines {
     /// Gives a shard `len` empty lines, within [`Self::change`].
     pub(super) fn clear(&self, shard: usize, len: usize) {
         for slab in 0..=len.ilog2() as usize {
-            self.slabs[slab].get_or_init(|| {
-                let words = zeroed_words(((self.states.len() << slab) + 1) * LINE_WORDS);
-                LineSlab { first_word: words.as_ptr().align_offset(size_of::<LineWords>()), words }
-            });
+            self.slab(slab);
         }
         for line in 0..len {
             self.line(shard, line).iter().for_each(|word| word.store(0, Ordering::Relaxed));
         }
     }
 
-    #[inline]
-    fn locate(&self, shard: usize, line: usize) -> Option<(&[AtomicU64], usize)> {
-        let slab = ((line as u32 + 1) | 1).ilog2() as usize;
-        let LineSlab { words, first_word } = self.slabs[slab].get()?;
-        Some((words, first_word + ((shard << slab) + line + 1 - (1 << slab)) * LINE_WORDS))
+    fn slab(&self, slab: usize) -> &LineSlab {
+        self.slabs[slab].get_or_init(|| LineSlab::new(self.states.len() << slab))
     }
-}
 
-fn zeroed_words(len: usize) -> Box<[AtomicU64]> {
-    <[AtomicU64]>::new_box_zeroed_with_elems(len).expect("cannot allocate memory for a table")
+    #[inline]
+    fn locate(&self, shard: usize, line: usize) -> Option<(&[LineWords], usize)> {
+        let slab = ((line as u32 + 1) | 1).ilog2() as usize;
+        Some((self.slabs[slab].get()?.lines(), (shard << slab) + line + 1 - (1 << slab)))
+    }
 }

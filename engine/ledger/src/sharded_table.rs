@@ -114,6 +114,7 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
             // average. A margin of four standard deviations is enough.
             let places = capacity / shards + 4 * ((capacity / shards).isqrt() + 1);
             let lines = (places * LOAD_DENOMINATOR).div_ceil(LOAD_NUMERATOR * N);
+            table.reader.0.expect_len(lines);
             // Give some shards up to an eighth more lines than others. Otherwise all of them would
             // grow at the same time.
             for number in 0..shards {
