@@ -7,7 +7,7 @@ use sluice_access::accounts::Login;
 use sluice_client::{Client, Error};
 use sluice_json::views::{with_cause, with_finality};
 use sluice_protocol::outcome::Outcome;
-use sluice_protocol::report::{Report, StatusClass};
+use sluice_protocol::report::{Report, ReportStatus, StatusClass};
 
 use super::direct::CommandProgress::{self, Answered, InDoubt, NeedsRead, Open};
 use super::execute::execute_all;
@@ -80,10 +80,9 @@ fn after_doubt(reply: BatchReply) -> BatchReply {
         BatchReply::Reserve(outcome) => outcome.report().status,
         BatchReply::Other(reply) => reply.report.status,
     };
-    match status.class() {
-        StatusClass::Later | StatusClass::Unanswered => BatchReply::Other(Error::Unanswered.into()),
-        _ => reply,
-    }
+    let is_undecided = matches!(status.class(), StatusClass::Later | StatusClass::Unanswered)
+        || matches!(status, ReportStatus::Full | ReportStatus::Forbidden);
+    if is_undecided { BatchReply::Other(Error::Unanswered.into()) } else { reply }
 }
 
 #[cfg(test)]
@@ -94,7 +93,8 @@ mod tests {
 
     #[test]
     fn only_an_outcome_ends_the_doubt_about_an_earlier_attempt() {
-        let undecided = [Unavailable, Queueing, Limited].map(|status| (status, OutcomeUnknown));
+        let undecided = [Unavailable, Queueing, Limited, Full, Forbidden]
+            .map(|status| (status, OutcomeUnknown));
         for (status, expected) in undecided.into_iter().chain([Reserved, SoldOut].map(|s| (s, s))) {
             let reply = after_doubt(BatchReply::Other(status.into()));
             assert!(matches!(reply, BatchReply::Other(it) if it.report.status == expected));
