@@ -285,28 +285,6 @@ mod tests {
         }
     }
 
-    /// The writer moves the lasting keys, by growth and by removing their neighbours.
-    #[test]
-    fn another_thread_finds_each_lasting_key_while_entries_move() {
-        for secret in 0..100 {
-            let mut table = Pairs::with_capacity(0, 0, HashKey::new(secret));
-            (1..=30).for_each(|key| table.insert(table.hash(key), Pair(key, 0)));
-            let lasting: Vec<_> = (21..=30_u64).map(|key| (key, table.hash(key))).collect();
-            let (reader, start) = (table.reader(), std::sync::Barrier::new(2));
-            std::thread::scope(|scope| {
-                let writer = scope.spawn(|| {
-                    start.wait();
-                    (1..=20).for_each(|key| assert!(remove(&mut table, key).is_some()));
-                    (31..2000).for_each(|key| table.insert(table.hash(key), Pair(key, 0)));
-                });
-                start.wait();
-                for (key, hash) in lasting.iter().cycle().take_while(|_| !writer.is_finished()) {
-                    assert!(reader.may_contain(*hash, |pair| pair.0 == *key), "key {key} is lost");
-                }
-            });
-        }
-    }
-
     #[test]
     fn a_search_that_overlaps_a_move_proves_nothing() {
         let table = std::cell::RefCell::new(Pairs::with_capacity(0, 8, HashKey::new(1)));

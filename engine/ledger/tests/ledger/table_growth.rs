@@ -106,6 +106,27 @@ fn assert_grew_in_small_steps(growing: &GrowingLedger) {
 }
 
 #[test]
+fn another_thread_finds_each_id_and_buyer_while_the_tables_grow() {
+    let mut growing = GrowingLedger::new(0);
+    growing.apply(CommandBatch::PutProduct(vec![put(1)]));
+    let keys = growing.ledger.keys().reader();
+    let mut sell = |entry: u64| {
+        let numbers = entry * COMMANDS_PER_ENTRY..(entry + 1) * COMMANDS_PER_ENTRY;
+        growing.apply(CommandBatch::Reserve(numbers.map(reserve).collect()));
+    };
+    sell(0);
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| (1..200).for_each(sell));
+        for number in (0..COMMANDS_PER_ENTRY).cycle().take_while(|_| !writer.is_finished()) {
+            assert!(keys.may_contain_id(id(number)) && keys.may_contain_buyer(0, number));
+        }
+    });
+    for unknown in RECORDS..RECORDS + 10_000 {
+        assert!(!keys.may_contain_id(id(unknown)) && !keys.may_contain_buyer(0, unknown));
+    }
+}
+
+#[test]
 fn no_put_moves_many_products() {
     const PRODUCTS: u64 = 200_000;
     let mut growing = GrowingLedger::new(0);
