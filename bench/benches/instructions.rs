@@ -27,7 +27,7 @@ use zerocopy::IntoBytes;
 /// Pairs of a number of requests in a frame and the expected instructions for each reservation.
 /// They were measured on x86-64, with Rust 1.95 and the test profile. If a change needs more,
 /// update these numbers, and give the reason in its commit.
-const BASELINES: [(u64, u64); 2] = [(1, 32_517), (1024, 5_055)];
+const BASELINES: [(u64, u64); 2] = [(1, 31_998), (1024, 4_526)];
 
 /// How much the instructions may grow, in percent.
 const GROWTH_PERCENT_MAX: u64 = 10;
