@@ -10,6 +10,7 @@
 //!
 //! Deliberately not here: the files of sled, which calls the operating system itself.
 
+mod direct_writes;
 mod disk_path;
 mod os;
 
@@ -77,6 +78,12 @@ pub trait DiskFile: Debug + Send + Sync {
 
     /// Makes earlier changes durable. After an error, they may be lost: never repeat the call.
     fn sync(&self, scope: SyncScope) -> io::Result<()>;
+
+    /// Lets writes of whole pages go past the page cache, and returns whether they can. They still
+    /// need a sync.
+    fn bypass_cache(&mut self) -> bool {
+        false
+    }
 
     /// Locks the file until it is closed. Returns `false` if another handle has locked it.
     fn try_lock(&self) -> io::Result<bool>;

@@ -1,4 +1,4 @@
-//! The file system of the operating system. It passes each call on, without buffers or retries.
+//! The file system of the operating system. It passes each call on, without delays or retries.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
@@ -8,6 +8,7 @@ use std::path::Path;
 
 use rustix::fs::{statvfs, syncfs};
 
+use super::direct_writes::DirectWrites;
 use super::{DiskFile, FileHandle, FileSystem, OpenMode, PathKind, SyncScope};
 
 /// The mode of new files. The log and the snapshots contain the keys of tickets and lines.
@@ -21,7 +22,7 @@ const SHARED_MODE_BITS: u32 = 0o077;
 pub(super) struct OsFileSystem;
 
 #[derive(Debug)]
-struct OsFile(File);
+struct OsFile(File, Option<DirectWrites>);
 
 impl FileSystem for OsFileSystem {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<FileHandle> {
@@ -32,7 +33,7 @@ impl FileSystem for OsFileSystem {
             .truncate(mode == OpenMode::Truncate)
             .mode(FILE_MODE)
             .open(path)?;
-        Ok(Box::new(OsFile(file)))
+        Ok(Box::new(OsFile(file, None)))
     }
 
     fn kind(&self, path: &Path) -> io::Result<PathKind> {
@@ -86,11 +87,20 @@ impl DiskFile for OsFile {
     }
 
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        self.1.as_ref().map_or(Ok(()), |direct| direct.end(&self.0))?;
         self.0.read_exact_at(buffer, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, offset)
+        match &self.1 {
+            Some(direct) => direct.write_all_at(&self.0, bytes, offset),
+            None => self.0.write_all_at(bytes, offset),
+        }
+    }
+
+    fn bypass_cache(&mut self) -> bool {
+        self.1 = DirectWrites::begin(&self.0);
+        self.1.is_some()
     }
 
     fn sync(&self, scope: SyncScope) -> io::Result<()> {

@@ -32,6 +32,9 @@ const ZERO_WRITE_BYTES: usize = 32 * 1024;
 /// one of these syncs.
 const ZERO_SYNC_BYTES: u64 = 128 * 1024;
 
+/// How many bytes of zeros one call writes past the page cache. No sync has to write them later.
+const DIRECT_ZERO_BYTES: usize = 256 * 1024;
+
 const MAGIC: [u8; 6] = *b"SLSEGM";
 const EXTENSION: &str = "segment";
 const TEMP_EXTENSION: &str = "tmp";
@@ -90,15 +93,19 @@ pub(super) fn create(
     let temp_path = path.with_extension(TEMP_EXTENSION);
     let io = |e| StoreError::from_io(&temp_path, "creating a log segment", e);
     let len = segment_len(number, dir.free_bytes().map_err(io)?, options);
-    let file = temp_path.open(OpenMode::Truncate).map_err(io)?;
-    let mut bytes = vec![0; ZERO_WRITE_BYTES.min(len as usize)];
+    let mut file = temp_path.open(OpenMode::Truncate).map_err(io)?;
+    let is_direct = file.bypass_cache();
+    let write_len = if is_direct { DIRECT_ZERO_BYTES } else { ZERO_WRITE_BYTES };
+    let mut bytes = vec![0; write_len.min(len as usize)];
     bytes[..HEADER_LEN].copy_from_slice(header(number, salt, len).as_bytes());
-    for at in (0..len).step_by(ZERO_WRITE_BYTES) {
+    for at in (0..len).step_by(write_len) {
         if at > 0 && at.is_multiple_of(ZERO_SYNC_BYTES) {
-            file.sync(SyncScope::Data).map_err(io)?;
+            if !is_direct {
+                file.sync(SyncScope::Data).map_err(io)?;
+            }
             pause();
         }
-        file.write_all_at(&bytes, at).map_err(io)?;
+        file.write_all_at(&bytes[..bytes.len().min((len - at) as usize)], at).map_err(io)?;
         bytes[..HEADER_LEN].fill(0);
     }
     failpoint::check(Point::SegmentRename).and_then(|()| file.sync(SyncScope::All)).map_err(io)?;
