@@ -28,8 +28,8 @@ use crate::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
 use crate::text_table::TextTable;
 
 /// The id table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With
-/// ten million ids, a shard has about 2,500 entries.
-const SHARD_BITS: u32 = 12;
+/// ten million ids, a shard has about 5,000 entries.
+const SHARD_BITS: u32 = 11;
 
 /// The ends of the lists. Together with the rows, they are the whole replicated state of the
 /// records.

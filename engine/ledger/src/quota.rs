@@ -14,8 +14,8 @@ use crate::settings::PRODUCTS_MAX;
 use crate::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
 
 /// The table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With
-/// ten million entries, a shard has about 2,500 of them.
-const SHARD_BITS: u32 = 12;
+/// ten million entries, a shard has about 5,000 of them.
+const SHARD_BITS: u32 = 11;
 
 /// Bits of the packed field that contain the number of units. The other bits contain the product's
 /// slot. So an entry has 16 bytes instead of 24.
