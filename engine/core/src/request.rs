@@ -291,6 +291,11 @@ impl ReplicaRequest {
         indexes.iter().map(|item_index| self.texts.get(*item_index))
     }
 
+    /// The same as encoded entries. Those of neighbouring items are one slice.
+    pub(crate) fn encoded_texts(&self) -> impl Iterator<Item = &[u8]> {
+        self.texts.0.iter().flat_map(|list| list.encoded(&self.item_indexes))
+    }
+
     /// The number of items when the request was created, including those answered early.
     pub fn initial_len(&self) -> usize {
         self.len() + self.answered_early.len()

@@ -112,6 +112,28 @@ impl<'a> TextFields<'a> {
         OrderLink::split(self.order)
     }
 
+    #[inline]
+    fn has_only(&self, allowed: TextKinds) -> bool {
+        let present = [self.order, self.note, self.id, self.user, self.product]
+            .iter()
+            .fold(0, |bits, text| bits << 1 | u8::from(!text.is_empty()));
+        present & !allowed.0 == 0
+    }
+
+    /// Recognises most valid texts in one pass over their `entry`: ASCII that is no number or UUID.
+    #[inline]
+    fn is_plainly_valid(&self, entry: &[u8], allowed: TextKinds) -> bool {
+        let names = &entry[LENGTHS_LEN..][..self.product.len() + self.user.len() + self.id.len()];
+        let is_no_number = |name: &[u8]| name.is_empty() || !name.iter().all(u8::is_ascii_digit);
+        // The highest bit is set for NUL, and for all that is not ASCII.
+        names.iter().fold(0, |bits, byte| bits | byte | byte.wrapping_sub(1)) < 128
+            && self.has_only(allowed)
+            && self.order.is_empty()
+            && is_no_number(self.product)
+            && is_no_number(self.user)
+            && !matches!(self.id.len(), 32 | 36)
+    }
+
     /// Whether a request may have these texts. A number or a UUID belongs into the item, or one
     /// name would have two meanings.
     fn is_valid(&self, allowed: TextKinds) -> bool {
@@ -119,10 +141,7 @@ impl<'a> TextFields<'a> {
             bytes.is_empty()
                 || as_name(bytes).is_some_and(|text| check_name(text).is_ok() && !is_plain(text))
         };
-        let present = [self.order, self.note, self.id, self.user, self.product]
-            .iter()
-            .fold(0, |bits, text| bits << 1 | u8::from(!text.is_empty()));
-        present & !allowed.0 == 0
+        self.has_only(allowed)
             && is_name(self.product, |text| plain_number(text).is_some())
             && is_name(self.user, |text| plain_number(text).is_some())
             && is_name(self.id, |text| plain_uuid(text).is_some())
@@ -189,7 +208,10 @@ impl TextList {
     /// [`DecodeError::BadText`] if one is not `allowed`, or cannot be a name.
     #[inline]
     pub fn check(&self, allowed: TextKinds) -> Result<(), DecodeError> {
-        let is_valid = (0..self.starts.len()).all(|index| self.get(index).is_valid(allowed));
+        let is_valid = self.starts.iter().enumerate().all(|(index, start)| {
+            let (texts, entry) = (self.get(index), &self.bytes[*start as usize..]);
+            texts.is_plainly_valid(entry, allowed) || texts.is_valid(allowed)
+        });
         is_valid.then_some(()).ok_or(DecodeError::BadText)
     }
 
@@ -210,6 +232,25 @@ impl TextList {
         TextFields::decode(&self.bytes[*start as usize..]).expect("the entries were checked").0
     }
 
+    /// The entries of these items. Those of neighbours are one slice, so a frame is copied at once.
+    pub fn encoded<'a>(&'a self, indexes: &'a [u16]) -> impl Iterator<Item = &'a [u8]> {
+        let start = |index: u16| self.starts.get(usize::from(index)).map(|start| *start as usize);
+        let runs =
+            indexes.chunk_by(move |index, next| index + 1 == *next && start(*next).is_some());
+        runs.map(move |run| match (start(run[0]), start(run[run.len() - 1] + 1)) {
+            (Some(first), end) => &self.bytes[first..end.unwrap_or(self.bytes.len())],
+            (None, _) => &[0; LENGTHS_LEN],
+        })
+    }
+
+    /// Moves the entries to a list without spare memory. This one keeps its memory for the next.
+    pub fn take_exact(&mut self) -> Self {
+        let taken = self.clone();
+        self.bytes.clear();
+        self.starts.clear();
+        taken
+    }
+
     /// Sets the texts of an item.
     ///
     /// # Panics
@@ -219,17 +260,27 @@ impl TextList {
         if fields.is_empty() {
             return;
         }
+        self.pad_to(index);
+        self.starts.push(self.bytes.len() as u32);
+        fields.encode(&mut self.bytes);
+    }
+
+    #[inline]
+    fn pad_to(&mut self, index: usize) {
         assert!(index >= self.starts.len(), "texts are added in the order of their items");
-        while self.starts.len() <= index {
-            let entry = if self.starts.len() == index { fields } else { TextFields::NONE };
+        while self.starts.len() < index {
             self.starts.push(self.bytes.len() as u32);
-            entry.encode(&mut self.bytes);
+            self.bytes.extend_from_slice(&[0; LENGTHS_LEN]);
         }
     }
 
     /// Appends the texts of `other`, whose first item has this index.
     pub fn append(&mut self, index: usize, other: &Self) {
-        (0..other.starts.len()).for_each(|nth| self.set(index + nth, other.get(nth)));
+        if !other.is_empty() {
+            self.pad_to(index);
+            self.starts.extend(other.starts.iter().map(|start| start + self.bytes.len() as u32));
+            self.bytes.extend_from_slice(&other.bytes);
+        }
     }
 
     /// Appends the entries of `count` items, also if none has a text.
@@ -250,5 +301,41 @@ impl<'a> FromIterator<TextFields<'a>> for TextList {
 impl fmt::Debug for TextList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries((0..self.starts.len()).map(|index| self.get(index))).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_quick_check_agrees_with_the_full_one() {
+        let uuid = b"7c9e6679742540de944b000000000000";
+        let names: [&[u8]; 10] =
+            [b"", b"a", b"12", b"012", b"1a", b"a\0", b"\xc3", b"\xa4", b"\x80", uuid];
+        for nth in 0..1000 {
+            let [product, user, id] = [nth / 100, nth / 10, nth].map(|nth| names[nth % 10]);
+            let texts = TextFields { product, user, id, ..TextFields::NONE };
+            for allowed in [TextKinds::USER, TextKinds::ALL] {
+                let is_accepted = TextList::from_iter([texts]).check(allowed).is_ok();
+                assert_eq!(is_accepted, texts.is_valid(allowed), "{texts:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn copied_entries_equal_those_that_are_encoded_one_by_one() {
+        let items = ["", "a", "bb", "", "c", "", ""]
+            .map(|id| TextFields { id: id.as_bytes(), ..TextFields::NONE });
+        let list = TextList::from_iter(items);
+        for chosen in 0..128 {
+            let indexes: Vec<u16> = (0..7).filter(|index| chosen >> index & 1 == 1).collect();
+            let mut expected = Vec::new();
+            indexes.iter().for_each(|index| items[usize::from(*index)].encode(&mut expected));
+            assert_eq!(list.encoded(&indexes).collect::<Vec<_>>().concat(), expected);
+        }
+        let mut twice = list.clone();
+        twice.append(items.len(), &list);
+        assert_eq!(twice, items.into_iter().chain(items).collect());
     }
 }

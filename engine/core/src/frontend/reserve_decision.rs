@@ -389,7 +389,7 @@ pub(super) fn to_attempt(
 ) -> ReserveAttempt {
     let command = ReserveCommand {
         id: item.id().0,
-        product: if name.is_empty() { item.product().0 } else { crc32fast::hash(name).into() },
+        product: item.product().0,
         user: item.user().0,
         quantity: item.quantity(),
         ticket: TicketVerdict::Absent,
@@ -398,7 +398,10 @@ pub(super) fn to_attempt(
     if item.attempt == limits::ATTEMPT_UNMARKED {
         let is_single_use = ticket.is_some_and(|it| it.claims().reservation == Some(item.id()))
             && !fault::is_on(Mutant::TicketRefusalRemembered);
-        let copy_key = (!is_single_use).then(|| published.refusals.key(&command, ticket));
+        // The copies of a request share a key, whichever number its name finds.
+        let product = if name.is_empty() { command.product } else { crc32fast::hash(name).into() };
+        let named = ReserveCommand { product, ..command };
+        let copy_key = (!is_single_use).then(|| published.refusals.key(&named, ticket));
         let mut attempt = ReserveAttempt::new(command, false, copy_key);
         (attempt.is_unmarked, attempt.has_name) = (true, !name.is_empty());
         return attempt;

@@ -160,7 +160,12 @@ impl AppliedLedger {
     /// Publishes the events of the entries since the last call. Returns them, so that the caller
     /// can write them to the event files.
     pub(super) fn publish_events(&mut self) -> Option<EventLogStep> {
-        self.publisher.publish_events(&mut self.events, std::mem::take(&mut self.event_texts))
+        let texts = if self.event_texts.is_empty() {
+            TextList::new()
+        } else {
+            self.event_texts.take_exact()
+        };
+        self.publisher.publish_events(&mut self.events, texts)
     }
 
     /// Creates and opens the gate for a term. No request may be in flight.

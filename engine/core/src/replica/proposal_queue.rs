@@ -43,7 +43,7 @@ fn encoded_len(request: &ReplicaRequest) -> usize {
     if request.texts.is_empty() {
         return commands_len;
     }
-    let texts_len: usize = request.command_texts().map(|texts| texts.encoded_len()).sum();
+    let texts_len: usize = request.encoded_texts().map(<[u8]>::len).sum();
     commands_len + CommandBatch::Texts(Vec::new()).encoded_len() + texts_len
 }
 
@@ -57,7 +57,7 @@ fn append(batches: &mut Vec<CommandBatch>, request: &ReplicaRequest) {
         batches.push(commands.clone());
     }
     if let [.., CommandBatch::Texts(bytes), _] = &mut batches[..] {
-        request.command_texts().for_each(|texts| texts.encode(bytes));
+        request.encoded_texts().for_each(|entries| bytes.extend_from_slice(entries));
     }
 }
 
