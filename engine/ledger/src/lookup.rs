@@ -44,7 +44,10 @@ impl ReservationFilter<'_> {
             (user, _) => FilterProbe::user(user.unwrap_or(0)),
         };
         let states = LISTED_STATES.into_iter().filter(is_selected);
-        states.map(|state| (probe(state), state == ReservationState::Held)).collect()
+        let mut probes: Vec<_> =
+            states.map(|state| (probe(state), state == ReservationState::Held)).collect();
+        probes.dedup();
+        probes
     }
 }
 
@@ -52,6 +55,11 @@ impl Ledger {
     /// Builds or drops the index that makes lookups fast. A new or loaded ledger has none.
     pub fn set_lookup_index(&mut self, is_on: bool) {
         self.records.index = is_on.then(|| LookupIndex::build(&self.records.rows));
+    }
+
+    /// The number of rows among which a lookup searches.
+    pub fn lookup_rows(&self) -> u64 {
+        self.records.rows.len().into()
     }
 
     /// The rows of the reply to a lookup, and their texts. The first row has only an answer.

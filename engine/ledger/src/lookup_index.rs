@@ -20,7 +20,7 @@ const FILTER_WORDS: usize = BLOCK_ROWS as usize / 2;
 const CHANGES_MAX: u32 = 4 * BLOCK_ROWS;
 
 /// One word of a filter, and the four bits in it that stand for a key.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(super) struct FilterProbe(usize, u64);
 
 impl FilterProbe {

@@ -16,12 +16,30 @@ use super::peer::PeerIdentity;
 use super::read_index::{read_index_context, read_index_number};
 use super::{Replica, ReplicaActions};
 use crate::fault::{self, Mutant};
+use crate::frontend::BUSY_RETRY_MS;
 use crate::ledger::command::CommandBatch;
 use crate::request::{ReplicaOperation, ReplicaRequest};
 use crate::time::Moment;
 
 /// On the leader.
 impl Replica {
+    /// Moves the lookups that may run now to the queue of reads.
+    pub(super) fn admit_lookups(&mut self, now: Moment, actions: &mut ReplicaActions) {
+        let (commands, rows) =
+            (self.pending_entries.commands(), self.applied.ledger().lookup_rows());
+        while let Some(next) = self.lookups.pop(commands, rows, now.mono_ms) {
+            match next {
+                Ok(lookup) => {
+                    self.read_queue.push(self.applied.published().read_indexes.request(), lookup);
+                }
+                Err(mut lookup) => {
+                    lookup.answer_all(Answer::busy(BUSY_RETRY_MS));
+                    actions.completed.push(lookup);
+                }
+            }
+        }
+    }
+
     pub(super) fn start_read_index(&mut self, actions: &mut ReplicaActions) {
         if self.node.raft.state != StateRole::Leader || !self.node.raft.commit_to_current_term() {
             return;

@@ -19,7 +19,7 @@
 //! - *Ledger:* `applied_ledger`: applies entries; `publisher`: publishes state for the net threads;
 //!   `digest`: compares the state of the replicas
 //! - *Reads:* `read_queue`: waiting reads; `follower_reads`: reads on a node that does not lead;
-//!   `ledger_answers`, `ledger_checks`: the answers
+//!   `ledger_answers`, `ledger_checks`: the answers; `lookup_pacer`: lookups yield to a sale
 //! - *Snapshots:* `snapshot`: when to create one; `snapshot_transfer`: sends and receives them
 //! - *Membership:* `cluster_members`: voters and learners; [`membership`]: its changes;
 //!   `membership_checks`: which changes are accepted; `removed_nodes`: when a removed node may
@@ -81,6 +81,7 @@ mod ledger_answers;
 mod ledger_checks;
 mod ledger_clock;
 mod log;
+mod lookup_pacer;
 pub mod membership;
 mod membership_checks;
 mod outbox;
@@ -208,6 +209,7 @@ pub struct Replica {
     digests: DigestExchange,
 
     read_queue: ReadQueue,
+    lookups: lookup_pacer::LookupPacer,
     follower_reads: FollowerReads,
 
     snapshots: SnapshotSchedule,
@@ -232,6 +234,7 @@ impl Replica {
     pub fn submit(&mut self, request: Box<ReplicaRequest>) {
         match &request.operation {
             ReplicaOperation::Commands(_) => self.proposal_queue.push(request),
+            ReplicaOperation::ListReservations(_) => self.lookups.push(request),
             _ => {
                 let read_index = self.applied.published().read_indexes.request();
                 self.read_queue.push(read_index, request);
@@ -280,6 +283,7 @@ impl Replica {
         self.proposal_queue.is_empty()
             && self.pending_entries.is_empty()
             && self.read_queue.is_empty()
+            && self.lookups.is_empty()
             && self.follower_reads.is_empty()
             && !self.snapshots.is_saving()
             && !self.is_handing_over()
@@ -298,6 +302,9 @@ impl Replica {
         loop {
             self.handle_role_change(actions);
             self.keep_time(now, false);
+            if !self.lookups.is_empty() {
+                self.admit_lookups(now, actions);
+            }
             self.start_read_index(actions);
             self.answer_reads(now, actions);
             self.expire_sessions(now, actions);

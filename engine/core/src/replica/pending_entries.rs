@@ -39,6 +39,11 @@ impl PendingEntries {
         self.entries.push_back(PendingEntry { index, term, requests });
     }
 
+    /// The number of commands in all entries.
+    pub(super) fn commands(&self) -> usize {
+        self.entries.iter().flat_map(|entry| &entry.requests).map(|request| request.len()).sum()
+    }
+
     /// Call it after an entry of `term` was applied at `index`. Removes the pending entries whose
     /// result is now known, and returns their requests. These are the entries up to `index`, and
     /// all entries of earlier terms.

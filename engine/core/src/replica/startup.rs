@@ -18,6 +18,7 @@ use super::hello_sender::HelloSender;
 use super::leadership::Leadership;
 use super::ledger_clock::LedgerClock;
 use super::log::LogCache;
+use super::lookup_pacer::LookupPacer;
 use super::membership::possible_members;
 use super::outbox::ReplicaOutbox;
 use super::peer::PeerHello;
@@ -94,6 +95,7 @@ impl Replica {
             return_pause: ReturnPause::NONE,
             pending_entries: PendingEntries::default(),
             read_queue: ReadQueue::default(),
+            lookups: LookupPacer::new(),
             read_indexes: LeaderReadIndexes::default(),
             follower_reads: FollowerReads::default(),
             durability: Durability::new(hard_state),
