@@ -260,6 +260,11 @@ impl Error {
         matches!(self, Self::Busy { retry_after_ms: Answer::DISK_FULL_RETRY_MS })
     }
 
+    /// Returns whether nothing was done because a restored cluster does not sell yet.
+    pub fn is_paused(&self) -> bool {
+        matches!(self, Self::Busy { retry_after_ms: Answer::RESTORED_RETRY_MS })
+    }
+
     /// Says which limit has caused [`Error::Full`] for a request of this kind, and what helps.
     pub fn full_explanation(request: FrameKind) -> String {
         const RAISE: &str = "raise `sluice limits --records-max`, and send the same request again";
@@ -309,6 +314,11 @@ fn busy_text(retry_after_ms: u32) -> String {
         Answer::DISK_FULL_RETRY_MS => {
             "the disk of the leader is nearly full, or too slow; nothing \
             was done; see `sluice status`, free space if needed, and try again"
+                .to_owned()
+        }
+        Answer::RESTORED_RETRY_MS => {
+            "the cluster was restored from a backup, and sells nothing until an operator runs \
+            `sluice resume`; nothing was done"
                 .to_owned()
         }
         ms => format!(

@@ -95,6 +95,7 @@
 //!    - `batch`, `products`, `tail`, `watch`: calls that consist of several requests
 //!    - `catalogue`, `order`, `lookup`: products and reservations by name, counts, and lookups
 //!    - `checkout`: baskets, changes, returns and draws
+//!    - `restore`: the requests of a restored cluster
 //!    - `sales`, `bans`, `ticket_issuer`: the rules on who may buy
 //!    - `lines`, `line_cache`, `beacon_schedule`, [`line_audit`]: the waiting room
 //!    - [`consume`]: consumers. Each has its own task and its own connection
@@ -144,6 +145,7 @@ mod products;
 mod read_router;
 mod reply_channel;
 mod request;
+mod restore;
 mod retry_policy;
 mod router;
 mod sales;
@@ -199,6 +201,7 @@ pub use sluice_protocol::line::{
 };
 pub use sluice_protocol::request::{ProductTerms, TermsChange};
 pub use sluice_protocol::response::ExistingStock;
+pub use sluice_protocol::restore::RestoreStatus;
 pub use sluice_protocol::sale::{
     KeyView, NOT_SCHEDULED, RateLimit, RateScope, SaleChange, SaleName, SaleSettings,
 };

@@ -21,6 +21,7 @@
 //! - [`response`]: the answers, with their statuses and records
 //! - [`sale`], [`ticket`], [`tier`], [`ban`]: the rules on who may buy
 //! - [`line`](mod@line): the waiting room of a sale
+//! - [`restore`]: how a restored cluster catches up
 //! - [`event`]: committed changes, as consumers receive them
 //! - [`group`], [`consumer_request`]: the requests for consumer groups
 //! - [`consumer_response`]: the replies to these requests
@@ -63,6 +64,7 @@ pub mod outcome;
 pub mod report;
 pub mod request;
 pub mod response;
+pub mod restore;
 pub mod sale;
 mod status;
 pub mod stock;

@@ -39,6 +39,7 @@ use crate::request::{
     StockChangeItem,
 };
 use crate::response::{Answer, ProductReply, ReservationReply};
+use crate::restore::{RestoreReply, ResumeItem, TakeOverItem};
 use crate::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply};
 use crate::stock::{CountItem, ListReservationsItem};
 use crate::ticket::{SignTicketItem, TicketReserveItem};
@@ -125,6 +126,13 @@ operations! {
     ListDraws = 0x2C, since 2: ProductIdItem, 1 => ProductReply, Page(PRODUCT_DRAWS_MAX);
         [Buy], Read, texts NONE => PRODUCT;
 
+    /// Reads the last restore of the cluster, and what it has added to a product, which may be 0.
+    QueryRestore = 0x2D, since 2: [ProductIdItem], LINE_ITEMS_MAX => RestoreReply, Each; [], Read;
+    /// Gives a restored cluster the orders, returns and counts that its backup lacks.
+    TakeOver = 0x2E, since 2: [TakeOverItem], ITEMS_MAX => Answer, Each;
+        [Operate], Write(AllRequests), texts ALL => NONE;
+    /// Lets a restored cluster sell again.
+    Resume = 0x2F, since 2: ResumeItem, 1 => Answer, Each; [Operate], Write(ExistingReservations);
     /// Creates a consumer group, or changes its settings.
     PutGroup = 0x30, since 1: PutGroupItem, 1 => Answer, Each; [Operate], Write(GroupCommands);
     /// Removes a consumer group with its cursors and its dead letters.

@@ -49,6 +49,7 @@ pub struct PublishedState {
     gate: ArcSwapOption<Gate>,
     leader: AtomicU64,
     write_level: AtomicU8,
+    is_paused: AtomicBool,
     applied: AppliedCell,
     /// The ledger clock minus the monotonic clock, in milliseconds. The subtraction wraps.
     clock_offset_ms: AtomicU64,
@@ -100,6 +101,7 @@ impl PublishedState {
             clock_offset_ms: AtomicU64::new(0),
             voters_offset_ms: AtomicI64::new(0),
             write_level: AtomicU8::new(WriteLevel::AllRequests as u8),
+            is_paused: AtomicBool::new(false),
             clock_stop_ms: AtomicU64::new(u64::MAX),
             long_waits: AtomicU64::new(0),
             applied: AppliedCell::new(AppliedPosition::default()),
@@ -164,6 +166,19 @@ impl PublishedState {
         match self.leader() {
             leader if leader == self.node.0 => Answer::busy(GATE_SHUT_RETRY_MS),
             leader => Answer::not_leader(leader),
+        }
+    }
+
+    /// Whether the cluster was restored, and sells nothing yet.
+    #[inline]
+    pub fn is_paused(&self) -> bool {
+        self.is_paused.load(Ordering::Acquire)
+    }
+
+    /// Call it after the product states are published.
+    pub(crate) fn set_paused(&self, is_paused: bool) {
+        if self.is_paused() != is_paused {
+            self.is_paused.store(is_paused, Ordering::Release);
         }
     }
 

@@ -70,6 +70,8 @@ pub enum ReplicaOperation {
     ListReservations(ListReservationsItem),
     /// Reads products.
     ReadProducts(Vec<ProductId>),
+    /// Reads the last restore, and what it has added to these products.
+    ReadRestore(Vec<ProductId>),
     /// Reads a page of products.
     ListProducts {
         /// The smallest product id of the page.
@@ -270,7 +272,7 @@ impl ReplicaRequest {
                 batch.len()
             }
             ReplicaOperation::ReadReservations(ids) => ids.len(),
-            ReplicaOperation::ReadProducts(ids) => ids.len(),
+            ReplicaOperation::ReadProducts(ids) | ReplicaOperation::ReadRestore(ids) => ids.len(),
             ReplicaOperation::ListProducts { .. }
             | ReplicaOperation::ListReservations(_)
             | ReplicaOperation::ListGroups(_)

@@ -69,7 +69,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             self.ledger.bans.remove(user);
             self.effects.on_ban_change(UserId(user));
         }
-        if self.ledger.bans.sweep.is_running() {
+        if self.ledger.bans.sweep.is_running() && !self.ledger.is_paused() {
             self.cancel_revoked_holds();
         }
     }

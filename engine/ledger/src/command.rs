@@ -28,6 +28,7 @@ use sluice_protocol::event::EventKind;
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::line::JoinLineItem;
 use sluice_protocol::request::{PUT_FORBID_LATE_CONFIRMS, PUT_UNLIMITED, PutProductItem};
+use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::tier::PutTierItem;
 use thiserror::Error;
@@ -142,6 +143,10 @@ pub enum CommandBatch {
     Wish(Vec<WishCommand>),
     /// Give tickets back.
     LeaveLine(Vec<ClaimCommand>),
+    /// Repeat what a lost cluster has done.
+    TakeOver(#[rkyv(with = Map<WireBytes<64>>)] Vec<TakeOverItem>),
+    /// End the takeover or the pause of a restored ledger.
+    Resume(#[rkyv(with = Map<WireBytes<16>>)] Vec<ResumeItem>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.
@@ -385,6 +390,8 @@ command_lists! {
     ConfirmVersion: Archived<(u128, u16)>,
     Return: ReturnItem,
     SetDraws: DrawsItem,
+    TakeOver: TakeOverItem,
+    Resume: ResumeItem,
     ReuseName: Archived<(PutProductCommand, u32)>,
 }
 
@@ -420,6 +427,7 @@ impl CommandBatch {
                 Formats::OWN_DEADLINES_FROM
             }
             Self::Texts(_) | Self::SetCount(_) | Self::ReuseName(_) => Formats::TEXTS_FROM,
+            Self::TakeOver(_) | Self::Resume(_) => Formats::RESTORES_FROM,
             Self::Wish(_) | Self::LeaveLine(_) => Formats::ORDERS_FROM,
             Self::Basket(_) | Self::ConfirmVersion(_) | Self::Return(_) | Self::SetDraws(_) => {
                 Formats::ORDERS_FROM

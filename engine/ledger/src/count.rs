@@ -162,6 +162,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     fn apply_count(&mut self, count: &IdPayload, slot: u32, moment_ms: u64, unsold: u64) -> Answer {
+        self.ledger.restore.added_units.remove(&slot);
         let product = self.ledger.products.get_mut(slot);
         let (free, shortfall) =
             (unsold.saturating_sub(product.held()), product.held().saturating_sub(unsold));
@@ -215,7 +216,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     /// Lowers the set-aside units of the tiers to the free units, the highest tier first.
-    fn fit_tiers(&mut self, slot: u32) {
+    pub(super) fn fit_tiers(&mut self, slot: u32) {
         let (product, now_ms) = (self.ledger.products.get_mut(slot), self.at.time_ms);
         let excess = product.tiers.set_aside_for_others(0, now_ms).saturating_sub(product.free());
         if excess > 0 {

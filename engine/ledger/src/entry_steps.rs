@@ -29,6 +29,11 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     }
 
     fn apply_batch(&mut self, batch: &'a ArchivedCommandBatch) -> u32 {
+        if self.ledger.is_paused()
+            && let Some(len) = self.put_off(batch)
+        {
+            return len;
+        }
         match batch {
             ArchivedCommandBatch::Reserve(items) => {
                 self.apply_each(items, Self::prefetch_reserves, |applier, item| {
@@ -128,6 +133,10 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 |_, _| (),
                 |applier, item| applier.set_draws(&read_item(item)).unwrap_or_else(|answer| answer),
             ),
+            ArchivedCommandBatch::TakeOver(items) => self.apply_takeover(items),
+            ArchivedCommandBatch::Resume(items) => {
+                self.apply_each(items, |_, _| (), |applier, item| applier.resume(&read_item(item)))
+            }
             batch => self.apply_access_batch(batch),
         }
     }

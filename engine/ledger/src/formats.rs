@@ -15,6 +15,7 @@
 //! | 2 | Commands, products, records, bans and dead letters can have texts. Stock can be counted. |
 //! | 2 | Orders have lines, versions and returns. Products can draw, and sales have limits. |
 //! | 2 | A claim can name products. In a large sale, a plain claim relies on the last step. |
+//! | 2 | A ledger can be restored: it skips sequences, pauses, and takes orders over. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -66,6 +67,9 @@ impl Formats {
 
     /// The first format of entries and snapshots with baskets, returns, draws and limits of sales.
     pub const ORDERS_FROM: u8 = 2;
+
+    /// The first format of entries and snapshots of a restored ledger.
+    pub const RESTORES_FROM: u8 = 2;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

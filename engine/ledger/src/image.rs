@@ -15,7 +15,7 @@
 //! If a product has a maximum age of holds, its section is followed by the ages of all its rows.
 //!
 //! The *appendix* has what format 1 lacks, unless no row has any: the texts of records, bans and
-//! dead letters, and an archive with the extras of products.
+//! dead letters, and archives with the extras of products and, in the header, the restores.
 //!
 //! Each section after the header contains the log index of the image, and the number of the
 //! section's first row. So the loader detects sections of another image or in the wrong order. If
@@ -105,6 +105,7 @@ pub(super) struct ImageHeader {
 pub struct Image {
     format: u8,
     header: ImageHeader,
+    header_appendix: Vec<u8>,
     products: Vec<FrozenChunk<LedgerProduct>>,
     records: Vec<FrozenChunk<OutcomeRecord>>,
     record_texts: TextTable<RECORDS_PER_CHUNK>,
@@ -142,21 +143,20 @@ impl Image {
     pub fn sections(self) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
         let (index, format) = (self.header.index, self.format);
         let sales: Vec<LedgerSale> = self.sales.into_iter().map(Arc::unwrap_or_clone).collect();
-        std::iter::once(encode_section(SectionKind::Header, format, &self.header))
-            .chain(sale_section(format, index, &sales))
-            .chain(line_sections(format, index, self.lines))
-            .chain(self.products.into_iter().flat_map(move |chunk| {
-                product_sections(format, index, (chunk.first_row, chunk.rows()))
-            }))
-            .chain(chunk_sections(
-                SectionKind::Records,
-                format,
-                index,
-                self.records,
-                self.record_texts,
-            ))
-            .chain(chunk_sections(SectionKind::Bans, format, index, self.bans, self.ban_texts))
-            .chain(group_sections(format, index, self.groups))
+        std::iter::once(encode_with(
+            SectionKind::Header,
+            format,
+            &self.header,
+            &self.header_appendix,
+        ))
+        .chain(sale_section(format, index, &sales))
+        .chain(line_sections(format, index, self.lines))
+        .chain(self.products.into_iter().flat_map(move |chunk| {
+            product_sections(format, index, (chunk.first_row, chunk.rows()))
+        }))
+        .chain(chunk_sections(SectionKind::Records, format, index, self.records, self.record_texts))
+        .chain(chunk_sections(SectionKind::Bans, format, index, self.bans, self.ban_texts))
+        .chain(group_sections(format, index, self.groups))
     }
 
     /// The value that [`Ledger::digest`] had at this index. Like `sections`, it releases each chunk
@@ -177,6 +177,7 @@ impl Ledger {
         Image {
             format: IMAGE_FORMAT,
             header: self.header(),
+            header_appendix: self.restore.to_appendix(),
             products: self.products.rows.freeze(),
             records: self.records.rows.freeze(),
             record_texts: self.records.texts.clone(),
@@ -196,7 +197,8 @@ impl Ledger {
         let (mut lines, products) = (self.lines.freeze(), self.products.rows.slices());
         lines.iter_mut().for_each(LineRow::hide_secrets);
         let (records, bans) = (self.records.rows.slices(), self.bans.rows.slices());
-        std::iter::once(encode_section(SectionKind::Header, DIGEST_FORMAT, &self.header()))
+        let restores = self.restore.to_appendix();
+        std::iter::once(encode_with(SectionKind::Header, DIGEST_FORMAT, &self.header(), &restores))
             .chain(sale_section(DIGEST_FORMAT, self.index, &sales))
             .chain(line_sections(DIGEST_FORMAT, self.index, lines))
             .chain(products.flat_map(|chunk| product_sections(DIGEST_FORMAT, self.index, chunk)))

@@ -58,7 +58,7 @@ impl Ledger {
         let mut sections = sections.peekable();
         let format = sections.peek().and_then(|section| section.first().copied());
         let mut sections = sections.map(open_section);
-        let header = read_header(sections.next().ok_or(Damaged("it is empty"))??)?;
+        let (header, restore) = read_header(sections.next().ok_or(Damaged("it is empty"))??)?;
         // The tables are not allocated with the sizes in the header. They grow as rows are loaded,
         // so a damaged header cannot cause a huge allocation.
         let mut ledger = Self::with_capacity(header.settings, hash_key, capacity);
@@ -112,6 +112,8 @@ impl Ledger {
         ledger.load_sales_history();
         ledger.finish_access_rules(&header)?;
         ledger.load_sale_quotas();
+        ledger.groups.set_skipped(&restore.skipped);
+        ledger.restore = restore;
         Ok(ledger)
     }
 

@@ -77,6 +77,7 @@ pub struct ImageCount {
 #[derive(Debug)]
 pub struct LedgerImageReader {
     header: ImageHeader,
+    is_paused: bool,
     /// The product ids in the order of the image. The record of a reservation contains the index of
     /// its product in this list.
     products: Vec<ProductId>,
@@ -97,9 +98,10 @@ impl LedgerImageReader {
     /// # Errors
     /// [`ImageError`] if the section is not an image header, or if its format is not supported.
     pub fn begin(section: &[u8]) -> Result<Self, ImageError> {
-        let header = read_header(open_section(section)?)?;
+        let (header, restore) = read_header(open_section(section)?)?;
         Ok(Self {
             header,
+            is_paused: restore.is_paused,
             products: Vec::new(),
             records_len: 0,
             sales_len: 0,
@@ -112,6 +114,11 @@ impl LedgerImageReader {
     /// The sequence of the last event that the image includes.
     pub fn sequence(&self) -> u64 {
         self.header.sequence
+    }
+
+    /// Whether a takeover can follow the image, and change the state without events.
+    pub fn is_paused(&self) -> bool {
+        self.is_paused
     }
 
     /// Reads the next section and passes its rows to `visit`. Only the texts of a product have its

@@ -11,13 +11,14 @@ use crate::image::{
 };
 use crate::image_parts::{ArchivedRowSection, IMAGE_COUNTER_MAX, IMAGE_FORMAT, ImageError};
 use crate::product::{LedgerProduct, ProductExtras};
+use crate::restore_state::RestoreState;
 
 use ImageError::Damaged;
 
 /// Decodes and checks the first section of an image.
 pub(super) fn read_header(
-    (kind, archive, _): (SectionKind, &[u8], &[u8]),
-) -> Result<ImageHeader, ImageError> {
+    (kind, archive, appendix): (SectionKind, &[u8], &[u8]),
+) -> Result<(ImageHeader, RestoreState), ImageError> {
     if kind != SectionKind::Header {
         return Err(Damaged("it does not start with a header"));
     }
@@ -30,7 +31,7 @@ pub(super) fn read_header(
     if header.grace.after_ms > header.now_ms.min(header.grace.until_ms) {
         return Err(Damaged("its grace period starts too late"));
     }
-    Ok(header)
+    Ok((header, RestoreState::from_appendix(appendix, header.sequence)?))
 }
 
 /// Checks the header of a section. Returns the kind, the archive and the appendix.
@@ -69,7 +70,8 @@ pub(super) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8], &[u8])
     });
     match (kind, parts) {
         (
-            SectionKind::Products
+            SectionKind::Header
+            | SectionKind::Products
             | SectionKind::Records
             | SectionKind::Bans
             | SectionKind::Groups

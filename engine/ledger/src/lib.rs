@@ -33,6 +33,7 @@
 //! - `user_units`: what counts towards the limits of a user; `quota`: its table
 //! - `expiry`: deadlines; `grace`: delays them after an outage
 //! - `retention`: frees old records; `id_horizon`: recognises forgotten ids
+//! - `restore`: the pause and the takeover after a restore; `restore_state`: what they store
 //! - `outcome_records`, `record_row`, `record_list`: ids and their outcomes
 //! - `chunked_table`: rows that can be frozen without copying them
 //! - [`image`]: the state as bytes; `image_loader` decodes it, and [`image_reader`] reads it for
@@ -103,6 +104,8 @@ mod quota;
 mod record_list;
 mod record_row;
 mod reservation;
+mod restore;
+mod restore_state;
 mod retention;
 mod sale_commands;
 mod sales;
@@ -138,6 +141,7 @@ use lines::LineTable;
 use outcome_records::OutcomeRecords;
 use product_table::ProductTable;
 use quota::Quotas;
+use restore_state::RestoreState;
 use sales::SaleTable;
 use settings::LedgerSettings;
 use user_units::SaleQuotas;
@@ -180,6 +184,7 @@ pub struct Ledger {
     sales: SaleTable,
     bans: BanTable,
     lines: LineTable,
+    restore: RestoreState,
 }
 
 /// The result of applying one entry.
@@ -229,6 +234,7 @@ impl Ledger {
             sales: SaleTable::default(),
             bans: BanTable::new(hash_key),
             lines: LineTable::default(),
+            restore: RestoreState::default(),
         }
     }
 
@@ -308,7 +314,9 @@ impl Ledger {
         if proposer_time_ms > before_ms || fault::is_on(Mutant::TimeGoesBack) {
             self.now_ms = proposer_time_ms;
         }
-        if grace_ms > 0 {
+        if self.restore.is_paused {
+            self.keep_holds();
+        } else if grace_ms > 0 {
             self.grace.start(before_ms, self.now_ms.saturating_add(grace_ms.into()));
             // The published state of a product says when its first hold expires. The grace period
             // may delay this, so these products must be published again.

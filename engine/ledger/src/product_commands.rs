@@ -212,6 +212,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         self.ledger.products.get_mut(slot).change_stock(payload.quantity.into());
         self.effects.on_available_change(ProductId(payload.product), i64::from(payload.quantity));
         let answer = self.record_stock_change(&payload, slot, LedgerChange::Restocked);
+        self.replace_added_units(slot);
         self.pay_shortfall(slot);
         answer
     }

@@ -280,7 +280,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         self.record_confirmation(slot, record)
     }
 
-    fn record_confirmation(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
+    pub(super) fn record_confirmation(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
         let sequence = self.emit_about(LedgerChange::Confirmed, slot);
         let sold_before =
             self.ledger.products.get(record.product).ever_sold() - u64::from(record.quantity);

@@ -34,7 +34,7 @@ impl Ledger {
     pub fn has_due_records(&self) -> bool {
         let lists = &self.records.list_heads;
         lists.retired_totals.len > 0
-            || self.bans.sweep.is_running()
+            || (self.bans.sweep.is_running() && !self.is_paused())
             || self.is_first_due(lists.ended, u64::MAX)
             || self.is_first_due(lists.refused, u64::MAX)
             || self.is_first_due(lists.confirmed, self.groups.last_unneeded(self.sequence))

@@ -78,6 +78,8 @@ pub enum SluiceCommand {
     Digest(cluster::digest::DigestArgs),
     /// Compare the table of orders in PostgreSQL with the server, and list the differences
     Reconcile(Box<stream::reconcile::ReconcileArgs>),
+    /// Let a cluster that was restored from a backup sell again
+    Resume(stream::catch_up::ResumeArgs),
     /// Create, change, show and list products; add and remove stock
     #[command(subcommand)]
     Product(stock::product::ProductCommand),
@@ -158,6 +160,7 @@ impl SluiceCli {
             SluiceCommand::Status(args) => args.run(),
             SluiceCommand::Digest(args) => args.run(),
             SluiceCommand::Reconcile(args) => args.run(),
+            SluiceCommand::Resume(args) => args.run(),
             SluiceCommand::Product(command) => command.run(),
             SluiceCommand::Sale(command) => command.run(),
             SluiceCommand::Line(command) => command.run(),

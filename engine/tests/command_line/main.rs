@@ -23,6 +23,7 @@ mod accounts;
 mod arguments;
 mod bans;
 mod capacity;
+mod catch_up;
 mod checkout;
 mod destination_tls;
 mod digest;

@@ -70,6 +70,11 @@ impl Declaration {
         }
     }
 
+    /// Whether the request is a change that a buyer causes.
+    pub fn is_from_buyer(&self) -> bool {
+        matches!((self.effect, self.roles), (Effect::Write(_), [Role::Buy | Role::Issue]))
+    }
+
     /// Whether the audit log records the request: it is a change that only an operator makes, or
     /// that changes what a consumer group receives.
     pub fn is_audited(&self) -> bool {

@@ -9,6 +9,8 @@ use sluice_protocol::line::{ClaimItem, Place, WantedUnits, WishItem, WishObstacl
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem, ReserveItem};
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::restore::rows::{SavedRow, into_runs};
+use sluice_protocol::restore::{RestoreStatus, ResumeItem};
 use sluice_protocol::stock::{CountItem, ListReservationsItem};
 use sluice_protocol::ticket::{SignTicketItem, Ticket, TicketClaims};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
@@ -140,6 +142,34 @@ fn unnamed_flags_must_be_zero() {
             assert_eq!(RequestItems::parse(operation, &body).is_ok(), flags <= highest);
         }
     }
+}
+
+#[test]
+fn the_requests_of_a_restored_cluster_have_their_bytes() {
+    let (id, product, user) = (ReservationId(0xa1), ProductId(42), UserId(7));
+    assert_bytes(RequestItems::QueryRestore(&[ProductIdItem::new(product)]), 0x2d, &[(42, 8)]);
+    let fields = [(1, 16), (2, 16), (3, 8), (4, 8), (5, 8), (6, 8), (2, 8)];
+    assert_eq!(RestoreStatus::new([1, 2], [3, 4, 5, 6], false, true).as_bytes(), bytes_of(&fields));
+
+    let (state, texts) = (ReservationState::Cancelled, Default::default());
+    let row = SavedRow {
+        id,
+        product,
+        user,
+        quantity: 2,
+        state,
+        sequence: 9,
+        time_ms: 8,
+        detail: 5,
+        texts,
+    };
+    let mut fields = vec![(0xa1, 16), (42, 8), (7, 8), (9, 8), (8, 8), (2, 4), (5, 4)];
+    fields.extend([(1, 2), (1, 2), (1, 2), (3, 1), (0, 1)]);
+    assert_bytes(RequestItems::TakeOver(&into_runs([row])[0].items), 0x2e, &fields);
+
+    assert_bytes(RequestItems::Resume(&ResumeItem::caught_up(9)), 0x2f, &[(9, 8), (0, 4), (1, 4)]);
+    let resume = ResumeItem::new(5, false, true);
+    assert_bytes(RequestItems::Resume(&resume), 0x2f, &[(0, 8), (5, 4), (4, 4)]);
 }
 
 #[test]

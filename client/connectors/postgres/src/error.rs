@@ -107,7 +107,8 @@ pub enum PostgresSinkError {
     /// different clusters.
     #[error(
         "this database contains orders of cluster {stored} for group {group}, but the servers belong to \
-        cluster {cluster}. Use another database or another schema. If you do not need the stored \
+        cluster {cluster}. If it was restored from a backup, run `sluice reconcile --catch-up`. \
+        Otherwise use another database or another schema. If you do not need the stored \
         orders, empty the table of orders and the tables of the sink"
     )]
     OtherCluster {

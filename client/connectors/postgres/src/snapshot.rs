@@ -90,8 +90,8 @@ pub struct MissingEvents {
 /// The sink's tables as of one moment. Create it with [`read_snapshot`]. Its transaction ends when
 /// it is dropped.
 pub struct DatabaseSnapshot<'a> {
-    transaction: Transaction<'a>,
-    orders: TableName,
+    pub(crate) transaction: Transaction<'a>,
+    pub(crate) orders: TableName,
     /// Whether the tables are a copy that can lag: on a standby, or by logical replication.
     pub(crate) is_replica: bool,
     /// The cluster whose events the sink has stored.
@@ -178,9 +178,17 @@ impl DatabaseSnapshot<'_> {
     /// # Errors
     /// [`DatabaseReadError::Postgres`], [`DatabaseReadError::Schema`].
     pub async fn orders(&self) -> Result<OrderStream, DatabaseReadError> {
+        self.select_orders("ORDER BY reservation").await
+    }
+
+    /// `clauses` is the end of the query.
+    pub(crate) async fn select_orders(
+        &self,
+        clauses: &str,
+    ) -> Result<OrderStream, DatabaseReadError> {
         let has_texts = has_text_columns(&self.transaction, &self.orders).await?;
         let texts = if has_texts { format!(", {TEXT_COLUMNS}") } else { String::new() };
-        let select = format!("SELECT {COLUMNS}{texts} FROM {} ORDER BY reservation", self.orders);
+        let select = format!("SELECT {COLUMNS}{texts} FROM {} {clauses}", self.orders);
         let no_parameters: [(&(dyn ToSql + Sync), Type); 0] = [];
         let rows = self.transaction.query_typed_raw(&select, no_parameters).await?;
         Ok(OrderStream { rows: Box::pin(rows), table: self.orders.clone(), has_texts })

@@ -157,6 +157,7 @@ fn unavailable_cause(error: &Error) -> String {
         _ if error.is_disk_full() => "the disk of the leader is nearly full or too slow, see \
             `sluice status`"
             .into(),
+        _ if error.is_paused() => "sales are paused after a restore, see `sluice status`".into(),
         Error::Busy { .. } => "the leader is overloaded".into(),
         Error::NotSent => "this node could not forward the request in time".into(),
         Error::NotLeader => "this node has no leader".into(),

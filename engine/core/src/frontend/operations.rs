@@ -51,6 +51,7 @@ impl Frontend {
             R::Seal(items) => Commands(Batch::Seal(each(items, |item| item.product().0))),
             R::Retire(items) => Commands(Batch::Retire(each(items, |item| item.product().0))),
             R::RaiseLimits(item) => Commands(Batch::RaiseLimits(vec![item.into()])),
+            R::TakeOver(_) | R::Resume(_) | R::QueryRestore(_) => after_restore(request),
             R::PutGroup(item) => groups(vec![GroupCommand::put(item)]),
             R::RemoveGroup(item) => groups(vec![GroupCommand::remove(item)]),
             R::SeekGroup(item) => groups(vec![GroupCommand::seek(item)]),
@@ -142,6 +143,15 @@ fn puts(
 
 fn stock_change(item: &StockChangeItem) -> StockChangeCommand {
     StockChangeCommand { id: item.id().0, product: item.product().0, quantity: item.quantity() }
+}
+
+fn after_restore(request: R<'_>) -> ReplicaOperation {
+    match request {
+        R::TakeOver(items) => Commands(Batch::TakeOver(items.to_vec())),
+        R::Resume(item) => Commands(Batch::Resume(vec![*item])),
+        R::QueryRestore(ids) => ReplicaOperation::ReadRestore(each(ids, |id| id.product())),
+        _ => unreachable!("the request is about a restore"),
+    }
 }
 
 fn product_read(request: R<'_>) -> ReplicaOperation {

@@ -18,6 +18,14 @@ use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
     let (at, texts) = (ledger.position(), &request.texts);
     request.reply_items = match &request.operation {
+        ReplicaOperation::ReadReservations(_) | ReplicaOperation::ListReservations(_)
+            if ledger.awaits_takeover() =>
+        {
+            return request.answer_all(Answer::busy(Answer::RESTORED_RETRY_MS));
+        }
+        ReplicaOperation::ReadRestore(ids) => {
+            ReplyItems::from_rows(ids.iter().map(|id| ledger.restore_reply(*id)))
+        }
         ReplicaOperation::ReadReservations(ids) => {
             let reply =
                 |(nth, id): (usize, &_)| ledger.named_reservation_reply(*id, texts.get(nth).id);

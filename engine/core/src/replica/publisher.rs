@@ -215,6 +215,7 @@ impl Publisher {
         }
         self.published.stream.set_groups(ledger.groups());
         self.published.set_applied(at);
+        self.published.set_paused(ledger.is_paused());
     }
 
     /// Publishes the events of the last applied entries. Returns them, so that the caller can write

@@ -138,7 +138,12 @@ impl Replica {
     /// Applies a committed entry, and answers the requests that waited for it.
     fn apply_entry(&mut self, entry: &Entry, actions: &mut ReplicaActions) {
         let gate = self.leadership.gate();
+        let was_paused = self.applied.ledger().is_paused();
         let applied = self.applied.apply(entry, gate);
+        if was_paused && !self.applied.ledger().is_paused() {
+            // A takeover has no events, so statements of earlier events need a snapshot after it.
+            self.snapshots.request();
+        }
         let resolved = self.pending_entries.resolve(entry.index, entry.term);
         self.applied.answer_requests(resolved.applied, gate, &mut actions.completed);
         for mut request in resolved.not_applied {

@@ -295,7 +295,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     /// Cancels the reservation of an event, as a client would, if it is still held.
     fn cancel_for_dead_letter(&mut self, event: &EventView, reason: u32) {
-        if event.kind != EventKind::Reserved {
+        if event.kind != EventKind::Reserved || self.ledger.is_paused() {
             return;
         }
         let Some(slot) = self.ledger.records.find(event.id.0) else { return };

@@ -247,10 +247,9 @@ impl ConsumerGroup {
     }
 
     /// Whether new reservations of this product must wait, because the group lags too much.
-    /// `sequence` is the sequence of the last event in the stream.
-    pub(super) fn exceeds_lag_limit(&self, product: ProductId, sequence: u64) -> bool {
-        let (lag_max, lag) =
-            (self.settings.admission_lag_max, sequence.saturating_sub(self.min_cursor));
+    /// `lag` is the number of events after its lowest cursor.
+    pub(super) fn exceeds_lag_limit(&self, product: ProductId, lag: u64) -> bool {
+        let lag_max = self.settings.admission_lag_max;
         lag_max != 0 && lag >= lag_max && self.wants_product(product)
     }
 

@@ -51,6 +51,8 @@ pub struct ConsumerGroups {
     /// Whether any group has a lag limit (`admission_lag_max`). If none has, a reservation need not
     /// check the groups.
     has_lag_limit: bool,
+    /// A copy of the ledger's list, for the net threads.
+    skipped: Vec<(u64, u64)>,
 }
 
 impl ConsumerGroups {
@@ -84,7 +86,45 @@ impl ConsumerGroups {
     /// `sequence` is the sequence of the last event in the stream.
     #[inline]
     pub(super) fn any_exceeds_lag_limit(&self, product: ProductId, sequence: u64) -> bool {
-        self.has_lag_limit && self.iter().any(|group| group.exceeds_lag_limit(product, sequence))
+        self.has_lag_limit && self.any_lags(product, sequence)
+    }
+
+    #[inline(never)]
+    fn any_lags(&self, product: ProductId, last: u64) -> bool {
+        self.iter()
+            .any(|it| it.exceeds_lag_limit(product, self.events_between(it.min_cursor(), last)))
+    }
+
+    /// The first and the last sequence that each restore has skipped, in ascending order.
+    pub fn skipped(&self) -> &[(u64, u64)] {
+        &self.skipped
+    }
+
+    /// The number of events after `after`, up to and including `last`.
+    pub fn events_between(&self, after: u64, last: u64) -> u64 {
+        let within = |(from, to): &(u64, u64)| last.min(*to).saturating_sub(after.max(from - 1));
+        last.saturating_sub(after) - self.skipped.iter().map(within).sum::<u64>()
+    }
+
+    /// The sequence after which there are this many events, up to and including `last`.
+    fn before_last(&self, events: u64, last: u64) -> u64 {
+        let gaps = self.skipped.iter().rev().filter(|(_, to)| *to <= last);
+        gaps.fold(last.saturating_sub(events), |after, (from, to)| {
+            if after < *to { after.saturating_sub(to + 1 - from) } else { after }
+        })
+    }
+
+    pub(super) fn set_skipped(&mut self, skipped: &[(u64, u64)]) {
+        self.skipped = skipped.to_vec();
+    }
+
+    pub(super) fn remove_all_members(&mut self) {
+        self.version += 1;
+        for group in self.rows.iter_mut().map(Arc::make_mut) {
+            while let Some(member) = group.members.last() {
+                group.remove_member(member.id);
+            }
+        }
     }
 
     /// The sequence up to which no group needs the events. `last` is the sequence of the last event
@@ -92,7 +132,7 @@ impl ConsumerGroups {
     pub fn last_unneeded(&self, last: u64) -> u64 {
         let last_processed = self.iter().map(|group| match group.settings().backlog_max {
             0 => group.min_cursor(),
-            backlog_max => group.min_cursor().max(last.saturating_sub(backlog_max)),
+            backlog_max => group.min_cursor().max(self.before_last(backlog_max, last)),
         });
         last_processed.min().unwrap_or(last)
     }

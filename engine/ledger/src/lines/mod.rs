@@ -195,7 +195,8 @@ impl Ledger {
     pub(super) fn step_lines(&mut self, payload: &ArchivedEntryPayload, format: u8) {
         let protects_buyers = format >= Formats::BUYER_PROTECTION_FROM;
         let is_disk_full = protects_buyers
-            && matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines))
+            && (self.is_paused()
+                || matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines)))
             && !fault::is_on(Mutant::LineIgnoresFullDisk);
         self.lines.entry = EntryConditions { protects_buyers, is_disk_full };
         let due = self.lines.steps.range(..=(self.now_ms, u64::MAX));

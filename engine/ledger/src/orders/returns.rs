@@ -50,7 +50,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     }
 
     /// Returns the answer to each item, or as an error the answer to all.
-    fn take_back(
+    pub(crate) fn take_back(
         &mut self,
         items: &[ReturnItem],
         texts: &[TextFields<'a>],

@@ -41,9 +41,9 @@ struct SentOrder {
     items: Vec<(u64, u32)>,
 }
 
-struct RandomShop {
+pub(crate) struct RandomShop {
     random: u64,
-    comparison: ModelComparison,
+    pub(crate) comparison: ModelComparison,
     orders: Vec<SentOrder>,
     /// All commands so far, each with its texts.
     sent: Vec<Vec<Batch>>,
@@ -51,7 +51,7 @@ struct RandomShop {
 }
 
 impl RandomShop {
-    fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         let (comparison, orders, sent) = (ModelComparison::new(), Vec::new(), Vec::new());
         let mut shop = Self { random: seed, comparison, orders, sent, last_id: 0 };
         let limits =
@@ -86,7 +86,7 @@ impl RandomShop {
         self.below(count) == 0
     }
 
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+    pub(crate) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.below(choices.len() as u64) as usize]
     }
 
@@ -311,7 +311,7 @@ impl RandomShop {
         batches
     }
 
-    fn step(&mut self) -> ModelStep {
+    pub(crate) fn step(&mut self) -> ModelStep {
         match self.below(40) {
             0..4 => ModelStep::Reload,
             4 => ModelStep::FreezeFor(3),

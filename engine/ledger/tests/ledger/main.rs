@@ -32,6 +32,7 @@ mod line_wishes;
 mod model;
 mod product_scripts;
 mod reservation_scripts;
+mod restore;
 mod retention_scripts;
 mod sale_scripts;
 mod table_growth;

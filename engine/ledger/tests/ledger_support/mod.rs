@@ -20,7 +20,7 @@ use sluice_ledger::hash_key::HashKey;
 use sluice_ledger::settings::LedgerSettings;
 use sluice_ledger::{ApplyResult, ImageError, Ledger, ProductState};
 use sluice_protocol::event::EventRecord;
-use sluice_protocol::{Answer, ProductId, Status};
+use sluice_protocol::{Answer, ClusterId, ProductId, Status};
 
 use commands::entry_at;
 pub(crate) use recorded_effects::RecordedEffects;
@@ -47,6 +47,9 @@ pub(crate) struct ObservedLedger {
 
 /// The Raft term in which all entries are proposed and committed.
 pub(crate) const TERM: u64 = 7;
+
+/// The sequences that a restore skips.
+pub(crate) const GAP: u64 = 1_000_000;
 
 impl ObservedLedger {
     pub(crate) fn new(settings: LedgerSettings, seed: u64) -> Self {
@@ -102,6 +105,23 @@ impl ObservedLedger {
         self.ledger.set_lookup_index(true);
         assert_eq!(self.ledger.digest(), digest, "the loaded ledger must equal the saved one");
         self.check_ledger();
+    }
+
+    /// A ledger that is restored from a backup of this one.
+    pub(crate) fn restored(&mut self) -> Self {
+        let mut ledger = load(&sections(&mut self.ledger), self.seed).unwrap();
+        let sequence = ledger.mark_restored(ClusterId(1), self.sequence + GAP, 0).gap_end();
+        ledger.set_lookup_index(true);
+        Self {
+            ledger,
+            sequence,
+            buyers: self.buyers.clone(),
+            known_ids: self.known_ids.clone(),
+            tokens: self.tokens.clone(),
+            product_states: BTreeMap::new(),
+            events: Vec::new(),
+            ..*self
+        }
     }
 
     /// Updates the observer's state with the effects of an entry.

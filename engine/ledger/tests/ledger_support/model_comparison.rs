@@ -138,6 +138,11 @@ impl ModelComparison {
         &self.model
     }
 
+    /// A ledger that is restored from a backup of the observed one.
+    pub(crate) fn restored(&mut self) -> ObservedLedger {
+        self.observed.restored()
+    }
+
     /// The observed ledger.
     pub(crate) fn ledger(&self) -> &Ledger {
         &self.observed.ledger

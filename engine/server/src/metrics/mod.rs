@@ -251,6 +251,10 @@ metrics! {
     ledger_lag: SecondsGauge = "sluice_ledger_lag_seconds",
     /// How far the system clock is ahead of the median clock of the voters. Negative if it lags.
     clock_offset: SecondsGauge = "sluice_clock_offset_seconds",
+    /// 2 after a restore, 1 after its catch-up, and 0 while the cluster sells.
+    pause_steps_left: UnsignedGauge = "sluice_restore_steps_left",
+    /// The time from which the last restore may lack sales, since 1970. 0 without a restore.
+    missing_from: UnsignedGauge = "sluice_restore_missing_from_seconds",
     /// Remaining time of the grace period after an outage, in which no hold expires.
     grace_left: SecondsGauge = "sluice_grace_left_seconds",
     /// How full the fullest table of the ledger is: records, tombstones, bans or products.

@@ -134,6 +134,12 @@ stats! {
         /// How far the system clock is ahead of the median clock of the voters. Negative if it
         /// lags.
         clock_offset_seconds: f64 = metrics.clock_offset.get();
+        /// 2 after a restore, 1 after its catch-up, and 0 while the cluster sells.
+        #[serde(default)]
+        restore_steps_left: u64 = metrics.pause_steps_left.get();
+        /// The time from which the last restore may lack sales, since 1970.
+        #[serde(default)]
+        missing_from_seconds: u64 = metrics.missing_from.get();
         /// Says which table is nearly full, and what to do.
         warning: Option<String> = health.warning();
         /// The number of products.

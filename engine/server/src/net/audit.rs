@@ -32,7 +32,12 @@ impl ChangeAudit {
             return;
         }
         let ReplyTarget { connection, correlation, operation, .. } = target;
-        let texts: Vec<_> = (0..items.len()).map(|nth| texts.get(nth)).collect();
+        // A takeover has millions of orders, with the names and notes of their buyers.
+        let (items, listed): (&dyn std::fmt::Debug, _) = match items {
+            RequestItems::TakeOver(rows) => (&rows.len(), 0),
+            _ => (&items, items.len()),
+        };
+        let texts: Vec<_> = (0..listed).map(|nth| texts.get(nth)).collect();
         let texts =
             texts.iter().any(|texts| !texts.is_empty()).then(|| tracing::field::debug(&texts));
         tracing::info!(

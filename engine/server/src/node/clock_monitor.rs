@@ -42,6 +42,13 @@ impl ClockMonitor {
         metrics.ledger_lag.set(lag_s);
         metrics.clock_offset.set(offset_s);
         metrics.grace_left.set(seconds(replica.ledger().grace_left_ms() as i64));
+        let ledger = replica.ledger();
+        metrics
+            .pause_steps_left
+            .set(u64::from(ledger.is_paused()) + u64::from(ledger.awaits_takeover()));
+        metrics
+            .missing_from
+            .set(ledger.restore_status().map_or(0, |it| it.missing_from_ms() / 1000));
         match update(&mut self.is_own_clock_wrong, status.own_offset_ms) {
             Some(true) => tracing::warn!(
                 offset_s,

@@ -46,10 +46,12 @@ impl BaseState {
     }
 }
 
-/// The sequence of the last event in a snapshot.
+/// The sequence of the last event in a snapshot. It is `u64::MAX`, which no statement can start
+/// from, if a takeover may have changed the state since, because that has no events.
 pub(super) fn sequence_of(snapshot: &Snapshot) -> Result<u64, ImageError> {
     let first = snapshot.sections().next().ok_or(ImageError::Damaged("it is empty"))?;
-    Ok(LedgerImageReader::begin(first)?.sequence())
+    let reader = LedgerImageReader::begin(first)?;
+    Ok(if reader.is_paused() { u64::MAX } else { reader.sequence() })
 }
 
 /// Whether the product exists, and is older than names.

@@ -10,7 +10,7 @@ use sluice_server::metrics::groups::GroupStats;
 use sluice_server::metrics::members::{MemberProgress, MemberStatus};
 use sluice_server::metrics::stats::{EventStats, Stats};
 
-use crate::command::input::time::HumanDuration;
+use crate::command::input::time::{HumanDuration, Utc};
 use crate::command::output::{Exit, count_of};
 
 /// A larger difference between ledger time and the clocks, or between the clock of this node and
@@ -44,6 +44,7 @@ pub(crate) fn find_problems(stats: &Stats) -> Vec<StatusProblem> {
     let mut problems = Vec::new();
     problems.extend(wrong_state(stats));
     problems.extend(unavailable_node(stats));
+    problems.extend(paused_sales(stats));
     problems
         .extend(stats.cluster.members.iter().filter_map(|member| member_problem(stats, member)));
     // The problems above can delay ledger time too. So its lag is reported only if there is no
@@ -146,6 +147,18 @@ fn member_problem(stats: &Stats, member: &MemberStatus) -> Option<StatusProblem>
         _ => return None,
     };
     Some(StatusProblem::warning(text))
+}
+
+fn paused_sales(stats: &Stats) -> Option<StatusProblem> {
+    let next = match stats.ledger.restore_steps_left {
+        0 => return None,
+        1 => "Count the products and run `sluice resume`, or add --accept-risk.",
+        _ => "Run `sluice reconcile --catch-up`, and then `sluice resume`.",
+    };
+    let time = Utc(stats.ledger.missing_from_seconds.saturating_mul(1000));
+    let text =
+        format!("The restored cluster sells nothing: sales from {time} on may be missing. {next}");
+    Some(StatusProblem { exit: Exit::Unavailable, text })
 }
 
 fn reload_problem(stats: &Stats) -> Option<StatusProblem> {

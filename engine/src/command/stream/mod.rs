@@ -2,10 +2,12 @@
 //!
 //! - `tail`, `group`, `reconcile`: the commands of these names
 //! - `reconcile_output`: what `sluice reconcile` prints
+//! - `catch_up`: `sluice reconcile --catch-up` and `sluice resume`
 //! - `dead_letter`: `sluice dead`
 //! - `position`: `sluice position` and `watch`
 //! - `database`: the arguments for the shop's database
 
+pub(super) mod catch_up;
 pub(super) mod database;
 pub(super) mod dead_letter;
 pub(super) mod group;

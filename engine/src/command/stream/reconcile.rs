@@ -1,8 +1,8 @@
 //! `sluice reconcile`: compares the shop's table of orders in PostgreSQL with a stock statement of
 //! the server.
 //!
-//! It only reports differences, unless `--repair` is given. It never deletes rows. Deliberately not
-//! here: the comparison ([`sluice_postgres::reconcile`]).
+//! It only reports differences, unless `--repair` or `--catch-up` is given. It never deletes rows.
+//! Deliberately not here: the comparison ([`sluice_postgres::reconcile`]).
 
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -13,12 +13,13 @@ use serde_json::json;
 use sluice_client::statement::{StatementIntegrityError, encoding};
 use sluice_client::{Client, Texts};
 use sluice_postgres::reconcile::{
-    DATABASE_TIMEOUT_DEFAULT, DetailedStatement, Finding, ReconcileError, ReconcileReport,
-    Reconciliation, ReturnsReport, StockStatement, TableRepair,
+    DATABASE_TIMEOUT_DEFAULT, DetailedStatement, Finding, PostgresOrders, ReconcileError,
+    ReconcileReport, Reconciliation, ReturnsReport, StockStatement, TableRepair,
 };
 use sluice_postgres::{PostgresConnectError, PostgresTarget};
 use sluice_server::metrics::report_types::{ReportedReconciliation, ReportedResult, cut_detail};
 
+use super::catch_up;
 use super::database::DatabaseArgs;
 use super::reconcile_output::{ReconcileSummary, ReportNames, finding_line, return_line};
 use crate::command::input::arguments::{
@@ -57,6 +58,9 @@ pub struct ReconcileArgs {
     /// Write missing and different orders and returns. Extra ones are kept
     #[arg(long)]
     repair: bool,
+    /// Give a restored cluster the orders that its backup lacks, and give it the table
+    #[arg(long, conflicts_with_all = ["at", "repair", "report"])]
+    catch_up: bool,
     /// Send the result to the ops port, which exports it as a metric
     #[arg(long)]
     report: bool,
@@ -79,6 +83,11 @@ Exit codes:
 impl ReconcileArgs {
     pub(crate) fn run(&self) -> Exit {
         match self.database.target() {
+            Ok(database) if self.catch_up => self.remote.run(async |client| {
+                let (sides, db) = (self.sides(client), database.connect_to_primary().await?);
+                let tables = PostgresOrders::new(&sides, db, self.database_timeout());
+                catch_up::run(&sides.client, &sides.group, tables, self.limit as usize).await
+            }),
             Ok(database) => self.remote.run_lines(async |client| {
                 let outcome = self.reconcile(client, database).await;
                 let sent = if self.report { self.send_report(&outcome) } else { Ok(()) };
@@ -91,19 +100,28 @@ impl ReconcileArgs {
         }
     }
 
+    fn sides(&self, client: Client) -> Reconciliation {
+        Reconciliation {
+            client,
+            group: self.database.group.clone(),
+            tables: self.database.sink_tables(),
+            orders: self.database.orders_table(),
+        }
+    }
+
     async fn reconcile(
         &self,
         client: Client,
         database: PostgresTarget,
     ) -> Result<ReportedReconciliation, CommandError> {
+        if client.restore_status().await?.is_some_and(|it| !it.is_caught_up() && !it.is_selling()) {
+            let message = "nothing was compared: the cluster was restored from a backup. Add \
+                           --catch-up to take over the orders that it lacks";
+            return Err(CommandError::new(Exit::Refused, "not_caught_up", message));
+        }
         let statement = self.fetch_statement()?;
         let sequence = statement.stock.header.sequence;
-        let reconcile = Reconciliation {
-            client,
-            group: self.database.group.clone(),
-            tables: self.database.sink_tables(),
-            orders: self.database.orders_table(),
-        };
+        let reconcile = self.sides(client);
         let bar = self.progress_bar();
         let progress = |sink_sequence: u64| {
             bar.set_message(format!(

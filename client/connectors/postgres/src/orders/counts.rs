@@ -4,8 +4,11 @@
 //! other. The restock or write-off that follows a count has no row.
 
 use sluice_client::{
-    Event, EventType, ProductId, ProductKey, ReservationId, ReservationKey, Texts,
+    Event, EventType, ProductId, ProductKey, ReservationId, ReservationKey, ReservationState, Texts,
 };
+use sluice_protocol::limits::NAME_MAX;
+use sluice_protocol::restore::rows::SavedRow;
+use sluice_protocol::text::TextFields;
 use tokio_postgres::types::Type;
 use tokio_postgres::{GenericClient, Row, Transaction};
 
@@ -106,6 +109,41 @@ pub(crate) async fn read_last(
     Ok((last, total as u64))
 }
 
+/// Returns the last count of each product in a range of sequences, with the time of its event.
+pub(crate) async fn read_newest(
+    db: &impl GenericClient,
+    orders: &TableName,
+    after: u64,
+    through: u64,
+) -> Result<Vec<(SavedRow, u64)>, tokio_postgres::Error> {
+    let select = format!(
+        "SELECT DISTINCT ON (product, product_text) {COUNT_COLUMNS} FROM {} \
+         WHERE sequence > {after} AND sequence <= {through} \
+         ORDER BY product, product_text, sequence DESC",
+        counts_table(orders)
+    );
+    let saved = |row: &Row| {
+        let count = RecordedCount::from_row(row)?;
+        let names = [count.product.text(), count.id.text()];
+        let [product, id] =
+            names.map(|it| it.filter(|it| it.len() <= NAME_MAX).unwrap_or_default().as_bytes());
+        let time_ms = row.try_get::<_, TimeMs>("applied_at")?.0;
+        let saved = SavedRow {
+            id: row.try_get::<_, Uuid>("id")?.0.into(),
+            product: row.try_get::<_, Numeric>("product")?.0.into(),
+            user: count.taken_ms.into(),
+            quantity: count.units.try_into().unwrap_or(u32::MAX),
+            state: ReservationState::Applied,
+            sequence: count.sequence,
+            time_ms,
+            detail: 0,
+            texts: TextFields { product, id, ..TextFields::NONE }.into(),
+        };
+        Ok((saved, time_ms))
+    };
+    db.query_typed(&select, &[]).await?.iter().map(saved).collect()
+}
+
 /// Writes the counts among these events. A row from before a rebuild of the orders is replaced.
 pub(super) async fn write(
     transaction: &Transaction<'_>,
@@ -149,6 +187,6 @@ pub(super) async fn write(
         .map(drop)
 }
 
-fn counts_table(orders: &TableName) -> TableName {
+pub(crate) fn counts_table(orders: &TableName) -> TableName {
     orders.companion("_counts")
 }

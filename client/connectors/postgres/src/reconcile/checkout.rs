@@ -119,6 +119,10 @@ impl CheckoutComparison {
         self.returns.extend(StatementReturn::from_event(event, texts).map(|it| (it.sequence, it)));
     }
 
+    pub(super) fn has_link(&self, id: ReservationId) -> bool {
+        self.links.contains_key(&id)
+    }
+
     /// Compares the basket in a row of the table of orders.
     pub(super) fn basket_difference(
         &self,

@@ -30,6 +30,7 @@
 //! - [`DetailedStatement`], [`ReturnsReport`]: also compare baskets and returns
 //! - `names`: compares the names in a row, and finds the texts and the counts for a report
 //! - [`TableRepair`]: writes missing and different rows, on request
+//! - `saved_orders`: reads the tables for a restored cluster, and gives them to it
 //! - [`ReconcileError`]: why the comparison failed
 //!
 //! Deliberately not here: the request for a stock statement, and the deletion of rows.
@@ -41,6 +42,7 @@ mod finding;
 mod names;
 mod reconciliation;
 mod repair;
+mod saved_orders;
 mod server_side;
 
 pub use checkout::{ReturnFinding, ReturnsReport};
@@ -48,6 +50,8 @@ pub use error::ReconcileError;
 pub use finding::{Difference, Finding, FoldedComparison, ProductComparison, ReconcileReport};
 pub use reconciliation::{DATABASE_TIMEOUT_DEFAULT, Reconciliation};
 pub use repair::{RepairCounts, TableRepair};
+#[doc(hidden)]
+pub use saved_orders::PostgresOrders;
 pub use server_side::{DetailedStatement, StockStatement};
 
 #[doc(hidden)]

@@ -158,6 +158,8 @@ impl Reconciliation {
             entries_as_of(&self.client, stock, checkout.as_mut(), table_cursors).await?;
         let is_unicode = answer_within(answer_timeout, snapshot.stores_unicode()).await?;
         let names = product_names(&self.client, &server_entries).await?;
+        let restored = self.client.restore_status().await?;
+        let taken_over = restored.map_or(0..0, |it| it.last_known() + 1..it.gap_end() + 1);
         let mut comparison =
             OrderComparison::new(server_entries, sequence, snapshot.began_after, on_finding);
         totals
@@ -175,7 +177,10 @@ impl Reconciliation {
                     order.deadline_ms = Some(entry.detail);
                 }
                 in_texts = text_differences(&self.client, names.as_ref(), &entry, &texts).await?;
-                if let Some(checkout) = &checkout {
+                // A takeover stores the items of an incomplete basket without their order.
+                if let Some(checkout) = &checkout
+                    && (checkout.has_link(entry.id) || !taken_over.contains(&entry.sequence))
+                {
                     in_texts.extend(checkout.basket_difference(entry.id, &texts, is_unicode));
                 }
             }

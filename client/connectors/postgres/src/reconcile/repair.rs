@@ -10,10 +10,11 @@
 //! A return never changes, and the statement has all its columns. So it needs neither this check
 //! nor its event.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use sluice_client::statement::{StatementEntry, StatementReturn};
-use sluice_client::{Event, ReservationState};
+use sluice_client::{ReservationId, ReservationState, RestoreStatus, Texts};
 use sluice_protocol::event::{PARTITIONS, partition_of};
 use tokio_postgres::Transaction;
 use tokio_postgres::types::{ToSql, Type};
@@ -41,6 +42,8 @@ const RETURNS_PER_STATEMENT: usize = 1_000;
 #[derive(Clone, Debug, Default)]
 pub struct TableRepair {
     entries: Vec<StatementEntry>,
+    /// Those among them that have a row.
+    present: HashSet<ReservationId>,
     returns: Vec<StatementReturn>,
 }
 
@@ -60,6 +63,9 @@ pub struct RepairCounts {
 impl TableRepair {
     /// Adds a finding. Missing and different rows will be written. Extra rows are ignored.
     pub fn add(&mut self, finding: &Finding) {
+        if let Finding::Differs(entry, _) = finding {
+            self.present.insert(entry.id);
+        }
         match finding {
             Finding::Missing(entry) | Finding::Differs(entry, _) => self.entries.push(*entry),
             Finding::Extra(_) => {}
@@ -143,8 +149,9 @@ impl TableRepair {
         let mut has_texts = answer_within(timeout, has_text_columns(transaction, orders)).await?;
         let is_unicode = answer_within(timeout, stores_unicode(transaction)).await?;
         let mut has_links = !self.returns.is_empty();
+        let restored = reconcile.client.restore_status().await?;
         for entry in &self.entries {
-            let Some((event, texts)) = last_event_of(&reconcile.client, entry).await? else {
+            let Some((time_ms, texts)) = time_and_texts(reconcile, entry, restored).await? else {
                 counts.unavailable += 1;
                 continue;
             };
@@ -153,8 +160,10 @@ impl TableRepair {
                 has_texts = true;
             }
             has_links |= link_of(&texts).is_some();
-            let texts = has_texts.then(|| TextArrays::new([&texts], is_unicode));
-            let writing = write_row(transaction, orders, entry, &event, texts);
+            // The row of a split basket keeps its order, which the ledger does not have.
+            let keeps_texts = is_taken_over(entry, restored) && self.present.contains(&entry.id);
+            let texts = (has_texts && !keeps_texts).then(|| TextArrays::new([&texts], is_unicode));
+            let writing = write_row(transaction, orders, entry, time_ms, texts);
             let written = answer_within(timeout, writing).await?;
             counts.written += written;
             counts.unavailable += 1 - written;
@@ -200,19 +209,41 @@ fn upsert_sql(orders: &TableName, has_texts: bool) -> String {
     )
 }
 
-/// Writes the row of a reservation. `event` is the event that led to its state. `texts` is `None`
-/// if the table has no columns for them.
+fn is_taken_over(entry: &StatementEntry, restored: Option<RestoreStatus>) -> bool {
+    restored.is_some_and(|it| (it.last_known() + 1..=it.gap_end()).contains(&entry.sequence))
+}
+
+/// The time and the texts of the event that led to the state of a reservation. If this event was
+/// lost with a cluster, they come from the ledger.
+async fn time_and_texts(
+    reconcile: &Reconciliation,
+    entry: &StatementEntry,
+    restored: Option<RestoreStatus>,
+) -> Result<Option<(u64, Texts)>, ReconcileError> {
+    let Some(status) = restored.filter(|_| is_taken_over(entry, restored)) else {
+        let event = last_event_of(&reconcile.client, entry).await?;
+        return Ok(event.map(|(event, texts)| (event.time_ms, texts)));
+    };
+    let is_sold = entry.state == ReservationState::Confirmed;
+    let time_ms = if is_sold { entry.detail } else { status.missing_from_ms() };
+    // After a change, the id of an order finds another item.
+    let found = reconcile.client.order(entry.id).await?.filter(|it| it.sequence == entry.sequence);
+    Ok(Some((time_ms, found.map(|it| it.texts).unwrap_or_default())))
+}
+
+/// Writes the row of a reservation that has had its state since `time_ms`. `texts` is `None` if the
+/// columns for them are missing, or stay as they are.
 async fn write_row(
     transaction: &Transaction<'_>,
     orders: &TableName,
     entry: &StatementEntry,
-    event: &Event,
+    time_ms: u64,
     texts: Option<TextArrays<'_>>,
 ) -> Result<u64, tokio_postgres::Error> {
     let reason = (entry.state == ReservationState::Cancelled).then(|| bigint(entry.detail));
     let is_held = entry.state == ReservationState::Held;
     let deadline = is_held.then_some(TimeMs(entry.detail));
-    let reserved_at = is_held.then_some(TimeMs(event.time_ms));
+    let reserved_at = is_held.then_some(TimeMs(time_ms));
     let numbers: [(&(dyn ToSql + Sync), Type); 10] = [
         (&Uuid(entry.id.0), Type::UUID),
         (&Numeric(entry.product.0), Type::NUMERIC),
@@ -223,7 +254,7 @@ async fn write_row(
         (&deadline, Type::TIMESTAMPTZ),
         (&bigint(entry.sequence), Type::INT8),
         (&reserved_at, Type::TIMESTAMPTZ),
-        (&TimeMs(event.time_ms), Type::TIMESTAMPTZ),
+        (&TimeMs(time_ms), Type::TIMESTAMPTZ),
     ];
     let mut parameters = numbers.to_vec();
     parameters.extend(texts.iter().flat_map(TextArrays::parameters));

@@ -1,0 +1,81 @@
+//! The requests of a cluster that was restored from a backup. `sluice reconcile --catch-up` and
+//! `sluice resume` send those that change it.
+
+use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::request::ProductIdItem;
+use sluice_protocol::restore::rows::TakeOverRun;
+use sluice_protocol::restore::{RestoreReply, RestoreStatus, ResumeItem, TakeOverItem};
+use sluice_protocol::text::{TEXTS_LEN_MAX, TextFields, TextList};
+use sluice_protocol::{Answer, ProductId, Status};
+
+use crate::call::CallRequest;
+use crate::client::Client;
+use crate::error::Error;
+
+impl Client {
+    /// Returns the last restore of the cluster, or `None` if it was never restored.
+    ///
+    /// # Errors
+    /// No answer arrived in time. You can repeat the call.
+    pub async fn restore_status(&self) -> Result<Option<RestoreStatus>, Error> {
+        match self.read_restore(&[ProductId(0)]).await {
+            Err(Error::NeedsUpgrade) => Ok(None),
+            rows => Ok(rows?.first().map(|row| row.status).filter(|it| it.gap_end() > 0)),
+        }
+    }
+
+    /// Returns one row for each product.
+    #[doc(hidden)]
+    pub async fn read_restore(&self, products: &[ProductId]) -> Result<Vec<RestoreReply>, Error> {
+        let mut rows: Vec<RestoreReply> = Vec::new();
+        for page in products.chunks(self.batch_items_max(Operation::QueryRestore).max(1)) {
+            let items: Vec<_> = page.iter().copied().map(ProductIdItem::new).collect();
+            rows.extend_from_slice(self.send(RequestItems::QueryRestore(&items)).await?.rows());
+        }
+        let is_answered = rows.iter().all(|row| row.answer.status() == Some(Status::Done));
+        is_answered.then_some(rows).ok_or(Error::Unanswered)
+    }
+
+    /// The most items of a run that certainly fit into a frame.
+    #[doc(hidden)]
+    pub fn take_over_items_max(&self) -> usize {
+        let fitting = self.text_body_max().saturating_sub(TEXTS_LEN_MAX) / item_len();
+        fitting.min(self.batch_items_max(Operation::TakeOver)).max(1)
+    }
+
+    /// Sends as many of these runs as fit into one frame, and returns an answer for each of them.
+    #[doc(hidden)]
+    pub async fn take_over(&self, runs: &[TakeOverRun]) -> Result<Vec<Answer>, Error> {
+        let (mut items, mut texts, mut starts) = (Vec::new(), TextList::new(), Vec::new());
+        let (items_max, mut bytes) = (self.take_over_items_max(), 0);
+        for run in runs {
+            bytes += run.items.len() * item_len() + run.texts.fields().encoded_len();
+            let fits = bytes <= self.text_body_max() && items.len() + run.items.len() <= items_max;
+            if !fits && !items.is_empty() {
+                break;
+            }
+            starts.push(items.len());
+            texts.set(items.len(), run.texts.fields());
+            items.extend_from_slice(&run.items);
+        }
+        let mut encoded = Vec::new();
+        if !texts.is_empty() {
+            texts.encode(items.len(), &mut encoded);
+        }
+        let request =
+            CallRequest { texts: encoded.into(), ..RequestItems::TakeOver(&items).into() };
+        let reply = self.send(request).await?;
+        let answers = starts.into_iter().map(|nth| reply.rows::<Answer>().get(nth).copied());
+        answers.collect::<Option<_>>().ok_or(Error::Unanswered)
+    }
+
+    #[doc(hidden)]
+    pub async fn resume_sales(&self, item: ResumeItem) -> Result<Answer, Error> {
+        self.answer_to(RequestItems::Resume(&item)).await
+    }
+}
+
+/// The bytes of an item without texts, in a frame with texts.
+fn item_len() -> usize {
+    size_of::<TakeOverItem>() + TextFields::NONE.encoded_len()
+}

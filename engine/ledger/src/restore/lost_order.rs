@@ -1,0 +1,264 @@
+//! Gives one version of an order the state that it had in the lost cluster.
+//!
+//! A sink that lagged may have written only some of its lines. If the ledger has the others, all
+//! change together. Otherwise the order is *split*: each known line becomes a plain reservation, so
+//! that sold units stay sold. A split hold is cancelled, because nobody may buy half a basket.
+
+use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
+use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
+use sluice_protocol::limits::{HOLD_AGE_MS_MAX, QUANTITY_MAX, STOCK_MAX};
+use sluice_protocol::restore::TakeOverItem;
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
+
+use crate::effect::{EffectSink, LedgerChange};
+use crate::entry_applier::EntryApplier;
+use crate::expiry;
+use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
+
+fn id_of(item: &TakeOverItem) -> u128 {
+    line_id(item.id(), item.version(), item.line()).0
+}
+
+fn sequence_of(item: &TakeOverItem) -> u64 {
+    item.sequence() + u64::from(item.line()) - 1
+}
+
+impl EntryApplier<'_, &mut dyn EffectSink> {
+    /// Returns whether anything has changed, and whether the order is split.
+    pub(super) fn take_over_order(
+        &mut self,
+        run: &[TakeOverItem],
+        state: ReservationState,
+    ) -> Result<(bool, bool), Answer> {
+        let (first, known) = (&run[0], self.known_lines(run));
+        let known_state = known.first().map(|slot| self.ledger.records.get(*slot).state());
+        // A recovered ledger can have entries that were never committed. They hide no sale.
+        let is_unsold = |id| {
+            let slot = self.ledger.records.find(id);
+            slot.is_some_and(|slot| !self.ledger.records.get(slot).has_state(Confirmed))
+        };
+        let is_new = |item: &&TakeOverItem| {
+            !self.has_seen(id_of(item), sequence_of(item))
+                || (state == Confirmed && is_unsold(id_of(item)))
+        };
+        let new: Vec<TakeOverItem> = run.iter().filter(is_new).copied().collect();
+        let is_in_backup = first.sequence() <= self.ledger.restore.last_known;
+        if is_in_backup || new.is_empty() {
+            let is_held = (known_state, state) == (Some(Held), Held);
+            let is_split = !is_in_backup && known.is_empty() && first.lines() > 1;
+            return Ok((is_held && self.move_deadline(&known, first), is_split));
+        }
+        if let (Some(Held), Confirmed | Cancelled | Expired) | (Some(Expired), Confirmed) =
+            (known_state, state)
+        {
+            if known_state == Some(Expired) {
+                let lines = known.iter().map(|slot| self.ledger.records.get(*slot));
+                self.check_units(first, lines.map(|it| (it.product, it.quantity)).collect())?;
+            }
+            self.go_back_to(first.sequence(), first.time_ms());
+            self.end_lines(&known, state, first.detail());
+            return Ok((true, false));
+        }
+        let units = new.iter().map(|it| Ok((self.find_product(it.product().0)?, it.quantity())));
+        self.check_units(first, units.collect::<Result<_, Answer>>()?)?;
+        if !self.has_capacity_for(new.len()) {
+            return Err(self.full_answer());
+        }
+        new.iter().try_for_each(|item| self.free_id(id_of(item)))?;
+        Ok((true, !self.insert_order(first, &new, state)))
+    }
+
+    /// Stores lines whose ids have no records. Returns whether they are a whole order.
+    fn insert_order(
+        &mut self,
+        first: &TakeOverItem,
+        items: &[TakeOverItem],
+        state: ReservationState,
+    ) -> bool {
+        let anchor = self.end_earlier_version(first);
+        let is_whole =
+            items.len() == usize::from(first.lines()) && (first.version() == 1 || anchor.is_some());
+        let lines: Vec<u32> =
+            items.iter().map(|it| self.insert_hold(first, it, is_whole)).collect();
+        let forbids = |item: &TakeOverItem| {
+            let slot = self.ledger.products.find(item.product().0).filter(|_| !item.is_drawn());
+            slot.is_some_and(|slot| !self.ledger.products.get(slot).allows_late_confirms())
+        };
+        if items.iter().any(forbids) {
+            self.forbid_confirm(lines[0]);
+        }
+        if let Some(anchor) = anchor.filter(|_| is_whole) {
+            let records = &mut self.ledger.records;
+            if records.get(anchor).anchored_head().is_none() {
+                records.remove_ended(anchor);
+            }
+            records.get_mut(anchor).anchor_to(lines[0]);
+        }
+        for (item, line) in items.iter().zip(lines) {
+            match state {
+                Held if is_whole => self.balance(self.ledger.records.get(line).product),
+                Held => {
+                    self.go_back_to(sequence_of(item), self.ledger.now_ms);
+                    self.end_lines(&[line], Cancelled, 0);
+                }
+                _ => {
+                    self.go_back_to(sequence_of(item), first.time_ms());
+                    self.end_lines(&[line], state, first.detail());
+                }
+            }
+        }
+        is_whole
+    }
+
+    /// The slots of all lines, if the ledger has this version of this order. Otherwise none.
+    fn known_lines(&self, run: &[TakeOverItem]) -> Vec<u32> {
+        let (ledger, first) = (&*self.ledger, &run[0]);
+        let head = ledger.records.find(line_id(first.id(), first.version(), 1).0);
+        let lines = head.map(|head| ledger.lines_of(head)).unwrap_or_default();
+        let is_same = |item: &TakeOverItem| {
+            let line = ledger.records.get(lines[usize::from(item.line()) - 1]);
+            line.has_taken_units()
+                && (line.id, line.user, line.quantity)
+                    == (id_of(item), first.user().0, item.quantity())
+                && ledger.products.get(line.product).id == item.product().0
+        };
+        let is_known = lines.len() == usize::from(first.lines()) && run.iter().all(is_same);
+        if is_known { lines } else { Vec::new() }
+    }
+
+    /// Checks that the counters can take these units of the products in these slots.
+    fn check_units(&self, first: &TakeOverItem, mut lines: Vec<(u32, u32)>) -> Result<(), Answer> {
+        lines.sort_unstable();
+        for same in lines.chunk_by(|line, next| line.0 == next.0) {
+            let (slot, units) = (same[0].0, same.iter().map(|it| u64::from(it.1)).sum::<u64>());
+            let product = self.ledger.products.get(slot);
+            if product.retired {
+                return Err(Answer::status_only(self.at, Status::Retired));
+            }
+            if same.iter().any(|line| !(1..=QUANTITY_MAX).contains(&line.1))
+                || product.stock() + units.saturating_sub(product.free()) > STOCK_MAX
+                || !self.ledger.quotas.can_add(first.user().0, slot, units)
+            {
+                let high = QUANTITY_MAX.into();
+                return Err(Answer::invalid(self.at, RefusedField::Quantity, units, 1, high));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the record that can point to this version, if it replaces another one.
+    fn end_earlier_version(&mut self, first: &TakeOverItem) -> Option<u32> {
+        let anchor = self.ledger.records.find(first.id().0)?;
+        let head = self.ledger.head_of(anchor);
+        let (earlier, link) = (*self.ledger.records.get(head), self.ledger.link_of(head));
+        if (earlier.user, link.order()) != (first.user().0, first.id())
+            || link.version() >= first.version()
+            || earlier.sequence >= first.sequence()
+        {
+            return None;
+        }
+        if earlier.has_state(Held) {
+            let sequence = first.sequence().saturating_sub(link.lines().into());
+            self.go_back_to(sequence.max(earlier.sequence), first.time_ms());
+            self.end_lines(&self.ledger.lines_of(head), Cancelled, REASON_CHANGED);
+        }
+        (self.ledger.records.get(head).reason() == REASON_CHANGED).then_some(anchor)
+    }
+
+    /// The deadline and the length of a hold, within the limits of the ledger.
+    fn hold_time(&self, first: &TakeOverItem) -> (u64, u32) {
+        let (now_ms, age_ms_max) = (self.ledger.now_ms, u64::from(HOLD_AGE_MS_MAX));
+        let deadline_ms = first.time_ms().clamp(1, now_ms.saturating_add(age_ms_max));
+        let length_ms = deadline_ms.saturating_sub(now_ms).max(first.detail().into());
+        (deadline_ms, length_ms.clamp(1, age_ms_max.min(deadline_ms)) as u32)
+    }
+
+    fn insert_hold(&mut self, first: &TakeOverItem, item: &TakeOverItem, is_whole: bool) -> u32 {
+        let (id, user, quantity) = (id_of(item), first.user().0, item.quantity());
+        let product_slot = self.ledger.products.find(item.product().0).expect("it was checked");
+        let (deadline_ms, length_ms) = self.hold_time(first);
+        self.provide(product_slot, quantity);
+        assert!(self.add_user_units(user, product_slot, quantity.into()), "quotas were checked");
+        let product = self.ledger.products.get_mut(product_slot);
+        product.hold(quantity);
+        if !product.is_unlimited() {
+            self.effects.on_available_change(item.product(), -i64::from(quantity));
+        }
+        self.ledger.lines.use_ticket(product.sale, user);
+        let payload = IdPayload { kind: IdUse::Reserve, id, product: product.id, user, quantity };
+        let mut record =
+            OutcomeRecord::new(&payload, Held, product_slot, sequence_of(item), deadline_ms);
+        let mut link = Vec::new();
+        if is_whole && (item.version(), item.lines()) != (1, 1) {
+            OrderLink::new(item.id(), item.version(), item.line(), item.lines(), item.is_drawn())
+                .write(self.texts.id, &mut link);
+            record.mark_as_line();
+        }
+        let slot = self.ledger.records.insert(record);
+        let name = if id == item.id().0 { self.texts.id } else { &[] };
+        let texts = TextFields { product: &[], id: name, order: &link, ..self.texts };
+        self.ledger.records.texts.insert(slot, texts);
+        self.schedule_hold(product_slot, slot, length_ms, false);
+        self.effects.on_known_id(id.into(), true);
+        slot
+    }
+
+    /// Repeats an extension. Returns whether there was one.
+    fn move_deadline(&mut self, lines: &[u32], first: &TakeOverItem) -> bool {
+        let (deadline_ms, length_ms) = self.hold_time(first);
+        let is_later = deadline_ms > self.ledger.records.get(lines[0]).time_ms;
+        for slot in lines.iter().copied().filter(|_| is_later) {
+            let product_slot = self.unschedule(slot);
+            self.ledger.records.get_mut(slot).time_ms = deadline_ms;
+            self.schedule_hold(product_slot, slot, length_ms, false);
+        }
+        is_later
+    }
+
+    /// Removes the deadline of a hold, and returns the slot of its product.
+    fn unschedule(&mut self, slot: u32) -> u32 {
+        let ledger = &mut *self.ledger;
+        let product_slot = ledger.records.get(slot).product;
+        let product = ledger.products.get_mut(product_slot);
+        expiry::remove_hold(&mut ledger.records, &mut ledger.deadlines, product, slot);
+        product_slot
+    }
+
+    /// Gives held lines their last state, or sells expired ones.
+    pub(super) fn end_lines(&mut self, lines: &[u32], state: ReservationState, reason: u32) {
+        for slot in lines.iter().copied() {
+            let line = *self.ledger.records.get(slot);
+            if state == Confirmed {
+                self.sell_line(slot, &line);
+            } else {
+                let change = match state {
+                    Cancelled => LedgerChange::Cancelled { reason },
+                    _ => LedgerChange::Expired,
+                };
+                self.end_line(slot, state, change, self.at.time_ms);
+                // The lost cluster may have told the shop to refund it.
+                self.ledger.records.get_mut(slot).is_final = 1;
+            }
+            self.balance(line.product);
+        }
+    }
+
+    fn sell_line(&mut self, slot: u32, line: &OutcomeRecord) {
+        // Counts rely on sales in the order of their times.
+        let sales = self.ledger.records.list_heads.confirmed;
+        if sales.len > 0 {
+            self.at.time_ms = self.at.time_ms.max(self.ledger.records.get(sales.tail).time_ms);
+        }
+        if line.has_state(Held) {
+            self.unschedule(slot);
+            self.ledger.products.get_mut(line.product).sell_held(line.quantity);
+            self.record_confirmation(slot, line);
+        } else {
+            self.provide(line.product, line.quantity);
+            let is_counted = self.add_user_units(line.user, line.product, line.quantity.into());
+            assert!(is_counted, "quotas were checked");
+            self.sell_expired(slot, line);
+        }
+    }
+}

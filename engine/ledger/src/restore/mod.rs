@@ -1,0 +1,153 @@
+//! A ledger that was restored from a backup. It can lack acknowledged sales, so it is *paused*: it
+//! answers buyers with `Busy`, and no reservation changes or is forgotten, until the operator
+//! resumes the sale.
+//!
+//! - `takeover`: repeats what the lost cluster has done, without events
+//! - `lost_order`: gives one order the state that it had there
+
+mod lost_order;
+mod takeover;
+
+use sluice_protocol::restore::{RestoreReply, RestoreStatus, ResumeItem};
+use sluice_protocol::{Answer, ClusterId, ProductId, ReservationState, Status};
+
+use super::Ledger;
+use crate::command::ArchivedCommandBatch as Batch;
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::formats::Formats;
+use crate::grace::GracePeriod;
+
+/// The pause consists of grace periods of this length, in milliseconds. Each of them publishes all
+/// products with holds again.
+const PAUSE_GRACE_MS: u64 = 60_000;
+
+impl Ledger {
+    /// Makes this the paused ledger of a new cluster, whose events follow `resume_after`.
+    /// `previous` is the cluster of the backup, and `now_ms` the system clock. The next image must
+    /// have the newest format.
+    ///
+    /// # Panics
+    /// If `resume_after` is not greater than the last sequence.
+    pub fn mark_restored(
+        &mut self,
+        previous: ClusterId,
+        resume_after: u64,
+        now_ms: u64,
+    ) -> RestoreStatus {
+        assert!(resume_after > self.sequence, "a restore skips sequences");
+        self.require_format(Formats::RESTORES_FROM);
+        let state = &mut self.restore;
+        if state.skipped.is_empty() {
+            state.origin = previous.0;
+        }
+        // A backup of a paused ledger still lacks what the first backup has lacked.
+        if !state.is_paused {
+            (state.last_known, state.missing_from_ms) = (self.sequence, self.now_ms);
+        }
+        state.skipped.push((self.sequence + 1, resume_after));
+        (self.sequence, self.now_ms) = (resume_after, now_ms.max(self.now_ms + 1));
+        (state.previous, state.counts_from_ms) = (previous.0, self.now_ms);
+        (state.is_paused, state.is_caught_up) = (true, false);
+        self.groups.set_skipped(&state.skipped);
+        self.groups.remove_all_members();
+        self.keep_holds();
+        // The lost cluster may have told the shop to refund these.
+        for slot in 0..self.records.rows.len() {
+            if self.records.get(slot).has_state(ReservationState::Expired) {
+                self.records.get_mut(slot).is_final = 1;
+            }
+        }
+        self.restore.status()
+    }
+
+    /// The last restore. `None` if there was none.
+    pub fn restore_status(&self) -> Option<RestoreStatus> {
+        (!self.restore.skipped.is_empty()).then(|| self.restore.status())
+    }
+
+    /// Whether the ledger was restored, and sells nothing yet.
+    #[inline]
+    pub fn is_paused(&self) -> bool {
+        self.restore.is_paused
+    }
+
+    /// Whether reads of reservations could miss what the order table knows.
+    pub fn awaits_takeover(&self) -> bool {
+        self.restore.is_paused && !self.restore.is_caught_up
+    }
+
+    /// The reply to `QueryRestore`.
+    pub fn restore_reply(&self, product: ProductId) -> RestoreReply {
+        let slot = self.products.find(product.0);
+        let added = slot.and_then(|slot| self.restore.added_units.get(&slot));
+        let answer = Answer::done(self.position(), added.copied().unwrap_or(0));
+        RestoreReply { answer, status: self.restore.status() }
+    }
+
+    /// Lets no deadline count as passed, not even one before the backup: its hold may be paid.
+    #[cold]
+    pub(super) fn keep_holds(&mut self) {
+        if self.grace.after_ms == 0 && self.now_ms < self.grace.until_ms {
+            return;
+        }
+        let until_ms = self.now_ms.saturating_add(PAUSE_GRACE_MS);
+        self.grace = GracePeriod { after_ms: 0, until_ms };
+        self.deadlines.products_with_holds().for_each(|slot| self.products.mark_changed(slot));
+    }
+
+    /// Whether a product could sell units that a missing sale has taken.
+    fn lacks_counts(&self) -> bool {
+        self.products.rows.iter().any(|product| {
+            let counted_ms = product.extras.as_ref().map_or(0, |extras| extras.counted_ms);
+            !(product.is_unlimited() || product.retired)
+                && product.free() + product.held() > product.shortfall()
+                && counted_ms < self.restore.counts_from_ms
+        })
+    }
+}
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    /// Answers a batch that must wait for the end of the pause, and returns its length. The net
+    /// threads do the same, but no log may make the ledger oversell.
+    #[cold]
+    pub(super) fn put_off(&mut self, batch: &Batch) -> Option<u32> {
+        let len = match batch {
+            Batch::Reserve(items) => items.len(),
+            Batch::ReserveFor(items) => items.len(),
+            Batch::Basket(items) => items.len(),
+            Batch::Confirm(ids) | Batch::Resolve(ids) => ids.len(),
+            Batch::ConfirmVersion(items) => items.len(),
+            Batch::Cancel(items) => items.len(),
+            Batch::Extend(items) => items.len(),
+            Batch::Return(items) => items.len(),
+            Batch::Seal(products) | Batch::Retire(products) => products.len(),
+            _ => return None,
+        };
+        self.later_texts = &[];
+        (0..len).for_each(|_| self.effects.on_answer(Answer::busy(Answer::RESTORED_RETRY_MS)));
+        Some(len as u32)
+    }
+
+    pub(super) fn resume(&mut self, item: &ResumeItem) -> Answer {
+        let ledger = &mut *self.ledger;
+        if !ledger.is_paused() {
+            return Answer::done_without_event(self.at, false);
+        }
+        if item.is_caught_up() {
+            let (state, until_ms) = (&mut ledger.restore, item.complete_until_ms());
+            state.is_caught_up = true;
+            state.missing_from_ms = state.missing_from_ms.max(until_ms.min(self.at.time_ms));
+        } else if ledger.awaits_takeover() && !item.skips_catch_up() {
+            return Answer::status_only(self.at, Status::WrongPhase);
+        } else if !item.accepts_risk() && ledger.lacks_counts() {
+            return Answer::status_only(self.at, Status::InUse);
+        } else {
+            ledger.restore.is_paused = false;
+            ledger.restore.added_units.clear();
+            ledger.grace.until_ms = self.at.time_ms.saturating_add(item.grace_ms().into());
+            ledger.deadlines.products_with_holds().for_each(|it| ledger.products.mark_changed(it));
+        }
+        Answer::done_without_event(self.at, true)
+    }
+}

@@ -1,0 +1,246 @@
+//! The takeover: a paused ledger repeats the orders, returns and counts of the lost cluster.
+//!
+//! These are facts, so no limit, ticket or ban applies. They keep their sequences, and cause no
+//! events: consumers have had the first ones, and would ship an order twice. So the usual rules run
+//! with the old sequence and time, and their events are dropped. A row that is not newer than the
+//! record of its id changes nothing, so any part of a takeover can be repeated.
+
+use sluice_protocol::basket::{ReturnItem, ReturnedUnits};
+use sluice_protocol::limits::{BASKET_LINES_MAX, PRODUCT_DRAWS_MAX};
+use sluice_protocol::restore::TakeOverItem;
+use sluice_protocol::stock::CountItem;
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{
+    Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
+};
+
+use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
+use crate::entry_applier::EntryApplier;
+use crate::record_row::IdUse;
+use crate::wire_bytes::read_item;
+
+/// The most lines of an order, with the drawn ones.
+const LINES_MAX: u16 = (BASKET_LINES_MAX * (1 + PRODUCT_DRAWS_MAX)) as u16;
+
+/// Passes on all effects of a takeover except its events.
+struct WithoutEvents<'a>(&'a mut dyn EffectSink);
+
+impl EffectSink for WithoutEvents<'_> {
+    fn on_answer(&mut self, answer: Answer) {
+        self.0.on_answer(answer);
+    }
+
+    fn on_event(&mut self, _: LedgerEvent) {}
+
+    fn on_available_change(&mut self, product: ProductId, units: i64) {
+        self.0.on_available_change(product, units);
+    }
+
+    fn on_buyer(&mut self, product: ProductId, user: UserId, has_units: bool) {
+        self.0.on_buyer(product, user, has_units);
+    }
+
+    fn on_known_id(&mut self, id: ReservationId, is_known: bool) {
+        self.0.on_known_id(id, is_known);
+    }
+
+    fn on_id_horizon(&mut self, time_ms: u64) {
+        self.0.on_id_horizon(time_ms);
+    }
+}
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    #[cold]
+    pub(crate) fn apply_takeover(&mut self, stored: &[[u8; size_of::<TakeOverItem>()]]) -> u32 {
+        let items: Vec<TakeOverItem> = stored.iter().map(read_item).collect();
+        let texts = self.take_texts(items.len());
+        let mut silent = WithoutEvents(&mut *self.effects);
+        let mut effects: &mut dyn EffectSink = &mut silent;
+        EntryApplier::new(self.ledger, &mut effects, self.format).take_over_all(&items, &texts);
+        items.len() as u32
+    }
+
+    /// Writes off free units in the place of those that the takeover has added.
+    pub(crate) fn replace_added_units(&mut self, slot: u32) {
+        let Some(added) = self.ledger.restore.added_units.remove(&slot) else { return };
+        let product = self.ledger.products.get_mut(slot);
+        let units = added.min(product.free());
+        self.ledger.restore.added_units.extend((added > units).then(|| (slot, added - units)));
+        if units > 0 {
+            product.change_stock(-(units as i64));
+            self.effects.on_available_change(product.id.into(), -(units as i64));
+            self.emit_event(LedgerChange::WrittenOff, slot, UserId(0), units, ReservationId(0));
+            self.fit_tiers(slot);
+        }
+    }
+}
+
+impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
+    fn take_over_all(&mut self, items: &[TakeOverItem], texts: &[TextFields<'a>]) {
+        let (at, sequence, mut start, mut is_full) = (self.at, self.ledger.sequence, 0, false);
+        for run in items.chunk_by(TakeOverItem::is_followed_by) {
+            self.texts = texts.get(start).copied().unwrap_or_default();
+            // Later rows can depend on one that has found no space.
+            let result = if is_full { Err(self.full_answer()) } else { self.take_over(run) };
+            (self.at, self.ledger.sequence) = (at, sequence);
+            if let Ok((true, _)) = result {
+                // An earlier count may have covered this sale already.
+                self.ledger.restore.counts_from_ms = at.time_ms.saturating_add(1);
+                self.ledger.restore.is_caught_up = false;
+            }
+            let answer = result.map_or_else(|it| it, |it| Answer::taken_over(at, it.0, it.1));
+            is_full = answer.status() == Some(Status::Full);
+            run.iter().for_each(|_| self.effects.on_answer(answer));
+            start += run.len();
+        }
+    }
+
+    /// Returns whether anything has changed, and whether an order was split into its lines.
+    fn take_over(&mut self, run: &[TakeOverItem]) -> Result<(bool, bool), Answer> {
+        use ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
+        let (first, lines) = (&run[0], run[0].lines());
+        let high = self.ledger.restore.gap_end().saturating_sub(lines.into());
+        if !self.ledger.is_paused() {
+            return Err(Answer::status_only(self.at, Status::WrongPhase));
+        } else if first.id().0 == 0 {
+            return Err(self.invalid_id_answer());
+        } else if first.sequence() > high {
+            return Err(Answer::invalid(
+                self.at,
+                RefusedField::Sequence,
+                first.sequence(),
+                0,
+                high,
+            ));
+        }
+        let has_lines = lines <= LINES_MAX && run.iter().all(|it| (1..=lines).contains(&it.line()));
+        match ReservationState::from_byte(first.state()).filter(|_| has_lines) {
+            Some(Applied) => self.take_over_stock_change(run).map(|changed| (changed, false)),
+            Some(state @ (Held | Confirmed | Cancelled | Expired)) if first.version() > 0 => {
+                self.take_over_order(run, state)
+            }
+            _ => Err(Answer::invalid(self.at, RefusedField::Event, first.sequence(), 0, high)),
+        }
+    }
+
+    fn take_over_stock_change(&mut self, run: &[TakeOverItem]) -> Result<bool, Answer> {
+        let (first, id, at) = (&run[0], run[0].id().0, self.at);
+        if first.sequence() <= self.ledger.restore.last_known || self.has_seen(id, first.sequence())
+        {
+            return Ok(false);
+        }
+        if run.len() < first.lines().into() {
+            return Err(Answer::status_only(at, Status::Gap));
+        }
+        self.free_id(id)?;
+        self.go_back_to(first.sequence(), first.time_ms());
+        let answer = match self.texts.link() {
+            Some((link, _)) => self.repeat_return(run, link.order()),
+            None => self.repeat_count(first),
+        };
+        if answer.status() != Some(Status::Done) {
+            // A stored refusal would keep the shop from sending it again.
+            self.free_id(id)?;
+            return Err(answer);
+        }
+        let head = self.ledger.records.find(id).expect("the change has a record");
+        for line in self.ledger.lines_of(head) {
+            self.balance(self.ledger.records.get(line).product);
+        }
+        Ok(true)
+    }
+
+    fn repeat_return(&mut self, run: &[TakeOverItem], order: ReservationId) -> Answer {
+        let (first, terms) = (&run[0], ReturnedUnits::from_detail(run[0].detail().into()));
+        let whole = ReturnItem::new(first.id(), order, Some(first.user()))
+            .with_terms(terms.is_written_off, terms.keeps_limit);
+        let ordered = run.iter().filter(|item| !item.is_drawn());
+        let items: Vec<_> =
+            ordered.map(|it| whole.with_line(it.product(), it.quantity(), 0)).collect();
+        if !(1..=BASKET_LINES_MAX).contains(&items.len()) {
+            return self.invalid_product_answer();
+        }
+        self.take_back(&items, &[self.texts]).map_or_else(|answer| answer, |answers| answers[0])
+    }
+
+    fn repeat_count(&mut self, item: &TakeOverItem) -> Answer {
+        // Within one millisecond, only the order of the takeover tells which sales came before.
+        let product = self.ledger.products.find(item.product().0);
+        let is_last =
+            product.is_some_and(|it| self.ledger.products.get(it).last_sequence < item.sequence());
+        let taken_ms = if is_last && item.user().0 == item.time_ms() { 0 } else { item.user().0 };
+        self.texts = TextFields { id: self.texts.id, ..TextFields::NONE };
+        self.set_count(&CountItem::new(item.id(), item.product(), item.quantity(), taken_ms))
+    }
+
+    /// Gives the next event this sequence and this time.
+    pub(super) fn go_back_to(&mut self, sequence: u64, time_ms: u64) {
+        self.ledger.sequence = sequence.saturating_sub(1);
+        self.at.time_ms = time_ms.min(self.ledger.now_ms);
+    }
+
+    /// Whether the record of an id comes from the event with this sequence, or from a later one.
+    pub(super) fn has_seen(&self, id: u128, sequence: u64) -> bool {
+        let record = self.ledger.records.find(id).map(|slot| self.ledger.records.get(slot));
+        record.is_some_and(|it| it.product_slot().is_some() && it.sequence >= sequence)
+    }
+
+    /// Forgets an earlier use of an id, as the lost cluster has done before it was used again.
+    pub(super) fn free_id(&mut self, id: u128) -> Result<(), Answer> {
+        while let Some(slot) = self.ledger.records.find(id) {
+            let head = self.ledger.head_of(slot);
+            let (record, lines) = (*self.ledger.records.get(head), self.ledger.lines_of(head));
+            match record.state() {
+                ReservationState::Applied if record.kind() == IdUse::Count => {}
+                ReservationState::Applied | ReservationState::Confirmed => {
+                    return Err(Answer::status_only(self.at, Status::IdConflict));
+                }
+                ReservationState::Held => self.end_lines(&lines, ReservationState::Expired, 0),
+                _ => {}
+            }
+            for line in lines {
+                self.forget_anchor(line);
+                let records = &mut self.ledger.records;
+                match records.get(line).anchored_head() {
+                    Some(_) => continue,
+                    None if record.is_evictable() => {
+                        records.list_heads.refused.remove(&mut records.rows, line);
+                    }
+                    None => records.remove_ended(line),
+                }
+                self.effects.on_known_id(records.free(line).id.into(), false);
+            }
+        }
+        Ok(())
+    }
+
+    /// Raises the stock of a product until these units are free.
+    pub(super) fn provide(&mut self, slot: u32, units: u32) {
+        let product = self.ledger.products.get_mut(slot);
+        let lacking = u64::from(units).saturating_sub(product.free());
+        if lacking > 0 && !product.is_unlimited() {
+            product.change_stock(lacking as i64);
+            *self.ledger.restore.added_units.entry(slot).or_default() += lacking;
+            self.effects.on_available_change(product.id.into(), lacking as i64);
+        }
+    }
+
+    /// Restores the rules for shortfalls and tiers after units of a product have moved.
+    pub(super) fn balance(&mut self, slot: u32) {
+        let (sequence, at) = (self.ledger.sequence, self.at);
+        let last_sequence = self.ledger.products.get(slot).last_sequence;
+        self.at = self.ledger.position();
+        self.replace_added_units(slot);
+        self.pay_shortfall(slot);
+        self.fit_tiers(slot);
+        (self.ledger.sequence, self.at) = (sequence, at);
+        let product = self.ledger.products.get_mut(slot);
+        product.last_sequence = last_sequence;
+        // Only a restock can have allowed the sale of units that a count had not found.
+        let found = product.shortfall().saturating_sub(product.held());
+        if found > 0 {
+            product.extras.get_or_insert_default().shortfall -= found;
+            *self.ledger.restore.added_units.entry(slot).or_default() += found;
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! `sluice reconcile --catch-up` and `sluice resume`: what a restored cluster needs to sell.
+//!
+//! Deliberately not here: the steps of a catch-up ([`sluice_connector_base::catch_up`]).
+
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::{Value as Json, json};
+use sluice_client::{Client, Error, FrameKind, ReservationKey, RestoreStatus, Status};
+use sluice_connector_base::catch_up::{CatchUpError, CatchUpReport, SavedOrders, catch_up};
+use sluice_protocol::restore::ResumeItem;
+
+use crate::command::input::time::parse_duration;
+use crate::command::output::{CommandError, CommandOutput, Exit, grouped, printer, product_json};
+use crate::command::server_client::ServerArgs;
+
+/// A catch-up with more orders prints a line for each tenth of them.
+const SILENT_ORDERS_MAX: usize = 4096;
+
+/// The longest grace period. No record is freed in it.
+const GRACE_MAX: Duration = Duration::from_hours(24);
+
+/// Arguments of `sluice resume`.
+#[derive(Debug, Args)]
+pub struct ResumeArgs {
+    /// Sell also the products without a new count. Units of missing sales are sold a second time
+    #[arg(long)]
+    accept_risk: bool,
+    /// Do not require `sluice reconcile --catch-up`, for a shop without an order table
+    #[arg(long)]
+    skip_catch_up: bool,
+    /// Let no hold expire for this long, so that the shop can confirm what was paid
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_grace)]
+    grace: u32,
+    #[command(flatten)]
+    remote: ServerArgs,
+}
+
+impl ResumeArgs {
+    pub(crate) fn run(&self) -> Exit {
+        let item = ResumeItem::new(self.grace, self.skip_catch_up, self.accept_risk);
+        self.remote.run(async |client| {
+            let status = client.restore_status().await?.ok_or_else(not_restored)?;
+            let (answer, fields) = (client.resume_sales(item).await?, missing_from(&status));
+            Ok(match answer.status() {
+                Some(Status::Done) => {
+                    CommandOutput::success("selling", fields).field("changed", answer.has_changed())
+                }
+                Some(Status::WrongPhase) => CommandOutput::refusal("not_caught_up", fields).note(
+                    "Run `sluice reconcile --catch-up` first. Without an order table, add \
+                     --skip-catch-up.",
+                ),
+                Some(Status::InUse) => CommandOutput::refusal("not_counted", fields)
+                    .field("counts_from_ms", status.counts_from_ms())
+                    .table("products", uncounted(&client, &status).await?)
+                    .note(
+                        "Missing sales may have taken units of these products. Set their unsold \
+                         units with `sluice product count`, or add --accept-risk.",
+                    ),
+                _ => return Err(Error::Unanswered.into()),
+            })
+        })
+    }
+}
+
+/// Runs a catch-up, and lists at most `limit` findings.
+pub(super) async fn run<T: SavedOrders<Error: Into<CommandError>>>(
+    client: &Client,
+    group: &str,
+    mut tables: T,
+    limit: usize,
+) -> Result<CommandOutput, CommandError> {
+    let mut tenths = 0;
+    let progress = |done: usize, all: usize| {
+        if all > SILENT_ORDERS_MAX && done * 10 / all > tenths {
+            tenths = done * 10 / all;
+            let [done, all] = [done, all].map(|count| grouped(count as u64));
+            printer::report(&format!("sent {done} of {all} orders"));
+        }
+    };
+    match catch_up(client, group, &mut tables, progress).await {
+        Ok((report, status)) => Ok(summary(&report, &status, limit)),
+        Err(CatchUpError::MissingProducts(products)) => {
+            let rows = products.iter().map(|key| json!({ "product": product_json(key) }));
+            Ok(CommandOutput::refusal("missing_products", json!({})).table("products", rows).note(
+                "Nothing was changed. The backup lacks these products. Create each with its first \
+                 stock, its terms, its draws and its sale, and run the command again.",
+            ))
+        }
+        Err(CatchUpError::NotRestored) => Err(not_restored()),
+        Err(CatchUpError::OtherCluster(cluster)) => {
+            let message = format!(
+                "nothing was changed: the table belongs to cluster {cluster}, which is not \
+                 related to the backup, or was restored later. Check --postgres and --server"
+            );
+            Err(CommandError::new(Exit::Usage, "clusters", message))
+        }
+        Err(CatchUpError::StillWritten) => {
+            let message = "a sink of the old cluster still writes to the table. Stop the old \
+                           nodes and their sinks, and run the command again";
+            Err(CommandError::new(Exit::Unavailable, "moved", message))
+        }
+        Err(CatchUpError::Server(error)) => {
+            Err(CommandError::from(error).naming_limit(FrameKind::Reserve))
+        }
+        Err(CatchUpError::Database(error)) => Err(error.into()),
+    }
+}
+
+fn summary(report: &CatchUpReport, status: &RestoreStatus, limit: usize) -> CommandOutput {
+    let CatchUpReport { taken_over, known, split, refused, left_out, added } = report;
+    let (fields, is_done) = (missing_from(status), status.is_caught_up() && refused.is_empty());
+    if status.is_selling() {
+        return CommandOutput::refusal("already_selling", fields).note(
+            "A cluster that sells takes no orders over. The sink can continue with this table. \
+             `sluice reconcile` lists the orders that only the table has.",
+        );
+    }
+    let failed = |finding: &str, (id, status): &(ReservationKey, Status)| {
+        row(finding, id, if *status == Status::Gap { "incomplete" } else { status.name() })
+    };
+    let mut rows: Vec<Json> = refused.iter().map(|it| failed("refused", it)).collect();
+    rows.extend(left_out.iter().map(|it| failed("left_out", it)));
+    rows.extend(split.iter().map(|id| row("split", id, "incomplete")));
+    rows.extend(added.iter().map(|(key, units)| row("stock_raised", key, &format!("+{units}"))));
+    let output = match is_done {
+        true => CommandOutput::success("caught_up", fields),
+        false => CommandOutput::refusal("not_caught_up", fields),
+    };
+    output
+        .fields(json!({ "taken_over": taken_over, "known": known, "all_findings": rows.len() }))
+        .table("findings", rows.into_iter().take(limit))
+        .note_if(!refused.is_empty(), "refused: correct the row, and run the command again.")
+        .note_if(!left_out.is_empty(), "left_out: send this return or count again.")
+        .note_if(
+            !split.is_empty(),
+            "split: the table has only a part of this basket. Sold items stay sold, and held ones \
+             are cancelled.",
+        )
+        .note_if(!added.is_empty(), "stock_raised: the backup lacks a restock of this product.")
+        .note_if(
+            is_done,
+            "Sales from the time above on may be missing, and so may all restocks, write-offs \
+             and settings since the backup. Start the sink. Then count the products and run \
+             `sluice resume`, or run `sluice resume --accept-risk`.",
+        )
+}
+
+/// The products for which the ledger demands a count.
+async fn uncounted(client: &Client, status: &RestoreStatus) -> Result<Vec<Json>, Error> {
+    let (mut products, mut rows) = (client.products(), Vec::new());
+    while let Some(it) = products.next().await? {
+        if !(it.terms.unlimited || it.retired)
+            && it.free + it.held > it.shortfall
+            && it.counted_ms < status.counts_from_ms()
+        {
+            rows.push(
+                json!({ "product": product_json(&it.key()), "free": it.free, "held": it.held }),
+            );
+        }
+    }
+    Ok(rows)
+}
+
+fn row(finding: &str, of: impl std::fmt::Display, detail: &str) -> Json {
+    json!({ "finding": finding, "of": of.to_string(), "detail": detail })
+}
+
+fn missing_from(status: &RestoreStatus) -> Json {
+    json!({ "missing_from_ms": status.missing_from_ms() })
+}
+
+fn not_restored() -> CommandError {
+    let message = "this cluster was not restored from a backup, and is not paused. Check --server";
+    CommandError::new(Exit::Usage, "not_restored", message)
+}
+
+/// Returns milliseconds.
+fn parse_grace(text: &str) -> Result<u32, String> {
+    let grace = Some(parse_duration(text)?).filter(|grace| *grace <= GRACE_MAX);
+    grace.map(|grace| grace.as_millis() as u32).ok_or_else(|| "expected at most 24h".to_owned())
+}

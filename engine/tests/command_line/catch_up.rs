@@ -1,0 +1,351 @@
+//! Loses a whole cluster that has sold on after its backup, restores it, and catches up from the
+//! order table. Nodes, sinks, commands and PostgreSQL are processes.
+
+use std::path::PathBuf;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use sluice_client::{Basket, Client, ReserveOutcome};
+use sluice_testkit::{PostgresServer, TIMEOUT, sample_checkout};
+use tempfile::TempDir;
+
+use crate::command::run_sluice_text;
+use crate::command_process::CommandProcess;
+use crate::process::ServingProcess;
+use crate::run;
+
+const SOLD: &str =
+    "SELECT sum(quantity) FROM sluice_orders WHERE state = 'sold' AND product_text = 'PHONE'";
+
+struct DisasterDrill {
+    sink: Option<CommandProcess>,
+    node: ServingProcess,
+    postgres: PostgresServer,
+    folder: TempDir,
+}
+
+impl DisasterDrill {
+    fn start(phones: u64) -> Self {
+        let (folder, postgres) = (tempfile::tempdir().unwrap(), PostgresServer::start());
+        let node = ServingProcess::start(&folder.path().join("data"));
+        let mut drill = Self { sink: None, node, postgres, folder };
+        drill.ok(&format!("product put PHONE --stock {phones} --per-user-limit 1"));
+        drill.start_sink();
+        drill
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// Runs commands, which `;` separates. Returns the output of the last.
+    #[track_caller]
+    fn ok(&self, lines: &str) -> Value {
+        let mut last = Value::Null;
+        for line in lines.split(';') {
+            let (exit, output) = self.node.run_command(line);
+            assert_eq!(exit, 0, "{line}: {output}");
+            last = output;
+        }
+        last
+    }
+
+    /// Runs a command for the database. Returns its exit code and its text.
+    fn with_database(&self, line: &str) -> (i32, String) {
+        let line = format!("{line} --postgres {} --server {}", self.postgres.url(), self.node.url);
+        run_sluice_text(&line.split_whitespace().collect::<Vec<_>>())
+    }
+
+    fn spawn(&self, line: &str) -> CommandProcess {
+        let line = format!("{line} --postgres {} --server {}", self.postgres.url(), self.node.url);
+        let words: Vec<_> = line.split(' ').collect();
+        CommandProcess::start(&words, &self.path(words[0]))
+    }
+
+    fn start_sink(&mut self) {
+        self.sink = Some(self.spawn("postgres-sink"));
+        wait_for(|| self.node.run_command("group show postgres-sink").0 == 0);
+    }
+
+    fn reconcile(&self, flags: &str) -> (i32, String) {
+        self.with_database(&format!("reconcile --ops {} {flags}", self.node.ops))
+    }
+
+    #[track_caller]
+    fn assert_equal(&self) {
+        let (exit, text) = self.reconcile("--wait 60s");
+        assert_eq!(exit, 0, "{text}\n{}", self.sink.as_ref().unwrap().log_output());
+    }
+
+    fn drain_and_stop_sink(&mut self) {
+        self.assert_equal();
+        self.sink.take().unwrap().stop();
+    }
+
+    fn back_up(&self) {
+        self.ok(&format!("backup {}", self.path("backup").display()));
+    }
+
+    fn destroy_and_restore(&mut self) {
+        self.sink = None;
+        destroy_and_restore(&mut self.node, &self.folder);
+    }
+
+    fn catch_up(&self) -> Value {
+        self.ok(&format!("reconcile --catch-up --postgres {}", self.postgres.url()))
+    }
+
+    /// Each of these users tries to buy a phone. Returns the number of those who get one.
+    fn buy(&self, users: std::ops::Range<u64>) -> usize {
+        let order = |user: u64| Basket::new(user).item("PHONE", 1).confirm_at_once(true);
+        let baskets: Vec<_> = users.map(order).collect();
+        run(async {
+            let builder = Client::builder().deadline(Duration::from_secs(60));
+            let (client, mut sold) = (builder.connect(&self.node.url).await.unwrap(), 0);
+            for chunk in baskets.chunks(2000) {
+                for result in client.reserve_baskets(chunk).await {
+                    sold += usize::from(matches!(
+                        result.unwrap().outcome,
+                        ReserveOutcome::Confirmed { .. }
+                    ));
+                }
+            }
+            sold
+        })
+    }
+
+    fn units(&self, product: &str) -> Value {
+        let shown = self.ok(&format!("product show {product}"));
+        json!([shown["free"], shown["held"], shown["sold"]])
+    }
+}
+
+fn wait_for(mut is_true: impl FnMut() -> bool) {
+    let start = Instant::now();
+    while !is_true() {
+        assert!(start.elapsed() < TIMEOUT);
+        sleep(Duration::from_millis(20));
+    }
+}
+
+fn restart_after(node: &mut ServingProcess, folder: &TempDir, step: impl FnOnce(&str)) {
+    let data = folder.path().join("data");
+    node.child.kill().unwrap();
+    node.child.wait().unwrap();
+    step(data.to_str().unwrap());
+    *node = ServingProcess::start(&data);
+}
+
+fn destroy_and_restore(node: &mut ServingProcess, folder: &TempDir) {
+    restart_after(node, folder, |data| {
+        std::fs::remove_dir_all(data).unwrap();
+        let backup = folder.path().join("backup");
+        let (exit, text) = run_sluice_text(&["restore", backup.to_str().unwrap(), "--data", data]);
+        assert_eq!(exit, 0, "{text}");
+    });
+}
+
+#[test]
+fn a_shop_without_an_order_table_sells_only_after_a_count() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut node = ServingProcess::start(&folder.path().join("data"));
+    assert_eq!(node.run_command("resume").1["error"], "not_restored");
+    let backup = format!("backup {}", folder.path().join("backup").display());
+    for line in ["product put 1 --stock 1", "reserve 1 --user 1 --id A", &backup] {
+        assert_eq!(node.run_command(line).0, 0, "{line}");
+    }
+    destroy_and_restore(&mut node, &folder);
+    for line in ["reserve 1 --user 2 --id B", "confirm A", "cancel B", "show A"] {
+        // The client gives up at once, because the server asks for a longer wait than this.
+        wait_for(|| {
+            let (exit, output) = node.run_command(&format!("{line} --deadline 500ms"));
+            assert_eq!(exit, 3, "{output}");
+            output["message"].as_str().unwrap().contains("sluice resume")
+        });
+    }
+    let status = |node: &ServingProcess| run_sluice_text(&["status", "--ops", &node.ops]);
+    wait_for(|| matches!(status(&node), (3, text) if text.contains("--catch-up")));
+    assert_eq!(node.outcome("resume --accept-risk"), (1, "not_caught_up".into()));
+    assert_eq!(node.run_command("resume --skip-catch-up").1["products"][0]["product"], 1);
+    for line in
+        ["product count 1 2", "resume --skip-catch-up", "confirm A", "reserve 1 --user 2 --id B"]
+    {
+        assert_eq!(node.run_command(line).0, 0, "{line}");
+    }
+    wait_for(|| status(&node).0 == 0);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock() {
+    let mut drill = DisasterDrill::start(100);
+    drill.ok("reserve PHONE --user ada --id paid; reserve PHONE --user bob --id unpaid");
+    assert_eq!(drill.buy(0..20), 20);
+    drill.back_up();
+    drill.ok("confirm paid; cancel unpaid; reserve PHONE --user eve --id open");
+    assert_eq!(drill.buy(20..50), 30);
+    drill.assert_equal();
+    drill.destroy_and_restore();
+
+    for (exit, text) in [drill.with_database("postgres-sink"), drill.reconcile("")] {
+        assert!(exit != 0 && text.contains("--catch-up"), "{text}");
+    }
+    assert_eq!(drill.catch_up()["taken_over"], 33);
+    restart_after(&mut drill.node, &drill.folder, |_| ());
+    assert_eq!(drill.catch_up()["taken_over"], 0);
+    assert_eq!(drill.node.outcome("resume"), (1, "not_counted".into()));
+    drill.start_sink();
+    drill.assert_equal();
+    let resumed = drill.ok("resume --accept-risk; confirm open")["sequence"].clone();
+    assert_eq!(drill.buy(0..60), 10, "the others have reached their limit");
+    drill.assert_equal();
+    assert_eq!(drill.postgres.sql("SELECT count(*) > 0 FROM sluice_gaps"), "t");
+    wait_for(|| drill.reconcile(&format!("--at {resumed}")).0 == 0);
+
+    drill.destroy_and_restore();
+    drill.catch_up();
+    drill.start_sink();
+    drill.ok("resume --accept-risk");
+    assert_eq!(drill.buy(0..200), 38);
+    drill.assert_equal();
+    assert_eq!(
+        (drill.postgres.sql(SOLD), drill.units("PHONE")),
+        ("100".into(), json!([0, 0, 100]))
+    );
+    assert_eq!(
+        drill.postgres.sql("SELECT count(*) - count(DISTINCT sequence) FROM sluice_orders"),
+        "0"
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_count_covers_the_sales_that_a_lagging_sink_has_not_written() {
+    // The sink stops before the backup, and then after it.
+    for stops_early in [true, false] {
+        let mut drill = DisasterDrill::start(100);
+        assert_eq!(drill.buy(0..20), 20);
+        if stops_early {
+            drill.drain_and_stop_sink()
+        } else {
+            drill.back_up()
+        }
+        assert_eq!(drill.buy(20..49), 29);
+        let kept = drill.ok("basket PHONE --user ada --confirm")["ledger_time_ms"].as_u64();
+        if stops_early {
+            drill.back_up()
+        } else {
+            drill.drain_and_stop_sink()
+        }
+        let lost = drill.ok("basket PHONE --user bob --confirm")["ledger_time_ms"].as_u64();
+        assert_eq!(drill.buy(50..59), 9);
+        drill.destroy_and_restore();
+
+        let report = drill.catch_up();
+        assert!((kept..=lost).contains(&report["missing_from_ms"].as_u64()), "{kept:?} {report}");
+        assert_eq!(drill.units("PHONE"), json!([50, 0, 50]));
+        drill.start_sink();
+        drill.ok("product count PHONE 40; resume");
+        assert_eq!(drill.buy(100..200), 40);
+        drill.assert_equal();
+        assert_eq!(drill.postgres.sql(SOLD), "90");
+        // The shop finds the lost orders among its payments, and enters them again.
+        drill.ok("product restock PHONE 10; basket PHONE --user bob --confirm");
+        assert_eq!(drill.buy(50..59), 9);
+        drill.assert_equal();
+        assert_eq!(
+            (drill.postgres.sql(SOLD), drill.units("PHONE")),
+            ("100".into(), json!([0, 0, 100]))
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn baskets_returns_counts_and_products_from_after_the_backup_come_back() {
+    let mut drill = DisasterDrill::start(2);
+    drill.back_up();
+    run(async {
+        sample_checkout::sell_and_return(&Client::connect(&drill.node.url).await.unwrap()).await
+    });
+    drill.ok("product count SHOE-42 4; product restock PHONE 5");
+    assert_eq!(drill.buy(0..5), 5);
+    let products = ["SHOE-42", "SHOE-43", "SET", "9", "33", "PHONE"];
+    let before = products.map(|product| drill.units(product));
+    drill.assert_equal();
+    drill.destroy_and_restore();
+
+    let (exit, text) = drill.reconcile("--catch-up");
+    assert!(exit == 1 && text.contains("SHOE-43") && !text.contains("PHONE"), "{text}");
+    // In this order, the names get each other's numbers.
+    for product in ["SET", "SHOE-42", "SHOE-43", "9"] {
+        drill.ok(&format!("product put {product} --stock 10"));
+    }
+    drill.ok("product put 33 --unlimited; product draw SET 9=2");
+    let raised = json!([{ "finding": "stock_raised", "of": "PHONE", "detail": "+3" }]);
+    assert_eq!(drill.catch_up()["findings"], raised);
+    drill.ok("product restock PHONE 5; resume --accept-risk");
+    assert_eq!(products.map(|product| drill.units(product)), before);
+    assert_eq!(drill.ok("confirm B-1; confirm A-1 --order-version 2")["repeated"], true);
+    drill.start_sink();
+    drill.assert_equal();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn half_written_baskets_are_reported_and_a_foreign_table_is_refused() {
+    let mut drill = DisasterDrill::start(9);
+    drill.ok("product put CASE --stock 9; basket PHONE CASE --user 1 --id old");
+    drill.back_up();
+    drill.ok("confirm old; basket PHONE CASE --user 2 --id sold --confirm");
+    drill.ok("basket PHONE CASE --user 3 --id held");
+    drill.drain_and_stop_sink();
+    drill.destroy_and_restore();
+    drill.postgres.sql(
+        "DELETE FROM sluice_orders WHERE basket_item = 2 AND basket_text <> 'old'; \
+         UPDATE sluice_orders SET state = 'held', sequence = sequence - 2 WHERE basket_item = 2",
+    );
+    let cluster = drill.postgres.sql("SELECT cluster FROM sluice_groups");
+    drill.postgres.sql("UPDATE sluice_groups SET cluster = gen_random_uuid()");
+    assert_eq!((drill.reconcile("--catch-up").0, drill.units("PHONE")), (2, json!([8, 1, 0])));
+    drill.postgres.sql(&format!("UPDATE sluice_groups SET cluster = '{cluster}'"));
+
+    let split =
+        ["sold", "held"].map(|id| json!({ "finding": "split", "of": id, "detail": "incomplete" }));
+    assert_eq!(drill.catch_up()["findings"], json!(split));
+    println!("{}", drill.reconcile("--catch-up").1);
+    assert_eq!(["PHONE", "CASE"].map(|it| drill.units(it)), [json!([7, 0, 2]), json!([8, 0, 1])]);
+    drill.postgres.sql("DELETE FROM sluice_orders WHERE reservation_text = 'old'");
+    drill.start_sink();
+    wait_for(|| drill.reconcile("--repair").1.contains("3 written, 0 left"));
+    drill.assert_equal();
+}
+
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs PostgreSQL, and is slow"]
+    fn a_catch_up_continues_after_it_and_its_node_were_killed() {
+        let mut drill = DisasterDrill::start(100_010);
+        drill.back_up();
+        assert_eq!(drill.buy(0..100_000), 100_000);
+        drill.assert_equal();
+        drill.destroy_and_restore();
+        for progress in ["sent 1", "sent 3"] {
+            let mut catch_up = drill.spawn("reconcile --catch-up");
+            wait_for(|| catch_up.log_output().contains(progress));
+            catch_up.kill();
+            restart_after(&mut drill.node, &drill.folder, |_| ());
+            assert_eq!(drill.node.outcome("resume --accept-risk"), (1, "not_caught_up".into()));
+        }
+        let start = Instant::now();
+        println!("{} in {:?}", drill.catch_up(), start.elapsed());
+        drill.start_sink();
+        drill.ok("resume --accept-risk");
+        assert_eq!(drill.buy(99_000..101_000), 10);
+        drill.assert_equal();
+        assert_eq!(drill.postgres.sql(SOLD), "100010");
+    }
+}

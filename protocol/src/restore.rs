@@ -1,0 +1,191 @@
+//! The requests of a cluster that was restored from a backup: its status, the takeover of the
+//! orders that the backup lacks, and the end of its pause. They need version 2 of the protocol.
+//!
+//! `rows` turns the rows of an order table into items.
+
+#[doc(hidden)]
+pub mod rows;
+
+use zerocopy::little_endian::{U16, U32, U64, U128};
+
+use crate::request::RequestItem;
+use crate::response::LedgerPosition;
+use crate::wire_type::{flags_where, layouts};
+use crate::{Answer, ClusterId, ProductId, ReservationId, Status, UserId};
+
+layouts! {
+    /// One line of an order or a return, or a count, that has happened in the lost cluster. The
+    /// lines of one version follow each other in ascending order. The first has the texts, and
+    /// its user, sequence, time, detail and state count for all.
+    pub struct TakeOverItem: Debug, RequestItem {
+        /// The id of the order, the return or the count.
+        id: U128 => ReservationId,
+        /// The number that the product has in this cluster.
+        product: U64 => ProductId,
+        /// The buyer. For a count, its moment.
+        user: U64 => UserId,
+        /// The sequence of the last event of line 1.
+        sequence: U64 => u64,
+        /// The deadline of a hold, and otherwise the time of this event.
+        time_ms: U64 => u64,
+        /// The units.
+        quantity: U32 => u32,
+        /// The length of a hold (ms), the reason of a cancellation, or the detail of a return.
+        detail: U32 => u32,
+        /// The version of the order. 0 for a return and a count.
+        version: U16 => u16,
+        /// The number of this line, from 1.
+        line: U16 => u16,
+        /// The number of all lines, also of those that the frame lacks.
+        lines: U16 => u16,
+        /// Held, Confirmed, Cancelled or Expired. Applied is a return if the texts name an order,
+        /// and otherwise a count.
+        state: u8 => u8,
+        flags: u8 {
+            /// Another line draws on this product.
+            const FLAG_DRAWN: u8 = 1;
+        },
+    }
+
+    /// Records that the takeover is complete, or ends the pause of a restored cluster.
+    pub struct ResumeItem: Debug, RequestItem {
+        /// With the first flag: no sale before this time is missing.
+        complete_until_ms: U64 => u64,
+        /// How long no hold expires after the pause.
+        grace_ms: U32 => u32,
+        flags: U32 {
+            /// The takeover is complete. The pause goes on.
+            const FLAG_CAUGHT_UP: u32 = 1;
+            /// Ends the pause also without a complete takeover.
+            const FLAG_SKIP_CATCH_UP: u32 = 2;
+            /// Ends the pause also if products have no new count.
+            const FLAG_ACCEPT_RISK: u32 = 4;
+        },
+    }
+
+    /// The last restore of a cluster.
+    pub struct RestoreStatus: Debug {
+        /// The first cluster in the series of restores.
+        origin: U128,
+        /// The cluster from which the backup was taken.
+        previous: U128,
+        /// The sequence of the last event in the backup.
+        last_known: U64 => u64,
+        /// The events of this cluster have greater sequences. 0 if it was never restored.
+        gap_end: U64 => u64,
+        /// Sales from this ledger time on may be missing.
+        missing_from_ms: U64 => u64,
+        /// A count covers the missing sales if its moment is this one or later.
+        counts_from_ms: U64 => u64,
+        flags: U32 {
+            /// The takeover is complete.
+            const FLAG_IS_CAUGHT_UP: u32 = 1;
+            /// The pause has ended.
+            const FLAG_IS_SELLING: u32 = 2;
+        },
+        reserved: [u8; 4] as WireForm::Reserved,
+    }
+
+    /// The reply to QueryRestore.
+    pub struct RestoreReply: Debug {
+        /// a = the units that the takeover has added to the stock of the product.
+        pub answer: Answer,
+        /// The last restore.
+        pub status: RestoreStatus,
+    }
+}
+
+impl TakeOverItem {
+    /// Whether another line draws on this product.
+    pub fn is_drawn(&self) -> bool {
+        self.flags & FLAG_DRAWN != 0
+    }
+
+    /// Whether `next` is a later line of the same version or return.
+    pub fn is_followed_by(&self, next: &Self) -> bool {
+        let shared = |it: &Self| (it.id, it.version, it.lines, it.sequence);
+        shared(self) == shared(next) && self.line() < next.line()
+    }
+}
+
+impl ResumeItem {
+    /// Creates the item that ends the pause.
+    pub fn new(grace_ms: u32, skips_catch_up: bool, accepts_risk: bool) -> Self {
+        let flags =
+            flags_where([(skips_catch_up, FLAG_SKIP_CATCH_UP), (accepts_risk, FLAG_ACCEPT_RISK)]);
+        Self { complete_until_ms: U64::ZERO, grace_ms: grace_ms.into(), flags: flags.into() }
+    }
+
+    /// Creates the item that only records a complete takeover.
+    pub fn caught_up(complete_until_ms: u64) -> Self {
+        let (grace_ms, flags) = (U32::ZERO, FLAG_CAUGHT_UP.into());
+        Self { complete_until_ms: complete_until_ms.into(), grace_ms, flags }
+    }
+
+    /// Whether the item only records a complete takeover.
+    pub fn is_caught_up(&self) -> bool {
+        self.flags.get() & FLAG_CAUGHT_UP != 0
+    }
+
+    /// Whether the pause ends also without a complete takeover.
+    pub fn skips_catch_up(&self) -> bool {
+        self.flags.get() & FLAG_SKIP_CATCH_UP != 0
+    }
+
+    /// Whether the pause ends also if products have no new count.
+    pub fn accepts_risk(&self) -> bool {
+        self.flags.get() & FLAG_ACCEPT_RISK != 0
+    }
+}
+
+impl RestoreStatus {
+    #[doc(hidden)]
+    pub fn new(clusters: [u128; 2], numbers: [u64; 4], is_caught_up: bool, sells: bool) -> Self {
+        let [origin, previous] = clusters.map(U128::new);
+        let [last_known, gap_end, missing_from_ms, counts_from_ms] = numbers.map(U64::new);
+        let flags = flags_where([(is_caught_up, FLAG_IS_CAUGHT_UP), (sells, FLAG_IS_SELLING)]);
+        let (flags, reserved) = (flags.into(), [0; 4]);
+        Self {
+            origin,
+            previous,
+            last_known,
+            gap_end,
+            missing_from_ms,
+            counts_from_ms,
+            flags,
+            reserved,
+        }
+    }
+
+    /// The first cluster in the series of restores.
+    pub fn origin(&self) -> ClusterId {
+        ClusterId(self.origin.get())
+    }
+
+    /// The cluster from which the backup was taken.
+    pub fn previous(&self) -> ClusterId {
+        ClusterId(self.previous.get())
+    }
+
+    /// Whether the cluster has taken over all orders of an order table.
+    pub fn is_caught_up(&self) -> bool {
+        self.flags.get() & FLAG_IS_CAUGHT_UP != 0
+    }
+
+    /// Whether the operator has ended the pause.
+    pub fn is_selling(&self) -> bool {
+        self.flags.get() & FLAG_IS_SELLING != 0
+    }
+}
+
+impl Answer {
+    /// The wait in `Busy` while a restored cluster sells nothing, in milliseconds. No other cause
+    /// has this wait.
+    pub const RESTORED_RETRY_MS: u32 = 2000;
+
+    /// The ledger has the items of a takeover. `is_split` says that it has stored the lines as
+    /// plain reservations, because others are missing.
+    pub fn taken_over(at: LedgerPosition, has_changed: bool, is_split: bool) -> Self {
+        Self::new(Status::Done, at).with_numbers(0, has_changed.into(), is_split.into())
+    }
+}
