@@ -29,6 +29,8 @@
 //!
 //! Deliberately not here: files, and decoding (`image_loader`).
 
+mod secrets;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -136,6 +138,11 @@ impl Image {
     /// The sequence of the last event in the image. 0 if there is none.
     pub fn sequence(&self) -> u64 {
         self.header.sequence
+    }
+
+    /// The sequence up to which no consumer group needs the events.
+    pub fn last_unneeded(&self) -> u64 {
+        self.groups.last_unneeded(self.header.sequence)
     }
 
     /// Encodes the image, section by section. Each chunk of rows is released after it is encoded,

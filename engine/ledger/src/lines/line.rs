@@ -134,6 +134,10 @@ pub(crate) struct LineRow {
 }
 
 impl LineRow {
+    pub(crate) fn ordering_key_mut(&mut self) -> &mut KeySecret {
+        &mut self.state.ordering_key
+    }
+
     /// Replaces the ordering key with its public hash. Call it before computing a digest.
     pub(crate) fn hide_secrets(&mut self) {
         self.state.ordering_key = KeySecret(order::commitment(&self.state.ordering_key.0).0);

@@ -2,11 +2,13 @@
 //! answers buyers with `Busy`, and no reservation changes or is forgotten, until the operator
 //! resumes the sale.
 //!
+//! - `widen`: a longer gap, if the end of the log may not be committed
 //! - `takeover`: repeats what the lost cluster has done, without events
 //! - `lost_order`: gives one order the state that it had there
 
 mod lost_order;
 mod takeover;
+mod widen;
 
 use sluice_protocol::restore::{RestoreReply, RestoreStatus, ResumeItem};
 use sluice_protocol::{Answer, ClusterId, ProductId, ReservationState, Status};
