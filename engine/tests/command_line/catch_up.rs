@@ -227,16 +227,16 @@ fn a_count_covers_the_sales_that_a_lagging_sink_has_not_written() {
         let mut drill = DisasterDrill::start(100);
         assert_eq!(drill.buy(0..20), 20);
         if stops_early {
-            drill.drain_and_stop_sink()
+            drill.drain_and_stop_sink();
         } else {
-            drill.back_up()
+            drill.back_up();
         }
         assert_eq!(drill.buy(20..49), 29);
         let kept = drill.ok("basket PHONE --user ada --confirm")["ledger_time_ms"].as_u64();
         if stops_early {
-            drill.back_up()
+            drill.back_up();
         } else {
-            drill.drain_and_stop_sink()
+            drill.drain_and_stop_sink();
         }
         let lost = drill.ok("basket PHONE --user bob --confirm")["ledger_time_ms"].as_u64();
         assert_eq!(drill.buy(50..59), 9);
@@ -267,7 +267,7 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back() {
     let mut drill = DisasterDrill::start(2);
     drill.back_up();
     run(async {
-        sample_checkout::sell_and_return(&Client::connect(&drill.node.url).await.unwrap()).await
+        sample_checkout::sell_and_return(&Client::connect(&drill.node.url).await.unwrap()).await;
     });
     drill.ok("product count SHOE-42 4; product restock PHONE 5");
     assert_eq!(drill.buy(0..5), 5);

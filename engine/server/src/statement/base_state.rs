@@ -24,7 +24,7 @@ pub(super) enum BaseState {
     Empty,
     /// A frozen image of the current state. The memory of each section is freed after the section
     /// was read.
-    Image(Image),
+    Image(Box<Image>),
     /// A snapshot file, read into memory.
     SnapshotFile(Snapshot),
 }

@@ -178,7 +178,7 @@ impl StatementBuilder {
         if at.is_none_or(|at| at >= newest) {
             let image = self.request_current_state()?;
             if at.is_none_or(|at| at >= image.sequence()) {
-                return Ok((image.sequence(), BaseState::Image(image)));
+                return Ok((image.sequence(), BaseState::Image(Box::new(image))));
             }
         }
         let at = at.expect("the current state satisfies a request without a sequence");
