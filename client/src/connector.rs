@@ -41,6 +41,11 @@ pub type ConnectFuture = Pin<Box<dyn Future<Output = io::Result<Transport>> + Se
 pub trait Connector: Debug + Send + Sync {
     /// Starts an attempt, without a timeout.
     fn connect(&self, address: &ServerAddress) -> ConnectFuture;
+
+    /// The token for a new connection, if it can change. `None` means the token of the builder.
+    fn token(&self) -> Option<String> {
+        None
+    }
 }
 
 /// Connects over TCP.

@@ -48,7 +48,8 @@ async fn exchange_hello(
     let io_failure = |error: io::Error| ServerFailure::Io(error.to_string());
     let mut transport =
         context.connector.connect(&address).await.map_err(|error| connect_failure(&error))?;
-    let hello = session::hello(&context.client_name, &context.token.0);
+    let token = context.connector.token();
+    let hello = session::hello(&context.client_name, token.as_ref().unwrap_or(&context.token.0));
     transport.writer.write_all(&hello).await.map_err(io_failure)?;
     transport.writer.flush().await.map_err(io_failure)?;
     let mut inbound = BytesMut::with_capacity(WELCOME_BYTES);

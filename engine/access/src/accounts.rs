@@ -62,7 +62,8 @@ pub struct Accounts {
     table: ArcSwap<AccountTable>,
     /// Increases after each change of `table` or `node_token`.
     version: AtomicU64,
-    node_token: ArcSwap<(AccessToken, TokenHash)>,
+    /// The token that this node sends, and the hashes of the node tokens that it accepts.
+    node_token: ArcSwap<(AccessToken, Vec<TokenHash>)>,
 }
 
 /// The accounts of one version of the file.
@@ -86,7 +87,7 @@ impl Accounts {
         Self {
             table: ArcSwap::from_pointee(file.map_or_else(open, AccountTable::new)),
             version: AtomicU64::new(0),
-            node_token: ArcSwap::from_pointee((node_token.clone(), node_token.hash())),
+            node_token: ArcSwap::from_pointee((node_token.clone(), vec![node_token.hash()])),
         }
     }
 
@@ -96,11 +97,14 @@ impl Accounts {
         self.version.fetch_add(1, Ordering::Release);
     }
 
-    /// Sets the token with which the nodes of this cluster use each other. Until then, it is a
-    /// random token that only this process knows.
-    pub fn set_node_token(&self, token: AccessToken) {
-        let hash = token.hash();
-        self.node_token.store(Arc::new((token, hash)));
+    /// Sets the tokens with which the nodes of this cluster use each other. This node sends the
+    /// first. Until then, there is a random token that only this process knows.
+    ///
+    /// # Panics
+    /// If there is no token.
+    pub fn set_node_tokens(&self, tokens: &[AccessToken]) {
+        let hashes = tokens.iter().map(AccessToken::hash).collect();
+        self.node_token.store(Arc::new((tokens[0].clone(), hashes)));
         self.version.fetch_add(1, Ordering::Release);
     }
 
@@ -142,7 +146,7 @@ impl Accounts {
         let is_operator = |hash: &Option<TokenHash>| {
             self.find(*hash).is_ok_and(|login| login.account.check(Permission::Operate).is_ok())
         };
-        hashes.chain([None, Some(self.node_token.load().1)]).filter(is_operator).collect()
+        hashes.chain([None, Some(self.node_token.load().1[0])]).filter(is_operator).collect()
     }
 
     fn find(&self, hash: Option<TokenHash>) -> Result<Login, LoginError> {
@@ -150,7 +154,7 @@ impl Accounts {
         let (version, table) = (self.version.load(Ordering::Acquire), self.table.load());
         let account = match hash {
             None => table.anonymous.clone().ok_or(LoginError::MissingToken)?,
-            Some(hash) if hash == self.node_token.load().1 => {
+            Some(hash) if self.node_token.load().1.contains(&hash) => {
                 Arc::new(Account::operator(NODE_ACCOUNT))
             }
             Some(_) if table.is_open => return Err(LoginError::NoAccounts),

@@ -131,11 +131,8 @@ impl AdapterContext {
                 AdapterUpstream::Member(local) => local,
                 AdapterUpstream::Front(start_client) => return start_client(),
             };
-            let builder = Client::builder()
-                .name("sluice-adapter")
-                .token(access.accounts.node_token().reveal())
-                .send_at_once()
-                .deadline(limits.deadline);
+            let builder =
+                Client::builder().name("sluice-adapter").send_at_once().deadline(limits.deadline);
             let client = builder.start_over(Arc::new(NodeConnector { local, access }), THIS_NODE);
             client.expect("the configuration limits the deadline, and the other settings are fixed")
         })

@@ -44,6 +44,10 @@ impl Connector for NodeConnector {
         };
         TcpConnector { tls }.connect(address)
     }
+
+    fn token(&self) -> Option<String> {
+        Some(self.access.accounts.node_token().reveal().to_owned())
+    }
 }
 
 impl fmt::Debug for NodeConnector {

@@ -9,7 +9,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use sluice_server::peers::operator::{ClusterStatus, OperatorRequest, OperatorResponse};
@@ -373,7 +373,7 @@ impl LocalCluster {
 
 /// Runs `sluice init` or `sluice join`, which create the node's data directory.
 fn run_command(node: &ServerLaunch, command: &[&str]) -> Result<(), LaunchError> {
-    let mut process = Command::new(&node.binary);
+    let mut process = crate::node_command(&node.binary);
     process
         .args(command)
         .arg("--data")

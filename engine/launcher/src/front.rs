@@ -3,7 +3,7 @@
 use std::io;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
-use std::process::{Command, ExitStatus};
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use crate::{LaunchError, ServerLaunch, ServerProcess};
@@ -32,7 +32,7 @@ impl FrontProcess {
     /// [`LaunchError`].
     pub async fn start(launch: &FrontLaunch, timeout: Duration) -> Result<Self, LaunchError> {
         let FrontLaunch { binary, server, log, flags } = launch.clone();
-        let mut command = Command::new(&binary);
+        let mut command = crate::node_command(&binary);
         command.args(["front", "--json", "--server", &server]).args(&flags);
         for flag in ["--redis-listen", "--http-listen", "--ops-listen"] {
             if !flags.iter().any(|given| given == flag) {

@@ -20,7 +20,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::thread;
@@ -154,7 +154,7 @@ impl ServerProcess {
     /// # Errors
     /// [`LaunchError::Spawn`].
     pub fn start(launch: &ServerLaunch) -> Result<Self, LaunchError> {
-        let mut command = Command::new(&launch.binary);
+        let mut command = node_command(&launch.binary);
         command.args(["serve", "--json", "--data"]).arg(&launch.data);
         command.arg("--listen").arg(launch.listen.to_string()).args(&launch.flags);
         // The two times are 0 unless the caller sets them. With `--outage-grace`, a stalled machine
@@ -386,4 +386,14 @@ impl Drop for ServerProcess {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// A command without the settings in the environment of this process, which are meant for another
+/// node.
+fn node_command(binary: &Path) -> Command {
+    let mut command = Command::new(binary);
+    for name in sluice_server::config::setting_variables() {
+        command.env_remove(name);
+    }
+    command
 }

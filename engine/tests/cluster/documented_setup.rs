@@ -1,5 +1,5 @@
 //! Builds the cluster of docs/operate/cluster.md with the configuration file and the commands on
-//! that page. The test starts a single node, sells units, and adds two nodes. Then it kills the
+//! that page: with a list, and by hand from a single node that has sold units. Then it kills the
 //! first node, and checks that the other two continue the sale.
 //!
 //! The test expects that the page indents the configuration file and the commands by four spaces,
@@ -53,13 +53,13 @@ impl Hosts {
         let path = |name| self.path(host, name).display().to_string();
         text.replace("10.0.0.", &self.network)
             .replace("/etc/sluice.toml", &path("sluice.toml"))
+            .replace("/etc/sluice.secret", &self.path(1, "secret").display().to_string())
             .replace("/var/lib/sluice", &path("data"))
     }
 
-    /// Writes the configuration file of a host. `text` is the configuration of the first host.
-    /// Its address is replaced with the address of `host`.
+    /// Writes the configuration file of a host. It listens only on the address of this host.
     fn write_config(&self, host: usize, text: &str) {
-        let text = text.replace("10.0.0.1:", &format!("10.0.0.{host}:"));
+        let text = text.replace("0.0.0.0:", &format!("10.0.0.{host}:"));
         fs::write(self.path(host, "sluice.toml"), self.localize(host, &text)).unwrap();
     }
 
@@ -129,9 +129,9 @@ impl Drop for Hosts {
     }
 }
 
-/// Returns the indented lines in the section "Create a cluster".
-fn indented_lines() -> Vec<&'static str> {
-    let (_, section) = PAGE.split_once("\n## Create a cluster\n").unwrap();
+/// Returns the indented lines of a section.
+fn indented_lines(heading: &str) -> Vec<&'static str> {
+    let (_, section) = PAGE.split_once(&format!("\n## {heading}\n")).unwrap();
     let (section, _) = section.split_once("\n## ").unwrap();
     section.lines().filter_map(|line| line.strip_prefix("    ")).collect()
 }
@@ -144,9 +144,24 @@ fn field<'a>(output: &'a str, name: &str) -> &'a str {
 }
 
 #[test]
+fn the_documented_file_forms_a_cluster() {
+    let (mut hosts, mut lines) = (Hosts::new(), indented_lines("Create a cluster"));
+    let serve = lines.pop().unwrap();
+    fs::write(hosts.path(1, "secret"), "5e".repeat(32)).unwrap();
+    (1..=HOSTS).for_each(|host| hosts.write_config(host, &lines.join("\n")));
+    for host in 2..=HOSTS {
+        let child = hosts.shell(host, serve).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+        hosts.serving[host - 1] = Some(child.unwrap());
+    }
+    hosts.serve(1, serve);
+    assert_eq!(hosts.wait_until_caught_up().matches(" voter ").count(), HOSTS - 1);
+}
+
+#[test]
 fn the_documented_commands_build_a_cluster_that_survives_the_loss_of_its_first_node() {
-    let (commands, file): (Vec<_>, Vec<_>) =
-        indented_lines().into_iter().partition(|line| line.starts_with("host"));
+    let (commands, mut file) =
+        (indented_lines("Without a list"), indented_lines("Create a cluster"));
+    file.retain(|line| !["list ", "secret_file ", "sluice "].iter().any(|it| line.starts_with(it)));
     let file = format!("{}\n", file.join("\n"));
     let (before, after) = file.split_once("[peers]\n").unwrap();
     let (_, ops) = after.split_once("[ops]\n").unwrap();
@@ -155,7 +170,11 @@ fn the_documented_commands_build_a_cluster_that_survives_the_loss_of_its_first_n
         let (host, command) = line.split_once("$ ").unwrap();
         (host.strip_prefix("host").unwrap().parse::<usize>().unwrap(), command)
     });
-    let mut commands = commands.collect::<Vec<_>>().into_iter();
+    let mut commands: Vec<_> = commands.collect();
+    // The third host repeats the commands of the second.
+    let repeated = commands[2..].iter().map(|(host, line)| (if *host == 2 { 3 } else { 1 }, *line));
+    commands.extend(repeated.collect::<Vec<_>>());
+    let mut commands = commands.into_iter();
     let mut hosts = Hosts::new();
     (2..=HOSTS).for_each(|host| hosts.write_config(host, &file));
 

@@ -24,6 +24,7 @@ mod monitoring;
 mod network_namespaces;
 mod node_faults;
 mod peer_access;
+mod peer_list;
 mod random_kills;
 mod redis_failover;
 mod rejected_nodes;

@@ -35,8 +35,9 @@ fn the_page_of_commands_is_current() {
 #[test]
 fn the_page_of_settings_is_current() {
     let text = "Each setting is a key of the configuration file, and a flag of `sluice serve`. The \
-                word before the dot is its section in the file. [Values and files](input.md) lists \
-                the forms of values.\n";
+                word before the dot is its section in the file. It is also an environment \
+                variable: `node.data` is `SLUICE_NODE_DATA`. A flag overrides the variable, which \
+                overrides the file. [Values and files](input.md) lists the forms of values.\n";
     // Both outputs have the same order. Only the help shows `auto` instead of a number of threads.
     let (help, file) = (output_of(&["serve", "--help"]), output_of(&["check-config"]));
     let mut keys = file.lines().filter_map(|line| Some(line.split_once(" = ")?.0));

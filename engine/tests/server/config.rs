@@ -34,6 +34,7 @@ fn describe_error(error: &ConfigError) -> String {
         SettingOrigin::Default => "default".to_owned(),
         SettingOrigin::File { line, .. } => format!("line {line}"),
         SettingOrigin::Flag(flag) => format!("--{flag}"),
+        SettingOrigin::Variable(name) => name.clone(),
     };
     let problem = match &error.problem {
         SettingProblem::Unreadable { .. } => "unreadable".to_owned(),

@@ -9,6 +9,7 @@ use sluice_access::accounts_file::AccountsFile;
 use sluice_access::tls::{NodeTls, TlsFiles};
 
 use super::error::{ConfigError, SettingProblem};
+use super::peer_list::{may_lead_to, read_secret_lines};
 use super::value::{AdapterAddress, FromValue, SettingValue};
 use super::{ResolvedConfig, ResolvedSetting};
 
@@ -28,10 +29,11 @@ pub(super) fn check_combinations(resolved: &ResolvedConfig) -> Vec<ConfigError> 
     errors.extend(check_request_budgets(resolved));
     errors.extend(check_port_conflicts(resolved));
     errors.extend(check_advertised_addresses(resolved));
+    errors.extend(check_peer_list(resolved));
     errors
 }
 
-/// Returns the errors in the accounts file and in the files for TLS.
+/// Returns the errors in the files for the accounts, for TLS and for the cluster secret.
 pub(super) fn check_files(resolved: &ResolvedConfig) -> Vec<ConfigError> {
     let files = resolved.config().access_settings();
     let accounts = files.accounts.and_then(|path| AccountsFile::read(&path).err());
@@ -41,7 +43,10 @@ pub(super) fn check_files(resolved: &ResolvedConfig) -> Vec<ConfigError> {
         let setting = resolved.find(key).expect("every declared setting has a value");
         setting_error(setting, SettingProblem::FileUnusable { why })
     };
-    accounts.into_iter().chain(tls).map(error).collect()
+    let secret = resolved.config().peers.secret_file;
+    let secret =
+        secret.and_then(|path| Some(("peers.secret_file", read_secret_lines(&path).err()?)));
+    accounts.into_iter().chain(tls).chain(secret).map(error).collect()
 }
 
 /// Returns the key of the setting and the reason for each error.
@@ -99,6 +104,40 @@ fn check_tls_settings(resolved: &ResolvedConfig) -> Vec<ConfigError> {
     rules.into_iter().filter_map(error).collect()
 }
 
+/// Checks that a node with a list has a peer port and a secret, and can be an entry of the list.
+fn check_peer_list(resolved: &ResolvedConfig) -> Vec<ConfigError> {
+    let value = |key| resolved.find(key).map(|setting| &setting.value);
+    let Some(SettingValue::Text(list)) = value("peers.list") else { return Vec::new() };
+    let is_own = |entry: &str| match (value("peers.advertise"), value("peers.listen")) {
+        (Some(SettingValue::Text(own)), _) if own != "auto" => own.eq_ignore_ascii_case(entry),
+        (Some(_), Some(SettingValue::Address(listen))) => may_lead_to(entry, *listen),
+        _ => true,
+    };
+    let rules = [
+        (
+            "peers.listen",
+            is_off(resolved, "peers.listen"),
+            "must be set with peers.list, for example to 0.0.0.0:7401",
+        ),
+        (
+            "peers.secret_file",
+            is_off(resolved, "peers.secret_file"),
+            "must be set with peers.list: give all nodes one file with the output of `openssl rand \
+             -hex 32`. In an existing cluster, use a copy of SECRET from a data directory",
+        ),
+        (
+            "peers.list",
+            !list.split(',').any(is_own),
+            "must contain this node: the address of peers.advertise, or else of peers.listen",
+        ),
+    ];
+    let error = |(key, is_violated, why): (&str, bool, &str)| {
+        let setting = resolved.find(key).filter(|_| is_violated)?;
+        Some(setting_error(setting, SettingProblem::Conflict { why: why.to_owned() }))
+    };
+    rules.into_iter().filter_map(error).collect()
+}
+
 fn check_request_budgets(resolved: &ResolvedConfig) -> Option<ConfigError> {
     let default = resolved.find("limits.request_budget_default")?;
     let max = resolved.find("limits.request_budget_max")?;
@@ -134,9 +173,11 @@ fn overlap(left: SocketAddr, right: SocketAddr) -> bool {
 
 /// Rejects `auto` as an advertised address if the node listens on all addresses of the machine. In
 /// this case `auto` would advertise `0.0.0.0`, to which other machines cannot connect. A node that
-/// does not listen for peers needs no advertised addresses.
+/// does not listen for peers needs no advertised addresses, and `peers.list` provides them.
 fn check_advertised_addresses(resolved: &ResolvedConfig) -> Vec<ConfigError> {
-    if resolved.find("peers.listen").and_then(listen_address).is_none() {
+    if resolved.find("peers.listen").and_then(listen_address).is_none()
+        || !is_off(resolved, "peers.list")
+    {
         return Vec::new();
     }
     let conflict = |(listen, advertise): (&str, &'static str)| {

@@ -28,6 +28,8 @@ pub enum SettingOrigin {
     },
     /// A flag on the command line, without its dashes.
     Flag(&'static str),
+    /// An environment variable.
+    Variable(String),
 }
 
 impl fmt::Display for SettingOrigin {
@@ -37,6 +39,7 @@ impl fmt::Display for SettingOrigin {
             Self::File { path, line: 0 } => write!(f, "{}", path.display()),
             Self::File { path, line } => write!(f, "{}:{line}", path.display()),
             Self::Flag(flag) => write!(f, "--{flag}"),
+            Self::Variable(name) => f.write_str(name),
         }
     }
 }

@@ -2,10 +2,10 @@
 //!
 //! A value passes through these steps:
 //!
-//! 1. `source` reads the flags and the file. A flag takes precedence over the file, and the file
-//!    takes precedence over the default.
+//! 1. `source` reads the flags, the variables of the `environment`, and the file. Each of them
+//!    takes precedence over the later ones.
 //! 2. `value` parses the text into a typed value and checks its range, as declared in `settings`.
-//!    `address` parses addresses, and `log_filter` the filter for log messages.
+//!    `address`, `peer_list` and `log_filter` parse their kinds of values.
 //! 3. `checks` finds values that contradict each other, and ports that lack protection.
 //! 4. `error` collects all errors, each with its key, its value, where it was set, and what is
 //!    allowed.
@@ -19,8 +19,10 @@
 
 pub mod address;
 mod checks;
+mod environment;
 mod error;
 mod log_filter;
+mod peer_list;
 mod settings;
 mod source;
 mod value;
@@ -33,7 +35,9 @@ use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::OutageRules;
 
+pub use environment::{misspelt_variables, setting_variables};
 pub use error::{ConfigError, ConfigErrors, SettingOrigin, SettingProblem};
+pub(crate) use peer_list::read_secret_lines;
 pub use settings::{
     AccessConfig, AdaptersConfig, ClusterConfig, Config, LimitsConfig, LogConfig, NodeConfig,
     OpsConfig, PeersConfig, StreamConfig, TimeConfig, TlsConfig,
@@ -44,7 +48,7 @@ pub use value::{AdapterAddress, IoChoice, SettingValue};
 use settings::{SETTINGS, SettingDeclaration};
 
 impl Config {
-    /// Builds the configuration from flags, file and defaults.
+    /// Builds the configuration from flags, variables, file and defaults.
     ///
     /// # Errors
     /// [`ConfigErrors`] contains all errors.
@@ -55,7 +59,8 @@ impl Config {
     /// The settings for accounts, TLS and host names.
     pub fn access_settings(&self) -> AccessSettings {
         let TlsConfig { certificate, key, ca } = self.tls.clone();
-        let advertised = address::split_host_and_port(&self.node.advertise);
+        let advertised = self.peers.list.iter().chain([&self.node.advertise]);
+        let advertised = advertised.filter_map(|text| address::split_host_and_port(text));
         let advertised = advertised.map(|(host, _)| host.to_owned());
         AccessSettings {
             accounts: self.access.accounts.clone(),
@@ -70,10 +75,12 @@ impl Config {
         let Some(peer_listen) = self.peers.listen else { return Vec::new() };
         let host =
             |advertise: &str, listen: SocketAddr| match address::split_host_and_port(advertise) {
-                Some((host, _)) => host.trim_matches(['[', ']']).to_owned(),
-                None => listen.ip().to_string(),
+                Some((host, _)) => Some(host.trim_matches(['[', ']']).to_owned()),
+                // With a list, the host is not known until the node has found its entry.
+                None => self.peers.list.is_empty().then(|| listen.ip().to_string()),
             };
-        vec![host(&self.peers.advertise, peer_listen), host(&self.node.advertise, self.node.listen)]
+        let peer_host = host(&self.peers.advertise, peer_listen);
+        peer_host.into_iter().chain(host(&self.node.advertise, self.node.listen)).collect()
     }
 }
 

@@ -168,6 +168,12 @@ sections! {
         listen: Option<SocketAddr> = "peer-listen", "off", SettingKind::AddressOrOff;
         /// Address that other nodes use to reach this one, if it differs from the listen address.
         advertise: String = "peer-advertise", "auto", SettingKind::Advertised;
+        /// Peer addresses of all voters, including this node. Nodes with empty data directories
+        /// form this cluster, or join it.
+        list: Vec<String> = "peer-list", "off", SettingKind::PeerList;
+        /// File with the cluster secret. It is reloaded when it changes. With `off`, the secret is
+        /// in the data directory.
+        secret_file: Option<PathBuf> = "peer-secret-file", "off", SettingKind::FileOrOff;
         /// Maximum bytes per second for sending snapshots to lagging nodes, for all nodes together.
         snapshot_rate: u64 = "peer-snapshot-rate", "64MiB", SettingKind::size(MIB, TIB);
         /// Maximum bytes of messages queued for one node. Beyond it, messages are dropped, and Raft

@@ -1,9 +1,10 @@
-//! Reads configured values from command-line flags and from a TOML file with the same keys. The
+//! Reads configured values from command-line flags, from the environment and from a TOML file. The
 //! flags are generated from the declarations of the settings.
 //!
 //! Deliberately not here: parsing of values. This module returns each value as text, together with
 //! its origin.
 
+use std::ffi::OsString;
 use std::path::{self, Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, ValueHint};
@@ -12,6 +13,7 @@ use strsim::levenshtein;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::environment::{FILE_VARIABLE, variable_name};
 use super::error::{ConfigError, SettingOrigin, SettingProblem};
 use super::value::{OFF, SettingKind};
 use super::{SETTINGS, SettingDeclaration};
@@ -38,16 +40,18 @@ const FRONT_KEYS: &[&str] = &[
 ];
 
 /// The configuration arguments of the command line: a file, and one flag for each setting.
+/// Parsing a command line also reads the variables of its flags.
 #[derive(Clone, Debug, Default)]
 pub struct ConfigArgs {
     file: Option<PathBuf>,
     flags: Vec<(&'static SettingDeclaration, String)>,
+    variables: Vec<(&'static SettingDeclaration, OsString)>,
 }
 
 impl ConfigArgs {
     /// Creates arguments with a file and without flags.
     pub fn from_file(path: impl Into<PathBuf>) -> Self {
-        Self { file: Some(path.into()), flags: Vec::new() }
+        Self { file: Some(path.into()), ..Self::default() }
     }
 
     /// Sets the flag of the setting `key`, which has the form `section.name`. Programs that start a
@@ -106,7 +110,7 @@ pub struct FrontConfigArgs(pub ConfigArgs);
 
 impl Args for FrontConfigArgs {
     fn augment_args(command: Command) -> Command {
-        add_flags(command, |key| FRONT_KEYS.iter().any(|start| key.starts_with(start)))
+        add_flags(command, is_front_key)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -116,11 +120,14 @@ impl Args for FrontConfigArgs {
 
 impl FromArgMatches for FrontConfigArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        ConfigArgs::from_arg_matches(matches).map(Self)
+        let mut args = ConfigArgs::from_arg_matches(matches)?;
+        args.variables.retain(|(setting, _)| is_front_key(setting.key));
+        Ok(Self(args))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        self.0.update_from_arg_matches(matches)
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
     }
 }
 
@@ -140,9 +147,13 @@ impl FromArgMatches for ConfigArgs {
             // A front node lacks some flags.
             matches.try_get_one::<String>(setting.key).ok()?.map(|text| (setting, text.clone()))
         };
+        let variable_value = |setting: &'static SettingDeclaration| {
+            Some((setting, std::env::var_os(variable_name(setting.key))?))
+        };
         Ok(Self {
             file: matches.get_one("config").cloned(),
             flags: SETTINGS.iter().filter_map(flag_value).collect(),
+            variables: SETTINGS.iter().filter_map(variable_value).collect(),
         })
     }
 
@@ -152,13 +163,19 @@ impl FromArgMatches for ConfigArgs {
     }
 }
 
+fn is_front_key(key: &str) -> bool {
+    FRONT_KEYS.iter().any(|start| key.starts_with(start))
+}
+
 fn add_flags(command: Command, has_key: fn(&str) -> bool) -> Command {
     let file = Arg::new("config")
         .long("config")
         .value_name("FILE")
         .value_hint(ValueHint::FilePath)
         .value_parser(clap::value_parser!(PathBuf))
-        .help("TOML file with settings. Flags override it");
+        .env(FILE_VARIABLE)
+        .hide_env_values(true)
+        .help("TOML file with settings. Flags and variables such as SLUICE_OPS_LISTEN override it");
     command.arg(file).args(SETTINGS.iter().filter(|setting| has_key(setting.key)).map(clap_arg))
 }
 
@@ -180,6 +197,7 @@ fn clap_arg(setting: &'static SettingDeclaration) -> Arg {
         SettingKind::Path => arg.value_name("DIR").value_hint(ValueHint::DirPath),
         SettingKind::FileOrOff => arg.value_name("FILE").value_hint(ValueHint::FilePath),
         SettingKind::HostNames => arg.value_name("NAME,…"),
+        SettingKind::PeerList => arg.value_name("HOST:PORT,…"),
         SettingKind::Count { .. } | SettingKind::Threads => arg.value_name("N"),
         SettingKind::Size { .. } => arg.value_name("SIZE"),
         SettingKind::Duration { .. } => arg.value_name("TIME"),
@@ -189,7 +207,7 @@ fn clap_arg(setting: &'static SettingDeclaration) -> Arg {
     }
 }
 
-/// A value that was set by a flag or by the file.
+/// A value that was set by a flag, a variable or the file.
 #[derive(Debug)]
 pub(super) struct ConfiguredValue {
     pub(super) key: &'static str,
@@ -207,6 +225,15 @@ pub(super) fn collect(args: &ConfigArgs) -> (Vec<ConfiguredValue>, Vec<ConfigErr
     };
     let mut configured: Vec<ConfiguredValue> = args.flags.iter().map(from_flag).collect();
     let mut errors = Vec::new();
+    for (SettingDeclaration { key, .. }, value) in &args.variables {
+        let (text, origin) = (value.to_string_lossy(), SettingOrigin::Variable(variable_name(key)));
+        if value.to_str().is_some() {
+            configured.push(ConfiguredValue { key, text: text.into_owned(), origin });
+        } else {
+            let problem = SettingProblem::Unreadable { expected: "text in UTF-8".into() };
+            errors.push(ConfigError::new(key, &text, origin, problem));
+        }
+    }
     if let Some(path) = &args.file {
         match read_text_file(path) {
             Ok(text) => ConfigFile { path, text: &text }.read(&mut configured, &mut errors),
@@ -278,7 +305,7 @@ impl ConfigFile<'_> {
                     errors.push(ConfigError::new(&key, &self.plain_text(value), origin, problem));
                 }
                 (Some(setting), DeValue::Array(names))
-                    if matches!(setting.kind, SettingKind::HostNames) =>
+                    if matches!(setting.kind, SettingKind::HostNames | SettingKind::PeerList) =>
                 {
                     let names: Vec<_> = names.iter().map(|name| self.plain_text(name)).collect();
                     let text = if names.is_empty() { OFF.to_owned() } else { names.join(",") };

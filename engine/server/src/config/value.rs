@@ -11,6 +11,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use sluice_core::replica::membership::CLUSTER_MEMBERS_MAX;
 use sluice_input::{InputError, read_count, read_duration, read_flag, read_path, read_size, trim};
 use sluice_protocol::DEFAULT_PORT;
 use sluice_protocol::limits::ADDRESS_MAX;
@@ -19,6 +20,7 @@ use sluice_storage::wal::Backend;
 use super::address::{look_up, split_host_and_port, without_scheme};
 use super::error::SettingProblem;
 use super::log_filter::read_log_filter;
+use super::peer_list::parse_list;
 
 /// Units in bytes. The largest is first, so that the formatter finds the largest unit that divides
 /// a value.
@@ -49,6 +51,8 @@ pub(super) enum SettingKind {
     FileOrOff,
     /// Names of hosts, with commas between them, or `off`.
     HostNames,
+    /// `host:port` of each node, with commas between them, or `off`.
+    PeerList,
     /// `true` or `false`.
     Bool,
     /// A number without a unit.
@@ -155,12 +159,15 @@ impl SettingKind {
         let word = &trim(text).to_ascii_lowercase()[..];
         match self {
             Self::FileOrOff if text == OFF => Ok(SettingValue::Off),
-            Self::AddressOrOff | Self::AdapterAddress | Self::HostNames if word == OFF => {
+            Self::AddressOrOff | Self::AdapterAddress | Self::HostNames | Self::PeerList
+                if word == OFF =>
+            {
                 Ok(SettingValue::Off)
             }
             Self::AdapterAddress | Self::Advertised if word == AUTO => {
                 Ok(SettingValue::Text(AUTO.to_owned()))
             }
+            Self::PeerList => parse_list(text).map(SettingValue::Text).ok_or_else(unreadable),
             Self::HostNames => {
                 let names: Vec<&str> = text.split(',').map(trim).collect();
                 let is_name = |name: &&str| split_host_and_port(&format!("{name}:1")).is_some();
@@ -220,6 +227,10 @@ impl SettingKind {
             Self::HostNames => {
                 "off, or names without a port, such as a.example,b.example".to_owned()
             }
+            Self::PeerList => format!(
+                "off, or up to {CLUSTER_MEMBERS_MAX} different addresses at which the nodes reach \
+                 each other, such as db1:7401,db2:7401,db3:7401"
+            ),
             Self::Bool => "true or false".to_owned(),
             Self::Count { low, high } => format!("a whole number from {low} to {high}"),
             Self::Threads => format!("auto, or a whole number from 1 to {THREADS_MAX}"),

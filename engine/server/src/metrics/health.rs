@@ -59,6 +59,11 @@ impl NodeHealth {
         })
     }
 
+    /// The node is still starting. `reason` says what it does or waits for.
+    pub(crate) fn set_starting(&self, reason: impl Into<Cow<'static, str>>) {
+        self.set_condition(NodeCondition::Starting, reason.into());
+    }
+
     /// The node is the leader and accepts all requests.
     pub fn set_ready(&self) {
         self.set_condition(NodeCondition::Ready, Cow::Borrowed(""));

@@ -31,6 +31,13 @@ pub struct ClusterStatus {
     pub removed: Vec<u64>,
 }
 
+impl ClusterStatus {
+    /// Whether a connected member has this peer address.
+    pub(crate) fn is_connected_to(&self, address: &str) -> bool {
+        self.members.iter().any(|member| member.connected && member.is_at(address))
+    }
+}
+
 /// The status of one member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberStatus {
@@ -53,6 +60,16 @@ pub struct MemberStatus {
     pub dropped_messages: u64,
     /// The replication progress of the member. Only the leader knows it.
     pub progress: Option<MemberProgress>,
+}
+
+impl MemberStatus {
+    pub(crate) fn is_learner(&self) -> bool {
+        self.role == "learner"
+    }
+
+    pub(crate) fn is_at(&self, address: &str) -> bool {
+        self.peer_address.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(address))
+    }
 }
 
 /// The replication progress of a member.

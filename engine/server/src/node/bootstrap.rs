@@ -120,7 +120,8 @@ pub fn join_cluster(
     })?;
     let identity = DataDirIdentity { cluster, node: NodeId(response.node), incarnation };
     response.addresses.save(&config.node.data).map_err(BootstrapError::PeerAddresses)?;
-    response.secret.save(&config.node.data).map_err(StorageError::from)?;
+    let no_secret = || BootstrapError::Refused("its answer has no secret".to_owned());
+    response.secret.ok_or_else(no_secret)?.save(&config.node.data).map_err(StorageError::from)?;
     let settings =
         LedgerSettings { records_max: response.records_max, retention_ms: response.retention_ms };
     write_initial_state(&mut data_dir, config, identity, Membership::default(), settings)?;
@@ -136,7 +137,7 @@ fn load_tls(config: &Config) -> Result<Option<ClientTls>, BootstrapError> {
     Ok(tls.map(ClientTls::from_config))
 }
 
-fn open_dir(config: &Config) -> Result<DataDir, BootstrapError> {
+pub(super) fn open_dir(config: &Config) -> Result<DataDir, BootstrapError> {
     sluice_storage::first_release::remove_unfinished_creation(&config.node.data)?;
     Ok(DataDir::open(&config.node.data).map_err(StorageError::from)?)
 }
@@ -180,7 +181,7 @@ pub(super) fn create_cluster(
 }
 
 /// Creates an empty log, the first snapshot and the identity.
-fn write_initial_state(
+pub(super) fn write_initial_state(
     data_dir: &mut DataDir,
     config: &Config,
     identity: DataDirIdentity,

@@ -33,6 +33,9 @@ pub enum NodeError {
     /// A file for accounts or TLS cannot be used.
     #[error(transparent)]
     Access(#[from] AccessError),
+    /// The file with the cluster secret cannot be used.
+    #[error("{0}")]
+    Secret(String),
     /// The address for peers cannot be opened.
     #[error(
         "cannot listen on {address} for peers: {source}: choose another address with --peer-listen, or \

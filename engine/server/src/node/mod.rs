@@ -4,6 +4,7 @@
 //! - `services`: what a node needs before it reads its data
 //! - `recovery`: loads a replica from the data directory
 //! - `bootstrap`: creates the data directory
+//! - `listed_start`, `listed_votes`: how a node of `peers.list` becomes a member, and a voter
 //! - `scheduler`: which thread runs the replica, and which one writes the log
 //! - `replica_loop`: the turns of the replica; `product_check`: one check of its requests
 //! - `peer_port`: loads the cluster secret, and starts the peer thread
@@ -32,6 +33,8 @@ mod disk_space;
 mod error;
 mod event_threads;
 mod front;
+mod listed_start;
+mod listed_votes;
 mod log_writer;
 mod operators;
 mod peer_driver;
@@ -117,7 +120,8 @@ pub struct Node {
 }
 
 impl Node {
-    /// Recovers or creates the data directory, and starts all threads.
+    /// Recovers or creates the data directory, and starts all threads. With `peers.list` and an
+    /// empty directory, it first waits for the peers, without a time limit.
     ///
     /// # Errors
     ///
@@ -125,6 +129,7 @@ impl Node {
     pub fn start(config: &Config) -> Result<Self, NodeError> {
         failpoint::load_plan();
         let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Member)?;
+        let config = &listed_start::prepare(config, &services)?;
         let NodeServices { metrics, access, health, .. } = &services;
         let limits = effective_limits(config, metrics)?;
         let (listener, address) = listen_for_clients(config.node.listen)?;

@@ -8,27 +8,29 @@
 
 use std::collections::BTreeMap;
 
+use sluice_access::AUDIT_TARGET;
 use sluice_access::token::TokenHash;
 use sluice_core::replica::Replica;
 use sluice_core::replica::membership::{MembershipChange, MembershipChangeError};
 use sluice_protocol::NodeId;
 use tokio::sync::oneshot;
 
-use super::cluster_status;
+use super::{cluster_status, listed_votes};
 use crate::metrics::NodeIdentity;
 use crate::peers::join_token::{JoinToken, JoinTokenError};
 use crate::peers::operator::{
-    ClusterRequest, JOIN_TOKEN_VALIDITY_MAX, JoinRequest, JoinResponse, OperatorRequest,
-    OperatorResponse, PendingOperatorRequest,
+    ClusterRequest, ClusterStatus, INCARNATION_USED, JOIN_TOKEN_VALIDITY_MAX, JoinRequest,
+    JoinResponse, ListRequest, OperatorRequest, OperatorResponse, PendingOperatorRequest,
 };
-use crate::peers::{PeerInbox, PeerOutbox};
+use crate::peers::{ClusterSecret, PeerInbox, PeerOutbox};
 
 /// A membership change that is in progress.
 #[derive(Debug)]
 struct PendingChange {
     reply: oneshot::Sender<OperatorResponse>,
-    /// The node that joins through this change.
-    joining_node: Option<u64>,
+    change: MembershipChange,
+    /// The secret for a node that joins with a token.
+    secret: Option<ClusterSecret>,
 }
 
 /// The operator requests that wait for a membership change. The replica thread owns it, passes new
@@ -61,13 +63,19 @@ impl OperatorRequests {
             ClusterRequest::Join(request) => {
                 return self.join(request, reply, replica, inbox, now_ms);
             }
+            ClusterRequest::Listed(request) => {
+                match listed_change(request, replica, outbox, inbox) {
+                    Ok(change) => {
+                        self.start_change(PendingChange { reply, change, secret: None }, replica)
+                    }
+                    Err(response) => drop(reply.send(*response)),
+                }
+                return;
+            }
         };
         let change = match request {
             OperatorRequest::ListMembers => {
-                let identity =
-                    NodeIdentity { cluster: inbox.cluster(), node: NodeId(inbox.node()) };
-                let status =
-                    cluster_status::cluster_status(replica, identity, Some(outbox), Some(inbox));
+                let status = read_status(replica, outbox, inbox);
                 // Sending fails if the operator has disconnected. Then no answer is needed.
                 let _ = reply.send(OperatorResponse::Members(status));
                 return;
@@ -92,7 +100,7 @@ impl OperatorRequests {
                 MembershipChange::Replace { node, replacement: by }
             }
         };
-        self.start_change(change, PendingChange { reply, joining_node: None }, replica);
+        self.start_change(PendingChange { reply, change, secret: None }, replica);
     }
 
     /// Adds a new node if its token is unused. The leader starts a change only after it has applied
@@ -106,7 +114,8 @@ impl OperatorRequests {
         now_ms: u64,
     ) {
         let has_connected = |node| inbox.node_addresses(node).is_some();
-        let is_revoked = !invitation.has_inviter_among(&inbox.access.accounts, inbox.secret());
+        let secret = inbox.secret();
+        let is_revoked = !invitation.has_inviter_among(&inbox.access.accounts, &secret);
         let is_leader = replica.status().leader == inbox.node();
         let response = match invitation.check(random, replica.membership(), has_connected, now_ms) {
             // A follower sends a new node to the leader, whose accounts decide.
@@ -115,25 +124,20 @@ impl OperatorRequests {
             }
             Ok(None) => {
                 let (node, incarnation) = (1 + last_node(replica), invitation.incarnation(random));
-                let pending = PendingChange { reply, joining_node: Some(node) };
                 let change = MembershipChange::AddLearner { node, incarnation };
-                return self.start_change(change, pending, replica);
+                let pending = PendingChange { reply, change, secret: Some(secret) };
+                return self.start_change(pending, replica);
             }
-            Ok(Some(node)) => join_response(node, replica, inbox),
+            Ok(Some(node)) => join_response(node, Some(secret), replica, inbox),
             Err(error) => error.into(),
         };
         let _ = reply.send(response);
     }
 
-    fn start_change(
-        &mut self,
-        change: MembershipChange,
-        pending: PendingChange,
-        replica: &mut Replica,
-    ) {
+    fn start_change(&mut self, pending: PendingChange, replica: &mut Replica) {
         self.last_ticket += 1;
+        replica.change_members(self.last_ticket, pending.change);
         self.pending_changes.insert(self.last_ticket, pending);
-        replica.change_members(self.last_ticket, change);
     }
 
     /// Answers the request whose change has completed or failed.
@@ -144,16 +148,52 @@ impl OperatorRequests {
         replica: &Replica,
         inbox: &PeerInbox,
     ) {
-        let Some(PendingChange { reply, joining_node }) = self.pending_changes.remove(&ticket)
+        let Some(PendingChange { reply, change, secret }) = self.pending_changes.remove(&ticket)
         else {
             return;
         };
-        let response = match (result, joining_node) {
-            (Ok(_), Some(node)) => join_response(node, replica, inbox),
-            (Ok(index), None) => OperatorResponse::MembershipChanged { index },
+        if let Ok(index) = result {
+            tracing::info!(target: AUDIT_TARGET, index, ?change, "the membership has changed");
+        }
+        let response = match (result, change) {
+            (Ok(_), MembershipChange::AddLearner { node, .. }) => {
+                join_response(node, secret, replica, inbox)
+            }
+            (Ok(index), _) => OperatorResponse::MembershipChanged { index },
             (Err(error), _) => refusal_response(error, inbox),
         };
         let _ = reply.send(response);
+    }
+}
+
+fn read_status(replica: &Replica, outbox: &PeerOutbox, inbox: &PeerInbox) -> ClusterStatus {
+    let identity = NodeIdentity { cluster: inbox.cluster(), node: NodeId(inbox.node()) };
+    cluster_status::cluster_status(replica, identity, Some(outbox), Some(inbox))
+}
+
+/// Returns the change that a node of `peers.list` needs, or the response if none is made.
+fn listed_change(
+    request: ListRequest,
+    replica: &Replica,
+    outbox: &PeerOutbox,
+    inbox: &PeerInbox,
+) -> Result<MembershipChange, Box<OperatorResponse>> {
+    let incarnation = match request {
+        ListRequest::Join { incarnation } => incarnation,
+        ListRequest::Vote { node, list } => {
+            return listed_votes::next_change(&read_status(replica, outbox, inbox), node, &list)
+                .map_err(|why| OperatorResponse::final_refusal("no_vote", &why).into());
+        }
+    };
+    // Any member answers a known incarnation, because a new cluster has no leader without it.
+    match replica.membership().incarnations.iter().find(|(_, known)| *known == incarnation) {
+        None => Ok(MembershipChange::AddLearner { node: 1 + last_node(replica), incarnation }),
+        Some((node, _)) if inbox.node_addresses(*node).is_some() => {
+            let why =
+                format!("its directory is an early copy of node {node}, so it needs a new id");
+            Err(OperatorResponse::final_refusal(INCARNATION_USED, &why).into())
+        }
+        Some((node, _)) => Err(join_response(*node, None, replica, inbox).into()),
     }
 }
 
@@ -175,7 +215,7 @@ fn invite(
         return refusal_response(MembershipChangeError::NotLeader { leader }, inbox);
     }
     let expires_ms = now_ms + valid_ms;
-    let token = JoinToken::generate(inbox.secret(), inviter, last_node(replica), expires_ms);
+    let token = JoinToken::generate(&inbox.secret(), inviter, last_node(replica), expires_ms);
     OperatorResponse::Invited { token: token.reveal(), expires_ms }
 }
 
@@ -185,7 +225,12 @@ fn last_node(replica: &Replica) -> u64 {
     members.nodes().chain(members.removed.iter().copied()).max().unwrap_or(0)
 }
 
-fn join_response(node: u64, replica: &Replica, inbox: &PeerInbox) -> OperatorResponse {
+fn join_response(
+    node: u64,
+    secret: Option<ClusterSecret>,
+    replica: &Replica,
+    inbox: &PeerInbox,
+) -> OperatorResponse {
     let settings = replica.ledger().settings();
     OperatorResponse::Joined(JoinResponse {
         cluster: inbox.cluster().to_string(),
@@ -193,7 +238,8 @@ fn join_response(node: u64, replica: &Replica, inbox: &PeerInbox) -> OperatorRes
         records_max: settings.records_max,
         retention_ms: settings.retention_ms,
         addresses: inbox.addresses(),
-        secret: inbox.secret().clone(),
+        secret,
+        incarnations: replica.membership().incarnations.clone(),
     })
 }
 

@@ -2,12 +2,15 @@
 //!
 //! Deliberately not here: the connections ([`crate::peers`]).
 
+use std::fs::File;
+use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::Arc;
 
 use sluice_access::Access;
 use sluice_core::replica::peer::PeerIdentity;
+use sluice_storage::data_dir::DataDirError;
 use sluice_storage::names::SECRET_FILE;
 use sluice_storage::recovery::StorageError;
 
@@ -16,7 +19,7 @@ use super::recovery::{RecoveredNode, RecoveryError};
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::metrics::health::NodeHealth;
-use crate::peers::{self, ClusterSecret, PeerInbox, PeerOutbox, PeerThread};
+use crate::peers::{self, ClusterSecret, Keyring, PeerInbox, PeerOutbox, PeerThread, SecretSource};
 use crate::thread_waker::ThreadWaker;
 
 /// What the peer thread shares with the other threads of the node.
@@ -38,13 +41,17 @@ impl PeerPortParts<'_> {
         listener: TcpListener,
         client_address: SocketAddr,
     ) -> Result<(Arc<PeerInbox>, PeerOutbox, PeerThread), NodeError> {
-        let secret = load_or_create_secret(&config.node.data, opened)?;
-        self.access.accounts.set_node_token(secret.node_token());
+        let source = match &config.peers.secret_file {
+            Some(file) => SecretSource::Configured(file.clone()),
+            None => find_or_create_secret(&config.node.data, opened)?,
+        };
+        let keyring = Keyring::load(source, self.access).map_err(NodeError::Secret)?;
         let peer_address = listener.local_addr().map_err(NodeError::Thread)?;
         let peer_config = peers::PeerThreadConfig {
             listener,
             own_identity: peer_identity(opened),
-            secret,
+            keyring,
+            list: config.peers.list.clone(),
             access: Arc::clone(self.access),
             metrics: Arc::clone(self.metrics),
             health: Arc::clone(self.health),
@@ -72,20 +79,25 @@ pub(super) fn peer_identity(opened: &RecoveredNode) -> PeerIdentity {
     }
 }
 
-/// Reads the cluster secret. Only a node without other members may create a new one.
-fn load_or_create_secret(
+/// Checks the secret in the data directory. Only a node without other members may create a new one.
+fn find_or_create_secret(
     dir: &Path,
     opened: &RecoveredNode,
-) -> Result<ClusterSecret, RecoveryError> {
-    if let Some(secret) = ClusterSecret::load(dir).map_err(StorageError::from)? {
-        return Ok(secret);
+) -> Result<SecretSource, RecoveryError> {
+    let file = dir.join(SECRET_FILE);
+    if let Err(source) = File::open(&file)
+        && source.kind() != io::ErrorKind::NotFound
+    {
+        return Err(StorageError::from(DataDirError::Io { file, doing: "reading", source }).into());
     }
-    if !opened.recovered.is_only_member(opened.identity.node.0) {
-        return Err(RecoveryError::NoSecret(dir.join(SECRET_FILE)));
+    let source = SecretSource::DataDir(file.clone());
+    if source.read().is_err() {
+        if !opened.recovered.is_only_member(opened.identity.node.0) {
+            return Err(RecoveryError::NoSecret(file));
+        }
+        ClusterSecret::generate().save(dir).map_err(StorageError::from)?;
     }
-    let secret = ClusterSecret::generate();
-    secret.save(dir).map_err(StorageError::from)?;
-    Ok(secret)
+    Ok(source)
 }
 
 /// Returns the address to announce: the configured one, or the listen address.

@@ -35,7 +35,8 @@ pub enum RecoveryError {
     Bootstrap(#[from] BootstrapError),
     /// The directory is empty, and the operator must decide whether to create or join a cluster.
     #[error(
-        "data directory {} is empty, and this node has a peer port. Run `sluice init` with the same \
+        "data directory {} is empty, and this node has a peer port. Set peers.list and \
+        peers.secret_file, so that it forms or joins its cluster. Or run `sluice init` with the same \
         settings to create a cluster, or `sluice join` to join an existing one. If this node was in use \
         before, its disk was wiped: it must not come back under its old id. Join as a new node, and \
         remove the old one", .0.display()
@@ -44,7 +45,7 @@ pub enum RecoveryError {
     /// The node has other members, and cannot prove to them that it belongs to the cluster.
     #[error(
         "the cluster secret {} is missing or damaged: copy this file from the data directory of \
-        another member", .0.display()
+        another member, or set peers.secret_file", .0.display()
     )]
     NoSecret(PathBuf),
 }
@@ -90,6 +91,7 @@ pub(super) fn open(config: &Config) -> Result<RecoveredNode, RecoveryError> {
     let identity = match data_dir.identity() {
         Some(identity) => {
             failpoint::reach(Point::StartLocked);
+            data_dir.clear_join();
             identity
         }
         None if config.peers.listen.is_some() => {

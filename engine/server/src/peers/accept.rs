@@ -6,15 +6,12 @@
 //! Deliberately not here: the connections that this node opens to its peers, and the answers to
 //! operators and new nodes (`answer`).
 
-use std::cell::Cell;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use serde::de::DeserializeOwned;
 use sluice_access::accounts::Login;
 use sluice_core::replica::peer::PeerIdentity;
 use tokio::net::TcpStream;
@@ -22,45 +19,41 @@ use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 
 use super::addresses::PeerAddresses;
-use super::connection::{ConnectionOpener, read_frame, run_connection, set_socket_options};
-use super::frame::{self, PeerFrame, PeerFrameError, PeerFrameKind};
-use super::handshake::{
-    ConnectionPurpose, HANDSHAKE_TIMEOUT, HandshakeNonce, PeerHandshake, PeerHandshakeRejection,
-    PeerHandshakeReply, ProcessIdentity, TLS_REQUIRED, check_cluster, check_nodes,
+use super::connection::{ConnectionOpener, read_frame, run_connection};
+use super::entrance::{
+    CERTIFICATE_REQUIRED, PeerEntrance, WRONG_SECRET, accept_connections, request_proof,
+    request_secret,
 };
-use super::handshake_limits::{HandshakeSlots, TlsHandshakeQueue};
+use super::frame::{self, PeerFrameError, PeerFrameKind};
+use super::handshake::{
+    ConnectionPurpose, HANDSHAKE_TIMEOUT, PeerHandshake, PeerHandshakeRejection,
+    PeerHandshakeReply, ProcessIdentity, check_cluster, check_nodes,
+};
+use super::inquiry::PeerInquiry;
 use super::join_token::JoinTokenError;
 use super::operator::{JoinRequest, OperatorRequest, OperatorResponse};
-use super::proof::{HandshakeTranscript, ProofKey};
+use super::proof::ProofKey;
 use super::queue::PeerQueue;
-use super::secret::random_bytes;
+use super::secret::ClusterSecret;
 use super::transport::PeerTransport;
 use super::{OPERATOR_REQUESTS_MAX, PEER_CONNECTIONS_MAX, PeerInbox, answer};
-
-/// Delay after a failed accept. The usual cause is a lack of file descriptors.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
-
-/// Minimum interval between log messages about rejected connections.
-const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The first byte of a TLS handshake.
-const TLS_FIRST_BYTE: u8 = 0x16;
 
 /// What the tasks of all accepted connections share.
 struct PeerPort {
     inbox: Arc<PeerInbox>,
-    tls_queue: TlsHandshakeQueue,
+    entrance: PeerEntrance,
     /// Permits for connections from peers. Operators cannot use them up.
     peer_slots: Semaphore,
     /// Permits for operators and new nodes. Each holds one until it has received its response.
     operator_slots: Semaphore,
-    last_rejection_logged: Cell<Option<Instant>>,
 }
 
 /// The other side of a connection, after it has proved who it is.
 enum AcceptedParty {
-    /// A node of this cluster, and the key for the reply to it.
-    Peer(PeerIdentity, ProofKey),
+    /// A node of this cluster, the key for the reply to it, and the secret that it has proved.
+    Peer(PeerIdentity, ProofKey, ClusterSecret),
+    /// A node that knows the cluster secret and has a question, and the key for the answer.
+    Listed(PeerInquiry, ProofKey),
     /// An operator whose account may send this request.
     Operator(Login, OperatorRequest),
     /// A node that has a join token of this cluster, and the key for the response to it.
@@ -106,34 +99,17 @@ impl From<OperatorResponse> for HandshakeFailure {
 
 /// Accepts connections as long as the node runs.
 pub(super) async fn accept_loop(inbox: Arc<PeerInbox>, listener: TcpListener) {
-    let listener = tokio::net::TcpListener::from_std(listener)
-        .expect("the listener is non-blocking, and the runtime is running");
-    let mut handshake_slots = HandshakeSlots::default();
     let port = Rc::new(PeerPort {
+        entrance: PeerEntrance::new(&inbox.access, &inbox.metrics),
         inbox,
-        tls_queue: TlsHandshakeQueue::default(),
         peer_slots: Semaphore::new(PEER_CONNECTIONS_MAX),
         operator_slots: Semaphore::new(OPERATOR_REQUESTS_MAX),
-        last_rejection_logged: Cell::new(None),
     });
-    loop {
-        let (stream, source) = match listener.accept().await {
-            Ok(accepted) => accepted,
-            Err(error) => {
-                tracing::warn!(%error, "cannot accept a connection on the peer port");
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-                continue;
-            }
-        };
-        let (port, slot_lost) = (Rc::clone(&port), handshake_slots.take(source.ip()));
-        tokio::task::spawn_local(async move {
-            if let Err(error) = port.handle_connection(stream, source, slot_lost).await {
-                tracing::debug!(%error, "a connection on the peer port has ended");
-            }
-        });
-        // The other tasks now send their messages, and close the connection that has lost its slot.
-        tokio::task::yield_now().await;
-    }
+    let handle = |stream, source, slot_lost| {
+        let port = Rc::clone(&port);
+        async move { port.handle_connection(stream, source, slot_lost).await }
+    };
+    accept_connections(listener, handle).await;
 }
 
 impl PeerPort {
@@ -143,7 +119,6 @@ impl PeerPort {
         source: SocketAddr,
         slot_lost: oneshot::Receiver<()>,
     ) -> io::Result<()> {
-        set_socket_options(&stream)?;
         let (inbox, mut buffer) = (&self.inbox, BytesMut::new());
         let handshake = timeout(HANDSHAKE_TIMEOUT, self.handshake(stream, source, &mut buffer));
         let accepted = tokio::select! {
@@ -156,14 +131,17 @@ impl PeerPort {
         let Ok(_slot) = slots.try_acquire() else {
             let who = if is_peer { "nodes" } else { "operators" };
             let reason = format!("too many {who} are connected to this node: try again later");
-            return self.reject(&mut transport, source, reason).await;
+            return self.entrance.reject(&mut transport, source, &reason).await;
         };
         match party {
-            AcceptedParty::Peer(sender, key) => {
+            AcceptedParty::Peer(sender, key, secret) => {
                 let from = ProcessIdentity::of(&inbox.own_identity);
                 let reply = PeerHandshakeReply { from, addresses: inbox.addresses() };
                 transport.send(&key.encrypt(&reply)).await?;
-                Err(exchange_messages(inbox, transport, buffer, sender).await)
+                Err(exchange_messages(inbox, transport, buffer, sender, &secret).await)
+            }
+            AcceptedParty::Listed(inquiry, key) => {
+                answer::answer_inquiry(inbox, transport, source, inquiry, key).await
             }
             AcceptedParty::Operator(login, request) => {
                 answer::answer_operator(inbox, transport, source, &login, request).await
@@ -181,39 +159,18 @@ impl PeerPort {
         source: SocketAddr,
         buffer: &mut BytesMut,
     ) -> io::Result<Option<(PeerTransport, AcceptedParty)>> {
-        let mut first_byte = [0];
-        if stream.peek(&mut first_byte).await? == 0 {
+        let Some(mut transport) = self.entrance.open(stream, source, buffer).await? else {
             return Ok(None);
-        }
-        let is_tls = first_byte == [TLS_FIRST_BYTE];
-        let mut transport = match self.inbox.access.tls() {
-            Some(tls) if is_tls => {
-                self.tls_queue.wait_for_turn().await;
-                PeerTransport::accept_tls(stream, &tls).await.inspect_err(|error| {
-                    self.inbox.metrics.handshakes_failed.inc();
-                    self.log_rejection(source, &format!("the TLS handshake failed: {error}"));
-                })?
-            }
-            None if !is_tls => PeerTransport::plaintext(stream),
-            tls => {
-                self.inbox.metrics.handshakes_failed.inc();
-                let mut transport = PeerTransport::plaintext(stream);
-                // If a socket is closed with unread data, the other side may lose the rejection.
-                let _ = read_frame(&mut transport.stream, buffer).await;
-                let reason =
-                    if tls.is_some() { TLS_REQUIRED } else { "this port does not use TLS" };
-                return self.reject(&mut transport, source, reason.to_owned()).await.map(|()| None);
-            }
         };
         match identify(&self.inbox, &mut transport, buffer).await {
             Ok(party) => return Ok(Some((transport, party))),
             Err(HandshakeFailure::Io(error)) => return Err(error),
             Err(HandshakeFailure::Rejected(reason)) => {
-                self.reject(&mut transport, source, reason).await?;
+                self.entrance.reject(&mut transport, source, &reason).await?;
             }
             Err(HandshakeFailure::Refused(response)) => {
                 if let OperatorResponse::Refused { message, .. } = &*response {
-                    self.log_rejection(source, message);
+                    self.entrance.log_rejection(source, message);
                 }
                 let frame = frame::encode_json(PeerFrameKind::OperatorResponse, &response);
                 transport.send_last(&frame).await?;
@@ -222,31 +179,10 @@ impl PeerPort {
         Ok(None)
     }
 
-    async fn reject(
-        &self,
-        transport: &mut PeerTransport,
-        source: SocketAddr,
-        reason: String,
-    ) -> io::Result<()> {
-        self.log_rejection(source, &reason);
-        let rejection = PeerHandshakeRejection { reason };
-        let frame = frame::encode_json(PeerFrameKind::HandshakeRejection, &rejection);
-        transport.send_last(&frame).await
-    }
-
     /// Counts a handshake that took too long, if the port uses TLS.
     fn count_timeout(&self) {
         if self.inbox.access.tls().is_some() {
             self.inbox.metrics.handshakes_failed.inc();
-        }
-    }
-
-    /// Logs a rejection, but at a limited rate, so that a flood cannot fill the log.
-    fn log_rejection(&self, source: SocketAddr, reason: &str) {
-        let last = self.last_rejection_logged.get();
-        if last.is_none_or(|time| time.elapsed() >= REJECTION_LOG_INTERVAL) {
-            self.last_rejection_logged.set(Some(Instant::now()));
-            tracing::warn!(%source, "rejected a connection on the peer port: {reason}");
         }
     }
 }
@@ -259,63 +195,51 @@ async fn identify(
 ) -> Result<AcceptedParty, HandshakeFailure> {
     let first = read_frame(&mut transport.stream, buffer).await?;
     let handshake: PeerHandshake = first.parse_as(PeerFrameKind::Handshake)?;
+    let wrong_secret = || {
+        inbox.metrics.logins_refused.inc();
+        HandshakeFailure::Rejected(WRONG_SECRET.to_owned())
+    };
     match &handshake.purpose {
         ConnectionPurpose::Operator { token } => {
             let frame = read_frame(&mut transport.stream, buffer).await?;
             let request = frame.parse_as(PeerFrameKind::OperatorRequest)?;
             Ok(AcceptedParty::Operator(answer::authorize(inbox, token, request)?, request))
         }
-        _ if transport.lacks_certificate => Err(HandshakeFailure::Rejected(
-            "a node must present a certificate: set tls.ca on both nodes".to_owned(),
-        )),
+        _ if transport.lacks_certificate => {
+            Err(HandshakeFailure::Rejected(CERTIFICATE_REQUIRED.to_owned()))
+        }
         ConnectionPurpose::Peer => {
             let sender = check_cluster(&handshake, &inbox.own_identity)?;
-            let proof = request_proof(transport, buffer, &first, &inbox.secret.peer_key()).await?;
-            let Some::<(PeerAddresses, _)>((addresses, key)) = proof else {
-                inbox.metrics.logins_refused.inc();
-                return Err(HandshakeFailure::Rejected(format!(
-                    "node {} has not proved the cluster secret: all members need the same file \
-                     SECRET in their data directories",
-                    sender.node
-                )));
-            };
+            let proof = request_secret(transport, buffer, &first, &inbox.keyring).await?;
+            let (addresses, key, secret): (PeerAddresses, _, _) = proof.ok_or_else(wrong_secret)?;
             // The addresses are stored even if the connection is rejected below. For example, the
             // sender may have expected another node at this address, and this node may need the
             // sender's new address.
             inbox.learn_addresses(&addresses);
             check_nodes(&sender, handshake.to_node, &inbox.own_identity)?;
-            Ok(AcceptedParty::Peer(sender, key))
+            Ok(AcceptedParty::Peer(sender, key, secret))
+        }
+        ConnectionPurpose::Inquiry => {
+            let proof = request_secret(transport, buffer, &first, &inbox.keyring).await?;
+            let (inquiry, key, _) = proof.ok_or_else(wrong_secret)?;
+            Ok(AcceptedParty::Listed(inquiry, key))
         }
         ConnectionPurpose::Join(invitation) => {
-            let token_key = invitation.key(&inbox.secret);
-            let Some((random, key)) = request_proof(transport, buffer, &first, &token_key).await?
-            else {
+            let token_key = |secret: &ClusterSecret| invitation.key(secret);
+            let proof = request_proof(transport, buffer, &first, &inbox.keyring, token_key).await?;
+            let Some((random, key, secret)) = proof else {
                 inbox.metrics.logins_refused.inc();
                 return Err(OperatorResponse::from(JoinTokenError::Invalid).into());
             };
+            // Otherwise the thief of an old secret could join, and would receive the new one.
+            if inbox.keyring.accepted() != [secret] {
+                let why =
+                    "the cluster secret is being replaced: complete this, and get a new token";
+                return Err(OperatorResponse::final_refusal("secret_changing", &why).into());
+            }
             Ok(AcceptedParty::NewNode(JoinRequest { invitation: *invitation, random }, key))
         }
     }
-}
-
-/// Sends a challenge. If the other side proves `shared_key`, returns the content of its proof, and
-/// the key for the proof of this node.
-async fn request_proof<T: DeserializeOwned>(
-    transport: &mut PeerTransport,
-    buffer: &mut BytesMut,
-    handshake: &PeerFrame,
-    shared_key: &[u8],
-) -> io::Result<Option<(T, ProofKey)>> {
-    let challenge: HandshakeNonce = random_bytes();
-    transport.send(&frame::encode(PeerFrameKind::Challenge, &challenge)).await?;
-    let proof = read_frame(&mut transport.stream, buffer).await?;
-    let transcript = HandshakeTranscript {
-        tls_binding: &transport.tls_binding,
-        handshake: &handshake.body,
-        challenge: &challenge,
-    };
-    let keys = transcript.keys(shared_key);
-    Ok(keys.connecting.decrypt(&proof).map(|content| (content, keys.accepting)))
 }
 
 /// Exchanges messages with a peer. Replies to the process that opened this connection are sent over
@@ -325,12 +249,13 @@ async fn exchange_messages(
     transport: PeerTransport,
     receive_buffer: BytesMut,
     sender: PeerIdentity,
+    secret: &ClusterSecret,
 ) -> io::Error {
     let reply_queue = Arc::new(PeerQueue::new(sender.node, inbox.queue_bytes_max));
     reply_queue.set_connected();
     inbox.reply_queues.lock().insert(sender.nonce, Arc::clone(&reply_queue));
     let peer = (sender, ConnectionOpener::Peer);
-    let error = run_connection(inbox, transport, receive_buffer, &reply_queue, peer).await;
+    let error = run_connection(inbox, transport, receive_buffer, &reply_queue, peer, secret).await;
     let mut reply_queues = inbox.reply_queues.lock();
     if reply_queues.get(&sender.nonce).is_some_and(|current| Arc::ptr_eq(current, &reply_queue)) {
         reply_queues.remove(&sender.nonce);

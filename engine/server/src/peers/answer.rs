@@ -15,6 +15,7 @@ use tokio::time::timeout;
 
 use super::PeerInbox;
 use super::frame::{self, PeerFrameKind};
+use super::inquiry::{ListedState, PeerInquiry};
 use super::operator::{
     ClusterRequest, JoinRequest, OperatorRequest, OperatorResponse, PendingOperatorRequest,
 };
@@ -92,6 +93,28 @@ pub(super) async fn answer_new_node(
     transport.send_last(&key.encrypt(&response)).await
 }
 
+/// Answers a node that has proved the cluster secret.
+pub(super) async fn answer_inquiry(
+    inbox: &PeerInbox,
+    mut transport: PeerTransport,
+    source: SocketAddr,
+    inquiry: PeerInquiry,
+    key: ProofKey,
+) -> io::Result<()> {
+    let PeerInquiry::Change(request) = inquiry else {
+        let (cluster, addresses) = (inbox.cluster().to_string(), inbox.addresses());
+        let address = addresses.get(inbox.node()).map(|own| own.peer_address.clone());
+        let state =
+            ListedState::Member { address: address.unwrap_or_default(), cluster, addresses };
+        return transport.send_last(&key.encrypt(&state)).await;
+    };
+    let response = ask_replica(inbox, ClusterRequest::Listed(request)).await;
+    if let OperatorResponse::Joined(joined) = &response {
+        tracing::info!(target: AUDIT_TARGET, %source, node = joined.node, "a listed node has joined");
+    }
+    transport.send_last(&key.encrypt(&response)).await
+}
+
 /// Confirms the handshake, passes a request to the replica thread, and waits for the response.
 async fn execute(
     inbox: &PeerInbox,
@@ -99,6 +122,10 @@ async fn execute(
     request: ClusterRequest,
 ) -> io::Result<OperatorResponse> {
     transport.send(&frame::encode(PeerFrameKind::HandshakeReply, &[])).await?;
+    Ok(ask_replica(inbox, request).await)
+}
+
+async fn ask_replica(inbox: &PeerInbox, request: ClusterRequest) -> OperatorResponse {
     let (reply, response_receiver) = oneshot::channel();
     let response = match inbox.operator_requests.push(PendingOperatorRequest { request, reply }) {
         Ok(()) => {
@@ -107,7 +134,7 @@ async fn execute(
         }
         Err(_) => None,
     };
-    Ok(response.unwrap_or_else(OperatorResponse::no_response))
+    response.unwrap_or_else(OperatorResponse::no_response)
 }
 
 /// Describes a response without its secrets. `None` if nothing has changed and the sender repeats

@@ -18,6 +18,7 @@ use super::PeerInbox;
 use super::addresses::PeerAddresses;
 use super::frame::{self, PeerFrame, PeerFrameError, PeerFrameKind};
 use super::queue::PeerQueue;
+use super::secret::ClusterSecret;
 use super::transport::PeerTransport;
 
 /// Minimum free space in the receive buffer before a read during the handshake, in bytes. The
@@ -82,17 +83,20 @@ pub(super) enum ConnectionOpener {
 }
 
 /// Sends and receives messages until the connection ends. Returns the error that ended it.
+/// `secret` is the one that the handshake has proved.
 pub(super) async fn run_connection(
     inbox: &PeerInbox,
     transport: PeerTransport,
     receive_buffer: BytesMut,
     queue: &PeerQueue,
     (peer, opener): (PeerIdentity, ConnectionOpener),
+    secret: &ClusterSecret,
 ) -> io::Error {
     let (read_half, write_half) = tokio::io::split(transport.stream);
     let result = tokio::select! {
         result = receive(inbox, read_half, receive_buffer, (peer, opener)) => result,
         result = send(inbox, write_half, queue) => result,
+        () = inbox.keyring.await_removal(secret) => Err(io::Error::other("its secret was replaced")),
     };
     result.expect_err("both directions end only with an error")
 }

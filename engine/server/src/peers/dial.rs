@@ -9,6 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -18,6 +20,7 @@ use super::frame::{self, PeerFrameKind};
 use super::handshake::{HANDSHAKE_TIMEOUT, PeerHandshake, PeerHandshakeReply, expect_frame};
 use super::proof::HandshakeTranscript;
 use super::queue::PeerQueue;
+use super::secret::ClusterSecret;
 use super::transport::PeerTransport;
 use sluice_core::replica::peer::PeerIdentity;
 
@@ -41,7 +44,8 @@ pub(super) async fn dial_loop(inbox: Arc<PeerInbox>, queue: Arc<PeerQueue>) {
             None => "its address is not known yet: this node learns it when the peer connects"
                 .to_owned(),
             Some(address) => {
-                match connect(&inbox, address, queue.node()).await {
+                let secret = inbox.keyring.current();
+                match connect(&inbox, address, queue.node(), &secret).await {
                     Err(error) if error.kind() == io::ErrorKind::TimedOut => {
                         format!("{address} does not respond")
                     }
@@ -51,7 +55,7 @@ pub(super) async fn dial_loop(inbox: Arc<PeerInbox>, queue: Arc<PeerQueue>) {
                         (retry_delay, last_error) = (RETRY_DELAY_MIN, String::new());
                         queue.set_connected();
                         tokio::select! {
-                            error = run_connection(&inbox, stream, receive_buffer, &queue, (peer, ConnectionOpener::ThisNode)) => {
+                            error = run_connection(&inbox, stream, receive_buffer, &queue, (peer, ConnectionOpener::ThisNode), &secret) => {
                                 format!("{address}: lost the connection: {error}")
                             }
                             // The peer has restarted at another address, so the process at the old
@@ -103,26 +107,38 @@ async fn connect(
     inbox: &PeerInbox,
     address: &str,
     node: u64,
+    secret: &ClusterSecret,
 ) -> io::Result<(PeerTransport, BytesMut, PeerIdentity)> {
     let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??;
     set_socket_options(&stream)?;
     let handshakes = async {
         let mut transport = PeerTransport::connect(stream, address, &inbox.access).await?;
         let mut receive_buffer = BytesMut::new();
-        let peer = handshake(inbox, &mut transport, &mut receive_buffer, node).await?;
+        let (handshake, known) =
+            (PeerHandshake::of_peer(&inbox.own_identity, node), inbox.addresses());
+        let reply: PeerHandshakeReply =
+            exchange_proofs(&mut transport, &mut receive_buffer, &handshake, secret, &known)
+                .await?;
+        inbox.learn_addresses(&reply.addresses);
+        let is_expected =
+            |peer: &PeerIdentity| peer.node == node && peer.cluster == inbox.cluster();
+        let peer = reply.from.identity().filter(is_expected);
+        let peer =
+            peer.ok_or_else(|| io::Error::other("a different node responded at this address"))?;
         Ok((transport, receive_buffer, peer))
     };
     timeout(HANDSHAKE_TIMEOUT, handshakes).await?
 }
 
-/// Proves the cluster secret, and checks the proof of the peer.
-async fn handshake(
-    inbox: &PeerInbox,
+/// Sends `content` in a proof of the secret. Checks the proof of the peer, and returns its content.
+pub(super) async fn exchange_proofs<T: DeserializeOwned>(
     transport: &mut PeerTransport,
     receive_buffer: &mut BytesMut,
-    node: u64,
-) -> io::Result<PeerIdentity> {
-    let handshake = frame::to_json(&PeerHandshake::of_peer(&inbox.own_identity, node));
+    handshake: &PeerHandshake,
+    secret: &ClusterSecret,
+    content: &impl Serialize,
+) -> io::Result<T> {
+    let handshake = frame::to_json(handshake);
     transport.send(&frame::encode(PeerFrameKind::Handshake, &handshake)).await?;
     let frame = read_frame(&mut transport.stream, receive_buffer).await?;
     let challenge = expect_frame(frame, PeerFrameKind::Challenge)?;
@@ -131,15 +147,11 @@ async fn handshake(
         handshake: &handshake,
         challenge: &challenge.body,
     };
-    let keys = transcript.keys(&inbox.secret.peer_key());
-    transport.send(&keys.connecting.encrypt(&inbox.addresses())).await?;
+    let keys = transcript.keys(&secret.peer_key());
+    transport.send(&keys.connecting.encrypt(content)).await?;
     let frame = read_frame(&mut transport.stream, receive_buffer).await?;
     let reply = keys.accepting.decrypt(&expect_frame(frame, PeerFrameKind::Proof)?);
-    let reply: PeerHandshakeReply = reply.ok_or_else(|| {
+    reply.ok_or_else(|| {
         io::Error::other("the process at this address has not proved the cluster secret")
-    })?;
-    inbox.learn_addresses(&reply.addresses);
-    let peer = reply.from.identity();
-    peer.filter(|peer| peer.node == node && peer.cluster == inbox.own_identity.cluster)
-        .ok_or_else(|| io::Error::other("a different node responded at this address"))
+    })
 }

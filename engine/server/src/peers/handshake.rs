@@ -47,6 +47,8 @@ pub(super) enum ConnectionPurpose {
     Peer,
     /// A new node that wants to join.
     Join(Invitation),
+    /// A node with `peers.list` that has a question. The frames are those of a peer.
+    Inquiry,
     /// An operator that requests information or changes.
     Operator {
         /// The token of the operator's account. Empty if there is none.

@@ -3,12 +3,15 @@
 //! - `frame`: the format of the frames
 //! - `handshake`: the first frames of a connection
 //! - `secret`, [`join_token`] and `proof`: how members and new nodes prove who they are
+//! - `keyring`: the secrets that a node accepts, and their reload
 //! - `transport`: TCP with or without TLS
 //! - `addresses`: where nodes can be reached
 //! - `queue`: the messages that are to be sent to one peer
 //! - `connection`: sends and receives on one connection
 //! - `dial`: maintains the connection to one peer
-//! - `accept`: accepts connections from peers and operators
+//! - `entrance` and `accept`: accept connections from peers and operators
+//! - `inquiry`: questions to the addresses of `peers.list`; `listed_peers`: those of a member
+//! - `formation`: a node without data finds its cluster; `founding`: when it creates a new one
 //! - `handshake_limits`: what a connection may use before it has proved who it is
 //! - [`operator`]: the requests of operators; [`operator_client`] sends them, and `answer` answers
 //! - `rate_limiter`: limits the speed of snapshot transfers
@@ -30,10 +33,16 @@ mod addresses;
 mod answer;
 mod connection;
 mod dial;
+mod entrance;
+mod formation;
+mod founding;
 mod frame;
 mod handshake;
 mod handshake_limits;
+mod inquiry;
 pub mod join_token;
+mod keyring;
+mod listed_peers;
 pub mod operator;
 pub mod operator_client;
 mod proof;
@@ -62,6 +71,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::task::LocalSet;
 
 pub(crate) use self::addresses::{NodeAddresses, PeerAddresses};
+pub(crate) use self::formation::{EmptyNode, NewMember};
+pub(crate) use self::keyring::{Keyring, SecretSource};
 use self::operator::PendingOperatorRequest;
 pub(crate) use self::queue::PeerQueue;
 pub(crate) use self::rate_limiter::RateLimiter;
@@ -105,7 +116,8 @@ pub(crate) struct ReceivedMessage {
 #[derive(Debug)]
 pub(crate) struct PeerInbox {
     own_identity: PeerIdentity,
-    secret: ClusterSecret,
+    keyring: Arc<Keyring>,
+    list_warnings: Mutex<Vec<String>>,
     pub(crate) access: Arc<Access>,
     metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
@@ -142,8 +154,14 @@ impl PeerInbox {
     }
 
     /// The secret of the cluster.
-    pub(crate) fn secret(&self) -> &ClusterSecret {
-        &self.secret
+    pub(crate) fn secret(&self) -> ClusterSecret {
+        self.keyring.current()
+    }
+
+    /// The problems with the secret and with `peers.list`, for the operator.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let problems = self.list_warnings.lock().clone().into_iter().chain(self.keyring.warning());
+        problems.map(|problem| format!("Node {}: {problem}.", self.node())).collect()
     }
 
     /// Removes the next received message from the inbox.
@@ -295,7 +313,9 @@ impl PeerOutbox {
 pub(crate) struct PeerThreadConfig {
     pub(crate) listener: TcpListener,
     pub(crate) own_identity: PeerIdentity,
-    pub(crate) secret: ClusterSecret,
+    pub(crate) keyring: Arc<Keyring>,
+    /// `peers.list`.
+    pub(crate) list: Vec<String>,
     pub(crate) access: Arc<Access>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) health: Arc<NodeHealth>,
@@ -328,18 +348,7 @@ impl PeerThread {
 pub(crate) fn start(
     config: PeerThreadConfig,
 ) -> io::Result<(Arc<PeerInbox>, PeerOutbox, PeerThread)> {
-    let PeerThreadConfig {
-        listener,
-        own_identity,
-        secret,
-        access,
-        metrics,
-        health,
-        own_addresses,
-        data_dir,
-        queue_bytes_max,
-        replica,
-    } = config;
+    let PeerThreadConfig { listener, own_identity, own_addresses, data_dir, list, .. } = config;
     let address = listener.local_addr()?;
     let mut addresses = PeerAddresses::load(&data_dir);
     // The current addresses of this node must replace those in the file. `update` does this only if
@@ -349,20 +358,21 @@ pub(crate) fn start(
     addresses.update(own_identity.node, own_addresses);
     let inbox = Arc::new(PeerInbox {
         own_identity,
-        secret,
-        access,
-        metrics,
-        health,
+        keyring: config.keyring,
+        list_warnings: Mutex::default(),
+        access: config.access,
+        metrics: config.metrics,
+        health: config.health,
         address,
         data_dir,
-        queue_bytes_max,
+        queue_bytes_max: config.queue_bytes_max,
         messages: SegQueue::new(),
         inbox_capacity: Arc::new(Semaphore::new(INBOX_KIB)),
         operator_requests: ArrayQueue::new(OPERATOR_REQUESTS_MAX),
         reply_queues: Mutex::new(BTreeMap::new()),
         addresses: watch::Sender::new(addresses),
         nodes_to_ignore: Mutex::new(BTreeSet::from([own_identity.node])),
-        replica,
+        replica: config.replica,
     });
     inbox.addresses().save(&inbox.data_dir)?;
     let addresses_to_save = inbox.addresses.subscribe();
@@ -374,6 +384,13 @@ pub(crate) fn start(
         LocalSet::new().block_on(&runtime, async {
             let data_dir = thread_inbox.data_dir.clone();
             tokio::task::spawn_local(save_addresses_loop(data_dir, addresses_to_save));
+            tokio::task::spawn_local(Arc::clone(&thread_inbox.keyring).reload_loop());
+            if !list.is_empty() {
+                tokio::task::spawn_local(listed_peers::follow_list(
+                    Arc::clone(&thread_inbox),
+                    list,
+                ));
+            }
             serve(thread_inbox, listener, queues_to_dial, shutdown).await;
         });
         // A name resolution that hangs must not delay the end of the node.

@@ -21,6 +21,9 @@ pub use crate::metrics::members::{ClusterStatus, MemberStatus};
 /// The maximum time for which a join token is valid.
 pub const JOIN_TOKEN_VALIDITY_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
+/// The code of the refusal of an empty directory with whose incarnation a member has already run.
+pub(crate) const INCARNATION_USED: &str = "incarnation_used";
+
 /// A request of an operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -140,8 +143,21 @@ pub struct JoinResponse {
     pub retention_ms: u64,
     /// The addresses of the other nodes.
     pub(crate) addresses: PeerAddresses,
-    /// The secret of the cluster.
-    pub(crate) secret: ClusterSecret,
+    /// The secret of the cluster, for a node with a join token.
+    pub(crate) secret: Option<ClusterSecret>,
+    /// The members and their incarnations.
+    #[serde(default)]
+    pub(crate) incarnations: Vec<(u64, u64)>,
+}
+
+/// The request of a node with `peers.list` that has proved the cluster secret.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ListRequest {
+    /// Return the node id of this empty directory. Add it as a learner if it has none.
+    Join { incarnation: u64 },
+    /// Make the next change that turns this learner into a voter.
+    Vote { node: u64, list: Vec<String> },
 }
 
 /// The request of a new node that has proved its join token.
@@ -153,11 +169,12 @@ pub(crate) struct JoinRequest {
 }
 
 /// A request that the replica thread answers.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum ClusterRequest {
     /// A request, and the hash of the token that came with it.
     Operator(OperatorRequest, Option<TokenHash>),
     Join(JoinRequest),
+    Listed(ListRequest),
 }
 
 /// A request that waits for the replica thread, and the channel for the response.

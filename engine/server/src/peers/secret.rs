@@ -1,20 +1,19 @@
 //! The cluster secret: 256 random bits that only the nodes of one cluster know.
 //!
-//! The first node creates it, and a new node receives it when it joins. Each node stores it in the
-//! file `SECRET`. The file contains only hexadecimal digits, so that an operator can replace it.
+//! The operator provides it in `peers.secret_file`. Otherwise the first node creates it, a new node
+//! receives it when it joins, and each stores it in the file `SECRET`.
 //!
 //! Deliberately not here: how a node proves that it knows the secret (`proof`).
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use sluice_access::token::AccessToken;
-use sluice_input::{read_secret, read_text_file};
 use sluice_storage::data_dir::DataDirError;
 use sluice_storage::names::{SECRET_FILE, SECRET_TEMP_FILE};
 
@@ -31,15 +30,14 @@ impl ClusterSecret {
         Self(random_bytes())
     }
 
-    /// Reads the file. Returns `None` if it is missing, or does not contain 64 hexadecimal digits.
-    pub(crate) fn load(dir: &Path) -> Result<Option<Self>, DataDirError> {
-        let file = dir.join(SECRET_FILE);
-        match read_text_file(&file) {
-            Ok(text) => Ok(Self::parse(read_secret(&text).as_bytes())),
-            Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(None),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(source) => Err(DataDirError::Io { file, doing: "reading", source }),
-        }
+    /// Derives a secret from a text that an operator has chosen.
+    pub(super) fn from_text(text: &str) -> Self {
+        Self(derive_key(text.as_bytes(), "cluster secret", &[]))
+    }
+
+    /// A short name by which an operator can tell secrets apart.
+    pub(super) fn fingerprint(&self) -> String {
+        self.derive("fingerprint", &[])[..3].iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
     /// Replaces the file atomically. Only its owner can read it. It is durable on return.
@@ -73,7 +71,8 @@ impl ClusterSecret {
         derive_key(&self.0, purpose, inputs)
     }
 
-    fn parse(digits: &[u8]) -> Option<Self> {
+    /// Reads 64 hexadecimal digits.
+    pub(super) fn parse(digits: &[u8]) -> Option<Self> {
         let digit = |digit: &u8| char::from(*digit).to_digit(16).map(|value| value as u8);
         let byte = |pair: &[u8]| Some(digit(&pair[0])? << 4 | digit(pair.get(1)?)?);
         let bytes: Vec<u8> = digits.chunks(2).map(byte).collect::<Option<_>>()?;
@@ -110,18 +109,20 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
+    use crate::peers::SecretSource;
 
     #[test]
     fn the_file_is_private_and_contains_exactly_64_digits() {
         let dir = tempfile::tempdir().unwrap();
         let (file, secret) = (dir.path().join(SECRET_FILE), ClusterSecret::generate());
-        assert_eq!(ClusterSecret::load(dir.path()).unwrap(), None);
+        let read = || SecretSource::DataDir(file.clone()).read().ok();
+        assert_eq!(read(), None);
         secret.save(dir.path()).unwrap();
         assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
-        assert_eq!(ClusterSecret::load(dir.path()).unwrap(), Some(secret));
+        assert_eq!(read(), Some(vec![secret]));
         for text in [String::new(), "a".repeat(63), "a".repeat(66), "g".repeat(64)] {
             fs::write(&file, &text).unwrap();
-            assert_eq!(ClusterSecret::load(dir.path()).unwrap(), None, "{text}");
+            assert_eq!(read(), None, "{text}");
         }
     }
 }

@@ -32,6 +32,7 @@ pub struct CheckConfigArgs {
 
 impl CheckConfigArgs {
     pub(crate) fn run(&self) -> Exit {
+        super::serve::warn_about_variables();
         let resolved = resolve_config(&self.config);
         match resolved.and_then(|resolved| resolved.check_files().map(|()| resolved)) {
             Ok(resolved) if self.json => {

@@ -31,6 +31,7 @@ pub struct FrontArgs {
 
 impl FrontArgs {
     pub(crate) fn run(&self) -> Exit {
+        super::serve::warn_about_variables();
         let config = match Config::load(&self.config.0) {
             Ok(config) => config,
             Err(errors) => return printer::print_error(&errors.to_string(), Exit::Usage),

@@ -10,13 +10,15 @@ use std::sync::Arc;
 use clap::Args;
 use sd_notify::NotifyState;
 use serde_json::json;
-use sluice_server::config::{Config, ConfigArgs};
+use sluice_server::config::{Config, ConfigArgs, misspelt_variables};
 use sluice_server::node::{BootstrapError, Node, NodeError, RecoveryError, report_needed_upgrade};
 use sluice_server::ops::server::OpsError;
 use sluice_storage::failpoint::{self, Point};
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::oneshot;
 use tracing_subscriber::EnvFilter;
 
+use crate::command::input::signals::stop_signal;
 use crate::command::output::{Exit, printer};
 
 /// Run a node.
@@ -31,6 +33,7 @@ pub struct ServeArgs {
 
 impl ServeArgs {
     pub(crate) fn run(&self) -> Exit {
+        warn_about_variables();
         let config = match Config::load(&self.config) {
             Ok(config) => config,
             Err(errors) => return printer::print_error(&errors.to_string(), Exit::Usage),
@@ -38,6 +41,12 @@ impl ServeArgs {
         log_to_stderr(&config.node.log_filter);
         let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => runtime,
+            Err(error) => {
+                return printer::print_error(&format!("cannot start: {error}"), Exit::Internal);
+            }
+        };
+        let early_exit = match (!config.peers.list.is_empty()).then(exit_on_signal).transpose() {
+            Ok(guard) => guard,
             Err(error) => {
                 return printer::print_error(&format!("cannot start: {error}"), Exit::Internal);
             }
@@ -58,7 +67,8 @@ impl ServeArgs {
                 return printer::print_error(&error.to_string(), exit_code_of(&error));
             }
         };
-        match runtime.block_on(self.announce_and_wait(&node, config.tls.certificate.is_some())) {
+        let has_tls = config.tls.certificate.is_some();
+        match runtime.block_on(self.announce_and_wait(&node, has_tls, early_exit)) {
             Ok(signal) => {
                 tracing::info!(signal, "stopping: finishing the requests in flight");
             }
@@ -74,9 +84,15 @@ impl ServeArgs {
 
     /// Announces the node when it is ready, and waits for a stop signal. Returns the name of the
     /// signal.
-    async fn announce_and_wait(&self, node: &Node, has_tls: bool) -> io::Result<&'static str> {
+    async fn announce_and_wait(
+        &self,
+        node: &Node,
+        has_tls: bool,
+        early_exit: Option<oneshot::Sender<()>>,
+    ) -> io::Result<&'static str> {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
+        drop(early_exit);
         let health = Arc::clone(node.health());
         // This task also ends when the node stops before it was ready.
         let mut ready = tokio::task::spawn_blocking(move || health.wait_until_up());
@@ -132,6 +148,32 @@ impl ServeArgs {
     }
 }
 
+/// Ends the process at SIGTERM or SIGINT, until the result is dropped. A node can wait long for its
+/// peers, and the first process of a container ignores a signal that has no handler.
+fn exit_on_signal() -> io::Result<oneshot::Sender<()>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let stop = runtime.block_on(async { stop_signal() })?;
+    let (guard, started) = oneshot::channel();
+    let wait = async {
+        tokio::select! {
+            biased;
+            () = stop => {
+                tracing::info!("stopped before the node has started");
+                std::process::exit(0);
+            }
+            _ = started => {}
+        }
+    };
+    std::thread::Builder::new().name("signals".into()).spawn(move || runtime.block_on(wait))?;
+    Ok(guard)
+}
+
+pub(super) fn warn_about_variables() {
+    for warning in misspelt_variables() {
+        eprintln!("sluice: {warning}");
+    }
+}
+
 /// Returns the exit code for a node that did not start: 2 if the operator can fix the error in the
 /// configuration, 4 if the data directory cannot be used, and 70 for all other errors, including a
 /// full disk.
@@ -145,6 +187,7 @@ pub(super) fn exit_code_of(error: &NodeError) -> Exit {
         NodeError::Listen { .. }
         | NodeError::ListenForPeers { .. }
         | NodeError::Access(_)
+        | NodeError::Secret(_)
         | NodeError::NoPeerPort
         | NodeError::Driver(_)
         | NodeError::Ops(OpsError::Listen { .. })

@@ -19,7 +19,7 @@ fn tls_access(files: TlsFiles) -> Arc<Access> {
 }
 
 fn start_tls_peer(node: u64, known_peers: &[(u64, &TestPeer)], files: TlsFiles) -> TestPeer {
-    start_peer_with(identity(node), known_peers, SECRET.clone(), tls_access(files))
+    start_peer_with(identity(node), known_peers, &SECRET, tls_access(files))
 }
 
 fn open(to: &TestPeer, tls: Option<&ClientTls>) -> io::Result<BlockingPeerConnection> {
@@ -48,9 +48,9 @@ fn wait_for_rejection<T>(text: &str, mut attempt: impl FnMut() -> io::Result<T>)
 fn a_stranger_without_the_secret_is_rejected_and_its_addresses_are_ignored() {
     let two = start_peer(identity(2), &[]);
     let mut stranger =
-        start_peer_with(identity(1), &[(2, &two)], ClusterSecret::generate(), open_access());
+        start_peer_with(identity(1), &[(2, &two)], &ClusterSecret::generate(), open_access());
     stranger.send(2, HELLO);
-    stranger.wait_for_error(2, "node 1 has not proved the cluster secret");
+    stranger.wait_for_error(2, "has not proved the cluster secret");
     assert_eq!(two.inbox.node_addresses(1), None);
     assert!(two.inbox.next_message().is_none());
     assert!(two.inbox.metrics.logins_refused.get() > 0);
@@ -153,8 +153,7 @@ fn with_tls_the_connecting_node_checks_the_host_name() {
     let dir = tempfile::tempdir().unwrap();
     let files = TestCertificates::create(dir.path(), &[]).unwrap().node_files();
     // The certificate names 127.0.0.1, but not 127.0.0.2.
-    let two =
-        start_peer_at("127.0.0.2:0", identity(2), &[], SECRET.clone(), tls_access(files.clone()));
+    let two = start_peer_at("127.0.0.2:0", identity(2), &[], &SECRET, tls_access(files.clone()));
     let mut one = start_tls_peer(1, &[(2, &two)], files);
     one.outbox.connect_new_peers();
     one.wait_for_error(2, "certificate not valid for name");

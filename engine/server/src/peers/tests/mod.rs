@@ -36,7 +36,7 @@ fn identity(node: u64) -> PeerIdentity {
 
 /// Starts a peer thread that knows the addresses of some other nodes.
 fn start_peer(own_identity: PeerIdentity, known_peers: &[(u64, &TestPeer)]) -> TestPeer {
-    start_peer_with(own_identity, known_peers, SECRET.clone(), open_access())
+    start_peer_with(own_identity, known_peers, &SECRET, open_access())
 }
 
 /// No accounts and no TLS.
@@ -47,7 +47,7 @@ fn open_access() -> Arc<Access> {
 fn start_peer_with(
     own_identity: PeerIdentity,
     known_peers: &[(u64, &TestPeer)],
-    secret: ClusterSecret,
+    secret: &ClusterSecret,
     access: Arc<Access>,
 ) -> TestPeer {
     start_peer_at("127.0.0.1:0", own_identity, known_peers, secret, access)
@@ -57,7 +57,7 @@ fn start_peer_at(
     address: &str,
     own_identity: PeerIdentity,
     known_peers: &[(u64, &TestPeer)],
-    secret: ClusterSecret,
+    secret: &ClusterSecret,
     access: Arc<Access>,
 ) -> TestPeer {
     let data_dir = tempfile::tempdir().unwrap();
@@ -68,10 +68,13 @@ fn start_peer_at(
     addresses.save(data_dir.path()).unwrap();
     let listener = crate::listener::listen(address.parse().unwrap()).unwrap();
     let own_addresses = addresses_at(listener.local_addr().unwrap(), 1);
+    secret.save(data_dir.path()).unwrap();
+    let source = SecretSource::DataDir(data_dir.path().join("SECRET"));
     let (inbox, outbox, thread) = start(PeerThreadConfig {
         listener,
         own_identity,
-        secret,
+        keyring: Keyring::load(source, &access).unwrap(),
+        list: Vec::new(),
         access,
         metrics: Metrics::new(),
         health: NodeHealth::new(),

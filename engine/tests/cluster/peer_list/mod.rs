@@ -1,0 +1,13 @@
+//! Clusters whose nodes have the same `peers.list` and only run `sluice serve`.
+//!
+//! - `hosts`: the processes
+//! - `forming`: a new cluster, and never a second one
+//! - `changes`: wiped disks, new addresses, a longer list, and a new secret
+//! - `settings`: the environment, and mistakes in the configuration
+//! - `thorough`: kills at each step, and at random
+
+mod changes;
+mod forming;
+mod hosts;
+mod settings;
+mod thorough;
