@@ -66,7 +66,7 @@ impl OperatorRequests {
             ClusterRequest::Listed(request) => {
                 match listed_change(request, replica, outbox, inbox) {
                     Ok(change) => {
-                        self.start_change(PendingChange { reply, change, secret: None }, replica)
+                        self.start_change(PendingChange { reply, change, secret: None }, replica);
                     }
                     Err(response) => drop(reply.send(*response)),
                 }
@@ -239,7 +239,7 @@ fn join_response(
         retention_ms: settings.retention_ms,
         addresses: inbox.addresses(),
         secret,
-        incarnations: replica.membership().incarnations.clone(),
+        incarnations: replica.membership().incarnations.as_slice().into(),
     })
 }
 

@@ -245,7 +245,7 @@ fn new_member(joined: JoinResponse, incarnation: u64) -> Result<NewMember, Strin
         LedgerSettings { records_max: joined.records_max, retention_ms: joined.retention_ms };
     Ok(NewMember {
         identity: DataDirIdentity { cluster, node: NodeId(joined.node), incarnation },
-        membership: first_membership(cluster, joined.incarnations, settings),
+        membership: first_membership(cluster, joined.incarnations.into(), settings),
         settings,
         addresses: joined.addresses,
     })

@@ -147,7 +147,7 @@ pub struct JoinResponse {
     pub(crate) secret: Option<ClusterSecret>,
     /// The members and their incarnations.
     #[serde(default)]
-    pub(crate) incarnations: Vec<(u64, u64)>,
+    pub(crate) incarnations: Box<[(u64, u64)]>,
 }
 
 /// The request of a node with `peers.list` that has proved the cluster secret.
