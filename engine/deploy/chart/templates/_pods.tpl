@@ -1,0 +1,110 @@
+{{/*
+The template of a pod. It ends within its only container, so that the caller can continue it. Takes:
+  root, component
+  values   the values of this component
+  account  whose token the pod gets
+  keys     further files from the credentials
+  config   the configuration file of a server, which also gets the private key
+  spec, env, volumes, mounts
+*/}}
+{{- define "sluice.pod" -}}
+{{- $root := .root -}}
+{{- $image := $root.Values.image -}}
+{{- $annotations := deepCopy (.values.podAnnotations | default dict) -}}
+{{- /* In an annotation, a changed file restarts the pods, and an old pod keeps its old file. */ -}}
+{{- with .config }}{{ $_ := set $annotations "sluice/config" . }}{{ end -}}
+metadata:
+  labels:
+    {{- include "sluice.labels" (list $root .component) | nindent 4 }}
+    {{- with .values.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
+  annotations: {{- toYaml $annotations | nindent 4 }}
+spec:
+  {{- $spec := dict "automountServiceAccountToken" false "enableServiceLinks" false
+    "terminationGracePeriodSeconds" 60 "imagePullSecrets" $image.pullSecrets
+    "securityContext" (deepCopy $root.Values.podSecurityContext) }}
+  {{- mergeOverwrite $spec (.spec | default dict) (.values.podSpec | default dict) | toYaml | nindent 2 }}
+  volumes:
+    - name: sluice
+      projected:
+        defaultMode: 288 # 0440
+        sources:
+          - secret:
+              name: {{ include "sluice.credentialsSecret" $root }}
+              items:
+                - {key: {{ .account }}.token, path: token}
+                {{- range .keys }}
+                - {key: {{ . }}, path: {{ . }}}
+                {{- end }}
+          - secret:
+              name: {{ include "sluice.tlsSecret" $root }}
+              items:
+                - {key: ca.crt, path: ca.crt}
+          {{- if .config }}
+                - {key: tls.crt, path: tls.crt}
+                - {key: tls.key, path: tls.key}
+          - downwardAPI:
+              items:
+                - path: sluice.toml
+                  fieldRef: {fieldPath: "metadata.annotations['sluice/config']"}
+          {{- end }}
+    {{- with .volumes }}{{ toYaml . | nindent 4 }}{{ end }}
+  containers:
+    - name: sluice
+      image: {{ required "set image.repository to the registry that has your image" $image.repository }}:{{ $image.tag | default $root.Chart.AppVersion }}
+      terminationMessagePolicy: FallbackToLogsOnError
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      resources: {{ .values.resources | default dict | toJson }}
+      volumeMounts:
+        - {name: sluice, mountPath: /etc/sluice, readOnly: true}
+        {{- with .mounts }}{{ toYaml . | nindent 8 }}{{ end }}
+      env:
+        - {name: SLUICE_SERVER, value: {{ include "sluice.addresses" (list $root 7400) | quote }}}
+        - {name: SLUICE_TRUST, value: /etc/sluice/ca.crt}
+        - {name: SLUICE_TOKEN_FILE, value: /etc/sluice/token}
+        {{- if .config }}
+        - {name: SLUICE_CONFIG, value: /etc/sluice/sluice.toml}
+        {{- end }}
+        {{- with .env }}{{ toYaml . | nindent 8 }}{{ end }}
+{{- end }}
+
+{{/* A node may load a large snapshot before it opens its ops port. */}}
+{{- define "sluice.probes" -}}
+startupProbe:
+  httpGet: {path: /healthz, port: ops, scheme: HTTPS}
+  periodSeconds: 2
+  timeoutSeconds: 2
+  failureThreshold: 900
+livenessProbe:
+  httpGet: {path: /healthz, port: ops, scheme: HTTPS}
+  timeoutSeconds: 5
+  failureThreshold: 6
+readinessProbe:
+  httpGet: {path: /servez, port: ops, scheme: HTTPS}
+  periodSeconds: 1
+  timeoutSeconds: 2
+  failureThreshold: 2
+{{- end }}
+
+{{/* Takes (list $ COMPONENT WHEN_UNSATISFIABLE). */}}
+{{- define "sluice.spread" -}}
+topologySpreadConstraints:
+  {{- range (first .).Values.nodes.spreadOver }}
+  - topologyKey: {{ . }}
+    maxSkew: 1
+    whenUnsatisfiable: {{ last $ }}
+    nodeTaintsPolicy: Honor
+    labelSelector:
+      matchLabels: {{- include "sluice.labels" (initial $) | nindent 8 }}
+  {{- end }}
+{{- end }}
+
+{{- define "sluice.claim" -}}
+accessModes: [ReadWriteOnce]
+resources: {requests: {storage: {{ .Values.nodes.storage.size | quote }}}}
+{{- with .Values.nodes.storage.className }}
+storageClassName: {{ quote . }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,103 @@
+image:
+  repository: ""
+  # Default: the version of the chart.
+  tag: ""
+  pullSecrets: []
+
+clusterDomain: cluster.local
+# Further names under which clients reach Sluice, such as that of an ingress.
+hostNames: []
+
+# A Secret of your own with tls.crt, tls.key and ca.crt. Default: the chart creates an authority.
+tlsSecret: ""
+# A Secret of your own with cluster.secret, backup.key, accounts.toml and a file ACCOUNT.token for
+# each account that the chart uses. Default: the chart creates it.
+credentialsSecret: ""
+# The accounts of your applications. The chart adds admin, backup, front, monitor, and
+# connector-NAME for each connector.
+accounts:
+  shop:
+    roles: [buy, issue]
+
+# For all pods. Set the three ids to null where the platform assigns them.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+# nodes, front, backup and each connector also take podLabels, podAnnotations and podSpec, which has
+# further fields of the pod, such as nodeSelector, tolerations or priorityClassName.
+nodes:
+  replicas: 3
+  # Sections of the configuration file, such as {stream: {retention: 48h}}.
+  settings: {}
+  storage:
+    size: 32Gi
+    className: ""
+  resources:
+    requests: {cpu: "1", memory: 2Gi}
+    # Each GiB allows about two million reservations.
+    limits: {memory: 2Gi}
+  # The pods are spread evenly over these labels. A machine that lacks one of them gets no pod.
+  spreadOver: [topology.kubernetes.io/zone, kubernetes.io/hostname]
+  # The pause between two restarts. DNS may return the old address of a pod for 30 s.
+  minReadySeconds: 30
+  service: {type: ClusterIP, annotations: {}}
+
+front:
+  enabled: false
+  settings: {}
+  resources:
+    requests: {cpu: "1", memory: 512Mi}
+    limits: {memory: 512Mi}
+  service: {type: ClusterIP, annotations: {}}
+  # The spec of the HorizontalPodAutoscaler.
+  autoscaler:
+    minReplicas: 2
+    maxReplicas: 10
+    metrics:
+      - type: Resource
+        resource: {name: cpu, target: {type: Utilization, averageUtilization: 60}}
+
+# Each connector is a command of `sluice` that runs until it is stopped. It gets the addresses of the
+# nodes, the authority and a token.
+#   - name: orders
+#     args: [postgres-sink]
+#     envFrom: [{secretRef: {name: orders-database}}]  # has SLUICE_POSTGRES
+# Optional: env, volumes, volumeMounts, resources, replicas (1), and the groups of its account (["*"]).
+connectors: []
+
+backup:
+  # An existing PersistentVolumeClaim. Without it, there are no backups.
+  claim: ""
+  schedule: "*/15 * * * *"
+  keep: 96
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+
+# Stops all pods and backups, and keeps the volumes.
+stopped: false
+
+# With `stopped`, and `file` or `survivor`, a Job writes a new cluster to one volume.
+restore:
+  # The name of a file in backup.claim.
+  file: ""
+  # The claim of a surviving node.
+  survivor: ""
+  # The pod that gets the new cluster. Its claim must not exist.
+  pod: 0
+  # Further flags, such as --without-secrets.
+  args: []
+
+monitoring:
+  # A PodMonitor and a PrometheusRule for the Prometheus operator. The rules cover all releases that
+  # one Prometheus reads, so enable them only once.
+  podMonitor: false
+  rules: false
+  # A ConfigMap for the sidecar of Grafana.
+  dashboard: false
+  # The labels by which your Prometheus selects them.
+  labels: {}
