@@ -12,6 +12,7 @@ use sluice_client::{Client, LineCache, SaleName};
 use sluice_protocol::ticket::TicketKey;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::drain::PortDrain;
 use crate::node_connector::{LocalConnect, NodeConnector, THIS_NODE};
 use crate::wish_cache::WishCache;
 
@@ -52,6 +53,12 @@ pub struct AdapterMetrics {
     pub redis_connections: Gauge,
     /// Open connections of the HTTP port.
     pub http_connections: Gauge,
+    /// Commands of the Redis port that need the engine.
+    pub redis_requests: Counter,
+    /// Requests of the HTTP port.
+    pub http_requests: Counter,
+    /// Requests of both ports that got no answer from the leader.
+    pub requests_unanswered: Counter,
     /// Logins with a missing or unknown token.
     pub logins_refused: Counter,
     /// Requests that the roles of their account do not allow.
@@ -82,6 +89,8 @@ pub struct AdapterNode {
     pub limits: AdapterLimits,
     /// The metrics.
     pub metrics: AdapterMetrics,
+    /// Whether the node stops.
+    pub drain: Arc<PortDrain>,
 }
 
 /// What the connections of one thread share.

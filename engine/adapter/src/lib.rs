@@ -12,7 +12,7 @@
 //! - [`redis`]: the Redis protocol; [`http`]: HTTP and JSON
 //! - `session`: what both protocols provide; `link`: the queues between the threads
 //! - [`command`]: the commands of both ports, and their replies
-//! - `context`: what the connections of one thread share
+//! - `context`: what the connections of one thread share; `drain`: the steps of a stop
 //! - `node_connector`: connections to this node and to the leader
 //!
 //! Deliberately not here: the native protocol, and the configuration (`sluice-server`).
@@ -21,6 +21,7 @@
 
 pub mod command;
 mod context;
+mod drain;
 mod handle;
 pub mod http;
 mod link;
@@ -32,6 +33,7 @@ mod threads;
 mod wish_cache;
 
 pub use context::{AdapterLimits, AdapterMetrics, AdapterNode, AdapterUpstream, TicketKeyLookup};
+pub use drain::PortDrain;
 pub use handle::AdapterHandle;
 pub use link::{ConnectionSlot, PortLink};
 pub use node_connector::LocalConnect;

@@ -51,6 +51,8 @@ pub(crate) enum PortMessage {
     Replies(Vec<(u64, Vec<BatchReply>)>),
     /// hyper has read or written bytes of this connection, or has ended.
     Ready(u64),
+    /// The ports are closing.
+    Closing,
 }
 
 /// A new connection, after its TLS handshake.
@@ -63,7 +65,7 @@ pub(crate) struct PortSocket {
 }
 
 /// Sends messages to one net thread, and wakes it.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct PortSender(pub(crate) Sender<PortMessage>, pub(crate) Waker);
 
 struct ConnectionWaker(PortSender, u64);

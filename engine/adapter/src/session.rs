@@ -13,8 +13,8 @@ pub(crate) trait PortSession {
     /// Removes requests from the start of the input, and does a limited amount of work for them.
     fn step(&mut self, input: SessionInput<'_>) -> SessionNeed;
     fn batch(&self) -> Option<(&Login, &[AdapterCommand])>;
-    /// Takes one reply for each command of the batch.
-    fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>);
+    /// Takes one reply for each command of the batch. Returns whether the connection stays open.
+    fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) -> bool;
     fn outgoing(&self) -> &[u8];
     /// The same bytes. The connection removes those that it has sent.
     fn output(&mut self) -> &mut Vec<u8>;

@@ -7,10 +7,11 @@
 use std::future::poll_fn;
 use std::io;
 use std::net::TcpListener;
+use std::pin::pin;
 use std::sync::{Arc, mpsc};
 use std::task::{Poll, Waker};
 use std::thread::{Builder, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use socket2::{SockRef, TcpKeepalive};
@@ -24,7 +25,8 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use crate::command::ForwardedBatch;
-use crate::context::{AdapterContext, AdapterNode};
+use crate::context::{AdapterContext, AdapterMetrics, AdapterNode};
+use crate::drain::PortDrain;
 use crate::link::{
     AdapterPort, AdapterWorker, ConnectionSlot, PortLink, PortMessage, PortSender, PortSocket,
 };
@@ -43,6 +45,12 @@ const TLS_FIRST_BYTE: u8 = 0x16;
 /// How many bytes a port with TLS reads and discards from a client without TLS.
 const DISCARDED_BYTES_MAX: u64 = 32 * 1024;
 
+/// How long closing ports wait for their connections, in addition to the deadline of a request.
+const CLOSE_GRACE: Duration = Duration::from_millis(500);
+
+/// The interval at which closing ports count their connections.
+const CLOSE_POLL: Duration = Duration::from_millis(1);
+
 /// The listening sockets. They must be non-blocking. `None` if the port is off.
 #[derive(Debug, Default)]
 pub struct AdapterListeners {
@@ -52,10 +60,14 @@ pub struct AdapterListeners {
     pub http: Option<TcpListener>,
 }
 
-/// The running threads. Dropping this value closes both ports. End the net threads first.
+/// The running threads. Call `begin_drain` and `close`, end the net threads, and drop this value.
 #[derive(Debug)]
 pub struct AdapterThreads {
     stop: watch::Sender<()>,
+    drain: Arc<PortDrain>,
+    metrics: AdapterMetrics,
+    close_timeout: Duration,
+    nets: Vec<PortSender>,
     acceptors: Vec<AbortHandle>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -85,8 +97,15 @@ impl AdapterThreads {
         let ports = [(AdapterPort::Redis, &listeners.redis), (AdapterPort::Http, &listeners.http)];
         let ports: Vec<_> =
             ports.iter().filter_map(|(port, socket)| Some((*port, socket.as_ref()?))).collect();
-        let mut running =
-            Self { stop: watch::Sender::new(()), acceptors: Vec::new(), threads: Vec::new() };
+        let mut running = Self {
+            stop: watch::Sender::new(()),
+            drain: Arc::clone(&node.drain),
+            metrics: node.metrics.clone(),
+            close_timeout: node.limits.deadline + CLOSE_GRACE,
+            nets: links.iter().map(|link| link.sender.clone()).collect(),
+            acceptors: Vec::new(),
+            threads: Vec::new(),
+        };
         let line_cache = Arc::default();
         for index in 0..if ports.is_empty() { 0 } else { count } {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -94,7 +113,7 @@ impl AdapterThreads {
             for (port, listener) in &ports {
                 let _runtime = runtime.enter();
                 let listener = tokio::net::TcpListener::from_std(listener.try_clone()?)?;
-                let mut nets: Vec<_> = links.iter().map(|link| link.sender.clone()).collect();
+                let mut nets = running.nets.clone();
                 nets.rotate_left(index % links.len());
                 let task = runtime.spawn(accept_loop(*port, listener, Arc::clone(&context), nets));
                 running.acceptors.push(task.abort_handle());
@@ -115,8 +134,31 @@ impl AdapterThreads {
         Ok((running, links))
     }
 
-    /// Closes both ports. The threads continue to work for the open connections.
-    pub fn stop_accepting(&self) {
+    /// The open connections of both ports.
+    pub fn connections(&self) -> i64 {
+        self.metrics.redis_connections.get() + self.metrics.http_connections.get()
+    }
+
+    /// Lets each later HTTP response end its connection.
+    pub fn begin_drain(&self) {
+        self.drain.begin();
+    }
+
+    /// Closes both ports, and waits for a limited time until their connections have ended.
+    pub fn close(&self) {
+        self.drain.close();
+        self.nets.iter().for_each(|net| net.send(PortMessage::Closing));
+        let deadline = Instant::now() + self.close_timeout;
+        while !self.acceptors.iter().all(AbortHandle::is_finished) || self.connections() > 0 {
+            if Instant::now() >= deadline {
+                tracing::warn!(
+                    count = self.connections(),
+                    "closing the connections of slow clients"
+                );
+                break;
+            }
+            std::thread::sleep(CLOSE_POLL);
+        }
         self.acceptors.iter().for_each(AbortHandle::abort);
     }
 }
@@ -167,8 +209,15 @@ async fn accept_loop(
         AdapterPort::Redis => (&metrics.redis_connections, redis::TOO_MANY_CONNECTIONS),
         AdapterPort::Http => (&metrics.http_connections, http::TOO_MANY_CONNECTIONS),
     };
+    let mut closing = pin!(context.node.drain.closing());
     for net in nets.iter().cycle() {
-        let stream = match listener.accept().await {
+        // Waiting connections come first, because the kernel resets them when the port closes.
+        let accepted = tokio::select! {
+            biased;
+            accepted = listener.accept() => accepted,
+            () = &mut closing => return,
+        };
+        let stream = match accepted {
             Ok((stream, _)) => stream,
             Err(error) => {
                 tracing::warn!(%error, ?port, "cannot accept a client connection");

@@ -143,7 +143,9 @@ pub(crate) struct NodeShared {
     pub(crate) peer_inbox: Option<Arc<PeerInbox>>,
     /// Wakes the log thread.
     pub(crate) log_writer: ThreadWaker,
-    /// The node is stopping.
+    /// The node drains its ports, and must give the leadership to another voter.
+    pub(crate) must_resign: AtomicBool,
+    /// The ports are drained, and the replica must stop.
     pub(crate) stopping: AtomicBool,
     /// The replica has answered all requests. The net threads must send the remaining replies and
     /// end.

@@ -124,6 +124,7 @@ fn the_answer_to_an_unknown_path_lists_the_known_ones() {
         serde_json::json!([
             "/healthz",
             "/readyz",
+            "/servez",
             "/metrics",
             "/stats",
             "/digest",

@@ -30,11 +30,20 @@ pub(crate) struct ForwardedBatch {
 impl ForwardedBatch {
     /// Returns the connection, and a reply for each command.
     pub(crate) async fn complete(self, context: &AdapterContext) -> (u64, Vec<BatchReply>) {
-        if !self.progress.is_empty() {
-            return (self.connection, Box::pin(self.retry(context)).await);
+        let connection = self.connection;
+        let replies = if self.progress.is_empty() {
+            execute_all(context, context.client(), self.login.account(), &self.commands).await
+        } else {
+            Box::pin(self.retry(context)).await
+        };
+        for reply in &replies {
+            if let BatchReply::Other(reply) = reply
+                && matches!(reply.report.status.class(), StatusClass::Unanswered)
+            {
+                context.node.metrics.requests_unanswered.inc();
+            }
         }
-        let (client, account) = (context.client(), self.login.account());
-        (self.connection, execute_all(context, client, account, &self.commands).await)
+        (connection, replies)
     }
 
     async fn retry(self, context: &AdapterContext) -> Vec<BatchReply> {

@@ -67,7 +67,8 @@ impl GroupReader {
         })
     }
 
-    /// Returns the first batch with events. At the time `end`, returns an empty batch.
+    /// Returns the first batch with events. At the time `end`, or when the port closes, returns an
+    /// empty batch.
     pub(super) async fn poll(
         mut self,
         context: &AdapterContext,
@@ -80,7 +81,12 @@ impl GroupReader {
         let mut is_first = true;
         let batch = loop {
             let may_join = std::mem::take(&mut is_first);
-            match self.read(if may_join { Instant::now() } else { end }).await {
+            let has_partitions = self.position.partitions != 0;
+            let read = tokio::select! {
+                read = self.read(if may_join { Instant::now() } else { end }) => read,
+                () = context.node.drain.closing(), if has_partitions => break self.empty_batch(),
+            };
+            match read {
                 Ok(batches) if !batches.is_empty() => break batches.into_iter().next(),
                 Ok(_) => {}
                 Err(failure) if may_join && failure.report.status == ReportStatus::NotMember => {

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use futures_util::stream::unfold;
+use futures_util::stream::{StreamExt, unfold};
 use hyper::Response;
-use hyper::header::HeaderValue;
+use hyper::header::{CONNECTION, HeaderValue};
 use sluice_access::accounts::Login;
 use sluice_json::port;
 use tokio::time::Instant;
@@ -47,6 +47,7 @@ pub(super) async fn open(
     authorize(&context, login.account(), &command)?;
     let reader = input.open(&context).await?;
     let end = Instant::now() + Duration::from_millis(input.duration_ms.get().into());
+    let closing = context.node.drain.closing();
     let stream = BatchStream { context, login, command, reader, end };
     let chunks = unfold(Some(stream), |stream| async {
         let mut stream = stream?;
@@ -56,7 +57,9 @@ pub(super) async fn open(
         };
         Some((Ok::<_, Infallible>(text), continues.then_some(stream)))
     });
-    let mut response = response(EVENT_STREAM, Body::from_stream(chunks));
+    let mut response = response(EVENT_STREAM, Body::from_stream(chunks.take_until(closing)));
+    // hyper would keep the idle connection after the stream, and a stop would wait for it.
+    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     // Without this header, nginx collects the messages before it forwards them.
     response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
     Ok(response)

@@ -4,7 +4,9 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use axum::body::Body;
-use hyper::header::{AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, HOST, HeaderValue, ORIGIN};
+use hyper::header::{
+    AUTHORIZATION, CACHE_CONTROL, CONNECTION, CONTENT_TYPE, HOST, HeaderValue, ORIGIN,
+};
 use hyper::http::request::Parts;
 use hyper::{Method, Response, StatusCode};
 use sluice_access::RECHECK_INTERVAL;
@@ -26,6 +28,23 @@ pub(crate) async fn respond(
     body: Vec<u8>,
 ) -> Response<Body> {
     try_respond(context, head, body).await.unwrap_or_else(HttpProblem::into_response)
+}
+
+/// Like [`respond`], but counts the request, and ends its connection if the node stops.
+pub(super) async fn respond_on_port(
+    context: &Arc<AdapterContext>,
+    head: Parts,
+    body: Vec<u8>,
+) -> Response<Body> {
+    context.node.metrics.http_requests.inc();
+    let mut response = respond(Arc::clone(context), head, body).await;
+    if response.status() == StatusCode::SERVICE_UNAVAILABLE {
+        context.node.metrics.requests_unanswered.inc();
+    }
+    if context.node.drain.is_draining() {
+        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
 }
 
 async fn try_respond(

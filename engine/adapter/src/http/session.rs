@@ -48,8 +48,10 @@ impl<'a> HttpSession<'a> {
         Ok(request.len)
     }
 
-    /// Writes the same headers as hyper does, in the same order.
-    fn respond(&mut self, status: StatusCode, retry_after_s: Option<u32>, body: &str) {
+    /// Writes the same headers as hyper does, in the same order. Returns whether the connection
+    /// stays open.
+    fn respond(&mut self, status: StatusCode, retry_after_s: Option<u32>, body: &str) -> bool {
+        let is_last = self.link.node.drain.is_draining();
         let mut write = |parts: &[&str]| {
             parts.iter().for_each(|part| self.output.extend_from_slice(part.as_bytes()));
         };
@@ -59,6 +61,9 @@ impl<'a> HttpSession<'a> {
         if let Some(seconds) = retry_after_s {
             write(&["\r\nretry-after: ", itoa::Buffer::new().format(seconds)]);
         }
+        if is_last {
+            write(&["\r\nconnection: close"]);
+        }
         write(&["\r\ncontent-length: ", itoa::Buffer::new().format(body.len())]);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         DATE.with_borrow_mut(|date| {
@@ -67,6 +72,7 @@ impl<'a> HttpSession<'a> {
             }
             write(&["\r\ndate: ", &date.1, "\r\n\r\n", body]);
         });
+        !is_last
     }
 }
 
@@ -103,7 +109,7 @@ impl PortSession for HttpSession<'_> {
         self.request.as_ref().map(|(login, command)| (login, &command[..]))
     }
 
-    fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) {
+    fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) -> bool {
         let (_, [command]) = self.request.take().expect("a reply has a request");
         let reply: AdapterReply = match replies.next().expect("each command has a reply") {
             BatchReply::Reserve(outcome) => outcome.report().into(),
@@ -113,7 +119,7 @@ impl PortSession for HttpSession<'_> {
             return self.respond(StatusCode::OK, None, &sluice_json::port::to_string(&reply));
         }
         let problem = problem_of(reply, &command);
-        self.respond(problem.status, problem.retry_after_s(), &problem.into_body());
+        self.respond(problem.status, problem.retry_after_s(), &problem.into_body())
     }
 
     fn outgoing(&self) -> &[u8] {

@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWrite, DuplexStream};
 use tokio::task::JoinHandle;
 
 use super::connection;
-use super::handler::respond;
+use super::handler::respond_on_port;
 use crate::link::PortLink;
 use crate::session::{SessionInput, SessionNeed};
 
@@ -34,7 +34,7 @@ impl HyperTunnel {
         let (context, deadline) = (Arc::clone(&worker.context), input.deadline);
         let task = worker.runtime.spawn(async move {
             let limits = (context.node.limits.request_timeout, deadline);
-            let answer = |head, body| respond(Arc::clone(&context), head, body);
+            let answer = |head, body| respond_on_port(&context, head, body);
             connection::serve(&connection::settings(), far_end, limits, answer).await
         });
         Self { stream, task, waker }

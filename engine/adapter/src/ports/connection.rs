@@ -13,7 +13,7 @@ use sluice_protocol::Answer;
 use super::frames::{PortFrontend, SharedFrames};
 use super::tls_records::TlsRecords;
 use crate::command::{AdapterCommand, BatchReply, CommandProgress, ForwardedBatch};
-use crate::link::{ConnectionSlot, PortLink};
+use crate::link::{AdapterPort, ConnectionSlot, PortLink};
 use crate::session::{PortSession, SessionInput, SessionNeed};
 
 /// The socket is not read while this many bytes wait. No session needs more for its next request.
@@ -25,6 +25,10 @@ const UNREAD_BYTES_MIN: usize = 4 * 1024;
 /// A connection frees its buffers when it has made no progress for this long.
 const SHRINK_AFTER: Duration = Duration::from_secs(1);
 
+/// A closing port ends an HTTP connection unannounced only after this time without a request.
+/// On a busy connection, the next request may be on its way.
+const QUIET_BEFORE_CLOSE: Duration = Duration::from_millis(250);
+
 /// What all connections of a net thread use.
 pub(super) struct PortContext<'a> {
     pub(super) link: &'a PortLink,
@@ -35,11 +39,27 @@ pub(super) struct PortContext<'a> {
     /// The waiting input and the unread replies of all connections, in bytes.
     pub(super) input_bytes: usize,
     pub(super) unread_bytes: usize,
+    /// The requests of each [`AdapterPort`] that the metrics still lack.
+    pub(super) requests: [u64; 2],
     pub(super) is_stopping: bool,
+}
+
+impl PortContext<'_> {
+    /// All net threads share the counters, so each writes to them only once in a turn.
+    pub(super) fn report_requests(&mut self) {
+        let metrics = &self.link.node.metrics;
+        let counters = [&metrics.redis_requests, &metrics.http_requests];
+        for (counter, count) in counters.into_iter().zip(std::mem::take(&mut self.requests)) {
+            if count > 0 {
+                counter.inc_by(count);
+            }
+        }
+    }
 }
 
 pub(super) struct PortConnection<'a> {
     id: u64,
+    port: AdapterPort,
     session: Box<dyn PortSession + 'a>,
     tls: Option<TlsRecords>,
     need: SessionNeed,
@@ -66,6 +86,7 @@ pub(super) struct PortConnection<'a> {
 impl<'a> PortConnection<'a> {
     pub(super) fn new(
         id: u64,
+        port: AdapterPort,
         session: Box<dyn PortSession + 'a>,
         tls: Option<TlsRecords>,
         slot: ConnectionSlot,
@@ -73,6 +94,7 @@ impl<'a> PortConnection<'a> {
     ) -> Self {
         let mut connection = Self {
             id,
+            port,
             session,
             tls,
             need: SessionNeed::Step,
@@ -151,7 +173,9 @@ impl<'a> PortConnection<'a> {
 
     /// Takes the replies to the whole batch.
     pub(super) fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>, now: Instant) {
-        self.session.complete(replies);
+        if !self.session.complete(replies) {
+            self.need = SessionNeed::Close;
+        }
         (self.batch_started, self.last_progress, self.is_shrunk) = (None, now, false);
         self.encrypt();
     }
@@ -182,7 +206,7 @@ impl<'a> PortConnection<'a> {
     pub(super) fn settle(&mut self, context: &mut PortContext) -> bool {
         use SessionNeed::{Close, NextRequest, RestOfRequest};
         let lacks_input = matches!(self.need, NextRequest | RestOfRequest)
-            && (self.is_half_closed || context.is_stopping);
+            && (self.is_half_closed || self.close_at(context).is_some_and(|at| at <= context.now));
         let is_done = (self.need == Close || lacks_input) && self.batch_started.is_none();
         if let Some(tls) = self.tls.as_mut().filter(|it| is_done && it.outgoing().is_empty()) {
             tls.end_output();
@@ -220,14 +244,27 @@ impl<'a> PortConnection<'a> {
     /// How many bytes may be read from the socket now.
     pub(super) fn read_limit(&self, context: &PortContext) -> usize {
         let has_ended = self.is_half_closed || self.need == SessionNeed::Close;
-        let is_paused = has_ended || context.is_stopping;
+        let is_paused = has_ended || context.is_stopping && matches!(self.port, AdapterPort::Redis);
         if is_paused { 0 } else { INPUT_BYTES_MAX.saturating_sub(self.input.len()) }
     }
 
     /// When the connection needs a turn at the latest.
     pub(super) fn next_check(&self, context: &PortContext) -> Option<Instant> {
         let shrink_at = (!self.is_shrunk).then(|| self.last_progress + SHRINK_AFTER);
-        self.deadline(context).into_iter().chain(shrink_at).min()
+        let close_at = self.close_at(context).filter(|at| *at > context.now);
+        self.deadline(context).into_iter().chain(shrink_at).chain(close_at).min()
+    }
+
+    /// When a closing port stops waiting for input. Redis cannot announce the end of a connection,
+    /// so a wait would not help its clients.
+    fn close_at(&self, context: &PortContext) -> Option<Instant> {
+        match self.port {
+            _ if !context.is_stopping => None,
+            AdapterPort::Redis => Some(context.now),
+            AdapterPort::Http => {
+                self.input.is_empty().then(|| self.last_progress + QUIET_BEFORE_CLOSE)
+            }
+        }
     }
 
     fn deadline(&self, context: &PortContext) -> Option<Instant> {
@@ -256,6 +293,7 @@ impl<'a> PortConnection<'a> {
     fn start_batch(&mut self, context: &mut PortContext, frontend: Option<&dyn PortFrontend>) {
         let Some((login, commands)) = self.session.batch() else { return };
         self.batch_started = Some(context.now);
+        context.requests[self.port as usize] += commands.len() as u64;
         if commands.iter().all(AdapterCommand::is_direct)
             && login.account().check(Permission::Buy).is_ok()
             && frontend

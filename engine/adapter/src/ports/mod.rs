@@ -76,6 +76,7 @@ impl<'a> PortLoop<'a> {
             forwarded: link.workers.iter().map(|_| Vec::new()).collect(),
             input_bytes: 0,
             unread_bytes: 0,
+            requests: [0; 2],
             is_stopping: false,
         };
         Self {
@@ -142,7 +143,7 @@ impl<'a> PortLoop<'a> {
                         AdapterPort::Http => Box::new(HttpSession::new(link, id)),
                     };
                     let connection =
-                        PortConnection::new(id, session, tls.map(TlsRecords::new), slot, now);
+                        PortConnection::new(id, port, session, tls.map(TlsRecords::new), slot, now);
                     let entry =
                         PortEntry { connection, interest: None, timer: None, is_changed: true };
                     self.connections.insert(id, Box::new(entry));
@@ -156,6 +157,10 @@ impl<'a> PortLoop<'a> {
                 }
                 PortMessage::Ready(id) => {
                     self.change(id, |connection, _| connection.wake());
+                }
+                PortMessage::Closing => {
+                    self.context.is_stopping = true;
+                    self.change_all();
                 }
             }
         }
@@ -176,6 +181,7 @@ impl<'a> PortLoop<'a> {
             let entry = self.connections.get_mut(id).expect("a changed connection exists");
             entry.connection.step(&mut self.context, frontend.as_deref());
         }
+        self.context.report_requests();
         if let Some(frontend) = frontend {
             let budget_ms = self.context.link.node.limits.deadline.as_millis() as u32;
             self.context.frames.submit(frontend, budget_ms);
@@ -208,12 +214,6 @@ impl<'a> PortLoop<'a> {
                 let _ = worker.batches.send(std::mem::take(batches));
             }
         }
-    }
-
-    /// Stops reading. Each connection ends when its received requests are answered.
-    pub fn shut_down(&mut self) {
-        self.context.is_stopping = true;
-        self.change_all();
     }
 
     /// The connections that have bytes to send, with these bytes.

@@ -231,8 +231,9 @@ impl PortSession for RedisSession<'_> {
         self.batch()
     }
 
-    fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) {
+    fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) -> bool {
         self.complete_batch(replies);
+        true
     }
 
     fn outgoing(&self) -> &[u8] {

@@ -140,6 +140,9 @@ sections! {
         threads: usize = "adapter-threads", "auto", SettingKind::Threads;
         /// Maximum time that a request waits for a leader and for its answer.
         deadline: Duration = "adapter-deadline", "2s", SettingKind::duration(10, BUDGET_MS_MAX as u64);
+        /// How long a stopping node fails `/servez` before it closes both ports. It waits only if
+        /// it has passed this probe in the last minute.
+        drain_delay: Duration = "drain-delay", "3s", SettingKind::duration(0, 10 * MINUTE);
     }
 
     /// Who may use the ports.
@@ -282,8 +285,7 @@ sections! {
 
     /// The HTTP port for operators.
     ops: OpsConfig {
-        /// Address of the ops port with the dashboard, `/healthz`, `/readyz`, `/metrics` and
-        /// `/stats`.
+        /// Address of the ops port with the dashboard, the probes, `/metrics` and `/stats`.
         listen: SocketAddr = "ops-listen", "127.0.0.1:7480", SettingKind::Address;
         /// Maximum open connections of the ops port. Further connections wait.
         connections_max: usize = "ops-connections-max", "64", SettingKind::count(1, 10_000);

@@ -1,16 +1,26 @@
 //! The condition of this node: whether it is live, whether it is ready to serve clients, and if
 //! not, why.
 //!
-//! *Live* and *ready* have different consequences. A load balancer sends no traffic to a node that
-//! is not *ready*, until the node is ready again. A supervisor restarts a node that is not *live*.
+//! A load balancer sends requests to each node that is *serving*: it can answer or forward them.
+//! Only a leader that accepts all requests is *ready*. A supervisor restarts a node that is not
+//! *live*.
+//!
 //! A node is live unless it is *poisoned*. A poisoned node cannot trust its own state, for example
 //! after a failed sync, and never becomes healthy again.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
+
+/// A node counts as serving for this long after it has confirmed it, which it does twice a second.
+/// With a shorter time, each election would take all nodes out of the load balancer.
+const SERVING_FOR: Duration = Duration::from_millis(2500);
+
+/// A load balancer may rely on a passed probe for this long.
+const PROBE_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// The condition of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::FromRepr, strum::IntoStaticStr)]
@@ -45,6 +55,8 @@ pub struct NodeHealth {
     condition: AtomicU8,
     reason: Mutex<Cow<'static, str>>,
     changed: Condvar,
+    served_at: Mutex<Option<Instant>>,
+    probe_passed_at: Mutex<Option<Instant>>,
     warning: Mutex<Option<String>>,
 }
 
@@ -55,6 +67,8 @@ impl NodeHealth {
             condition: AtomicU8::new(NodeCondition::Starting as u8),
             reason: Mutex::new(Cow::Borrowed("loading the log and the ledger")),
             changed: Condvar::new(),
+            served_at: Mutex::new(None),
+            probe_passed_at: Mutex::new(None),
             warning: Mutex::new(None),
         })
     }
@@ -77,6 +91,32 @@ impl NodeHealth {
     /// The node cannot serve clients now. The reason says why.
     pub fn set_not_ready(&self, reason: impl Into<Cow<'static, str>>) {
         self.set_condition(NodeCondition::NotReady, reason.into());
+    }
+
+    /// The node can answer requests now, or forward them to a leader.
+    pub(crate) fn confirm_serving(&self) {
+        let _reason = self.reason.lock();
+        *self.served_at.lock() = Some(Instant::now());
+        self.changed.notify_all();
+    }
+
+    /// Answers the probe of a load balancer, and remembers a success.
+    pub(crate) fn probe_serving(&self) -> bool {
+        let passes = self.is_serving();
+        if passes {
+            *self.probe_passed_at.lock() = Some(Instant::now());
+        }
+        passes
+    }
+
+    /// Whether a load balancer may send requests because of a recent probe.
+    pub(crate) fn is_probed(&self) -> bool {
+        self.probe_passed_at.lock().is_some_and(|at| at.elapsed() < PROBE_INTERVAL_MAX)
+    }
+
+    fn is_serving(&self) -> bool {
+        !matches!(self.condition(), NodeCondition::Stopping | NodeCondition::Poisoned)
+            && self.served_at.lock().is_some_and(|at| at.elapsed() < SERVING_FOR)
     }
 
     /// The node is shutting down. It never becomes ready again.
@@ -118,6 +158,8 @@ impl NodeHealth {
             match self.condition() {
                 NodeCondition::Ready | NodeCondition::Following => return true,
                 NodeCondition::Stopping | NodeCondition::Poisoned => return false,
+                // For example, a leader with a nearly full disk still confirms.
+                NodeCondition::NotReady if self.is_serving() => return true,
                 NodeCondition::Starting | NodeCondition::NotReady => self.changed.wait(&mut reason),
             }
         }

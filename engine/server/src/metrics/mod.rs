@@ -120,6 +120,10 @@ metrics! {
     redis_connections: Gauge = "sluice_redis_connections",
     /// Open connections of the HTTP port.
     http_connections: Gauge = "sluice_http_connections",
+    /// HTTP requests and `SLUICE.*` commands that this node has received, by `port`.
+    port_requests: Family<[(&'static str, &'static str); 1], Counter> = "sluice_port_requests",
+    /// Requests of the Redis port and the HTTP port that ended without an answer of the leader.
+    port_requests_unanswered: Counter = "sluice_port_requests_unanswered",
     /// Logins with a missing or unknown token, on all ports.
     logins_refused: Counter = "sluice_logins_refused",
     /// Requests that the roles of their account do not allow, on all ports.
@@ -354,13 +358,15 @@ pub(crate) struct FrontMetrics(pub(crate) Arc<Metrics>);
 
 impl Collector for FrontMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
-        const NAMES: [&str; 10] = [
+        const NAMES: &[&str] = &[
             "sluice_start_time_seconds",
             "sluice_connections_refused",
             "sluice_connections_open",
             "sluice_connections_max",
             "sluice_redis_connections",
             "sluice_http_connections",
+            "sluice_port_requests",
+            "sluice_port_requests_unanswered",
             "sluice_logins_refused",
             "sluice_requests_forbidden",
             "sluice_tls_handshakes_failed",

@@ -9,12 +9,14 @@ use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use prometheus_client::metrics::gauge::Gauge;
+use sluice_adapter::ConnectionSlot;
 use sluice_core::session::{ServerInfo, ServerSession};
 use sluice_protocol::FaultCode;
 
 use super::driver::{
-    ACCEPTS_PER_WAIT_MAX, InputMode, LISTENER, OutgoingBytes, SocketDriver, SocketInterest,
-    send_now,
+    ACCEPTS_PER_WAIT_MAX, ClientSocket, InputMode, LISTENER, OutgoingBytes, SocketDriver,
+    SocketInterest, send_now,
 };
 use super::handshakes::HandshakeQueue;
 use crate::shared::{AcceptedSocket, NodeShared};
@@ -77,9 +79,6 @@ impl Acceptor {
     /// Passes an accepted connection to a net thread, or rejects it.
     pub(super) fn admit(&mut self, stream: TcpStream) {
         let metrics = &self.shared.metrics;
-        if self.shared.is_stopping() {
-            return;
-        }
         if self.free_connections() == 0 {
             metrics.connections_refused.inc();
             if self.handshakes.is_some() {
@@ -139,6 +138,12 @@ impl Acceptor {
             }
         }
         self.paused_until
+    }
+
+    /// Closes the port, so that the kernel refuses further clients.
+    pub(super) fn close(self, driver: &mut dyn SocketDriver) {
+        let uncounted = ConnectionSlot(Gauge::default());
+        driver.close(LISTENER, ClientSocket { stream: self.listener.into(), _slot: uncounted });
     }
 
     fn free_connections(&self) -> usize {

@@ -7,19 +7,18 @@ use std::thread::{Builder, JoinHandle};
 
 use sluice_adapter::{AdapterListeners, AdapterNode, AdapterThreads};
 
+use super::driver;
 use super::thread::{self, NetThreadParts};
-use super::{SHUTDOWN_GRACE, driver};
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::thread_waker::NetWaker;
 
-/// The running ports. Dropping this value closes them, answers the requests that were read, and
-/// ends all threads.
+/// The running ports. Drain `adapters`, and then drop this value to end all threads.
 #[derive(Debug)]
 pub(crate) struct FrontPorts {
     must_stop: Arc<AtomicBool>,
     nets: Vec<(Arc<NetWaker>, JoinHandle<()>)>,
-    adapters: AdapterThreads,
+    pub(crate) adapters: AdapterThreads,
 }
 
 impl FrontPorts {
@@ -37,14 +36,13 @@ impl FrontPorts {
             AdapterThreads::start(&listeners, node, config.adapters.threads, for_links)?;
         drop(listeners);
         let mut ports = Self { must_stop: Arc::default(), nets: Vec::new(), adapters };
-        let grace = node.limits.deadline + SHUTDOWN_GRACE;
         for (((driver, signal), link), waker) in drivers.into_iter().zip(links).zip(wakers) {
             waker.register(signal);
             let (must_stop, own_waker) = (Arc::clone(&ports.must_stop), Arc::clone(&waker));
             let run = move || {
                 let parts =
                     NetThreadParts { waker: own_waker, driver, acceptor: None, member: None };
-                thread::run(parts, &link, &|| must_stop.load(Ordering::SeqCst), grace);
+                thread::run(parts, &link, &|| must_stop.load(Ordering::SeqCst));
             };
             let thread = Builder::new().name(format!("net-{}", ports.nets.len())).spawn(run)?;
             ports.nets.push((waker, thread));
@@ -55,7 +53,6 @@ impl FrontPorts {
 
 impl Drop for FrontPorts {
     fn drop(&mut self) {
-        self.adapters.stop_accepting();
         self.must_stop.store(true, Ordering::SeqCst);
         self.nets.iter().for_each(|(waker, _)| waker.wake());
         for (_, thread) in self.nets.drain(..) {

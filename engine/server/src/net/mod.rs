@@ -35,7 +35,7 @@ use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::thread::{Builder, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use sluice_adapter::PortLink;
 use sluice_core::session::ServerInfo;
@@ -49,9 +49,6 @@ use self::thread::{MemberParts, NetThreadParts};
 use crate::config::{LimitsConfig, NodeConfig};
 use crate::metrics::Metrics;
 use crate::shared::{NodeShared, ReplicaScheduler};
-
-/// How long clients can read their last replies when the node shuts down.
-const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
 
 /// The port for clients, and a driver for each net thread.
 pub(crate) struct ClientPort {
@@ -108,7 +105,7 @@ impl ClientPort {
                 let shared = Arc::clone(&node);
                 let member = Some(MemberParts { index, server_info, shared, replica, event_loop });
                 let parts = NetThreadParts { waker, driver, acceptor, member };
-                thread::run(parts, &link, &|| node.is_all_answered(), SHUTDOWN_GRACE);
+                thread::run(parts, &link, &|| node.is_all_answered());
             };
             threads.push(Builder::new().name(format!("net-{index}")).spawn(run)?);
         }

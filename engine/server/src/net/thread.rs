@@ -28,6 +28,9 @@ use super::tls_session::TlsSession;
 use crate::shared::{AcceptedSocket, NodeShared, ReplicaScheduler};
 use crate::thread_waker::NetWaker;
 
+/// How long clients can read their last replies when the node shuts down.
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
+
 /// What a net thread needs to start.
 pub(super) struct NetThreadParts {
     pub(super) waker: Arc<NetWaker>,
@@ -70,14 +73,9 @@ macro_rules! on_owner {
     };
 }
 
-/// Serves clients until `must_stop` returns true. Then they can get their last replies for the time
-/// `grace`. A replica must have put its last answers into the queue of this thread before.
-pub(super) fn run(
-    mut parts: NetThreadParts,
-    link: &PortLink,
-    must_stop: &dyn Fn() -> bool,
-    grace: Duration,
-) {
+/// Serves clients until `must_stop` returns true. Then they can get their last replies for a short
+/// time. A replica must have put its last answers into the queue of this thread before.
+pub(super) fn run(mut parts: NetThreadParts, link: &PortLink, must_stop: &dyn Fn() -> bool) {
     parts.driver.start();
     let mut thread = NetThread {
         parts,
@@ -92,13 +90,15 @@ pub(super) fn run(
         thread.wait(None);
         thread.process();
     }
+    if let Some(acceptor) = thread.parts.acceptor.take() {
+        acceptor.close(&mut *thread.parts.driver);
+    }
     thread.add_accepted();
     if let Some(MemberParts { event_loop, .. }) = &mut thread.parts.member {
         event_loop.advance(true, &mut thread.ports);
         event_loop.shut_down();
     }
-    thread.ports.shut_down();
-    let deadline = Instant::now() + grace;
+    let deadline = Instant::now() + SHUTDOWN_GRACE;
     thread.process();
     while !thread.sockets.is_empty() && Instant::now() < deadline {
         thread.wait(Some(deadline));
@@ -143,7 +143,8 @@ impl NetThread<'_> {
             (SocketEvent::Accepted(Ok(stream)), Some(acceptor)) => acceptor.admit(stream),
             (SocketEvent::Accepted(Err(error)), Some(acceptor)) => acceptor.pause(&error),
             (SocketEvent::Readable(LISTENER), Some(acceptor)) => acceptor.accept_waiting(),
-            (SocketEvent::Accepted(_), None) => unreachable!("this thread has no listener"),
+            // The kernel has accepted it while the port was being closed.
+            (SocketEvent::Accepted(_), None) => {}
             (SocketEvent::Received(id, bytes), _) => on_owner!(self.received(id, bytes)),
             (SocketEvent::Readable(id), _) => self.read(id),
             (SocketEvent::Writable(id), _) => on_owner!(self.writable(id)),

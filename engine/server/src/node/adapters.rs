@@ -7,6 +7,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use sluice_access::Access;
 use sluice_adapter::{
@@ -26,7 +27,8 @@ use crate::shared::{AcceptedSocket, NodeShared};
 pub(super) struct AdapterPorts {
     pub(super) redis_address: Option<SocketAddr>,
     pub(super) http_address: Option<SocketAddr>,
-    _threads: AdapterThreads,
+    pub(super) threads: AdapterThreads,
+    pub(super) drain_delay: Duration,
 }
 
 /// Opens both ports, unless they are off.
@@ -41,6 +43,12 @@ pub(super) fn listen(config: &Config) -> Result<AdapterListeners, NodeError> {
         redis: listen(config.adapters.redis_listen, AdapterAddress::REDIS_PORT, "redis-listen")?,
         http: listen(config.adapters.http_listen, AdapterAddress::HTTP_PORT, "http-listen")?,
     })
+}
+
+/// Checks the addresses before the node loads its data. The ports stay closed during the load, so
+/// that a load balancer without probes tries another node at once.
+pub(super) fn check_addresses(config: &Config) -> Result<(), NodeError> {
+    listen(config).map(drop)
 }
 
 /// Starts the threads of both ports, and gives the dashboard its adapter. Returns a link for each
@@ -65,7 +73,8 @@ pub(super) fn start(
     let (redis_address, http_address) = (address(&listeners.redis)?, address(&listeners.http)?);
     let wakers = shared.nets.iter().map(|net| net.waker.to_waker());
     let (running, links) = AdapterThreads::start(listeners, &node, threads, wakers)?;
-    Ok((AdapterPorts { redis_address, http_address, _threads: running }, links))
+    let drain_delay = config.adapters.drain_delay;
+    Ok((AdapterPorts { redis_address, http_address, threads: running, drain_delay }, links))
 }
 
 /// Describes a node that has no ticket keys.
@@ -76,7 +85,9 @@ pub(super) fn adapter_node(
     metrics: &Metrics,
     upstream: AdapterUpstream,
 ) -> AdapterNode {
+    let requests = |port| metrics.port_requests.get_or_create(&[("port", port)]).clone();
     AdapterNode {
+        drain: Arc::default(),
         access: Arc::clone(access),
         upstream,
         ticket_key: Arc::new(|_, _| None),
@@ -92,6 +103,9 @@ pub(super) fn adapter_node(
             connections_refused: metrics.connections_refused.clone(),
             redis_connections: metrics.redis_connections.clone(),
             http_connections: metrics.http_connections.clone(),
+            redis_requests: requests("redis"),
+            http_requests: requests("http"),
+            requests_unanswered: metrics.port_requests_unanswered.clone(),
             logins_refused: metrics.logins_refused.clone(),
             requests_forbidden: metrics.requests_forbidden.clone(),
             handshakes_failed: metrics.handshakes_failed.clone(),

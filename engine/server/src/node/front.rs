@@ -12,7 +12,7 @@ use sluice_client::connector::Connector;
 use sluice_client::{Builder, Client, Error};
 
 use super::services::NodeServices;
-use super::{NodeError, adapters, effective_limits};
+use super::{NodeError, adapters, drain, effective_limits};
 use crate::config::Config;
 use crate::metrics::health::NodeHealth;
 use crate::net::FrontPorts;
@@ -55,6 +55,7 @@ pub struct FrontNode {
     /// The address of the HTTP port, unless it is off.
     pub http_address: Option<SocketAddr>,
     ports: FrontPorts,
+    drain_delay: Duration,
     ops: OpsServer,
     health: Arc<NodeHealth>,
     probe: Client,
@@ -86,6 +87,7 @@ impl FrontNode {
             http_address: address(&listeners.http)?,
             ports: FrontPorts::start(listeners, &node, config, &metrics)
                 .map_err(NodeError::Thread)?,
+            drain_delay: config.adapters.drain_delay,
             ops,
             health,
             probe,
@@ -98,8 +100,8 @@ impl FrontNode {
         self.ops.address()
     }
 
-    /// Keeps `/readyz` up to date. A probe waits as long as a request does, so a short fail-over
-    /// does not take all front nodes out of the load balancer.
+    /// Keeps `/readyz` and `/servez` up to date. A probe waits as long as a request does, so a
+    /// short fail-over does not take all front nodes out of the load balancer.
     pub async fn watch_cluster(&self) -> Infallible {
         let mut was_ready = None;
         loop {
@@ -107,7 +109,10 @@ impl FrontNode {
             let result = self.probe.product(1).await;
             let has_changed = was_ready.replace(result.is_ok()) != Some(result.is_ok());
             match &result {
-                Ok(_) => self.health.set_ready(),
+                Ok(_) => {
+                    self.health.set_ready();
+                    self.health.confirm_serving();
+                }
                 Err(error) => self.health.set_not_ready(format!("cannot use the cluster: {error}")),
             }
             match result {
@@ -119,9 +124,9 @@ impl FrontNode {
         }
     }
 
-    /// Accepts no new requests, answers those in flight, and ends all threads.
+    /// Drains the ports, and ends all threads.
     pub fn stop(self) {
-        self.health.set_stopping();
+        drain::drain_ports(&self.ports.adapters, &self.health, self.drain_delay, || ());
         drop(self.ports);
     }
 }

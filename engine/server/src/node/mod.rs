@@ -15,6 +15,7 @@
 //! - `event_threads`: the threads for the files of the event stream
 //! - `adapters`: the Redis port and the HTTP port
 //! - `front`: a node with only these two ports
+//! - `drain`: how a stopping node gives up its clients
 //! - `error`: why a node did not start
 //! - `disk_space`: which requests the free disk space allows
 //! - `readiness`, `capacity`, `clock_monitor`: what the node reports about its condition
@@ -30,6 +31,7 @@ mod capacity;
 mod clock_monitor;
 mod cluster_status;
 mod disk_space;
+mod drain;
 mod error;
 mod event_threads;
 mod front;
@@ -136,7 +138,7 @@ impl Node {
         let client_port =
             ClientPort::new(listener, &config.node, metrics).map_err(NodeError::Driver)?;
         let peer_listener = config.peers.listen.map(listen_for_peers).transpose()?;
-        let adapter_listeners = adapters::listen(config)?;
+        adapters::check_addresses(config)?;
         let opened = recovery::open(config)?;
         check_recovered(&opened, peer_listener.is_some())?;
         let identity = (opened.identity.cluster, opened.identity.node);
@@ -175,8 +177,9 @@ impl Node {
         let builder =
             StatementBuilder::new(Arc::clone(&shared), identity, snapshot_reader, event_reader);
         ops.set_statement_builder(builder);
-        let (adapters, links) = adapters::start(&adapter_listeners, config, &limits, &shared, &ops)
-            .map_err(NodeError::Thread)?;
+        let (adapters, links) =
+            adapters::start(&adapters::listen(config)?, config, &limits, &shared, &ops)
+                .map_err(NodeError::Thread)?;
         let nets = client_port
             .start(&limits, &server_info(identity, &limits), &shared, &(scheduler as _), links)
             .map_err(NodeError::Thread)?;
@@ -237,7 +240,7 @@ impl Node {
         &self.shared.health
     }
 
-    /// Stops the node. It accepts no new requests, finishes those in flight, writes a snapshot, and
+    /// Stops the node. It drains its ports, finishes the requests in flight, writes a snapshot, and
     /// ends all threads.
     ///
     /// # Panics
@@ -245,7 +248,11 @@ impl Node {
     /// If a thread has panicked.
     pub fn stop(self) {
         failpoint::reach(Point::StopBegun);
-        self.shared.health.set_stopping();
+        let AdapterPorts { threads: ports, drain_delay, .. } = &self.adapters;
+        drain::drain_ports(ports, &self.shared.health, *drain_delay, || {
+            self.shared.must_resign.store(true, Ordering::Release);
+            self.shared.replica.wake();
+        });
         self.shared.stopping.store(true, Ordering::Release);
         self.shared.replica.wake();
         let EventThreads { gap_filler, file_workers } = self.events;
@@ -419,6 +426,7 @@ fn new_shared(
         event_read_queue,
         peer_inbox: None,
         log_writer: ThreadWaker::default(),
+        must_resign: AtomicBool::new(false),
         stopping: AtomicBool::new(false),
         all_answered: AtomicBool::new(false),
         log_done: AtomicBool::new(false),

@@ -1,4 +1,5 @@
 //! Decides whether the node is ready, and gives the reason if it is not. `/readyz` reports this.
+//! Also decides whether it can answer or forward requests, for `/servez`.
 //!
 //! Deliberately not here: the conditions while the node starts or stops.
 
@@ -13,6 +14,17 @@ use crate::shared::NodeShared;
 
 /// Sets the condition of the node from the state of its replica and of its disk.
 pub(super) fn update_readiness(shared: &NodeShared, replica: &Replica, peer_driver: &PeerDriver) {
+    update_condition(shared, replica, peer_driver);
+    // A learner starts no election, so it remembers a leader that has long been silent.
+    let leader = shared.published.leader();
+    let can_forward = shared.health.condition() == NodeCondition::Following
+        && replica.peers().iter().any(|peer| peer.node == leader && peer.is_reachable());
+    if replica.is_gate_open() || can_forward {
+        shared.health.confirm_serving();
+    }
+}
+
+fn update_condition(shared: &NodeShared, replica: &Replica, peer_driver: &PeerDriver) {
     let (is_open, level) = (replica.is_gate_open(), shared.published.write_level());
     let health = &shared.health;
     let is_ready = health.condition() == NodeCondition::Ready;

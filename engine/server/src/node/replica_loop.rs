@@ -20,6 +20,7 @@ use sluice_storage::failpoint::{self, Point};
 use super::capacity::report_capacity;
 use super::clock_monitor::{ClockMonitor, log_jump};
 use super::disk_space::DiskSpace;
+use super::drain::Resignation;
 use super::peer_driver::PeerDriver;
 use super::product_check::check_products;
 use super::readiness::update_readiness;
@@ -72,6 +73,7 @@ pub(super) struct ReplicaLoop {
     peer_driver: PeerDriver,
     groups: GroupLagMonitor,
     clocks: ClockMonitor,
+    resignation: Resignation,
     /// The leadership that was last logged: whether this node accepts requests, and the id of the
     /// leader.
     reported_leadership: (bool, u64),
@@ -142,6 +144,7 @@ impl ReplicaLoop {
             peer_driver,
             groups: GroupLagMonitor::new(lag_alarm_age_ms),
             clocks: ClockMonitor::default(),
+            resignation: Resignation::default(),
             reported_leadership: (false, 0),
             had_disk_space: true,
             next_tick_ms: 0,
@@ -165,7 +168,8 @@ impl ReplicaLoop {
             self.next_sample_ms = now.mono_ms + METRICS_INTERVAL_MS;
             self.sample_metrics();
         }
-        if self.stop_deadline_ms.is_none() && self.shared.is_stopping() {
+        let must_stop = self.resignation.step(&self.shared, &mut self.replica, now.mono_ms);
+        if self.stop_deadline_ms.is_none() && must_stop {
             self.stop_deadline_ms = Some(now.mono_ms + STOP_TIMEOUT_MS);
             self.replica.begin_shutdown();
             self.replica.request_snapshot();

@@ -1,4 +1,4 @@
-//! The HTTP port for operators: `/healthz`, `/readyz`, `/metrics` and `/stats`, the dashboard, and
+//! The HTTP port for operators: the probes, `/metrics` and `/stats`, the dashboard, and
 //! for auditors `/digest` and `/statement`.
 //!
 //! The port has its own thread and runtime. So even many requests to it do not use the time of the
@@ -38,8 +38,8 @@ use crate::metrics::stats::Stats;
 use crate::metrics::{FrontMetrics, Metrics};
 use crate::statement::StatementBuilder;
 
-const PATHS: [&str; 7] =
-    ["/healthz", "/readyz", "/metrics", "/stats", "/digest", "/statement", "/dashboard"];
+const PATHS: [&str; 8] =
+    ["/healthz", "/readyz", "/servez", "/metrics", "/stats", "/digest", "/statement", "/dashboard"];
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Why the ops port could not be opened.
@@ -64,7 +64,7 @@ pub enum OpsError {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum OpsScope {
     Member,
-    /// Only the probes, and the metrics of connections.
+    /// Only the probes, and the metrics of the ports.
     Front,
 }
 
@@ -206,9 +206,9 @@ fn router(
     let routes = match scope {
         OpsScope::Member => Router::new()
             .merge(super::reports::routes(&guard))
-            .route(PATHS[3], get(stats).route_layer(needs(Permission::Observe)))
-            .route(PATHS[4], get(statement::digest).route_layer(needs(Permission::Observe)))
-            .route(PATHS[5], get(statement::statement).route_layer(needs(read_all_events)))
+            .route(PATHS[4], get(stats).route_layer(needs(Permission::Observe)))
+            .route(PATHS[5], get(statement::digest).route_layer(needs(Permission::Observe)))
+            .route(PATHS[6], get(statement::statement).route_layer(needs(read_all_events)))
             .merge(dashboard.router())
             .fallback(unknown_path),
         OpsScope::Front => Router::new().fallback(unknown_front_path),
@@ -216,7 +216,8 @@ fn router(
     routes
         .route(PATHS[0], get(healthz))
         .route(PATHS[1], get(readyz))
-        .route(PATHS[2], get(metrics_text).route_layer(needs(Permission::Observe)))
+        .route(PATHS[2], get(servez))
+        .route(PATHS[3], get(metrics_text).route_layer(needs(Permission::Observe)))
         .method_not_allowed_fallback(method_not_allowed)
         .layer(from_fn_with_state(guard, guard::reject_web_pages))
         .layer(axum::middleware::map_response(close_connection_after))
@@ -231,6 +232,11 @@ async fn healthz(State(state): State<OpsState>, headers: HeaderMap) -> Response 
 /// Returns 200 if the node can serve clients now.
 async fn readyz(State(state): State<OpsState>, headers: HeaderMap) -> Response {
     health_response(&state, &headers, |condition| condition == NodeCondition::Ready)
+}
+
+/// Returns 200 if the node can answer requests or forward them, and is not stopping.
+async fn servez(State(state): State<OpsState>, headers: HeaderMap) -> Response {
+    health_response(&state, &headers, |_| state.health.probe_serving())
 }
 
 /// The status does not depend on the token. Otherwise a probe with a revoked token would restart a
@@ -275,7 +281,7 @@ async fn unknown_path(uri: Uri) -> Response {
 
 async fn unknown_front_path(uri: Uri) -> Response {
     let error = format!("a front node has nothing at {}: ask a member of the cluster", uri.path());
-    (StatusCode::NOT_FOUND, Json(json!({ "error": error, "paths": PATHS[..3] }))).into_response()
+    (StatusCode::NOT_FOUND, Json(json!({ "error": error, "paths": PATHS[..4] }))).into_response()
 }
 
 async fn method_not_allowed() -> Response {

@@ -80,10 +80,9 @@ pub(super) async fn dial_loop(inbox: Arc<PeerInbox>, queue: Arc<PeerQueue>) {
         let random = getrandom::u32().unwrap_or(0) % 128;
         let delay = retry_delay + retry_delay * random / 256;
         retry_delay = (retry_delay * 2).min(RETRY_DELAY_MAX);
-        // The delay ends early if the address changes.
-        let _ =
-            timeout(delay, wait_for_new_address(&mut addresses, queue.node(), address.as_deref()))
-                .await;
+        // The delay ends early if a node has moved or restarted, which changes its boot count. A
+        // restarted node cannot forward requests until the leader has connected to it.
+        let _ = timeout(delay, addresses.changed()).await;
     }
 }
 

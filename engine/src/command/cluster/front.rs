@@ -11,7 +11,7 @@ use sluice_server::node::{FrontNode, FrontUpstream};
 
 use super::serve::{exit_code_of, log_to_stderr, notify_systemd};
 use crate::command::credentials::CredentialArgs;
-use crate::command::input::signals::stop_signal;
+use crate::command::input::signals::{stop_signal, survive_hangups};
 use crate::command::output::{CommandError, Exit, printer};
 
 /// Run a front node.
@@ -46,7 +46,7 @@ impl FrontArgs {
             CommandError::new(Exit::Internal, "internal", format!("cannot start: {error}"))
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(internal)?;
+        let runtime = runtime.and_then(survive_hangups).map_err(internal)?;
         let (upstream, stop) = {
             let _runtime = runtime.enter();
             (self.upstream(config)?, stop_signal().map_err(internal)?)

@@ -18,7 +18,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing_subscriber::EnvFilter;
 
-use crate::command::input::signals::stop_signal;
+use crate::command::input::signals::{stop_signal, survive_hangups};
 use crate::command::output::{Exit, printer};
 
 /// Run a node.
@@ -39,7 +39,8 @@ impl ServeArgs {
             Err(errors) => return printer::print_error(&errors.to_string(), Exit::Usage),
         };
         log_to_stderr(&config.node.log_filter);
-        let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = match runtime.and_then(survive_hangups) {
             Ok(runtime) => runtime,
             Err(error) => {
                 return printer::print_error(&format!("cannot start: {error}"), Exit::Internal);
@@ -58,8 +59,8 @@ impl ServeArgs {
                     && let Some(_ops) = report_needed_upgrade(error, &config)
                 {
                     // Only a newer version can use this data directory. The process keeps running,
-                    // but only to report this on its ops port. No signal handler is installed yet,
-                    // so SIGTERM ends the process.
+                    // but only to report this on its ops port. SIGTERM has no handler yet, so it
+                    // ends the process.
                     loop {
                         std::thread::park();
                     }
@@ -204,6 +205,8 @@ pub(super) fn log_to_stderr(filter: &str) {
         .with_env_filter(filter)
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal())
+        // After the terminal has closed, the report of a failed write would panic.
+        .log_internal_errors(false)
         .try_init();
 }
 

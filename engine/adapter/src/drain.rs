@@ -1,0 +1,39 @@
+//! The two steps in which the ports of a stopping node give up their clients.
+//!
+//! 1. *Draining:* the ports serve as usual, but each HTTP response ends its connection. So clients
+//!    connect again, and their load balancer chooses another node.
+//! 2. *Closing:* the ports refuse new connections. Polls and event streams end, and each connection
+//!    ends when its requests are answered.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tokio::sync::watch;
+
+/// The step that the ports have reached. [`AdapterThreads`](crate::AdapterThreads) sets it.
+#[derive(Debug, Default)]
+pub struct PortDrain {
+    is_draining: AtomicBool,
+    is_closing: watch::Sender<bool>,
+}
+
+impl PortDrain {
+    pub(crate) fn begin(&self) {
+        self.is_draining.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn close(&self) {
+        self.begin();
+        self.is_closing.send_replace(true);
+    }
+
+    /// True in both steps.
+    pub(crate) fn is_draining(&self) -> bool {
+        self.is_draining.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn closing(&self) -> impl Future<Output = ()> + use<> {
+        let mut receiver = self.is_closing.subscribe();
+        // An error means that the node has ended.
+        async move { drop(receiver.wait_for(|is_closing| *is_closing).await) }
+    }
+}
