@@ -51,15 +51,15 @@ pub(super) fn check_addresses(config: &Config) -> Result<(), NodeError> {
     listen(config).map(drop)
 }
 
-/// Starts the threads of both ports, and gives the dashboard its adapter. Returns a link for each
-/// net thread.
+/// Opens both ports, starts their threads, and gives the dashboard its adapter. Returns a link for
+/// each net thread.
 pub(super) fn start(
-    listeners: &AdapterListeners,
     config: &Config,
     limits: &LimitsConfig,
     shared: &Arc<NodeShared>,
     ops: &OpsServer,
-) -> io::Result<(AdapterPorts, Vec<PortLink>)> {
+) -> Result<(AdapterPorts, Vec<PortLink>), NodeError> {
+    let listeners = listen(config)?;
     let (metrics, threads) = (&shared.metrics, config.adapters.threads);
     let published = Arc::clone(&shared.published);
     let upstream = AdapterUpstream::Member(local_connect(Arc::clone(shared)));
@@ -68,11 +68,13 @@ pub(super) fn start(
         ..adapter_node(config, limits, &shared.access, metrics, upstream)
     };
     ops.set_adapter(AdapterHandle::new(node.clone()));
-    let address =
-        |socket: &Option<TcpListener>| socket.as_ref().map(TcpListener::local_addr).transpose();
+    let address = |socket: &Option<TcpListener>| {
+        socket.as_ref().map(TcpListener::local_addr).transpose().map_err(NodeError::Thread)
+    };
     let (redis_address, http_address) = (address(&listeners.redis)?, address(&listeners.http)?);
     let wakers = shared.nets.iter().map(|net| net.waker.to_waker());
-    let (running, links) = AdapterThreads::start(listeners, &node, threads, wakers)?;
+    let (running, links) =
+        AdapterThreads::start(&listeners, &node, threads, wakers).map_err(NodeError::Thread)?;
     let drain_delay = config.adapters.drain_delay;
     Ok((AdapterPorts { redis_address, http_address, threads: running, drain_delay }, links))
 }

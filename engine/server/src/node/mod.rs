@@ -177,9 +177,7 @@ impl Node {
         let builder =
             StatementBuilder::new(Arc::clone(&shared), identity, snapshot_reader, event_reader);
         ops.set_statement_builder(builder);
-        let (adapters, links) =
-            adapters::start(&adapters::listen(config)?, config, &limits, &shared, &ops)
-                .map_err(NodeError::Thread)?;
+        let (adapters, links) = adapters::start(config, &limits, &shared, &ops)?;
         let nets = client_port
             .start(&limits, &server_info(identity, &limits), &shared, &(scheduler as _), links)
             .map_err(NodeError::Thread)?;

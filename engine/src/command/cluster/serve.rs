@@ -59,8 +59,7 @@ impl ServeArgs {
                     && let Some(_ops) = report_needed_upgrade(error, &config)
                 {
                     // Only a newer version can use this data directory. The process keeps running,
-                    // but only to report this on its ops port. SIGTERM has no handler yet, so it
-                    // ends the process.
+                    // but only to report this on its ops port. SIGTERM ends it at once.
                     loop {
                         std::thread::park();
                     }

@@ -1,0 +1,144 @@
+//! What the shipped files for HAProxy and nginx promise, apart from their times.
+
+use std::process::Command;
+use std::time::Duration;
+
+use sluice_testkit::until;
+
+use super::buyers::BalancedBuyers;
+use super::site::BalancerKind::{self, Haproxy, Nginx};
+use super::site::{BalancedSite, BalancerProcess};
+use crate::harness::run;
+
+const RESERVE: &str = r#"POST /v1/reservations {"product":"a/b c","user":"1","quantity":1}"#;
+const PUT: &str = r#"PUT /v1/products/a%2Fb%20c {"stock":"100","hold_ms":3600000}"#;
+
+async fn start_site() -> BalancedSite {
+    let mut site = BalancedSite::start(&["--adapter-deadline", "30s", "--drain-delay", "0s"]).await;
+    site.expose_members().await;
+    site
+}
+
+/// Starts a balancer with timeouts that a busy machine does not reach.
+async fn start_patient(
+    site: &BalancedSite,
+    kind: BalancerKind,
+    changes: &[(&str, &str)],
+) -> BalancerProcess {
+    let timeouts = match kind {
+        Haproxy => {
+            [("connect 500ms", "connect 1m"), ("server 3s", "server 1m"), ("fall 2", "fall 60")]
+        }
+        Nginx => [(" 500ms", " 1m"), (" 3s;", " 1m;"), (" 3500ms", " 1m")],
+    };
+    site.balancer(kind, &[&timeouts, changes].concat()).await
+}
+
+#[test]
+#[ignore = "needs haproxy and nginx"]
+fn no_http_request_fails_when_a_leader_stops_and_the_next_is_killed() {
+    run(async {
+        for kind in [Haproxy, Nginx] {
+            let mut site = start_site().await;
+            let balancer = start_patient(&site, kind, &[]).await;
+            let buyers = BalancedBuyers::start(&site, &balancer).await;
+            let leader = site.harness.leader().await;
+            site.harness.stop(leader).await;
+            site.harness.restart(leader).await;
+            buyers.report("restart of the leader").await;
+            let leader = site.harness.leader().await;
+            site.harness.kill(leader);
+            buyers.report("kill of the leader").await;
+            buyers.finish(&site, &balancer);
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs haproxy and nginx"]
+fn buyers_pay_while_all_disks_are_nearly_full() {
+    run(async {
+        let mut site = start_site().await;
+        let direct = site.client(site.nodes[0].http);
+        direct.done(PUT);
+        for order in 0..6 {
+            direct.with("Idempotency-Key", &format!("o-{order}")).expect(RESERVE, 200, "reserved");
+        }
+        for id in 1..=3 {
+            site.harness.stop(id).await;
+            let flags = &mut site.harness.cluster.node_mut(id).launch_mut().flags;
+            let at = flags.iter().position(|flag| flag == "--disk-free-min").unwrap();
+            flags[at + 1] = "1TiB".to_owned();
+            site.harness.restart(id).await;
+        }
+        for node in site.nodes {
+            until("the probe", async || site.send(node.ops, "GET /servez").status == 200).await;
+            assert_eq!(site.send(node.ops, "GET /readyz").status, 503);
+        }
+        for (kind, orders) in [(Haproxy, 0..3), (Nginx, 3..6)] {
+            let balancer = start_patient(&site, kind, &[]).await;
+            // HAProxy uses each node until its first probe fails.
+            tokio::time::sleep(Duration::from_millis(600)).await;
+            until("a node", async || site.send(balancer.http, "GET /v1/sales").status == 401).await;
+            let http = site.client(balancer.http);
+            for order in orders.clone() {
+                http.expect(&format!("POST /v1/reservations/o-{order}/confirm"), 200, "confirmed");
+            }
+            assert_eq!(http.done("GET /v1/products/a%2Fb%20c")["sold"], orders.end.to_string());
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs nginx and curl"]
+fn nginx_limits_each_address_and_caches_the_state_of_a_line() {
+    run(async {
+        let mut site = start_site().await;
+        let rates = [("=10000r/s", "=1r/m"), ("burst=10000", "burst=1"), ("=10r/s", "=1r/m")];
+        let balancer = start_patient(&site, Nginx, &rates).await;
+        let http = site.client(balancer.http);
+        http.done(PUT);
+        let order = |id| http.with("Idempotency-Key", id);
+        order("a").expect(RESERVE, 200, "reserved");
+        order("b").expect(RESERVE, 200, "reserved");
+        order("c").expect(RESERVE, 429, "limited");
+        http.expect("POST /v1/reservations/a/confirm", 200, "confirmed");
+        http.expect("POST /v1/reservations/b/cancel", 200, "cancelled");
+
+        let path = "/v1/sales/drop/line";
+        http.done("PUT /v1/sales/drop");
+        http.done(&format!("PUT {path} {{}}"));
+        for (port, request, status) in [
+            (balancer.public, format!("DELETE {path}"), 403),
+            (balancer.public, format!("POST {path}/join"), 404),
+            (balancer.public, "GET /v1/products".to_owned(), 404),
+            (balancer.public, format!("GET {path}"), 200),
+            (balancer.http, format!("GET {path}"), 401),
+        ] {
+            assert_eq!(site.send(port, &request).status, status, "{request}");
+        }
+        let received = || (0..3).map(|index| site.http_requests(index)).sum::<u64>();
+        let before = received();
+        let reads = (0..70).map(|n| site.send(balancer.public, &format!("GET {path}?n={n}")));
+        let (passed, limited): (Vec<_>, Vec<_>) = reads.partition(|read| read.status == 200);
+        assert!(!limited.is_empty() && limited.iter().all(|read| read.status == 429));
+        let hits = passed.iter().filter(|read| read.head.contains("x-cache: hit")).count();
+        assert!(hits > 0 && received() - before <= (passed.len() - hits) as u64, "{hits}");
+
+        // Browsers at other addresses see each change, and the last state while no node runs.
+        let (ca, mut addresses) = (site.security.certificates.ca.clone(), (2..250).cycle());
+        let mut browse = || {
+            let mut curl = Command::new("curl");
+            curl.args(["-si", "--noproxy", "*", "-H", "Origin: https://shop.example", "--cacert"]);
+            curl.arg(&ca).args(["--interface", &format!("127.0.0.{}", addresses.next().unwrap())]);
+            let output = curl.arg(format!("https://{}{path}", balancer.public)).output().unwrap();
+            let text = String::from_utf8(output.stdout).unwrap();
+            assert!(text.starts_with("HTTP/1.1 200"), "{text}");
+            text
+        };
+        http.done(&format!(r#"PUT {path} {{"rate_per_minute":4321}}"#));
+        until("the new state", async || browse().contains(":4321")).await;
+        (1..=3).for_each(|id| site.harness.kill(id));
+        until("the last state", async || browse().contains("X-Cache: STALE")).await;
+    });
+}

@@ -1,0 +1,186 @@
+//! The probe `/servez`, the steps of a stop, and SIGHUP. No balancer hides a failure here.
+
+use std::fs;
+use std::io::{self, BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::process::{Command, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+use sluice_launcher::{FrontLaunch, FrontProcess};
+use sluice_testkit::resp_client::RespClient;
+use sluice_testkit::{http_request, until};
+use tokio::task::spawn_blocking;
+
+use crate::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
+use crate::http_port::client::{HttpClient, connect};
+
+/// With these flags, a node that waits for its balancer does not end during a test.
+const LONG_DRAIN: [&str; 4] = ["--drain-delay", "10m", "--adapter-deadline", "30s"];
+
+/// A request that a net thread parses, and one that hyper parses. Both keep their connection.
+const REQUESTS: [&str; 2] = [
+    "POST /v1/reservations/a/cancel HTTP/1.1\r\nHost: localhost\r\n\
+     Content-Type: application/json\r\nContent-Length: 2\r\n\r\n{}",
+    "GET /v1/sales HTTP/1.1\r\nHost: localhost\r\n\r\n",
+];
+
+fn get(ops: &str, path: &str) -> http_request::OpenResponse {
+    http_request::send(ops, None, &format!("GET {path}"), [])
+}
+
+async fn wait_for_probe(ops: &str, status: u16) {
+    until("the probe", async || get(ops, "/servez").status == status).await;
+}
+
+async fn wait_for_metric(ops: &str, line: &str) {
+    until(line, async || get(ops, "/metrics").text().lines().any(|found| found == line)).await;
+}
+
+fn signal(process: u32, signal: Signal) {
+    kill_process(Pid::from_raw(process as i32).unwrap(), signal).unwrap();
+}
+
+async fn start_front(dir: &tempfile::TempDir, server: &str, flags: &[&str]) -> FrontProcess {
+    let launch = FrontLaunch {
+        binary: env!("CARGO_BIN_EXE_sluice").into(),
+        server: server.to_owned(),
+        log: dir.path().join("front.log"),
+        flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
+    };
+    FrontProcess::start(&launch, TIMEOUT).await.unwrap()
+}
+
+fn expect_last_response(mut socket: TcpStream, request: &str) {
+    socket.write_all(request.as_bytes()).unwrap();
+    let text = io::read_to_string(socket).unwrap();
+    assert!(text.starts_with("HTTP/1.1 200") && text.contains("connection: close\r\n"), "{text}");
+}
+
+#[test]
+fn each_node_passes_the_probe_until_it_has_lost_the_leader() {
+    run(async {
+        let mut harness = ClusterHarness::start(seed(), &[]).await;
+        let learner = harness.cluster.add_node(&harness.launch).await.unwrap();
+        let front = start_front(&harness.dir, &harness.url, &["--adapter-deadline", "1s"]).await;
+        let ops_of = |id| harness.cluster.node(id).process().unwrap().ops_address().to_owned();
+        let all =
+            [ops_of(1), ops_of(2), ops_of(3), ops_of(learner), front.port_address("ops").into()];
+        for ops in &all {
+            wait_for_probe(ops, 200).await;
+        }
+        harness.kill(1);
+        harness.kill(2);
+        for ops in &all[2..] {
+            wait_for_probe(ops, 503).await;
+        }
+        let mut redis = RespClient::connect(front.port_address("redis")).unwrap();
+        assert_eq!(redis.call("SLUICE.PRODUCT 7 SHOW").unwrap().status(), "UNAVAILABLE");
+        wait_for_metric(&all[4], "sluice_port_requests_unanswered_total 1").await;
+        harness.restart(1).await;
+        for ops in &all[2..] {
+            wait_for_probe(ops, 200).await;
+        }
+    });
+}
+
+#[test]
+fn a_probed_node_fails_the_probe_at_sigterm_and_hands_over_but_serves_on() {
+    run(async {
+        let harness = ClusterHarness::start(seed(), &LONG_DRAIN).await;
+        let front = start_front(&harness.dir, &harness.url, &LONG_DRAIN).await;
+        let leader = harness.leader().await;
+        let (member, ports) =
+            (harness.cluster.node(leader).process().unwrap(), ["ops", "http", "redis"]);
+        for (process, [ops, http, redis]) in [
+            (member.id(), ports.map(|port| member.port_address(port))),
+            (front.id(), ports.map(|port| front.port_address(port))),
+        ] {
+            wait_for_probe(ops, 200).await;
+            signal(process, Signal::TERM);
+            until("the stop", async || get(ops, "/servez").text().contains("stopping")).await;
+            assert_eq!(["/servez", "/healthz"].map(|path| get(ops, path).status), [503, 200]);
+            until("another leader", async || harness.leader().await != leader).await;
+            for request in REQUESTS {
+                expect_last_response(connect(http.parse().unwrap()), request);
+            }
+            let put = RespClient::connect(redis).unwrap().call("SLUICE.PRODUCT 7 PUT 1");
+            assert_eq!(put.unwrap().status(), "done");
+            wait_for_metric(ops, r#"sluice_port_requests_total{port="http"} 2"#).await;
+            wait_for_metric(ops, r#"sluice_port_requests_total{port="redis"} 1"#).await;
+        }
+    });
+}
+
+#[test]
+fn a_node_without_probes_refuses_connections_and_completes_requests_polls_and_streams() {
+    run(async {
+        let flags = [&LONG_DRAIN[..], &["--frame-timeout", "2m"]].concat();
+        let harness = ServerHarness::start(seed(), &flags).await;
+        let front = start_front(&harness.dir, &harness.url, &flags).await;
+        let (member, ports) = (harness.server.as_ref().unwrap(), ["ops", "http", "redis"]);
+        for (process, [ops, http, redis], log) in [
+            (front.id(), ports.map(|port| front.port_address(port)), "front.log"),
+            (member.id(), ports.map(|port| member.port_address(port)), "log"),
+        ] {
+            let client = HttpClient::new(http.parse().unwrap());
+            let _idle = (connect(client.address), RespClient::connect(redis).unwrap());
+            let started = REQUESTS.map(|request| {
+                let mut socket = connect(client.address);
+                socket.write_all(&request.as_bytes()[..20]).unwrap();
+                (socket, &request[20..])
+            });
+            let group = r#"PUT /v1/groups/g {"kinds":["confirmed"],"session_timeout_ms":600000}"#;
+            for request in [group, "PUT /v1/groups/g/members/1"] {
+                assert_eq!(client.send_unchecked(request).status, 200);
+            }
+            let mut stream = client.events("/v1/groups/g/members/1/events?duration_ms=600000");
+            let poll = "POST /v1/groups/g/members/1/poll?wait_ms=30000";
+            let poll = spawn_blocking(move || client.send_unchecked(poll));
+            wait_for_metric(ops, r#"sluice_port_requests_total{port="http"} 4"#).await;
+
+            signal(process, Signal::TERM);
+            for port in [http, redis] {
+                until("a closed port", async || TcpStream::connect(port).is_err()).await;
+            }
+            while let Some((name, data)) = stream.next_message() {
+                assert_eq!(name, "batch", "{data}");
+            }
+            assert_eq!(poll.await.unwrap().status, 200);
+            started.into_iter().for_each(|(socket, rest)| expect_last_response(socket, rest));
+            let log = || fs::read_to_string(harness.dir.path().join(log)).unwrap();
+            until("the end", async || log().contains(" stopped\n")).await;
+            assert!(!log().contains("slow clients"), "{}", log());
+        }
+    });
+}
+
+#[test]
+fn a_node_that_starts_with_a_nearly_full_disk_survives_sighup() {
+    run(async {
+        let mut harness = ServerHarness::new(seed(), &[]);
+        harness.launch.flags = vec!["--disk-free-min".to_owned(), "1TiB".to_owned()];
+        harness.serve().await;
+        let server = harness.server.as_ref().unwrap();
+        signal(server.id(), Signal::HUP);
+        let log = || fs::read_to_string(&harness.launch.log).unwrap();
+        until("the message", async || log().contains("ignoring SIGHUP")).await;
+        wait_for_probe(server.ops_address(), 200).await;
+    });
+}
+
+#[test]
+fn a_front_node_survives_sighup_and_the_end_of_its_terminal() {
+    run(async {
+        let harness = ServerHarness::start(seed(), &[]).await;
+        let mut command = Command::new("setpriv");
+        command.args(["--pdeathsig", "KILL", env!("CARGO_BIN_EXE_sluice")]);
+        command.args(["front", "--json", "--server", &harness.url, "--redis-listen", "off"]);
+        command.args(["--http-listen", "127.0.0.1:0", "--ops-listen", "127.0.0.1:0"]);
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        BufReader::new(child.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        drop(child.stderr.take());
+        signal(child.id(), Signal::HUP);
+        signal(child.id(), Signal::TERM);
+        assert_eq!(child.wait().unwrap().code(), Some(0));
+    });
+}
