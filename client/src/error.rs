@@ -77,7 +77,7 @@ pub enum Error {
     #[error(
         "a table of the server is full; nothing was done; for records, tombstones and bans, raise \
         `sluice limits --records-max`; the numbers of products, hold times of a product, groups \
-        and members of a group have fixed limits"
+        and members of a group have fixed limits; `sluice status` says if memory is the limit"
     )]
     Full {
         /// The shortest useful pause before another attempt, in milliseconds. The table can stay
@@ -267,11 +267,12 @@ impl Error {
 
     /// Says which limit has caused [`Error::Full`] for a request of this kind, and what helps.
     pub fn full_explanation(request: FrameKind) -> String {
-        const RAISE: &str = "raise `sluice limits --records-max`, and send the same request again";
+        const RAISE: &str = "raise `sluice limits --records-max`, or the memory if `sluice status` \
+            asks for it, and send the same request again";
         match request {
             FrameKind::PutProduct => "the product has holds with too many different hold times, \
                 so wait until some have ended; or, for a new product, the cluster has its maximum \
-                of products, so use another cluster"
+                of products, so use another cluster; or `sluice status` asks for more memory"
                 .to_owned(),
             FrameKind::PutGroup => {
                 format!("the cluster has its maximum of {GROUPS_MAX} consumer groups: remove one")

@@ -64,6 +64,26 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 
+  - name: SluiceTooFewVoters
+    interval: 1m
+    input_series:
+      - series: 'sluice_raft_voters{job="sluice-bad",instance="a"}'
+        values: '1x40'
+      - series: 'sluice_raft_voters{job="sluice-good",instance="a"}'
+        values: '3x40'
+      - series: 'sluice_raft_voters{job="sluice-good",instance="b"}'
+        values: '1x40'
+      - series: 'sluice_raft_learners{job="sluice-bad",instance="a"}'
+        values: '2x40'
+      - series: 'sluice_raft_learners{job="sluice-good",instance="a"}'
+        values: '1x40'
+      - series: 'sluice_raft_learners{job="sluice-good",instance="b"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceTooFewVoters",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
   - name: SluiceLeadersAreLost
     interval: 1m
     input_series:
@@ -196,6 +216,44 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 
+  - name: SluiceDisksStopReservations
+    interval: 1m
+    input_series:
+      - series: 'sluice_stopped_by_disks{job="sluice-bad",instance="a"}'
+        values: '1x40'
+      - series: 'sluice_stopped_by_disks{job="sluice-good",instance="a"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceDisksStopReservations",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
+  - name: SluiceMemoryIsNearlyFull
+    interval: 1m
+    input_series:
+      - series: 'sluice_memory_fill_ratio{job="sluice-bad",instance="a"}'
+        values: '0.8x40'
+      - series: 'sluice_memory_fill_ratio{job="sluice-good",instance="a"}'
+        values: '0.79x40'
+      - series: 'sluice_memory_fill_ratio{job="sluice-good",instance="b"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceMemoryIsNearlyFull",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
+  - name: SluiceMemoryStopsReservations
+    interval: 1m
+    input_series:
+      - series: 'sluice_stopped_by_memory{job="sluice-bad",instance="a"}'
+        values: '1x40'
+      - series: 'sluice_stopped_by_memory{job="sluice-good",instance="a"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceMemoryStopsReservations",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
   - name: SluiceLedgerIsNearlyFull
     interval: 1m
     input_series:
@@ -296,6 +354,26 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 
+  - name: SluiceConnectionsAreNearlyUsedUp
+    interval: 1m
+    input_series:
+      - series: 'sluice_connections_open{job="sluice-bad",instance="a"}'
+        values: '90x40'
+      - series: 'sluice_connections_open{job="sluice-good",instance="a"}'
+        values: '89x40'
+      - series: 'sluice_connections_open{job="sluice-good",instance="b"}'
+        values: '0x40'
+      - series: 'sluice_connections_max{job="sluice-bad",instance="a"}'
+        values: '100x40'
+      - series: 'sluice_connections_max{job="sluice-good",instance="a"}'
+        values: '100x40'
+      - series: 'sluice_connections_max{job="sluice-good",instance="b"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceConnectionsAreNearlyUsedUp",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
   - name: SluiceConnectionsAreRefused
     interval: 1m
     input_series:
@@ -361,6 +439,20 @@ tests:
         values: '0x40'
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertname="SluiceReloadFails",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
+  - name: SluiceCertificateExpiresSoon
+    interval: 1m
+    input_series:
+      - series: 'sluice_tls_certificate_expiry_time_seconds{job="sluice-bad",instance="a"}'
+        values: '1728000x40'
+      - series: 'sluice_tls_certificate_expiry_time_seconds{job="sluice-good",instance="a"}'
+        values: '1900800x40'
+      - series: 'sluice_tls_certificate_expiry_time_seconds{job="sluice-good",instance="b"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceCertificateExpiresSoon",alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 

@@ -60,6 +60,17 @@ groups:
             communicate.
           runbook: docs/operate/cluster.md#check-a-cluster
 
+      - alert: SluiceTooFewVoters
+        expr: sluice_raft_voters < 3 and sluice_raft_voters + sluice_raft_learners > 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.job }} does not survive the failure of a voter. `sluice status` names the
+            learners to promote.
+          runbook: docs/operate/trouble.md#too-few-nodes-vote
+
       - alert: SluiceLeadersAreLost
         expr: |
           changes(sluice_raft_term[10m]) >= 3
@@ -166,6 +177,38 @@ groups:
             possible.
           runbook: docs/operate/trouble.md#the-disk-is-nearly-full
 
+      - alert: SluiceDisksStopReservations
+        expr: sluice_stopped_by_disks == 1
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Buyers of {{ $labels.job }} cannot reserve, because the leader or a majority lacks
+            disk space. `sluice status` names the nodes.
+          runbook: docs/operate/trouble.md#the-disk-is-nearly-full
+
+      - alert: SluiceMemoryIsNearlyFull
+        expr: sluice_memory_fill_ratio >= 0.8
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has used at least 80 percent of what its memory limit allows.
+          runbook: docs/operate/capacity.md#the-memory-limit
+
+      - alert: SluiceMemoryStopsReservations
+        expr: sluice_stopped_by_memory == 1
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Buyers of {{ $labels.job }} cannot reserve, because the leader or a majority lacks
+            memory.
+          runbook: docs/operate/capacity.md#the-memory-limit
+
       - alert: SluiceLedgerIsNearlyFull
         expr: sluice_ledger_fill_ratio >= 0.8
         for: 1m
@@ -249,6 +292,16 @@ groups:
             {{ $labels.instance }} closes connections that do not read their replies.
           runbook: docs/operate/trouble.md#hostile-clients
 
+      - alert: SluiceConnectionsAreNearlyUsedUp
+        expr: sluice_connections_open / sluice_connections_max >= 0.9
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has used at least 90 percent of its connections.
+          runbook: docs/operate/trouble.md#all-connections-are-used-up
+
       - alert: SluiceConnectionsAreRefused
         expr: increase(sluice_connections_refused_total[5m]) > 0
         labels:
@@ -305,6 +358,18 @@ groups:
             {{ $labels.instance }} cannot use its changed accounts or certificates. It would not
             start again.
           runbook: docs/operate/security.md#a-reload-fails
+
+      # 21 days is tls.expiry_warning. Change the rule if you change this setting.
+      - alert: SluiceCertificateExpiresSoon
+        expr: (sluice_tls_certificate_expiry_time_seconds > 0) - time() < 21 * 86400
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The certificate of {{ $labels.instance }} or its authority expires soon, or has
+            expired.
+          runbook: docs/operate/security.md#tls
 
       - alert: SluiceLoginsAreRefused
         expr: increase(sluice_logins_refused_total[5m]) > 0

@@ -5,6 +5,7 @@
 //! - [`accounts`]: checks tokens; [`accounts_file`]: the file that lists the accounts
 //! - [`role`]: what an account may do; [`token`]: tokens and their hashes
 //! - [`tls`]: the certificates of a node; [`test_certificates`]: creates some for a test cluster
+//! - `expiry`: when a certificate expires
 //! - [`web_guard`]: protects HTTP ports from web pages
 //!
 //! An *account* is a program or a person that connects to a node. A *user* is always a buyer.
@@ -16,6 +17,7 @@
 mod access;
 pub mod accounts;
 pub mod accounts_file;
+mod expiry;
 pub mod role;
 pub mod test_certificates;
 pub mod tls;

@@ -15,6 +15,8 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use thiserror::Error;
 
+use crate::expiry::first_expiry_seconds;
+
 /// The files of a node for TLS. All have the format PEM.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
@@ -44,6 +46,8 @@ pub struct NodeTls {
     pub server: Arc<ServerConfig>,
     /// For the connections between nodes. `None` if there is no file of certificate authorities.
     pub mutual: Option<MutualTls>,
+    /// When the certificate or one of its issuers expires, in seconds since 1970.
+    pub expiry_seconds: Option<u64>,
 }
 
 /// The settings for connections in which both sides have a certificate of the same authorities.
@@ -78,11 +82,13 @@ impl NodeTls {
             .expect("ring supports the default versions of TLS");
         let server = servers.clone().with_no_client_auth();
         let server = server.with_single_cert(chain.clone(), key.clone_key()).map_err(bad_key)?;
+        let authorities = files.ca.as_deref().map_or(Ok(Vec::new()), read_certificates)?;
+        let expiry_seconds = first_expiry_seconds(&chain, &authorities);
         let Some(ca) = &files.ca else {
-            return Ok(Self { server: Arc::new(server), mutual: None });
+            return Ok(Self { server: Arc::new(server), mutual: None, expiry_seconds });
         };
         let mut roots = RootCertStore::empty();
-        for certificate in read_certificates(ca)? {
+        for certificate in authorities {
             roots.add(certificate).map_err(file_error(ca))?;
         }
         let roots = Arc::new(roots);
@@ -111,7 +117,7 @@ impl NodeTls {
             client_verifier,
             server_verifier,
         };
-        Ok(Self { server: Arc::new(server), mutual: Some(mutual) })
+        Ok(Self { server: Arc::new(server), mutual: Some(mutual), expiry_seconds })
     }
 
     /// Checks the certificate of this node as another node with the same authorities does. Returns

@@ -40,6 +40,22 @@ use crate::time::Moment;
 /// How long clients wait before they try again while the leader's gate is shut, in milliseconds.
 const GATE_SHUT_RETRY_MS: u32 = 50;
 
+/// Which requests the memory allows. Confirms and the cancels of holds are always allowed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum MemoryLevel {
+    /// Nothing may add a record, a product or a ban.
+    Exhausted,
+    /// Buyers can neither reserve nor join a line.
+    Full,
+    /// All requests are allowed.
+    Enough,
+}
+
+impl MemoryLevel {
+    /// All levels in ascending order.
+    pub const ALL: [Self; 3] = [Self::Exhausted, Self::Full, Self::Enough];
+}
+
 /// The state that the replica thread publishes for the net threads of this node. Each node has one,
 /// and all its threads share it. Net threads load [`PublishedState::applied`] before they read
 /// product states.
@@ -50,6 +66,7 @@ pub struct PublishedState {
     leader: AtomicU64,
     write_level: AtomicU8,
     is_paused: AtomicBool,
+    memory_level: AtomicU8,
     applied: AppliedCell,
     /// The ledger clock minus the monotonic clock, in milliseconds. The subtraction wraps.
     clock_offset_ms: AtomicU64,
@@ -102,6 +119,7 @@ impl PublishedState {
             voters_offset_ms: AtomicI64::new(0),
             write_level: AtomicU8::new(WriteLevel::AllRequests as u8),
             is_paused: AtomicBool::new(false),
+            memory_level: AtomicU8::new(MemoryLevel::Enough as u8),
             clock_stop_ms: AtomicU64::new(u64::MAX),
             long_waits: AtomicU64::new(0),
             applied: AppliedCell::new(AppliedPosition::default()),
@@ -190,6 +208,21 @@ impl PublishedState {
     /// Publishes which requests the free disk space allows. Returns whether the level has changed.
     pub fn set_write_level(&self, level: WriteLevel) -> bool {
         self.write_level.swap(level as u8, Ordering::Relaxed) != level as u8
+    }
+
+    /// Which requests the memory allows.
+    pub fn memory_level(&self) -> MemoryLevel {
+        MemoryLevel::ALL[usize::from(self.memory_level.load(Ordering::Relaxed))]
+    }
+
+    /// Publishes which requests the memory allows.
+    pub fn set_memory_level(&self, level: MemoryLevel) {
+        self.memory_level.store(level as u8, Ordering::Relaxed);
+    }
+
+    /// Whether the disk and the memory allow reservations.
+    pub(crate) fn can_sell(&self) -> bool {
+        self.write_level() == WriteLevel::AllRequests && self.memory_level() == MemoryLevel::Enough
     }
 
     /// The last applied index and its ledger time. Load it BEFORE the product states that are read

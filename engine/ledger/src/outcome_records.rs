@@ -116,6 +116,10 @@ impl OutcomeRecords {
         self.rows.len() - self.list_heads.free_len - self.list_heads.refused.len
     }
 
+    pub(super) fn free_bytes(&self) -> u64 {
+        u64::from(self.list_heads.free_len) * size_of::<OutcomeRecord>() as u64
+    }
+
     pub(super) fn table_bytes(&self) -> u64 {
         self.ids.memory_bytes() + self.index.as_ref().map_or(0, LookupIndex::memory_bytes)
     }

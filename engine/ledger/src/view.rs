@@ -157,6 +157,8 @@ pub struct LedgerMemory {
     pub products: u64,
     /// The bans and their indexes.
     pub bans: u64,
+    /// The part of `records` that was freed, and that new records use first.
+    pub reusable: u64,
 }
 
 impl LedgerMemory {
@@ -414,6 +416,7 @@ impl Ledger {
                 quotas: self.quotas.table_bytes() + self.sale_quotas.table_bytes(),
                 products: self.products.memory_bytes(),
                 bans: self.bans.memory_bytes(),
+                reusable: self.records.free_bytes(),
             },
             ..LedgerTotals::default()
         };

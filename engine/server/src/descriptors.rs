@@ -13,6 +13,7 @@ use thiserror::Error;
 
 use crate::config::Config;
 use crate::peers;
+use crate::spare_connections::SPARE_CONNECTIONS;
 
 /// The maximum number of descriptors for the log, snapshots, events, the data directory, listeners,
 /// the standard streams, and a connection that is being rejected.
@@ -51,6 +52,7 @@ pub struct TooFewDescriptors {
 pub(crate) fn connections_max(config: &Config) -> Result<usize, TooFewDescriptors> {
     let peers = if config.peers.listen.is_some() { peers::DESCRIPTORS_MAX } else { 0 };
     let reserved = RESERVED_DESCRIPTORS
+        + SPARE_CONNECTIONS
         + peers
         + config.tls.certificate.as_ref().map_or(0, |_| HANDSHAKE_DESCRIPTORS)
         + DESCRIPTORS_PER_NET_THREAD * config.node.net_threads

@@ -8,6 +8,7 @@
 //! - [`events`]: the threads for the event files
 //! - [`peers`]: connections of other nodes and of operators
 //! - `descriptors`: how many connections the operating system allows
+//! - `spare_connections`: how an operator gets in when they are used up
 //! - [`config`]: the configuration
 //! - [`metrics`]: what a node reports about itself
 //! - [`first_release`]: the old names of settings, metrics and JSON fields
@@ -31,6 +32,7 @@ pub mod node;
 pub mod ops;
 pub mod peers;
 mod shared;
+mod spare_connections;
 pub mod statement;
 mod thread_waker;
 pub mod tls_mismatch;

@@ -30,6 +30,7 @@ use crate::events::writer::EventWriterHandle;
 use crate::metrics::Metrics;
 use crate::metrics::health::NodeHealth;
 use crate::peers::PeerInbox;
+use crate::spare_connections::SpareConnection;
 use crate::thread_waker::{NetWaker, ThreadWaker};
 
 /// The queues and the waker of one net thread.
@@ -62,6 +63,7 @@ pub(crate) struct AcceptedSocket {
     pub(crate) socket: OwnedFd,
     /// The state of TLS after the handshake. `None` if the connection is not encrypted.
     pub(crate) tls: Option<Box<ServerConnection>>,
+    pub(crate) spare: Option<Box<SpareConnection>>,
 }
 
 /// Lets a net thread run the replica. The scheduler either runs it on the calling thread, or wakes

@@ -30,12 +30,12 @@ const PRODUCTS: [InitialTerms; 2] = [
 
 /// Three amounts of free space in KiB. The first is enough. The second is below `DISK_FREE_MIN`, so
 /// the node stops new reservations. The third is too little for the next log segment.
-const ENOUGH_KIB: u64 = 256 << 10;
-const BELOW_MIN_KIB: u64 = 96 << 10;
+pub const ENOUGH_KIB: u64 = 256 << 10;
+pub const BELOW_MIN_KIB: u64 = 96 << 10;
 const ALMOST_FULL_KIB: u64 = 1 << 10;
 
 /// The value of `--disk-free-min` in the test of a nearly full disk.
-const DISK_FREE_MIN: &str = "128MiB";
+pub const DISK_FREE_MIN: &str = "128MiB";
 
 /// Maximum attempts to resize a disk that is in use.
 const RESIZES_MAX: usize = 100;
@@ -47,11 +47,11 @@ const SHORT_DEADLINE: Duration = Duration::from_millis(500);
 const EXIT_LOG_ERROR: i32 = 70;
 
 /// A file system in memory.
-struct MemoryFileSystem(PathBuf);
+pub struct MemoryFileSystem(PathBuf);
 
 impl MemoryFileSystem {
     /// Creates a directory, and mounts the file system there.
-    fn at(dir: PathBuf) -> Self {
+    pub fn at(dir: PathBuf) -> Self {
         fs::create_dir(&dir).unwrap();
         let disk = Self(dir);
         disk.mount(&format!("size={ENOUGH_KIB}k")).unwrap();
@@ -59,7 +59,7 @@ impl MemoryFileSystem {
     }
 
     /// Resizes the file system until this many KiB are free.
-    fn set_free_space(&self, kib: u64) {
+    pub fn set_free_space(&self, kib: u64) {
         let resized = || {
             let stat = rustix::fs::statvfs(&self.0).unwrap();
             let used = (stat.f_blocks - stat.f_bfree) * stat.f_frsize / 1024;

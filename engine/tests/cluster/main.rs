@@ -34,3 +34,4 @@ mod sales;
 mod single_node;
 mod stale_answers;
 mod statements;
+mod warnings;

@@ -71,6 +71,34 @@ fn a_selling_cluster_upgrades_node_by_node() {
     });
 }
 
+#[test]
+#[ignore = "needs the binary of a release: run `.ci/run thorough`"]
+fn a_new_leader_stops_reservations_for_the_disks_of_old_followers() {
+    let (old, new) = binaries();
+    run(async {
+        let mut harness = ClusterHarness::start_with_binary(old, seed(), &[], &[]).await;
+        for id in 1..=3 {
+            harness.stop(id).await;
+            let launch = harness.cluster.node_mut(id).launch_mut();
+            let at = launch.flags.iter().position(|flag| flag == "--disk-free-min").unwrap();
+            match id {
+                1 => launch.binary = new.to_owned(),
+                _ => launch.flags[at + 1] = "1TiB".to_owned(),
+            }
+            harness.restart(id).await;
+        }
+        harness.transfer_leadership(1).await;
+        let ops = harness.cluster.node(1).process().unwrap().ops_address();
+        let is_stopped = || {
+            let status = crate::harness::command::run_sluice(&["status", "--ops", ops]);
+            let problems = status.json["problems"].to_string();
+            let texts = ["reservations are stopped", "disk of node 2", "disk of node 3"];
+            texts.iter().all(|text| problems.contains(text)).then_some(())
+        };
+        harness.wait_until("the warnings", is_stopped).await;
+    });
+}
+
 /// The released binary, and that of this build.
 fn binaries() -> (PathBuf, &'static Path) {
     let old = std::env::var_os("SLUICE_RELEASED_BINARY");

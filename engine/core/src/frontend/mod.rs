@@ -38,6 +38,7 @@ pub mod buffer_budget;
 mod event_fetches;
 pub mod fair_queue;
 mod line_requests;
+mod memory_limit;
 mod operations;
 mod pending_frames;
 mod reserve_decision;
@@ -64,7 +65,8 @@ use self::pending_frames::{NewFrame, PendingFrame};
 use self::reserve_requests::DeferredRequest;
 use crate::gate::{Gate, LentTokens, ProductGate, ProductRules};
 use crate::ledger::key_reader::KeyReader;
-use crate::published::PublishedState;
+use crate::ledger::settings::FULL_RETRY_MS;
+use crate::published::{MemoryLevel, PublishedState};
 use crate::request::{
     FrameTexts, ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin, rows_mut,
 };
@@ -209,6 +211,11 @@ impl Frontend {
         if self.published.write_level() < request.operation().declaration().write_level() {
             self.reply_all(target, request.len(), Answer::busy(DISK_FULL_RETRY_MS));
             return;
+        }
+        let memory = self.published.memory_level();
+        if memory != MemoryLevel::Enough && self.lacks_memory_for(request, memory) {
+            let answer = Answer::full(self.published.applied(), FULL_RETRY_MS);
+            return self.reply_all(target, request.len(), answer);
         }
         if is_full {
             self.reply_all(target, request.len(), Answer::busy(BUSY_RETRY_MS));

@@ -70,14 +70,6 @@ impl Replica {
         Ok(())
     }
 
-    /// Transfers the leadership to the voter whose log is the most complete. Reachable voters are
-    /// preferred. If the transfer fails, this node continues to lead.
-    pub fn transfer_leadership_to_best(&mut self) {
-        if !self.members.is_alone() {
-            self.begin_hand_over(Successor::Best);
-        }
-    }
-
     /// Ends a joint membership that an earlier leader started. Raft does this automatically only
     /// for the leader that started it.
     pub(super) fn leave_joint_membership(&mut self) {

@@ -45,7 +45,7 @@ impl Replica {
     /// it proposes entries. `has_applied` says whether entries were just applied.
     pub(super) fn keep_time(&mut self, now: Moment, has_applied: bool) {
         let ledger_ms = self.applied.ledger().now_ms();
-        let can_sell = self.applied.published().write_level() == WriteLevel::AllRequests;
+        let can_sell = self.applied.published().can_sell();
         let own = self.ledger_clock.report(now, can_sell);
         let voters = &self.members.applied().voters;
         self.voter_clocks.exchange(now, voters, own, &mut self.outbox, |report| {

@@ -66,6 +66,8 @@ pub struct PeerStatus {
     pub silent_ms: Option<u64>,
     /// The replication progress. Only the leader knows it.
     pub progress: Option<PeerProgress>,
+    /// Whether this voter has said that it has no space for reservations.
+    pub lacks_space: bool,
 }
 
 impl PeerStatus {
@@ -121,6 +123,7 @@ impl Replica {
             .map(|node| PeerStatus {
                 node,
                 role: self.members.applied().role(node),
+                lacks_space: self.voter_clocks.lacks_space(node),
                 silent_ms: self.peer_identities.silent_ticks(node).map(|ticks| ticks * TICK_MS),
                 progress: raft.prs().get(node).filter(|_| is_leader).map(|progress| {
                     to_peer_progress(progress, self.snapshot_transfers.outgoing_progress(node))

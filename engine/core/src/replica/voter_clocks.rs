@@ -144,6 +144,11 @@ impl VoterClocks {
             && self.samples.get(&node).is_some_and(|sample| sample.can_sell)
     }
 
+    /// Whether the last response of a voter has said that it has no space for reservations.
+    pub(super) fn lacks_space(&self, node: u64) -> bool {
+        self.samples.get(&node).is_some_and(|sample| !sample.can_sell)
+    }
+
     fn system_ms(&self, now: Moment, node: u64) -> Option<u64> {
         if node == self.own_node {
             return Some(now.system_ms);

@@ -73,6 +73,11 @@ impl Default for RecentEvents {
 }
 
 impl RecentEvents {
+    /// Creates the default ring, but with at most this much memory.
+    pub fn within(bytes_max: usize) -> Self {
+        Self::new(RECENT_BYTES_MAX.min(bytes_max), BLOCKS_MAX)
+    }
+
     /// Creates a ring with a memory limit for events that are also in files, and a fixed number of
     /// blocks.
     pub fn new(bytes_max: usize, blocks_max: usize) -> Self {

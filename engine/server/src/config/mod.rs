@@ -58,7 +58,7 @@ impl Config {
 
     /// The settings for accounts, TLS and host names.
     pub fn access_settings(&self) -> AccessSettings {
-        let TlsConfig { certificate, key, ca } = self.tls.clone();
+        let TlsConfig { certificate, key, ca, .. } = self.tls.clone();
         let advertised = self.peers.list.iter().chain([&self.node.advertise]);
         let advertised = advertised.filter_map(|text| address::split_host_and_port(text));
         let advertised = advertised.map(|(host, _)| host.to_owned());

@@ -163,6 +163,8 @@ sections! {
         key: Option<PathBuf> = "tls-key", "off", SettingKind::FileOrOff;
         /// Certificate authorities that have signed the certificates of the nodes.
         ca: Option<PathBuf> = "tls-ca", "off", SettingKind::FileOrOff;
+        /// Warn this long before the certificate or its authority expires.
+        expiry_warning: Duration = "tls-expiry-warning", "21d", SettingKind::duration(0, 365 * DAY);
     }
 
     /// Connections between the nodes of a cluster, and from operators.
@@ -187,8 +189,11 @@ sections! {
     /// Limits on the resources that clients can use.
     limits: LimitsConfig {
         /// Maximum number of open connections of the client port, the Redis port and the HTTP port
-        /// together. Further connections are rejected.
+        /// together. Further connections are rejected, except those of operators.
         connections_max: usize = "connections-max", "16000", SettingKind::count(1, 1_000_000);
+        /// Memory that a member of the cluster may use. Reservations get `Full` when the ledger
+        /// needs a quarter of it. `auto` is the limit of the cgroup, if there is one.
+        memory_max: Option<u64> = "memory-max", "auto", SettingKind::Memory;
         /// Maximum unanswered frames of one connection. Beyond it, the server stops reading from
         /// the connection.
         frames_in_flight_max: u32 = "frames-in-flight-max", "64", SettingKind::count(1, FRAMES_IN_FLIGHT_MAX as u64);

@@ -199,7 +199,7 @@ fn clap_arg(setting: &'static SettingDeclaration) -> Arg {
         SettingKind::HostNames => arg.value_name("NAME,…"),
         SettingKind::PeerList => arg.value_name("HOST:PORT,…"),
         SettingKind::Count { .. } | SettingKind::Threads => arg.value_name("N"),
-        SettingKind::Size { .. } => arg.value_name("SIZE"),
+        SettingKind::Size { .. } | SettingKind::Memory => arg.value_name("SIZE"),
         SettingKind::Duration { .. } => arg.value_name("TIME"),
         SettingKind::Filter => arg.value_name("FILTER"),
         SettingKind::Io => arg.value_name("DRIVER"),

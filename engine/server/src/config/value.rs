@@ -31,6 +31,8 @@ const DURATION_UNITS: [(&str, u64); 5] =
     [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)];
 /// The maximum number of net threads.
 const THREADS_MAX: u64 = 64;
+/// The lowest memory limit at which a node can work.
+const MEMORY_BYTES_MIN: u64 = 64 << 20;
 const AUTO: &str = "auto";
 pub(super) const OFF: &str = "off";
 
@@ -61,6 +63,8 @@ pub(super) enum SettingKind {
     Threads,
     /// A number of bytes, with a unit.
     Size { low: u64, high: u64 },
+    /// A limit of memory, with a unit, or `auto`.
+    Memory,
     /// A duration, with a unit. The bounds are in milliseconds.
     Duration { low_ms: u64, high_ms: u64 },
     /// A filter for log messages.
@@ -164,7 +168,7 @@ impl SettingKind {
             {
                 Ok(SettingValue::Off)
             }
-            Self::AdapterAddress | Self::Advertised if word == AUTO => {
+            Self::AdapterAddress | Self::Advertised | Self::Memory if word == AUTO => {
                 Ok(SettingValue::Text(AUTO.to_owned()))
             }
             Self::PeerList => parse_list(text).map(SettingValue::Text).ok_or_else(unreadable),
@@ -195,7 +199,7 @@ impl SettingKind {
             Self::Threads | Self::Count { .. } => {
                 self.check_range(read_count(text).map_err(refused)?).map(SettingValue::Count)
             }
-            Self::Size { .. } => {
+            Self::Size { .. } | Self::Memory => {
                 self.check_range(read_size(text).map_err(refused)?).map(SettingValue::Size)
             }
             Self::Duration { .. } => {
@@ -233,6 +237,7 @@ impl SettingKind {
             ),
             Self::Bool => "true or false".to_owned(),
             Self::Count { low, high } => format!("a whole number from {low} to {high}"),
+            Self::Memory => format!("auto, or a size of at least {}MiB", MEMORY_BYTES_MIN >> 20),
             Self::Threads => format!("auto, or a whole number from 1 to {THREADS_MAX}"),
             Self::Size { low, high } => {
                 format!(
@@ -259,6 +264,7 @@ impl SettingKind {
         let (low, high) = match self {
             Self::Count { low, high } | Self::Size { low, high } => (*low, *high),
             Self::Duration { low_ms, high_ms } => (*low_ms, *high_ms),
+            Self::Memory => (MEMORY_BYTES_MIN, u64::MAX),
             Self::Threads => (1, THREADS_MAX),
             _ => return Ok(number),
         };
@@ -341,6 +347,7 @@ from_value! {
     bool: SettingValue::Bool(on) => Some(*on);
     u32: SettingValue::Count(n) => u32::try_from(*n).ok();
     u64: SettingValue::Count(n) => Some(*n), SettingValue::Size(n) => Some(*n);
+    Option<u64>: SettingValue::Size(n) => Some(Some(*n)), SettingValue::Text(_) => Some(None);
     usize:
         SettingValue::Count(n) => usize::try_from(*n).ok(),
         SettingValue::Size(n) => usize::try_from(*n).ok();

@@ -80,6 +80,8 @@ macro_rules! metrics {
             pub rates: AnswerRatesCell,
             /// The members of the cluster.
             pub members: LatestSample<ClusterStatus>,
+            /// The warnings of all connected members.
+            pub warnings: LatestSample<Vec<String>>,
             /// The consumer groups. Empty unless this node is the leader.
             pub groups: LatestSample<Vec<GroupStats>>,
             /// The lines of the sales.
@@ -132,6 +134,8 @@ metrics! {
     handshakes_failed: Counter = "sluice_tls_handshakes_failed",
     /// Errors in the changed files for accounts and TLS. The node uses the previous files.
     reload_errors: UnsignedGauge = "sluice_reload_errors",
+    /// When the certificate or its authority expires, in seconds since 1970. 0 without TLS.
+    certificate_expiry: UnsignedGauge = "sluice_tls_certificate_expiry_time_seconds",
     /// Maximum number of open connections.
     connections_max: UnsignedGauge = "sluice_connections_max",
     /// Connections whose next request waits for capacity.
@@ -184,10 +188,21 @@ metrics! {
     log_disk_bytes: UnsignedGauge = "sluice_log_disk_bytes",
     /// Free space in the file system of the data directory.
     disk_free_bytes: UnsignedGauge = "sluice_disk_free_bytes",
+    /// 1 on a leader that stops reservations, because it or a majority lacks disk space.
+    stopped_by_disks: UnsignedGauge = "sluice_stopped_by_disks",
     /// First log index that is still stored.
     log_first_index: UnsignedGauge = "sluice_log_first_index",
     /// Last log index that is durable on this node.
     log_last_index: UnsignedGauge = "sluice_log_last_index",
+
+    /// Memory limit, from the cgroup or the setting. 0 if there is none.
+    memory_limit_bytes: UnsignedGauge = "sluice_memory_limit_bytes",
+    /// Memory of the process, without the pages of files.
+    memory_resident_bytes: UnsignedGauge = "sluice_memory_resident_bytes",
+    /// How much is used of what the memory limit allows. At 1, the node is full.
+    memory_fill_ratio: Gauge<f64, AtomicU64> = "sluice_memory_fill_ratio",
+    /// 1 on a leader that answers Full, because it or a majority lacks memory.
+    stopped_by_memory: UnsignedGauge = "sluice_stopped_by_memory",
 
     /// Snapshots written.
     snapshots_written: Counter = "sluice_snapshots_written",
@@ -223,6 +238,10 @@ metrics! {
     /// Event reads that failed because a file is damaged or unreadable.
     event_reads_failed: Counter = "sluice_events_reads_failed",
 
+    /// Members that vote.
+    voters: UnsignedGauge = "sluice_raft_voters",
+    /// Members that do not vote.
+    learners: UnsignedGauge = "sluice_raft_learners",
     /// Raft term.
     term: UnsignedGauge = "sluice_raft_term",
     /// Raft role of this node: 1 for the current role, 0 for the others.
@@ -370,6 +389,7 @@ impl Collector for FrontMetrics {
             "sluice_logins_refused",
             "sluice_requests_forbidden",
             "sluice_tls_handshakes_failed",
+            "sluice_tls_certificate_expiry_time_seconds",
             "sluice_reload_errors",
         ];
         self.0.encode_declared(&mut encoder, |name| NAMES.contains(&name))

@@ -45,6 +45,9 @@ stats! {
     Stats(metrics: &Metrics, health: &NodeHealth, totals: &StockTotals) {
         /// The identity and the condition of the node.
         node: NodeStats = NodeStats::new(metrics, health.condition_and_reason());
+        /// The warnings of all connected members: what is wrong, and what to do.
+        #[serde(default)]
+        warnings: Vec<String> = metrics.warnings.get();
         /// The totals of the ledger.
         ledger: LedgerStats = LedgerStats::new(metrics, health, totals);
         /// The holds of all products by age. At most [`holds::HOLDS_COUNTED_MAX`] are counted.
@@ -103,6 +106,12 @@ stats! {
         /// The number of errors in the files for accounts and TLS, at the last reload.
         #[serde(default)]
         reload_errors: u64 = metrics.reload_errors.get();
+        /// The memory limit in bytes. 0 if there is none.
+        #[serde(default)]
+        memory_limit_bytes: u64 = metrics.memory_limit_bytes.get();
+        /// How much is used of what this limit allows. At 1, the node is full.
+        #[serde(default)]
+        memory_fill_ratio: f64 = metrics.memory_fill_ratio.get();
     }
 
     /// Replication between the nodes.

@@ -13,6 +13,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use sluice_adapter::ConnectionSlot;
 use sluice_core::session::{ServerInfo, ServerSession};
 use sluice_protocol::FaultCode;
+use tokio::sync::Semaphore;
 
 use super::driver::{
     ACCEPTS_PER_WAIT_MAX, ClientSocket, InputMode, LISTENER, OutgoingBytes, SocketDriver,
@@ -20,6 +21,7 @@ use super::driver::{
 };
 use super::handshakes::HandshakeQueue;
 use crate::shared::{AcceptedSocket, NodeShared};
+use crate::spare_connections::{SPARE_CONNECTIONS, SpareConnection};
 
 /// How long the acceptor waits after an error, usually because no file descriptor is free.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
@@ -32,6 +34,7 @@ const ACCEPTS_PER_TURN: usize = 128;
 pub(super) struct Acceptor {
     listener: TcpListener,
     connections_max: usize,
+    free_spares: Arc<Semaphore>,
     server_info: ServerInfo,
     shared: Arc<NodeShared>,
     /// `None` if the node does not use TLS.
@@ -56,6 +59,7 @@ impl Acceptor {
         Self {
             listener,
             connections_max,
+            free_spares: Arc::new(Semaphore::new(SPARE_CONNECTIONS)),
             server_info,
             shared,
             handshakes,
@@ -79,7 +83,10 @@ impl Acceptor {
     /// Passes an accepted connection to a net thread, or rejects it.
     pub(super) fn admit(&mut self, stream: TcpStream) {
         let metrics = &self.shared.metrics;
-        if self.free_connections() == 0 {
+        let is_full = self.free_connections() == 0;
+        let take_spare = || SpareConnection::take(&self.free_spares, &metrics.connections_refused);
+        let spare = is_full.then(take_spare).flatten();
+        if is_full && spare.is_none() {
             metrics.connections_refused.inc();
             if self.handshakes.is_some() {
                 // After a fault without encryption, the client would assume that there is no TLS.
@@ -98,9 +105,12 @@ impl Acceptor {
         // about to fail too.
         let _: io::Result<()> = stream.set_nodelay(true);
         match &self.handshakes {
-            Some(handshakes) => handshakes.push(stream, self.next_thread),
-            None => self.shared.nets[self.next_thread]
-                .add_connection(AcceptedSocket { socket: stream.into(), tls: None }),
+            Some(handshakes) => handshakes.push(stream, spare, self.next_thread),
+            None => self.shared.nets[self.next_thread].add_connection(AcceptedSocket {
+                socket: stream.into(),
+                tls: None,
+                spare,
+            }),
         }
         self.next_thread = (self.next_thread + 1) % self.shared.nets.len();
     }

@@ -20,6 +20,7 @@ use super::session::ConnectionSession;
 use super::stall::ReplyStall;
 use crate::config::LimitsConfig;
 use crate::metrics::labels::FaultLabel;
+use crate::spare_connections::SpareConnection;
 
 /// How many bytes a connection may always buffer, even if memory is short. This is enough for a
 /// request with one item.
@@ -46,6 +47,7 @@ pub(super) struct ClientConnection {
     session: Box<dyn ConnectionSession>,
     /// `None` before the hello, and after the token was refused.
     login: Option<Login>,
+    spare: Option<Box<SpareConnection>>,
     /// When the roles or the groups of the login last changed, in microseconds of the node's clock.
     account_changed_us: Option<u64>,
     /// The client has closed its sending side. It may still read replies.
@@ -84,11 +86,17 @@ enum WaitReason {
 }
 
 impl ClientConnection {
-    pub(super) fn new(id: u64, session: Box<dyn ConnectionSession>, now: Instant) -> Self {
+    pub(super) fn new(
+        id: u64,
+        session: Box<dyn ConnectionSession>,
+        spare: Option<Box<SpareConnection>>,
+        now: Instant,
+    ) -> Self {
         Self {
             id,
             session,
             login: None,
+            spare,
             account_changed_us: None,
             is_half_closed: false,
             is_socket_full: false,
@@ -222,7 +230,11 @@ impl ClientConnection {
     pub(super) fn next_deadline(&self, context: &NetContext) -> (Instant, FaultCode) {
         let (progress, limits) = (self.session.progress(), &context.limits);
         if !progress.is_handshake_done {
-            return (self.opened + limits.handshake_timeout, FaultCode::HandshakeTimeout);
+            let spare = self.spare.as_deref();
+            let timeout = SpareConnection::handshake_timeout(spare, limits.handshake_timeout);
+            let fault =
+                spare.map_or(FaultCode::HandshakeTimeout, |_| FaultCode::TooManyConnections);
+            return (self.opened + timeout, fault);
         }
         if let Some(since) = self.waits_for_client_since() {
             return (since + limits.frame_timeout, FaultCode::IdleTimeout);
@@ -342,7 +354,13 @@ impl ClientConnection {
             Ok(SessionEvent::Hello { name, token }) => {
                 tracing::debug!(connection = self.id, name, "handshake received");
                 match requests.accounts().log_in(token) {
-                    Ok(login) => self.login = Some(login),
+                    Ok(login) => {
+                        if self.spare.as_mut().is_some_and(|it| !it.admit(&name, login.account())) {
+                            self.session.close(FaultCode::TooManyConnections);
+                            return false;
+                        }
+                        self.login = Some(login);
+                    }
                     Err(error) => {
                         self.refuse_login(error, requests);
                         return false;

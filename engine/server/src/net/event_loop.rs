@@ -25,6 +25,7 @@ use super::requests::{RequestExchange, SHARED_FRAME};
 use super::session::ConnectionSession;
 use crate::config::LimitsConfig;
 use crate::shared::NodeShared;
+use crate::spare_connections::SpareConnection;
 
 /// Interval between checks of request deadlines and of the buffer memory.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -87,8 +88,13 @@ impl EventLoop {
     }
 
     /// Adds a connection with a new id.
-    pub(super) fn accepted(&mut self, id: u64, session: Box<dyn ConnectionSession>) {
-        let mut connection = ClientConnection::new(id, session, self.context.now);
+    pub(super) fn accepted(
+        &mut self,
+        id: u64,
+        session: Box<dyn ConnectionSession>,
+        spare: Option<Box<SpareConnection>>,
+    ) {
+        let mut connection = ClientConnection::new(id, session, spare, self.context.now);
         connection.start(&mut self.context);
         let entry = ConnectionEntry { connection, interest: None, timer: None, is_changed: true };
         self.connections.insert(id, entry);

@@ -19,6 +19,7 @@ use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
 
 use crate::shared::{AcceptedSocket, NodeShared};
+use crate::spare_connections::SpareConnection;
 
 /// The thread has this much less priority than the others, in the units of `nice`. On a busy core,
 /// it gets a third of the time of another thread.
@@ -32,7 +33,9 @@ const FRAME_START: u8 = b'S';
 
 /// The queue of the thread. `limits.connections_max` limits its length, because its sockets count
 /// as open connections. The thread ends when this value is dropped.
-pub(super) struct HandshakeQueue(mpsc::UnboundedSender<(TcpStream, usize)>);
+pub(super) struct HandshakeQueue(
+    mpsc::UnboundedSender<(TcpStream, Option<Box<SpareConnection>>, usize)>,
+);
 
 /// What all handshakes use.
 struct HandshakeContext {
@@ -57,8 +60,8 @@ impl HandshakeQueue {
                 tracing::warn!(%error, "cannot lower the priority of the thread for TLS handshakes");
             }
             runtime.block_on(async {
-                while let Some((stream, net_thread)) = receiver.recv().await {
-                    tokio::spawn(Arc::clone(&context).serve(stream, net_thread));
+                while let Some((stream, spare, net_thread)) = receiver.recv().await {
+                    tokio::spawn(Arc::clone(&context).serve(stream, spare, net_thread));
                 }
             });
         };
@@ -67,16 +70,31 @@ impl HandshakeQueue {
 
     /// Adds a socket that already counts as open. After the handshake, it goes to the net thread
     /// with this index.
-    pub(super) fn push(&self, stream: TcpStream, net_thread: usize) {
-        self.0.send((stream, net_thread)).expect("the thread runs until its queue is dropped");
+    pub(super) fn push(
+        &self,
+        stream: TcpStream,
+        spare: Option<Box<SpareConnection>>,
+        net_thread: usize,
+    ) {
+        self.0
+            .send((stream, spare, net_thread))
+            .expect("the thread runs until its queue is dropped");
     }
 }
 
 impl HandshakeContext {
-    async fn serve(self: Arc<Self>, stream: TcpStream, net_thread: usize) {
-        let result = tokio::time::timeout(self.timeout, self.handshake(stream)).await;
+    async fn serve(
+        self: Arc<Self>,
+        stream: TcpStream,
+        spare: Option<Box<SpareConnection>>,
+        net_thread: usize,
+    ) {
+        let timeout = SpareConnection::handshake_timeout(spare.as_deref(), self.timeout);
+        let result = tokio::time::timeout(timeout, self.handshake(stream)).await;
         match result.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-            Ok(socket) => self.shared.nets[net_thread].add_connection(socket),
+            Ok(socket) => {
+                self.shared.nets[net_thread].add_connection(AcceptedSocket { spare, ..socket });
+            }
             Err(error) => {
                 tracing::debug!(%error, "the TLS handshake with a client failed");
                 self.shared.metrics.connections_open.dec();
@@ -102,7 +120,7 @@ impl HandshakeContext {
         let stream = stream.into_std()?;
         // The drivers get all sockets in the mode in which the kernel has created them.
         stream.set_nonblocking(false)?;
-        Ok(AcceptedSocket { socket: stream.into(), tls: Some(Box::new(tls)) })
+        Ok(AcceptedSocket { socket: stream.into(), tls: Some(Box::new(tls)), spare: None })
     }
 
     /// Sends a fault without encryption.

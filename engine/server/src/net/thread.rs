@@ -199,7 +199,8 @@ impl NetThread<'_> {
         else {
             return;
         };
-        while let Some(AcceptedSocket { socket: stream, tls }) = shared.nets[*index].accepted.pop()
+        while let Some(AcceptedSocket { socket: stream, tls, spare }) =
+            shared.nets[*index].accepted.pop()
         {
             self.last_id += 2;
             let slot = ConnectionSlot(shared.metrics.connections_open.clone());
@@ -207,9 +208,13 @@ impl NetThread<'_> {
             let session = ServerSession::new(server_info.clone());
             match tls {
                 Some(tls) => {
-                    event_loop.accepted(self.last_id, Box::new(TlsSession::new(session, tls)));
+                    event_loop.accepted(
+                        self.last_id,
+                        Box::new(TlsSession::new(session, tls)),
+                        spare,
+                    );
                 }
-                None => event_loop.accepted(self.last_id, Box::new(session)),
+                None => event_loop.accepted(self.last_id, Box::new(session), spare),
             }
         }
     }

@@ -126,7 +126,7 @@ fn local_connect(shared: Arc<NodeShared>) -> LocalConnect {
         let (client_side, server_side) = UnixStream::pair()?;
         let net = &shared.nets[next_thread.fetch_add(1, Ordering::Relaxed) % shared.nets.len()];
         shared.metrics.connections_open.inc();
-        net.add_connection(AcceptedSocket { socket: server_side.into(), tls: None });
+        net.add_connection(AcceptedSocket { socket: server_side.into(), tls: None, spare: None });
         Ok(client_side)
     })
 }

@@ -9,7 +9,9 @@
 //! Deliberately not here: the level that each request needs ([`WriteLevel`]).
 
 use std::path::Path;
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use sluice_core::published::WriteLevel;
 use sluice_storage::file_system::DiskPath;
 
@@ -27,6 +29,15 @@ pub(super) struct DiskSpace {
     dir: DiskPath,
     /// The levels above the lowest one in ascending order, with the free bytes that each requires.
     levels: [(WriteLevel, u64); 3],
+    queued_event_bytes_max: u64,
+    current: Arc<Mutex<DiskLevels>>,
+}
+
+/// The lower of these levels is published.
+#[derive(Debug)]
+struct DiskLevels {
+    own: WriteLevel,
+    majority: WriteLevel,
 }
 
 impl DiskSpace {
@@ -44,7 +55,26 @@ impl DiskSpace {
             (WriteLevel::ExistingReservations, confirms_min),
             (WriteLevel::AllRequests, reservations_min),
         ];
-        Self { dir: dir.into(), levels }
+        let all = WriteLevel::AllRequests;
+        let current = Arc::new(Mutex::new(DiskLevels { own: all, majority: all }));
+        Self { dir: dir.into(), levels, queued_event_bytes_max: QUEUED_EVENT_BYTES_MAX, current }
+    }
+
+    /// Lowers the limit for unwritten events.
+    pub(super) fn with_events_within(self, bytes: u64) -> Self {
+        Self { queued_event_bytes_max: bytes.min(QUEUED_EVENT_BYTES_MAX), ..self }
+    }
+
+    /// The level of this node's disk at the last check.
+    pub(super) fn own_level(&self) -> WriteLevel {
+        self.current.lock().own
+    }
+
+    /// Limits the published level to what the disks of a majority allow.
+    pub(super) fn set_majority_level(&self, level: WriteLevel, shared: &NodeShared) {
+        let mut current = self.current.lock();
+        current.majority = level;
+        shared.published.set_write_level(level.min(current.own));
     }
 
     /// Checks the disk and publishes the current level. Any thread may call it.
@@ -55,12 +85,17 @@ impl DiskSpace {
         });
         shared.metrics.disk_free_bytes.set(free_bytes);
         let queued_event_bytes = shared.event_writer.queued_bytes();
-        let (disk_level, event_level) =
-            (self.level_on_disk(free_bytes), level_in_memory(queued_event_bytes));
+        let (disk_level, event_level) = (
+            self.level_on_disk(free_bytes),
+            level_in_memory(queued_event_bytes, self.queued_event_bytes_max),
+        );
         let level = disk_level.min(event_level);
-        if !shared.published.set_write_level(level) {
+        let mut current = self.current.lock();
+        if std::mem::replace(&mut current.own, level) == level {
             return;
         }
+        shared.published.set_write_level(level.min(current.majority));
+        drop(current);
         if level == WriteLevel::AllRequests {
             tracing::info!(
                 free_bytes,
@@ -91,8 +126,8 @@ impl DiskSpace {
 
 /// Returns the level for this many bytes of unwritten events. Confirms and cancels create events
 /// too, so they are stopped at twice the limit.
-fn level_in_memory(queued_bytes: u64) -> WriteLevel {
-    match queued_bytes / QUEUED_EVENT_BYTES_MAX {
+fn level_in_memory(queued_bytes: u64, bytes_max: u64) -> WriteLevel {
+    match queued_bytes / bytes_max {
         0 => WriteLevel::AllRequests,
         1 => WriteLevel::ExistingReservations,
         _ => WriteLevel::GroupCommands,
@@ -144,6 +179,9 @@ mod tests {
     fn unwritten_events_stop_reservations_first() {
         let queued_bytes = [0, 256 * MIB - 1, 256 * MIB, 512 * MIB - 1, 512 * MIB];
         let [_, groups, existing, all] = WriteLevel::ALL;
-        assert_eq!(queued_bytes.map(level_in_memory), [all, all, existing, existing, groups]);
+        assert_eq!(
+            queued_bytes.map(|bytes| level_in_memory(bytes, QUEUED_EVENT_BYTES_MAX)),
+            [all, all, existing, existing, groups]
+        );
     }
 }

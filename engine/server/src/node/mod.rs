@@ -18,6 +18,7 @@
 //! - `drain`: how a stopping node gives up its clients
 //! - `error`: why a node did not start
 //! - `disk_space`: which requests the free disk space allows
+//! - `memory`, `cgroup`: the memory limit; `resources`, `warnings`: the state of all members
 //! - `readiness`, `capacity`, `clock_monitor`: what the node reports about its condition
 //! - `upgrade`: a process that cannot read its data waits for a newer version
 //!
@@ -28,6 +29,7 @@
 mod adapters;
 mod bootstrap;
 mod capacity;
+mod cgroup;
 mod clock_monitor;
 mod cluster_status;
 mod disk_space;
@@ -38,6 +40,7 @@ mod front;
 mod listed_start;
 mod listed_votes;
 mod log_writer;
+mod memory;
 mod operators;
 mod peer_driver;
 mod peer_port;
@@ -45,10 +48,12 @@ mod product_check;
 mod readiness;
 mod recovery;
 mod replica_loop;
+mod resources;
 mod scheduler;
 mod services;
 mod snapshot_worker;
 mod upgrade;
+mod warnings;
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -63,6 +68,7 @@ use sluice_core::frontend::FILE_READS_MAX;
 use sluice_core::published::PublishedState;
 use sluice_core::replica::{CHUNK_LEN, LOG_STEPS_MAX, Replica, ReplicaConfig};
 use sluice_core::session::ServerInfo;
+use sluice_core::stream::RecentEvents;
 use sluice_protocol::{ClusterId, NodeId};
 use sluice_storage::data_dir::DataDir;
 use sluice_storage::failpoint::{self, Point};
@@ -76,11 +82,13 @@ pub use self::error::NodeError;
 use self::event_threads::EventThreads;
 pub use self::front::{FrontNode, FrontUpstream};
 use self::log_writer::LogWriter;
+use self::memory::{fit_to_memory, part_of_memory};
 use self::peer_driver::PeerDriver;
 use self::peer_port::PeerPortParts;
 use self::recovery::RecoveredNode;
 pub use self::recovery::RecoveryError;
 use self::replica_loop::ReplicaLoop;
+use self::resources::ResourceMonitor;
 use self::scheduler::NodeScheduler;
 use self::services::NodeServices;
 use self::snapshot_worker::{SnapshotFiles, SnapshotJob};
@@ -130,6 +138,7 @@ impl Node {
     /// [`NodeError`].
     pub fn start(config: &Config) -> Result<Self, NodeError> {
         failpoint::load_plan();
+        let config = &fit_to_memory(config);
         let (services, ops, file_watcher) = NodeServices::start(config, OpsScope::Member)?;
         let config = &listed_start::prepare(config, &services)?;
         let NodeServices { metrics, access, health, .. } = &services;
@@ -330,12 +339,13 @@ fn new_scheduler(
     outbox: Option<PeerOutbox>,
 ) -> Arc<NodeScheduler> {
     let rate_limiter = peers::RateLimiter::new(config.peers.snapshot_rate, CHUNK_LEN as u64);
-    let disk_space = DiskSpace::new(&config.node.data, &config.log);
+    let disk_space = DiskSpace::new(&config.node.data, &config.log)
+        .with_events_within(part_of_memory(config, 8));
     let replica = ReplicaLoop::new(
         Arc::clone(shared),
         replica,
         snapshot_jobs,
-        disk_space.clone(),
+        ResourceMonitor::new(config, disk_space.clone()),
         PeerDriver::new(Arc::clone(shared), outbox, rate_limiter),
         config.stream.lag_alarm_age.as_millis() as u64,
     );
@@ -364,7 +374,8 @@ fn listen_for_peers(address: SocketAddr) -> Result<TcpListener, NodeError> {
 fn new_published(config: &Config, opened: &RecoveredNode) -> PublishedState {
     let records = opened.recovered.ledger.totals().records as usize;
     let keys = config.limits.records_expected.max(records + records / 4);
-    PublishedState::new(opened.identity.node, keys, opened.hash_key)
+    let events = RecentEvents::within(part_of_memory(config, 32) as usize);
+    PublishedState::with_recent_events(opened.identity.node, keys, opened.hash_key, events)
         .with_lookup_index(config.node.lookup_index)
         .with_refusal_limits(config.limits.refusal_limits())
 }

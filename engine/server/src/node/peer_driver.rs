@@ -15,7 +15,7 @@ use sluice_core::replica::{
 
 use super::cluster_status;
 use super::operators::OperatorRequests;
-use crate::peers::{PeerOutbox, RateLimiter};
+use crate::peers::{NodeReport, PeerOutbox, RateLimiter};
 use crate::shared::NodeShared;
 
 /// Maximum messages that the replica receives in one iteration. Without this limit, a burst of
@@ -125,6 +125,16 @@ impl PeerDriver {
             self.operators.handle(request, replica, outbox, inbox, now_ms);
         }
         had_input
+    }
+
+    /// The last report of a connected peer.
+    pub(super) fn report_of(&self, node: u64) -> Option<NodeReport> {
+        self.outbox.as_ref()?.connection_status(node)?.report
+    }
+
+    pub(super) fn is_connected(&self, node: u64) -> bool {
+        let status = self.outbox.as_ref().and_then(|outbox| outbox.connection_status(node));
+        status.is_some_and(|status| status.is_connected)
     }
 
     /// The reason why this node cannot follow the leader until it is upgraded.

@@ -37,7 +37,8 @@ fn update_condition(shared: &NodeShared, replica: &Replica, peer_driver: &PeerDr
         (true, WriteLevel::AllRequests) => {}
         (true, level) => {
             health.set_not_ready(format!(
-                "the disk is nearly full or too slow: {}. Free some disk space",
+                "the disk is nearly full or too slow: {}. Free some disk space on this node or on \
+                its followers",
                 describe_level(level)
             ));
         }

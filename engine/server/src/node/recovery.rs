@@ -19,6 +19,7 @@ use sluice_storage::wal::{LogOptions, LogStore};
 use thiserror::Error;
 
 use super::bootstrap::{self, BootstrapError};
+use super::memory::part_of_memory;
 use crate::config::Config;
 
 /// Why a data directory cannot be used. The failed attempt has not lost any data in it.
@@ -83,8 +84,11 @@ pub(super) struct RecoveredNode {
 /// Opens the data directory. If it does not contain a node yet, creates a new cluster in it, but
 /// only if the node has no peer port.
 pub(super) fn open(config: &Config) -> Result<RecoveredNode, RecoveryError> {
-    let log_options =
-        || LogOptions { open_timeout: config.log.open_timeout, ..LogOptions::default() };
+    let log_options = || LogOptions {
+        open_timeout: config.log.open_timeout,
+        new_segment_len_max: part_of_memory(config, 16),
+        ..LogOptions::default()
+    };
     first_release::convert(&config.node.data, log_options())?;
     let mut data_dir = DataDir::open(&config.node.data).map_err(StorageError::from)?;
     let (nonce, hash_key) = (bootstrap::random_u64()?, HashKey::new(bootstrap::random_u128()?));

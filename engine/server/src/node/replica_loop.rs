@@ -11,7 +11,6 @@ use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
 
 use prometheus_client::metrics::counter::Counter;
-use sluice_core::published::WriteLevel;
 use sluice_core::replica::{self, Divergence, Replica, ReplicaActions};
 use sluice_core::stream::EventLogStep;
 use sluice_core::time::Moment;
@@ -19,11 +18,11 @@ use sluice_storage::failpoint::{self, Point};
 
 use super::capacity::report_capacity;
 use super::clock_monitor::{ClockMonitor, log_jump};
-use super::disk_space::DiskSpace;
 use super::drain::Resignation;
 use super::peer_driver::PeerDriver;
 use super::product_check::check_products;
 use super::readiness::update_readiness;
+use super::resources::ResourceMonitor;
 use super::snapshot_worker::{CHUNKS_IN_PROGRESS_MAX, SnapshotJob};
 use crate::metrics::cells::StockTotals;
 use crate::metrics::groups::GroupLagMonitor;
@@ -69,7 +68,7 @@ pub(super) struct ReplicaLoop {
     steps_in_progress: VecDeque<(u64, Instant, Option<u64>)>,
     /// Net threads that must be woken to fetch completed requests.
     nets_to_wake: Vec<bool>,
-    disk_space: DiskSpace,
+    resources: ResourceMonitor,
     peer_driver: PeerDriver,
     groups: GroupLagMonitor,
     clocks: ClockMonitor,
@@ -77,9 +76,6 @@ pub(super) struct ReplicaLoop {
     /// The leadership that was last logged: whether this node accepts requests, and the id of the
     /// leader.
     reported_leadership: (bool, u64),
-    /// Whether the last check admitted all requests. It does not if the disk is nearly full, or too
-    /// slow to write the events.
-    had_disk_space: bool,
     /// The times of the next tick and of the next sample, in milliseconds of the node's clock.
     next_tick_ms: u64,
     next_sample_ms: u64,
@@ -128,7 +124,7 @@ impl ReplicaLoop {
         shared: Arc<NodeShared>,
         replica: Replica,
         jobs: SyncSender<SnapshotJob>,
-        disk_space: DiskSpace,
+        resources: ResourceMonitor,
         peer_driver: PeerDriver,
         lag_alarm_age_ms: u64,
     ) -> Self {
@@ -140,13 +136,12 @@ impl ReplicaLoop {
             jobs,
             chunks_in_progress: 0,
             steps_in_progress: VecDeque::new(),
-            disk_space,
+            resources,
             peer_driver,
             groups: GroupLagMonitor::new(lag_alarm_age_ms),
             clocks: ClockMonitor::default(),
             resignation: Resignation::default(),
             reported_leadership: (false, 0),
-            had_disk_space: true,
             next_tick_ms: 0,
             next_sample_ms: 0,
             next_totals_ms: 0,
@@ -167,6 +162,8 @@ impl ReplicaLoop {
         if now.mono_ms >= self.next_sample_ms {
             self.next_sample_ms = now.mono_ms + METRICS_INTERVAL_MS;
             self.sample_metrics();
+        } else if self.resources.is_due(&self.shared, now.mono_ms) {
+            self.resources.check(&self.shared, &mut self.replica, &self.peer_driver);
         }
         let must_stop = self.resignation.step(&self.shared, &mut self.replica, now.mono_ms);
         if self.stop_deadline_ms.is_none() && must_stop {
@@ -200,6 +197,7 @@ impl ReplicaLoop {
         self.run_actions(log_wake);
         let has_work = self.next_work_ms(now) < self.next_turn_ms
             || !self.is_serving()
+            || self.resources.memory.needs_totals(&self.shared.metrics)
             || !self.shared.replica_requests.is_empty();
         if has_work {
             self.shared.replica.wake();
@@ -433,24 +431,20 @@ impl ReplicaLoop {
             self.next_totals_ms = now.mono_ms + intervals * METRICS_INTERVAL_MS;
         }
         self.sample_group_metrics(ledger_ms);
-        self.disk_space.update_admission(shared);
-        // A leader without disk space cannot sell, and another node may have space. The transfer is
-        // tried only once, because all nodes may lack space.
-        let has_disk_space = shared.published.write_level() == WriteLevel::AllRequests;
-        if std::mem::replace(&mut self.had_disk_space, has_disk_space) && !has_disk_space {
-            self.replica.transfer_leadership_to_best();
-        }
+        self.resources.disk.update_admission(shared);
+        self.resources.check(shared, &mut self.replica, &self.peer_driver);
         self.peer_driver.update_members(&mut self.replica);
         update_readiness(shared, &self.replica, &self.peer_driver);
     }
 
     /// Samples the totals of the ledger, which has applied the entries up to `index`. Returns the
     /// number of products.
-    fn sample_totals(&self, index: u64, now_ms: u64) -> u64 {
+    fn sample_totals(&mut self, index: u64, now_ms: u64) -> u64 {
         let (shared, metrics) = (&self.shared, &self.shared.metrics);
         let hold_ages = self.replica.ledger().hold_ages(now_ms, HOLDS_COUNTED_MAX);
         let totals = self.replica.totals();
         report_capacity(shared, &totals, self.replica.ledger().settings());
+        self.resources.memory.record_totals(&totals, metrics);
         metrics.ledger_memory_bytes.set(totals.memory.total());
         let held_units = totals.held.saturating_add(totals.held_unlimited);
         metrics.totals.set(StockTotals {

@@ -260,6 +260,8 @@ fn health_response(
 }
 
 async fn metrics_text(State(state): State<OpsState>) -> Response {
+    let expiry_seconds = state.guard.access.tls().and_then(|tls| tls.expiry_seconds);
+    state.metrics.certificate_expiry.set(expiry_seconds.unwrap_or(0));
     let mut text = String::with_capacity(64 * 1024);
     let encoded = encode_registry(&mut text, &state.registry);
     first_release::add_old_metrics(&mut text);

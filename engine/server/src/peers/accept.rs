@@ -51,7 +51,7 @@ struct PeerPort {
 /// The other side of a connection, after it has proved who it is.
 enum AcceptedParty {
     /// A node of this cluster, the key for the reply to it, and the secret that it has proved.
-    Peer(PeerIdentity, ProofKey, ClusterSecret),
+    Peer((PeerIdentity, ConnectionOpener), ProofKey, ClusterSecret),
     /// A node that knows the cluster secret and has a question, and the key for the answer.
     Listed(PeerInquiry, ProofKey),
     /// An operator whose account may send this request.
@@ -217,7 +217,8 @@ async fn identify(
             // sender's new address.
             inbox.learn_addresses(&addresses);
             check_nodes(&sender, handshake.to_node, &inbox.own_identity)?;
-            Ok(AcceptedParty::Peer(sender, key, secret))
+            let opener = ConnectionOpener::Peer { wants_reports: handshake.wants_reports };
+            Ok(AcceptedParty::Peer((sender, opener), key, secret))
         }
         ConnectionPurpose::Inquiry => {
             let proof = request_secret(transport, buffer, &first, &inbox.keyring).await?;
@@ -248,13 +249,13 @@ async fn exchange_messages(
     inbox: &PeerInbox,
     transport: PeerTransport,
     receive_buffer: BytesMut,
-    sender: PeerIdentity,
+    (sender, opener): (PeerIdentity, ConnectionOpener),
     secret: &ClusterSecret,
 ) -> io::Error {
     let reply_queue = Arc::new(PeerQueue::new(sender.node, inbox.queue_bytes_max));
     reply_queue.set_connected();
     inbox.reply_queues.lock().insert(sender.nonce, Arc::clone(&reply_queue));
-    let peer = (sender, ConnectionOpener::Peer);
+    let peer = (sender, opener);
     let error = run_connection(inbox, transport, receive_buffer, &reply_queue, peer, secret).await;
     let mut reply_queues = inbox.reply_queues.lock();
     if reply_queues.get(&sender.nonce).is_some_and(|current| Arc::ptr_eq(current, &reply_queue)) {

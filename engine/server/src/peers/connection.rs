@@ -79,7 +79,7 @@ pub(super) enum ConnectionOpener {
     /// This node, which connected to the known address of the other one.
     ThisNode,
     /// The other node.
-    Peer,
+    Peer { wants_reports: bool },
 }
 
 /// Sends and receives messages until the connection ends. Returns the error that ended it.
@@ -94,8 +94,8 @@ pub(super) async fn run_connection(
 ) -> io::Error {
     let (read_half, write_half) = tokio::io::split(transport.stream);
     let result = tokio::select! {
-        result = receive(inbox, read_half, receive_buffer, (peer, opener)) => result,
-        result = send(inbox, write_half, queue) => result,
+        result = receive(inbox, read_half, receive_buffer, queue, (peer, opener)) => result,
+        result = send(inbox, write_half, queue, opener) => result,
         () = inbox.keyring.await_removal(secret) => Err(io::Error::other("its secret was replaced")),
     };
     result.expect_err("both directions end only with an error")
@@ -105,6 +105,7 @@ async fn receive(
     inbox: &PeerInbox,
     mut stream: impl AsyncRead + Unpin,
     mut receive_buffer: BytesMut,
+    queue: &PeerQueue,
     (peer, opener): (PeerIdentity, ConnectionOpener),
 ) -> io::Result<()> {
     loop {
@@ -124,7 +125,7 @@ async fn receive(
                     // process. So it must come from the real peer. It is accepted only on a
                     // connection that this node opened to the known address of the peer. On other
                     // connections, the sender could claim to be any node.
-                    if opener == ConnectionOpener::Peer
+                    if opener != ConnectionOpener::ThisNode
                         && matches!(envelope.body, PeerMessage::Refused { .. })
                     {
                         tracing::warn!(
@@ -137,6 +138,7 @@ async fn receive(
                     inbox.deliver(envelope, len).await;
                     has_delivered = true;
                 }
+                PeerFrameKind::Report => queue.set_report(frame.parse_json()?),
                 PeerFrameKind::Addresses => {
                     inbox.learn_addresses(&frame.parse_json::<PeerAddresses>()?);
                 }
@@ -165,7 +167,11 @@ async fn send(
     inbox: &PeerInbox,
     mut stream: impl AsyncWrite + Unpin,
     queue: &PeerQueue,
+    opener: ConnectionOpener,
 ) -> io::Result<()> {
+    let sends_reports = opener == ConnectionOpener::Peer { wants_reports: true };
+    let mut reports = inbox.report.subscribe();
+    reports.mark_changed();
     let mut addresses = inbox.addresses.subscribe();
     // The addresses may have changed since the handshake, so they are sent again.
     addresses.mark_changed();
@@ -178,6 +184,13 @@ async fn send(
         stream.flush().await?;
         tokio::select! {
             () = queue.wait() => {}
+            changed = reports.changed(), if sends_reports => {
+                changed.map_err(invalid_data)?;
+                let report = reports.borrow_and_update().clone();
+                if let Some(report) = report {
+                    stream.write_all(&frame::encode_json(PeerFrameKind::Report, &report)).await?;
+                }
+            }
             changed = addresses.changed() => {
                 changed.map_err(invalid_data)?;
                 let frame =

@@ -67,6 +67,8 @@ pub(super) enum PeerFrameKind {
     Challenge = 8,
     /// Proves that the sender knows the cluster secret or a join token.
     Proof = 9,
+    /// The resources of the accepting side.
+    Report = 32,
 }
 
 impl PeerFrameKind {

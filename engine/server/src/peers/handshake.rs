@@ -93,6 +93,9 @@ pub(super) struct PeerHandshake {
     pub(super) from: Option<ProcessIdentity>,
     /// The node that the connecting side expects. 0 = any.
     pub(super) to_node: u64,
+    /// Whether the connecting side reads frames of the kind `Report`.
+    #[serde(default)]
+    pub(super) wants_reports: bool,
     nonce: HandshakeNonce,
 }
 
@@ -100,12 +103,17 @@ impl PeerHandshake {
     /// The handshake of a node of a cluster.
     pub(super) fn of_peer(from: &PeerIdentity, to_node: u64) -> Self {
         let from = Some(ProcessIdentity::of(from));
-        Self { from, to_node, ..Self::without_identity(ConnectionPurpose::Peer) }
+        Self {
+            from,
+            to_node,
+            wants_reports: true,
+            ..Self::without_identity(ConnectionPurpose::Peer)
+        }
     }
 
     /// The handshake of an operator or a new node.
     pub(super) fn without_identity(purpose: ConnectionPurpose) -> Self {
-        Self { purpose, from: None, to_node: 0, nonce: random_bytes() }
+        Self { purpose, from: None, to_node: 0, wants_reports: false, nonce: random_bytes() }
     }
 }
 

@@ -6,6 +6,7 @@
 //! - `keyring`: the secrets that a node accepts, and their reload
 //! - `transport`: TCP with or without TLS
 //! - `addresses`: where nodes can be reached
+//! - `report`: the resources and the warnings of a node
 //! - `queue`: the messages that are to be sent to one peer
 //! - `connection`: sends and receives on one connection
 //! - `dial`: maintains the connection to one peer
@@ -48,6 +49,7 @@ pub mod operator_client;
 mod proof;
 mod queue;
 mod rate_limiter;
+mod report;
 mod secret;
 #[cfg(test)]
 mod tests;
@@ -76,6 +78,7 @@ pub(crate) use self::keyring::{Keyring, SecretSource};
 use self::operator::PendingOperatorRequest;
 pub(crate) use self::queue::PeerQueue;
 pub(crate) use self::rate_limiter::RateLimiter;
+pub(crate) use self::report::NodeReport;
 pub(crate) use self::secret::ClusterSecret;
 pub(crate) use self::transport::node_tls_config;
 use crate::metrics::Metrics;
@@ -131,6 +134,7 @@ pub(crate) struct PeerInbox {
     /// nonce of the process.
     reply_queues: Mutex<BTreeMap<u64, Arc<PeerQueue>>>,
     addresses: watch::Sender<PeerAddresses>,
+    report: watch::Sender<Option<NodeReport>>,
     /// Nodes whose addresses are not taken from other nodes: this node, which knows its own
     /// addresses, and removed nodes that have disconnected.
     nodes_to_ignore: Mutex<BTreeSet<u64>>,
@@ -182,6 +186,11 @@ impl PeerInbox {
     /// All known addresses.
     pub(crate) fn addresses(&self) -> PeerAddresses {
         self.addresses.borrow().clone()
+    }
+
+    /// Sends the report of this node to its peers, if it has changed.
+    pub(crate) fn set_report(&self, report: NodeReport) {
+        self.report.send_if_modified(|last| last.replace(report) != *last);
     }
 
     /// Stores addresses that another node has sent.
@@ -371,6 +380,7 @@ pub(crate) fn start(
         operator_requests: ArrayQueue::new(OPERATOR_REQUESTS_MAX),
         reply_queues: Mutex::new(BTreeMap::new()),
         addresses: watch::Sender::new(addresses),
+        report: watch::Sender::new(None),
         nodes_to_ignore: Mutex::new(BTreeSet::from([own_identity.node])),
         replica: config.replica,
     });

@@ -13,6 +13,8 @@ use parking_lot::Mutex;
 use sluice_core::replica::peer::{Envelope, PeerMessage};
 use tokio::sync::Notify;
 
+use super::report::NodeReport;
+
 /// The maximum number of queued messages.
 const MESSAGES_MAX: usize = 1024;
 
@@ -29,6 +31,8 @@ pub(crate) struct PeerConnectionStatus {
     pub(crate) since: Instant,
     /// The error of the last attempt to connect. Empty if there is none.
     pub(crate) last_error: String,
+    /// The last report of the peer on this connection.
+    pub(crate) report: Option<NodeReport>,
 }
 
 /// The messages to one peer process, and the status of the connection that sends them. The replica
@@ -55,6 +59,7 @@ impl PeerQueue {
             is_connected: false,
             since: Instant::now(),
             last_error: String::new(),
+            report: None,
         };
         Self {
             node,
@@ -112,8 +117,13 @@ impl PeerQueue {
             is_connected: true,
             since: Instant::now(),
             last_error: String::new(),
+            report: None,
         };
         self.is_connected.store(true, Ordering::Release);
+    }
+
+    pub(super) fn set_report(&self, report: NodeReport) {
+        self.status.lock().report = Some(report);
     }
 
     /// Marks the peer as disconnected and stores the reason. Drops all queued messages, because
@@ -125,6 +135,7 @@ impl PeerQueue {
             (status.is_connected, status.since) = (false, Instant::now());
         }
         error.clone_into(&mut status.last_error);
+        status.report = None;
         drop(status);
         while self.pop().is_some() {}
         // This must be the last step. A thread that sees the flag then finds the queue empty.

@@ -47,6 +47,7 @@ pub(crate) fn find_problems(stats: &Stats) -> Vec<StatusProblem> {
     problems.extend(paused_sales(stats));
     problems
         .extend(stats.cluster.members.iter().filter_map(|member| member_problem(stats, member)));
+    problems.extend(stats.warnings.iter().cloned().map(StatusProblem::warning));
     // The problems above can delay ledger time too. So its lag is reported only if there is no
     // other problem.
     if problems.is_empty() && stats.ledger.lag_seconds > DIFFERENCE_SECONDS_MAX {

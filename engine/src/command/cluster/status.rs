@@ -137,6 +137,11 @@ fn main_fields(stats: &Stats) -> Json {
     let free = stats.log.disk_free_bytes as f64;
     let (free, unit) = if free < GIB { (free / MIB, "MiB") } else { (free / GIB, "GiB") };
     fields["free_disk_space"] = json!(format!("{free:.1} {unit}"));
+    if stats.node.memory_limit_bytes > 0 {
+        let (percent, mib) =
+            (100.0 * stats.node.memory_fill_ratio, stats.node.memory_limit_bytes >> 20);
+        fields["memory"] = json!(format!("{percent:.0} % of what {mib} MiB allow"));
+    }
     fields
 }
 

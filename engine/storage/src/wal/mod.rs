@@ -167,6 +167,8 @@ pub struct LogOptions {
     pub clock: MonotonicClock,
     /// The settings of the segment store.
     pub segments: SegmentOptions,
+    /// A further limit for the length of new segments. A start reads a whole segment into memory.
+    pub new_segment_len_max: u64,
 }
 
 impl Default for LogOptions {
@@ -175,6 +177,7 @@ impl Default for LogOptions {
             open_timeout: Duration::from_secs(120),
             clock: Box::new(Instant::now),
             segments: SegmentOptions::DEFAULT,
+            new_segment_len_max: u64::MAX,
         }
     }
 }

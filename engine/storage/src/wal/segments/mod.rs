@@ -184,8 +184,11 @@ impl SegmentStore {
             segment_file::fill_with_zeros(&current, offset as u64, torn_len)?;
         }
         let last_term = recovered.entries.last().map_or(0, |entry| entry.term);
+        let SegmentOptions { len_min, len_max, .. } = options.segments;
+        let len_max = 1 << options.new_segment_len_max.clamp(len_min, len_max).ilog2();
+        let new_segments = SegmentOptions { len_max, ..options.segments };
         let mut store = Self {
-            allocator: SegmentAllocator::new(&dir, salt, options.segments)?,
+            allocator: SegmentAllocator::new(&dir, salt, new_segments)?,
             salt,
             frame_len_max: FRAME_LEN_MAX.min(options.segments.len_min as usize - PAGE_LEN),
             common: StoreCommon::new(

@@ -280,6 +280,9 @@ function findProblems({ stats, reports, isConnected, hasLeader, leaderError }) {
     "warn",
     `Counts have not found ${plural(ledger.shortfall ?? 0, "held unit")}. Some confirms will fail.`,
   );
+  for (const text of stats.warnings ?? []) {
+    problems.push(["warn", text]);
+  }
   add(ledger.warning, "warn", ledger.warning);
   add(node.reload_errors > 0, "warn", `Node ${node.node} cannot reload its accounts or TLS files.`);
   for (const member of cluster.members) {

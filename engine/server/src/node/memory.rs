@@ -1,0 +1,143 @@
+//! Divides the memory limit of a node, and measures how much of it is used.
+//!
+//! The ledger gets a quarter. A follower that receives a snapshot holds its old ledger, the file
+//! and the new ledger at once. A start, and a snapshot during a sale, need less than that. Buffers
+//! and the log share the rest.
+//!
+//! The size of the process cannot be the main measure, because it does not fall when records are
+//! freed. It only covers what the ledger does not count.
+
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+
+use sluice_core::ledger::LedgerTotals;
+use sluice_core::published::MemoryLevel;
+
+use super::cgroup;
+use crate::config::Config;
+use crate::metrics::Metrics;
+
+/// What a process needs without any data.
+const BASE_BYTES: u64 = 32 << 20;
+const LEDGER_DIVISOR: u64 = 4;
+/// Tombstones and the changes of operators may fill the ledger's share to this ratio.
+const EXHAUSTED_RATIO: f64 = 1.1;
+/// The process counts as full at this part of the limit. The kernel needs the rest for sockets.
+const RESIDENT_RATIO_MAX: f64 = 0.85;
+/// A byte of the log rarely adds more bytes than this to the ledger. A reservation adds 3.
+const GROWTH_PER_LOG_BYTE: u64 = 8;
+
+/// Returns the configuration with the limit of the cgroup, if it names none itself. Reduces the
+/// settings that would need too much of the limit.
+pub(super) fn fit_to_memory(config: &Config) -> Config {
+    let mut config = config.clone();
+    let Some(limit) = config.limits.memory_max.or_else(cgroup::memory_limit) else { return config };
+    let (limits, mut reduced) = (&mut config.limits, Vec::new());
+    limits.memory_max = Some(limit);
+    let mut snapshot_every = config.log.snapshot_every_bytes as usize;
+    let threads = config.node.net_threads;
+    for (name, setting, divisor) in [
+        ("limits.buffer_bytes_max", &mut limits.buffer_bytes_max, 16),
+        ("limits.records_expected", &mut limits.records_expected, 2048),
+        ("limits.refusals_remembered", &mut limits.refusals_remembered, 1024),
+        ("limits.replica_items_max", &mut limits.replica_items_max, 16384 * threads),
+        ("peers.queue_bytes_max", &mut config.peers.queue_bytes_max, 16),
+        ("log.snapshot_every_bytes", &mut snapshot_every, 32),
+    ] {
+        let share = (limit.max(BASE_BYTES) as usize / divisor).max(1024);
+        if share < *setting {
+            *setting = share;
+            reduced.push(format!("{name} = {share}"));
+        }
+    }
+    config.log.snapshot_every_bytes = snapshot_every as u64;
+    let (limit_mib, ledger_mib) = (limit >> 20, ledger_share(limit) >> 20);
+    tracing::info!(limit_mib, ledger_mib, ?reduced, "this node has a memory limit");
+    warn_before_loading(&config, limit);
+    config
+}
+
+/// A part of the memory limit in bytes. Without a limit, it is larger than any buffer.
+pub(super) fn part_of_memory(config: &Config, divisor: u64) -> u64 {
+    config.limits.memory_max.unwrap_or(u64::MAX).max(BASE_BYTES) / divisor
+}
+
+/// Compares the ledger and the process with the limit. The replica thread owns it.
+pub(super) struct MemoryMeter {
+    limit: Option<u64>,
+    /// What the gate needs for a product. It exists only once, unlike the ledger.
+    gate_bytes: u64,
+    ledger_bytes: u64,
+    /// The ledger is measured again when the node has written this many bytes to the log.
+    due_at_log_bytes: u64,
+    statm: Option<File>,
+}
+
+impl MemoryMeter {
+    pub(super) fn new(config: &Config) -> Self {
+        Self {
+            limit: config.limits.memory_max,
+            gate_bytes: 512 + 128 * config.node.net_threads.next_power_of_two() as u64,
+            ledger_bytes: 0,
+            due_at_log_bytes: u64::MAX,
+            statm: File::open("/proc/self/statm").ok(),
+        }
+    }
+
+    /// Whether the ledger may have reached the end of its share since it was measured. A timer
+    /// would not do: a fast sale adds more than 100 MB a second.
+    pub(super) fn needs_totals(&self, metrics: &Metrics) -> bool {
+        metrics.log_bytes.get() >= self.due_at_log_bytes
+    }
+
+    pub(super) fn record_totals(&mut self, totals: &LedgerTotals, metrics: &Metrics) {
+        let Some(share) = self.limit.map(ledger_share) else { return };
+        self.ledger_bytes = totals.memory.total() - totals.memory.reusable
+            + totals.products * self.gate_bytes / LEDGER_DIVISOR;
+        let distance = share.saturating_sub(self.ledger_bytes).max(share / 32);
+        self.due_at_log_bytes = metrics.log_bytes.get() + distance / GROWTH_PER_LOG_BYTE;
+    }
+
+    /// Measures the process, updates the metrics, and returns the level of this node.
+    pub(super) fn measure(&self, metrics: &Metrics) -> MemoryLevel {
+        let resident = self.resident_bytes().unwrap_or(0);
+        metrics.memory_resident_bytes.set(resident);
+        let Some(limit) = self.limit else { return MemoryLevel::Enough };
+        let of_ledger = self.ledger_bytes as f64 / ledger_share(limit) as f64;
+        let ratio = of_ledger.max(resident as f64 / (limit as f64 * RESIDENT_RATIO_MAX));
+        metrics.memory_limit_bytes.set(limit);
+        metrics.memory_fill_ratio.set(ratio);
+        match ratio {
+            ..1.0 => MemoryLevel::Enough,
+            ..EXHAUSTED_RATIO => MemoryLevel::Full,
+            _ => MemoryLevel::Exhausted,
+        }
+    }
+
+    /// The resident pages without those of files, which the kernel can drop.
+    fn resident_bytes(&self) -> Option<u64> {
+        let mut text = [0; 160];
+        let len = self.statm.as_ref()?.read_at(&mut text, 0).ok()?;
+        let mut pages = str::from_utf8(&text[..len]).ok()?.split(' ').map(str::parse::<u64>);
+        let (resident, of_files) = (pages.nth(1)?.ok()?, pages.next()?.ok()?);
+        Some(resident.saturating_sub(of_files) * rustix::param::page_size() as u64)
+    }
+}
+
+fn ledger_share(limit: u64) -> u64 {
+    limit.saturating_sub(BASE_BYTES).max(limit / 2) / LEDGER_DIVISOR
+}
+
+/// The kernel kills a process without a message, so the reason must be in the log before.
+fn warn_before_loading(config: &Config, limit: u64) {
+    let files = fs::read_dir(config.node.data.join("snapshots")).into_iter().flatten().flatten();
+    let len = files.filter_map(|file| Some(file.metadata().ok()?.len())).max().unwrap_or(0);
+    if len > limit / LEDGER_DIVISOR {
+        // The tables of a ledger are about twice as large as its snapshot.
+        let needed_mib = (BASE_BYTES + 2 * LEDGER_DIVISOR * len) >> 20;
+        tracing::error!(
+            "the data has grown under a higher memory limit, so this start may run out of memory: \
+            give the node {needed_mib} MiB"
+        );
+    }
+}

@@ -1,0 +1,185 @@
+//! Limits what the leader admits to what its own disk and memory allow, and those of a majority of
+//! the voters. Also exchanges the warnings of all members.
+//!
+//! The levels only reject requests before anything is done, so an outdated report cannot make an
+//! answer wrong. A minority without space does not stop the sale.
+
+use std::time::Duration;
+
+use sluice_core::published::{MemoryLevel, WriteLevel};
+use sluice_core::replica::disk::Membership;
+use sluice_core::replica::{PeerStatus, Replica};
+
+use super::disk_space::DiskSpace;
+use super::memory::MemoryMeter;
+use super::peer_driver::PeerDriver;
+use super::warnings;
+use crate::config::Config;
+use crate::peers::NodeReport;
+use crate::shared::NodeShared;
+
+/// A report reaches the gate of the leader within two of these intervals. The log must not fill
+/// the space between two levels of the disk in that time.
+const CHECK_INTERVAL_MS: u64 = 50;
+/// A voter that has been silent for longer cannot be part of the majority.
+const SILENT_MS_MAX: u64 = 1_000;
+/// How long a leader waits before it hands over. Equal nodes become full at nearly the same time.
+const TRANSFER_DELAY_MS: u64 = 500;
+
+/// What the disk and the memory allow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct ResourceLevels {
+    disk: WriteLevel,
+    memory: MemoryLevel,
+}
+
+impl ResourceLevels {
+    const ENOUGH: Self = Self { disk: WriteLevel::AllRequests, memory: MemoryLevel::Enough };
+
+    fn of_peer(peer: &PeerStatus, report: Option<&NodeReport>) -> Self {
+        let reported = report.and_then(|report| {
+            let disk = *WriteLevel::ALL.get(usize::from(report.disk_level))?;
+            Some(Self { disk, memory: *MemoryLevel::ALL.get(usize::from(report.memory_level))? })
+        });
+        // A node of 71fa258f says only whether it could sell.
+        reported.unwrap_or(match peer.lacks_space {
+            true => Self { disk: WriteLevel::ExistingReservations, ..Self::ENOUGH },
+            false => Self::ENOUGH,
+        })
+    }
+
+    fn covers(self, other: Self) -> bool {
+        self.disk >= other.disk && self.memory >= other.memory
+    }
+}
+
+/// Watches the resources of all members. The replica thread calls `check` whenever `is_due`.
+pub(super) struct ResourceMonitor {
+    pub(super) disk: DiskSpace,
+    pub(super) memory: MemoryMeter,
+    expiry_warning: Duration,
+    next_check_ms: u64,
+    /// Since when a majority has had more space than this leader.
+    short_since_ms: Option<u64>,
+    /// The levels at which this node has handed over. It does so once, so an operator can undo it.
+    transferred_at: Option<ResourceLevels>,
+}
+
+impl ResourceMonitor {
+    pub(super) fn new(config: &Config, disk: DiskSpace) -> Self {
+        Self {
+            disk,
+            memory: MemoryMeter::new(config),
+            expiry_warning: config.tls.expiry_warning,
+            next_check_ms: 0,
+            short_since_ms: None,
+            transferred_at: None,
+        }
+    }
+
+    pub(super) fn is_due(&self, shared: &NodeShared, now_ms: u64) -> bool {
+        now_ms >= self.next_check_ms || self.memory.needs_totals(&shared.metrics)
+    }
+
+    /// Publishes the levels, the report and the warnings.
+    pub(super) fn check(&mut self, shared: &NodeShared, replica: &mut Replica, peers: &PeerDriver) {
+        let (node, now_ms) = (shared.published.node().0, shared.clock.now().mono_ms);
+        self.next_check_ms = now_ms + CHECK_INTERVAL_MS;
+        if self.memory.needs_totals(&shared.metrics) {
+            self.memory.record_totals(&replica.totals(), &shared.metrics);
+        }
+        let memory = self.memory.measure(&shared.metrics);
+        let own = ResourceLevels { disk: self.disk.own_level(), memory };
+        let (mut present, mut of_peers) = (vec![(node, own)], Vec::new());
+        let mut members = replica.peers();
+        // The best successor comes last.
+        members.sort_by_key(|peer| peer.progress.map(|progress| progress.matched));
+        for peer in members {
+            let report = peers.report_of(peer.node);
+            let levels = ResourceLevels::of_peer(&peer, report.as_ref());
+            if peer.silent_ms.is_some_and(|ms| ms <= SILENT_MS_MAX) {
+                present.push((peer.node, levels));
+            }
+            match report {
+                Some(report) => of_peers.extend(report.warnings),
+                None if peers.is_connected(peer.node) => {
+                    of_peers.extend(warnings::disk_warning(peer.node, levels.disk));
+                }
+                None => {}
+            }
+        }
+        let leads = shared.published.leader() == node;
+        let majority = leads.then(|| majority_levels(replica.membership(), &present)).flatten();
+        let allowed = majority.unwrap_or(ResourceLevels::ENOUGH);
+        self.disk.set_majority_level(allowed.disk, shared);
+        let memory = own.memory.min(allowed.memory);
+        shared.published.set_memory_level(memory);
+        let metrics = &shared.metrics;
+        metrics.stopped_by_memory.set((leads && memory < MemoryLevel::Enough).into());
+        let disk = own.disk.min(allowed.disk);
+        metrics.stopped_by_disks.set((leads && disk < WriteLevel::AllRequests).into());
+        let texts = warnings::own_warnings(shared, own.disk, self.expiry_warning);
+        warnings::publish(shared, replica.membership(), &texts, of_peers);
+        if let Some(inbox) = &shared.peer_inbox {
+            let (disk_level, memory_level) = (own.disk as u8, own.memory as u8);
+            inbox.set_report(NodeReport { disk_level, memory_level, warnings: texts });
+        }
+        if self.must_transfer(own, majority, now_ms) {
+            let mut fit = present.iter().rev().filter(|(_, levels)| levels.covers(allowed));
+            if fit.any(|(node, _)| replica.transfer_leadership(*node).is_ok()) {
+                self.transferred_at = Some(own);
+            }
+        }
+    }
+
+    /// Whether another leader could admit more than this one.
+    fn must_transfer(
+        &mut self,
+        own: ResourceLevels,
+        majority: Option<ResourceLevels>,
+        now_ms: u64,
+    ) -> bool {
+        self.transferred_at.take_if(|levels| *levels != own);
+        let is_short = majority.is_some_and(|majority| !own.covers(majority));
+        self.short_since_ms = is_short.then(|| self.short_since_ms.unwrap_or(now_ms));
+        self.transferred_at.is_none()
+            && self.short_since_ms.is_some_and(|since_ms| now_ms >= since_ms + TRANSFER_DELAY_MS)
+    }
+}
+
+/// The highest levels that one majority has together. `None` if no majority is present. The disk
+/// comes first, because confirms need only the disk.
+fn majority_levels(
+    members: &Membership,
+    present: &[(u64, ResourceLevels)],
+) -> Option<ResourceLevels> {
+    let all =
+        WriteLevel::ALL.map(|disk| MemoryLevel::ALL.map(|memory| ResourceLevels { disk, memory }));
+    all.into_iter().flatten().rfind(|wanted| {
+        [&members.voters, &members.outgoing].into_iter().all(|voters| {
+            let fit = present.iter().filter(|(id, has)| voters.contains(id) && has.covers(*wanted));
+            voters.is_empty() || fit.count() > voters.len() / 2
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_majority_of_each_configuration_must_have_both_disk_and_memory() {
+        let enough = ResourceLevels::ENOUGH;
+        let no_disk = ResourceLevels { disk: WriteLevel::ReadOnly, ..enough };
+        let no_memory = ResourceLevels { memory: MemoryLevel::Full, ..enough };
+        let mut members = Membership { voters: vec![1, 2, 3], ..Membership::default() };
+        let present = [(1, enough), (2, no_disk), (3, no_memory), (4, enough)];
+        assert_eq!(majority_levels(&members, &present), Some(no_memory));
+        assert_eq!(majority_levels(&members, &present[..2]), Some(no_disk));
+        assert_eq!(majority_levels(&members, &present[..1]), None);
+        members.voters = vec![1, 2, 4];
+        assert_eq!(majority_levels(&members, &present), Some(enough));
+        members.outgoing = vec![1, 2, 3];
+        assert_eq!(majority_levels(&members, &present), Some(no_memory));
+    }
+}

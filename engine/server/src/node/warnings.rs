@@ -1,0 +1,121 @@
+//! The warnings that `sluice status` and the dashboard show, whichever node they ask.
+//!
+//! A warning contains no figure that changes often, because each change is logged and sent to the
+//! peers.
+
+use std::time::Duration;
+
+use sluice_core::published::WriteLevel;
+use sluice_core::replica::disk::Membership;
+
+use super::disk_space::describe_level;
+use crate::metrics::Metrics;
+use crate::shared::NodeShared;
+
+const MEMORY_WARNING_RATIO: f64 = 0.8;
+const CONNECTIONS_WARNING_PERCENT: u64 = 90;
+/// With fewer voters, one failure stops the cluster.
+const VOTERS_MIN: usize = 3;
+const DAY_SECONDS: u64 = 86_400;
+
+/// What only this node can know.
+pub(super) fn own_warnings(
+    shared: &NodeShared,
+    disk: WriteLevel,
+    expiry_warning: Duration,
+) -> Vec<String> {
+    let (node, metrics) = (shared.published.node().0, &shared.metrics);
+    let mut warnings = Vec::new();
+    if metrics.stopped_by_disks.get() > 0 {
+        let effect = describe_level(shared.published.write_level());
+        warnings.push(format!("The leader or a majority lacks disk space: {effect}."));
+    }
+    if metrics.stopped_by_memory.get() > 0 {
+        let effect = "reservations get `Full`; confirms, cancels and reads continue";
+        warnings.push(format!("The leader or a majority lacks memory: {effect}."));
+    }
+    warnings.extend(disk_warning(node, disk));
+    warnings.extend(memory_warning(node, metrics));
+    warnings.extend(connection_warning(node, metrics));
+    warnings.extend(certificate_warning(node, shared, expiry_warning));
+    warnings.extend(shared.peer_inbox.iter().flat_map(|inbox| inbox.warnings()));
+    warnings
+}
+
+/// Stores the warnings of the whole cluster, and logs the new ones of this node.
+pub(super) fn publish(
+    shared: &NodeShared,
+    members: &Membership,
+    own: &[String],
+    mut of_peers: Vec<String>,
+) {
+    let metrics = &shared.metrics;
+    metrics.voters.set(members.voters.len() as u64);
+    metrics.learners.set(members.learners.len() as u64);
+    let before = metrics.warnings.get();
+    own.iter().filter(|text| !before.contains(text)).for_each(|text| tracing::warn!("{text}"));
+    of_peers.sort_unstable();
+    let all = own.iter().cloned().chain(of_peers).chain(voter_warning(members));
+    metrics.warnings.set(all.collect());
+}
+
+pub(super) fn disk_warning(node: u64, level: WriteLevel) -> Option<String> {
+    (level < WriteLevel::AllRequests).then(|| {
+        format!("The disk of node {node} is nearly full or too slow. Free some space on it.")
+    })
+}
+
+fn memory_warning(node: u64, metrics: &Metrics) -> Option<String> {
+    let amount = match metrics.memory_fill_ratio.get() {
+        ..MEMORY_WARNING_RATIO => return None,
+        ..1.0 => "most",
+        _ => "all",
+    };
+    Some(format!(
+        "Node {node} has used {amount} of what its memory limit of {} MiB allows. Raise the limit \
+        of its cgroup or `limits.memory_max`, and restart it.",
+        metrics.memory_limit_bytes.get() >> 20
+    ))
+}
+
+fn connection_warning(node: u64, metrics: &Metrics) -> Option<String> {
+    let (open, max) = (metrics.connections_open.get().max(0) as u64, metrics.connections_max.get());
+    (100 * open >= CONNECTIONS_WARNING_PERCENT * max).then(|| {
+        format!(
+            "Node {node} has used all or nearly all of its {max} connections, and rejects clients \
+            beyond them. Look for a client that leaks connections, or raise \
+            `limits.connections_max` and the limit of open files."
+        )
+    })
+}
+
+fn certificate_warning(node: u64, shared: &NodeShared, period: Duration) -> Option<String> {
+    let expiry_seconds = shared.access.tls()?.expiry_seconds?;
+    let when = match expiry_seconds.checked_sub(shared.clock.now().system_ms / 1000) {
+        None => "has expired".to_owned(),
+        Some(left) if left >= period.as_secs() => return None,
+        Some(..=DAY_SECONDS) => "expires within a day".to_owned(),
+        Some(left) => format!("expires within {} days", left.div_ceil(DAY_SECONDS)),
+    };
+    Some(format!(
+        "The certificate of node {node}, or of its authority, {when}. Replace the files: the node \
+        needs no restart."
+    ))
+}
+
+fn voter_warning(members: &Membership) -> Option<String> {
+    let (voters, count) = (members.voters.len(), members.nodes().count());
+    if count < 2 || voters >= VOTERS_MIN {
+        return None;
+    }
+    let commands: Vec<_> =
+        members.learners.iter().map(|node| format!("`sluice node promote {node}`")).collect();
+    let advice = match commands.is_empty() {
+        true => "Add a third node".to_owned(),
+        false => format!("Run {}", commands.join(" and ")),
+    };
+    Some(format!(
+        "Only {voters} of the {count} nodes can vote, so the failure of one voter stops the \
+        cluster. {advice}."
+    ))
+}

@@ -1,0 +1,17 @@
+//! What a node tells its peers about its resources.
+//!
+//! A node sends its report on each connection that it has accepted: at first, and after each
+//! change. The handshake must have asked for it, because 71fa258f does not know this frame.
+
+use serde::{Deserialize, Serialize};
+
+/// The resources of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NodeReport {
+    /// The number of the `WriteLevel` that its own disk allows.
+    pub(crate) disk_level: u8,
+    /// The number of the `MemoryLevel` that its own memory allows.
+    pub(crate) memory_level: u8,
+    /// Sentences for operators, which name the node.
+    pub(crate) warnings: Vec<String>,
+}

@@ -1,0 +1,184 @@
+//! Buyers fill the memory of nodes.
+//!
+//! The kernel does not enforce the limits, because that needs rights over the machine's cgroups.
+//! The tests compare them with the peak that the kernel has recorded for each process.
+
+use std::fs;
+use std::ops::Range;
+
+use sluice_launcher::ServerProcess;
+use sluice_protocol::request::ReservationIdItem;
+use sluice_protocol::{FrameKind, Status};
+use sluice_testkit::raw_client::{RawClient, TERMS, frame, reserve_frame, reserve_item};
+use sluice_testkit::until;
+use zerocopy::IntoBytes;
+
+use super::{OnCall, process, set_flag};
+use crate::harness::isolation::{IsolatedResource, run_isolated};
+use crate::harness::{ClusterHarness, ServerHarness, run, seed};
+
+const FRAME_ITEMS: u64 = 1_000;
+
+/// Sends a frame with these ids until the leader has decided it. Returns its first status.
+async fn send(nodes: &[&ServerProcess], kind: FrameKind, ids: Range<u64>) -> Status {
+    let bytes = if kind == FrameKind::Reserve {
+        reserve_frame(1, &ids.map(|id| reserve_item(id.into(), 1, id, 1)).collect::<Vec<_>>())
+    } else {
+        let items: Vec<_> = ids.map(|id| ReservationIdItem::new(u128::from(id).into())).collect();
+        frame(kind, items.len(), 1, items.as_bytes())
+    };
+    let mut status = Status::Busy;
+    until("a decision", async || {
+        nodes.iter().any(|node| {
+            let mut client = RawClient::with_handshake(node.launch().listen);
+            client.send(&bytes);
+            status = client.receive_answers().1[0].status().unwrap();
+            !matches!(status, Status::Busy | Status::NotLeader | Status::OutcomeUnknown)
+        })
+    })
+    .await;
+    status
+}
+
+/// Sends new ids until the answer is `Full`. Returns the ids that were accepted.
+async fn fill(nodes: &[&ServerProcess], kind: FrameKind, first: u64, mib: u64) -> Range<u64> {
+    let mut next = first;
+    while send(nodes, kind, next..next + FRAME_ITEMS).await != Status::Full {
+        next += FRAME_ITEMS;
+        assert!(64 * (next - first) < mib << 20, "the records alone exceed the limit");
+    }
+    first..next
+}
+
+async fn confirm(nodes: &[&ServerProcess], ids: Range<u64>) {
+    for id in ids.step_by(FRAME_ITEMS as usize) {
+        let status = send(nodes, FrameKind::Confirm, id..id + FRAME_ITEMS).await;
+        assert!(matches!(status, Status::Confirmed | Status::Already), "{status:?}");
+    }
+}
+
+/// The pages of the program do not count: they are many in a test build, and can be dropped.
+fn assert_peak_within(node: &ServerProcess, mib: u64, when: &str) {
+    let status = fs::read_to_string(format!("/proc/{}/status", node.id())).unwrap();
+    let kib = |name| {
+        let text = status.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+        text.trim_end_matches("kB").trim().parse::<u64>().unwrap()
+    };
+    let peak_mib = (kib("VmHWM:") - kib("RssFile:")) >> 10;
+    println!("{when}: the peak is {peak_mib} of {mib} MiB");
+    assert!(peak_mib < mib, "{when}");
+}
+
+fn running(harness: &ClusterHarness) -> Vec<&ServerProcess> {
+    harness.running().into_iter().map(|id| process(&harness.cluster, id)).collect()
+}
+
+/// Only the followers have the low limit.
+async fn fill_a_cluster(mib: u64) {
+    let flags = ["--memory-max", &format!("{mib}MiB")];
+    let (mut harness, operator) = (ClusterHarness::start(seed(), &flags).await, OnCall::default());
+    raise_limit(&mut harness, 1, 2 * mib).await;
+    harness.transfer_leadership(1).await;
+    for line in
+        ["product put 1 --stock 100000000 --per-user-limit 1 --hold 1h", "group create lagging"]
+    {
+        let result = operator.command(&format!("{line} --server {} --deadline 30s", harness.url));
+        assert_eq!(result.0, 0, "{result:?}");
+    }
+    let held = fill(&running(&harness), FrameKind::Reserve, 1, mib).await;
+    println!("{mib} MiB hold {} reservations", held.end - 1);
+    assert!(held.end > 500 * mib);
+    for text in ["a majority lacks memory", "Node 3 has used all of what its memory limit"] {
+        operator.expect_warning(&harness.cluster, text).await;
+    }
+    assert!(operator.metric(process(&harness.cluster, 1), "sluice_memory_fill_ratio") < 1.0);
+
+    // Node 3 misses the confirms. It then needs a snapshot while it has a full ledger.
+    assert_peak_within(process(&harness.cluster, 3), mib, "full");
+    harness.kill(3);
+    confirm(&running(&harness), held.clone()).await;
+    assert_peak_within(process(&harness.cluster, 2), mib, "confirmed");
+    harness.stop(1).await;
+    harness.kill(2);
+    harness.start_without_waiting(1);
+    harness.restart(2).await;
+    harness.stop(2).await;
+    harness.restart(2).await;
+    harness.restart(3).await;
+    let third = process(&harness.cluster, 3);
+    let sold = || operator.metric(third, "sluice_ledger_sold_units") as u64;
+    until("all confirms", async || sold() == held.end - 1).await;
+    assert!(operator.metric(third, "sluice_snapshots_received_total") > 0.0);
+    assert_peak_within(third, mib, "started, and received a snapshot");
+
+    // A majority with more memory sells again, whichever node leads at first.
+    raise_limit(&mut harness, 2, 2 * mib).await;
+    let (nodes, id) = (running(&harness), held.end + FRAME_ITEMS);
+    until("a sale", async || send(&nodes, FrameKind::Reserve, id..id + 1).await != Status::Full)
+        .await;
+}
+
+async fn raise_limit(harness: &mut ClusterHarness, id: u64, mib: u64) {
+    harness.stop(id).await;
+    set_flag(&mut harness.cluster, id, "--memory-max", &format!("{mib}MiB"));
+    harness.restart(id).await;
+}
+
+#[test]
+fn the_leader_answers_full_for_the_memory_of_the_majority() {
+    run(fill_a_cluster(96));
+}
+
+#[test]
+#[ignore = "mounts a small file system"]
+fn a_node_stays_and_starts_within_the_limit_of_its_cgroup() {
+    let name = a_node_stays_and_starts_within_the_limit_of_its_cgroup;
+    run_isolated(IsolatedResource::Mounts, name, async {
+        // Only this test and its server see these files, which imitate both versions.
+        let mount = ["-t", "tmpfs", "tmpfs", "/sys/fs/cgroup"];
+        assert!(std::process::Command::new("mount").args(mount).status().unwrap().success());
+        fs::create_dir("/sys/fs/cgroup/memory").unwrap();
+        for file in ["memory.max", "memory/memory.limit_in_bytes"] {
+            fs::write(format!("/sys/fs/cgroup/{file}"), format!("{}\n", 64 << 20)).unwrap();
+        }
+        let mut harness = ServerHarness::start(seed(), &[]).await;
+        RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
+        let node = harness.server.as_ref().unwrap();
+        let held = fill(&[node], FrameKind::Reserve, 1, 64).await;
+        assert!(OnCall::default().metric(node, "sluice_stopped_by_memory") > 0.0);
+        // Tombstones must end too, and the cancels of holds must not.
+        fill(&[node], FrameKind::Cancel, 1 << 40, 64).await;
+        let status = send(&[node], FrameKind::Cancel, 1..2).await;
+        assert!(matches!(status, Status::Cancelled | Status::Already), "{status:?}");
+        assert_peak_within(node, 64, "full");
+        harness.kill();
+        harness.restart();
+        harness.wait_until_ready().await;
+        let node = harness.server.as_ref().unwrap();
+        confirm(&[node], 1 + FRAME_ITEMS..held.end).await;
+        assert_peak_within(node, 64, "started and confirmed");
+    });
+}
+
+#[test]
+fn a_full_node_sells_again_when_its_records_are_freed() {
+    run(async {
+        let flags = ["--memory-max", "64MiB", "--outcome-retention", "2s"];
+        let harness = ServerHarness::start(seed(), &flags).await;
+        RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
+        let node = harness.server.as_ref().unwrap();
+        let held = fill(&[node], FrameKind::Reserve, 1, 64).await;
+        confirm(&[node], held.clone()).await;
+        let ratio = || OnCall::default().metric(node, "sluice_memory_fill_ratio");
+        until("the end of the warning", async || ratio() < 0.8).await;
+        assert!(!fill(&[node], FrameKind::Reserve, held.end, 64).await.is_empty());
+    });
+}
+
+mod thorough {
+    #[test]
+    #[ignore = "fills a gigabyte"]
+    fn nodes_with_a_gigabyte_stay_within_it() {
+        super::run(super::fill_a_cluster(1024));
+    }
+}
