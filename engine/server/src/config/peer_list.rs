@@ -1,4 +1,4 @@
-//! Reads `peers.list` and the file of `peers.secret_file`, and finds a node's own entry in the list.
+//! Reads `peers.list` and the file of `peers.secret_file`, and finds a node's own entry.
 
 use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::Path;
@@ -17,7 +17,7 @@ const SECRET_LEN_MIN: usize = 32;
 const SECRETS_MAX: usize = 4;
 
 impl Config {
-    /// Returns this configuration with the advertised addresses that follow from `peers.list`. Looks
+    /// Returns this configuration with the advertised addresses from `peers.list`. Looks
     /// up host names, so an error can be temporary.
     pub(crate) fn with_own_entry(&self) -> Result<Self, String> {
         let mut config = self.clone();
