@@ -6,6 +6,7 @@
 //! - [`data_dir`]: the directory, its lock and the identity of the node
 //! - [`recovery`]: creates and opens all of these together
 //! - [`first_release`]: converts a data directory of the first release
+//! - [`rescue`]: backups, and the data directory of a restored cluster
 //! - [`file_system`]: the interface to a real or a simulated disk
 //! - [`files`]: file system operations that all of them use; [`names`]: names of files that several
 //!   modules use
@@ -24,5 +25,6 @@ pub mod files;
 pub mod first_release;
 pub mod names;
 pub mod recovery;
+pub mod rescue;
 pub mod snapshot;
 pub mod wal;

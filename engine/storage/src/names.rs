@@ -17,6 +17,9 @@ pub const SECRET_FILE: &str = "SECRET";
 /// The next content of [`SECRET_FILE`], until it is complete.
 pub const SECRET_TEMP_FILE: &str = "SECRET.tmp";
 
+/// A folder that exists while `sluice restore` or `sluice recover` writes the directory.
+pub const RESTORE_MARKER: &str = "RESTORE-UNFINISHED";
+
 /// Returns whether the creation of a data directory is complete. If it is complete, a file that is
 /// missing now was lost.
 pub(crate) fn is_created(path: &DiskPath) -> bool {

@@ -148,6 +148,8 @@ pub fn open_stores(
     failpoint::reach(Point::StartLoaded);
     let mut events =
         EventStore::open(data_dir.path(), identity.cluster, ledger.sequence(), options.retention)?;
+    events.index().set_skipped(ledger.groups().skipped());
+    events.log_gaps();
     if snapshot.meta.membership.is_only_member(identity.node.0)
         && ledger.groups().iter().next().is_none()
     {

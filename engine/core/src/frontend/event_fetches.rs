@@ -223,8 +223,8 @@ impl Frontend {
             if sequence <= cursor {
                 return Answer::queue_position(at, 0, 0, cursor);
             }
-            let events_ahead = positions.events_before(group, sequence);
-            let distance = sequence - group.min_cursor().min(sequence);
+            let distance = groups.events_between(group.min_cursor(), sequence);
+            let events_ahead = positions.events_before(group, sequence).min(distance);
             Answer::queue_position(
                 at,
                 events_ahead,

@@ -35,9 +35,10 @@ impl SessionTimeouts {
         }
         self.next_check_ms = now_ms + SESSION_CHECK_MS;
         let groups = ledger.groups();
-        stream
-            .ack_rates
-            .sample(groups.iter().map(|group| (group.id(), group.min_cursor())), now_ms);
+        stream.ack_rates.sample(
+            groups.iter().map(|group| (group.id(), groups.events_between(0, group.min_cursor()))),
+            now_ms,
+        );
         let members = groups.iter().flat_map(|group| {
             let timeout_ms = u64::from(group.settings().session_timeout_ms);
             group.members().map(move |member| (group.id(), member.id, timeout_ms))

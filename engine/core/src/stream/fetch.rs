@@ -73,6 +73,8 @@ struct FetchingMember<'a> {
     /// One bit for each partition that the member owns.
     partitions: u64,
     epoch: u64,
+    /// The sequences that restores have skipped.
+    skipped: &'a [(u64, u64)],
 }
 
 impl EventFetch {
@@ -136,6 +138,7 @@ impl EventFetch {
             group,
             partitions: group.map_or(u64::MAX, |group| group.partitions_of(member)),
             epoch: group.map_or(0, ConsumerGroup::epoch),
+            skipped: groups.skipped(),
         };
         if reader.epoch != self.item.epoch() {
             // The request has another epoch than the group, so the member does not know its current
@@ -254,6 +257,11 @@ impl EventFetch {
                 }
                 return Err(EventsExpired { first_retained: first });
             }
+            if let Some((_, to)) =
+                reader.skipped.iter().find(|(from, to)| (*from..=*to).contains(&next))
+            {
+                return Err(EventsExpired { first_retained: to + 1 });
+            }
             let accepts_any_block = fault::is_on(Mutant::WrongColdBlock);
             let contains_next = |block: &&Arc<EventBlock>| {
                 (block.first() <= next || accepts_any_block) && next <= block.last()
@@ -290,7 +298,8 @@ enum ScanEnd {
     NeedsFiles(u64),
 }
 
-/// Retention has deleted the next events. `first_retained` is the first sequence that still exists.
+/// Retention has deleted the next events, or a restore has lost them. `first_retained` is the next
+/// sequence that can exist.
 struct EventsExpired {
     first_retained: u64,
 }

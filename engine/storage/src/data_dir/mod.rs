@@ -28,7 +28,9 @@ use self::join::{JOIN_FILE, JOIN_TEMP_FILE};
 use crate::failpoint::{self, Point};
 use crate::file_system::{DiskPath, FileHandle, OpenMode};
 use crate::files;
-use crate::names::{IDENTITY_FILE, PEERS_FILE, PEERS_TEMP_FILE, SECRET_FILE, SECRET_TEMP_FILE};
+use crate::names::{
+    IDENTITY_FILE, PEERS_FILE, PEERS_TEMP_FILE, RESTORE_MARKER, SECRET_FILE, SECRET_TEMP_FILE,
+};
 use crate::wal::{Backend, StoreError};
 
 /// The format version of the directory that this build writes.
@@ -91,6 +93,17 @@ pub enum DataDirError {
         /// The first unexpected name.
         found: String,
     },
+    /// A restore would replace a node.
+    #[error("{} has a node of the cluster {cluster}, and is unchanged: name an empty directory with --data", .dir.display())]
+    HasNode {
+        /// The directory.
+        dir: PathBuf,
+        /// The cluster.
+        cluster: ClusterId,
+    },
+    /// A restore has failed or was interrupted.
+    #[error("{} has an unfinished restore: repeat `sluice restore` or `sluice recover`, or empty the directory", .0.display())]
+    UnfinishedRestore(PathBuf),
     /// A small file of the directory, such as `IDENTITY` or `BOOT`, is damaged, or `IDENTITY` was
     /// lost.
     #[error("{} is damaged: {what}. Restore the whole data directory from a copy taken after a clean \
@@ -279,6 +292,9 @@ pub(crate) fn read_identity(dir: &DiskPath) -> Result<Option<DataDirIdentity>, D
 /// Checks that the directory contains only files of an interrupted creation, apart from the
 /// identity.
 fn check_only_creation_names(dir: &DiskPath) -> Result<(), DataDirError> {
+    if dir.join(RESTORE_MARKER).exists() {
+        return Err(DataDirError::UnfinishedRestore(dir.into()));
+    }
     let to_error = |e| io_error(dir, "listing", e);
     for entry in dir.list().map_err(to_error)? {
         let name = entry.as_path().file_name().unwrap_or_default();

@@ -15,7 +15,7 @@ use sluice_protocol::ids::ClusterId;
 use zerocopy::IntoBytes;
 
 use super::format::{self, EventSegmentHeader, HeaderCheck, RowLayout};
-use super::sequence_index::{EventSegment, StoredSequences};
+use super::sequence_index::{EventGap, EventSegment, StoredSequences};
 use super::{DIR, StreamError, retention_mark};
 use crate::failpoint::{self, Point};
 use crate::file_system::{DiskPath, FileHandle, OpenMode, SyncScope};
@@ -90,9 +90,7 @@ pub(super) fn open(
     // file with the same events.
     sync_dir(&dir).map_err(io)?;
     segments.retain(|segment| segment.first_sequence < segment.next_sequence);
-    let stored = StoredSequences { segments, dropped_up_to, next_sequence: last_sequence + 1 };
-    log_gaps(&stored);
-    Ok(stored)
+    Ok(StoredSequences { segments, dropped_up_to, next_sequence: last_sequence + 1 })
 }
 
 /// Returns the sequence after the last event that a segment keeps. Events after `last_sequence` are
@@ -190,8 +188,7 @@ fn truncate(file: &FileHandle, len: u64) -> io::Result<()> {
     Ok(())
 }
 
-fn log_gaps(stored: &StoredSequences) {
-    let gaps = stored.gaps();
+pub(super) fn log_gaps(gaps: &[EventGap]) {
     for gap in gaps.iter().take(GAPS_LOGGED_MAX) {
         tracing::warn!(
             from = gap.from,

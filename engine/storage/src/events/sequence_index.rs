@@ -180,6 +180,12 @@ impl SequenceIndex {
         self.unavailable.mark_lost(range);
     }
 
+    /// Sets the first and the last sequence that each restore has skipped. They are neither
+    /// fetched nor counted, and a read reports them as lost.
+    pub fn set_skipped(&self, ranges: &[(u64, u64)]) {
+        self.unavailable.set_skipped(ranges);
+    }
+
     pub(super) fn snapshot(&self) -> StoredSequences {
         self.stored.lock().clone()
     }

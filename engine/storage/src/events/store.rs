@@ -137,7 +137,8 @@ impl EventStore {
     /// Returns the range and the size of the stored events.
     pub fn stats(&self) -> EventStoreStats {
         let stored = self.index.snapshot();
-        let missing_events = stored.gaps().iter().map(|gap| gap.to - gap.from + 1).sum();
+        let missing_events =
+            self.index.unavailable.missing(&stored).iter().map(|gap| gap.to - gap.from + 1).sum();
         EventStoreStats {
             first: stored.first_sequence(),
             last: stored.next_sequence - 1,
@@ -155,7 +156,12 @@ impl EventStore {
 
     /// Returns the missing ranges, oldest first.
     pub fn gaps(&self) -> Vec<EventGap> {
-        self.index.snapshot().gaps()
+        self.index.unavailable.missing(&self.index.snapshot())
+    }
+
+    /// Logs a warning for each missing range.
+    pub(crate) fn log_gaps(&self) {
+        open::log_gaps(&self.gaps());
     }
 
     /// Returns the next events to fetch from other members, because they are missing or damaged on

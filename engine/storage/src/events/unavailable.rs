@@ -50,6 +50,8 @@ pub(super) struct UnavailableEvents(Mutex<Inner>);
 struct Inner {
     damaged: BTreeSet<u64>,
     lost: Vec<EventGap>,
+    /// The sequences that restores have skipped, in ascending order. They have no events.
+    skipped: Vec<EventGap>,
 }
 
 impl UnavailableEvents {
@@ -66,6 +68,25 @@ impl UnavailableEvents {
         let mut inner = self.0.lock();
         inner.damaged.retain(|sequence| !range.contains(*sequence));
         inner.lost.push(range);
+    }
+
+    pub(super) fn set_skipped(&self, ranges: &[(u64, u64)]) {
+        self.0.lock().skipped = ranges.iter().map(|&(from, to)| EventGap { from, to }).collect();
+    }
+
+    /// Returns the missing ranges without the skipped sequences, oldest first.
+    pub(super) fn missing(&self, stored: &StoredSequences) -> Vec<EventGap> {
+        let mut gaps = stored.gaps();
+        for skipped in &self.0.lock().skipped {
+            let around = |gap: EventGap| {
+                [
+                    EventGap { to: gap.to.min(skipped.from - 1), ..gap },
+                    EventGap { from: gap.from.max(skipped.to + 1), ..gap },
+                ]
+            };
+            gaps = gaps.into_iter().flat_map(around).filter(|gap| gap.from <= gap.to).collect();
+        }
+        gaps
     }
 
     /// Records that these events were fetched and written.
@@ -94,14 +115,12 @@ impl UnavailableEvents {
     /// Returns the next events to request: first missing events, then damaged ones. `None` if no
     /// event has to be requested.
     pub(super) fn next(&self, stored: &StoredSequences) -> Option<EventsToFetch> {
+        let gaps = self.missing(stored);
         let mut inner = self.0.lock();
         // Retention may have deleted some of the damaged events.
         inner.damaged.retain(|sequence| stored.end_of(*sequence).is_some());
-        let missing = stored
-            .gaps()
-            .into_iter()
-            .find_map(|gap| inner.part_after_lost(gap))
-            .map(EventsToFetch::Missing);
+        let missing =
+            gaps.into_iter().find_map(|gap| inner.part_after_lost(gap)).map(EventsToFetch::Missing);
         missing.or_else(|| {
             let from = *inner.damaged.first()?;
             let next = stored.end_of(from)?;
@@ -116,7 +135,7 @@ impl UnavailableEvents {
 impl Inner {
     /// Returns the range of lost events that contains a sequence, if there is one.
     fn lost_range(&self, sequence: u64) -> Option<EventGap> {
-        self.lost.iter().find(|range| range.contains(sequence)).copied()
+        self.lost.iter().chain(&self.skipped).find(|range| range.contains(sequence)).copied()
     }
 
     /// Returns the part of a gap after the lost events at its start. `None` if all events of the

@@ -27,6 +27,7 @@ use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::first_release::convert_image;
 use sluice_core::ledger::{ImageError, LedgerTotals};
 use sluice_core::replica::disk::LogStep;
+use sluice_protocol::ids::ClusterId;
 
 pub use self::error::ConversionError;
 use self::error::io_error;
@@ -123,6 +124,22 @@ pub fn remove_unfinished_creation(dir: impl Into<DiskPath>) -> Result<(), Storag
     remove(&temp_fence).and_then(|()| remove(&fence)).map_err(io_error(dir))
 }
 
+/// Replaces the newest snapshot of the first release, and ignores its log. This is only for a copy
+/// that no node uses. Does not touch any other directory.
+pub(crate) fn convert_only_snapshot(
+    dir: &DiskPath,
+    cluster: ClusterId,
+) -> Result<(), ConversionError> {
+    if dir.join(FENCE_FILE).exists() {
+        let (file, snapshot) = old_snapshot::read_newest(&dir.join(SNAPSHOTS_DIR), cluster)?;
+        let image = convert_image(snapshot.sections());
+        let image = image.map_err(|error| ConversionError::damaged(&file, error.to_string()))?;
+        let mut store = SnapshotStore::open(dir, cluster).map_err(StorageError::from)?;
+        store.save(&snapshot.meta, image.sections(), |_| {}).map_err(StorageError::from)?;
+    }
+    Ok(())
+}
+
 /// Creates `converted/`. It is complete and durable when this function returns.
 fn prepare(dir: &DiskPath, options: LogOptions) -> Result<(), ConversionError> {
     let identity = read_identity(dir).map_err(StorageError::from)?;
@@ -203,7 +220,7 @@ fn random_u64(dir: &DiskPath) -> Result<u64, StorageError> {
 }
 
 /// Creates a log that contains one step.
-fn write_log(
+pub(crate) fn write_log(
     dir: &DiskPath,
     backend: Backend,
     step: &LogStep,
@@ -263,7 +280,7 @@ fn copy_file(source: &DiskPath, target: &DiskPath) -> io::Result<()> {
 }
 
 /// Removes a file, or a directory with all its contents, if it exists.
-fn remove(path: &DiskPath) -> io::Result<()> {
+pub(crate) fn remove(path: &DiskPath) -> io::Result<()> {
     match path.kind() {
         Ok(PathKind::Dir) => path.remove_dir(),
         Ok(_) => path.remove_file(),
