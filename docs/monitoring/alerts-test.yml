@@ -624,6 +624,20 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
 
+  - name: SluiceBackupIsOld
+    interval: 1m
+    input_series:
+      - series: 'sluice_backup_age_seconds{job="sluice-bad",instance="a"}'
+        values: '90000+60x80'
+      - series: 'sluice_backup_age_seconds{job="sluice-good",instance="a"}'
+        values: '80000+60x80'
+      - series: 'sluice_backup_age_seconds{job="sluice-good",instance="b"}'
+        values: '1800000000+60x80'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SluiceBackupIsOld",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{job="sluice-bad"}', value: 1}]
+
   - name: SluiceReconciliationIsStale
     interval: 1m
     input_series:

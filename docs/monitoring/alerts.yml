@@ -499,6 +499,16 @@ groups:
             port shows the reason.
           runbook: docs/operate/reconciliation.md#compare-the-order-table
 
+      # 90000 s suits a daily backup. The alert also fires if there never was one.
+      - alert: SluiceBackupIsOld
+        expr: min by (job) (sluice_backup_age_seconds) > 90000
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: No backup has succeeded for a day. Read the output of `sluice backup`.
+          runbook: docs/operate/backup.md#take-backups
+
       # Raise 3600 and 1h if you compare less often. The second part finds a source whose report was
       # lost in a restart.
       - alert: SluiceReconciliationIsStale

@@ -37,6 +37,13 @@ impl AdapterHandle {
         if reply.report.is_success { Ok(sluice_json::port::to_value(&reply)) } else { Err(reply) }
     }
 
+    /// A log index that includes all answers before this call. `None` without a majority.
+    pub async fn current_index(&self) -> Option<u64> {
+        // The first read needs a ReadIndex, and only the second always has a position.
+        self.0.client().groups().await.ok()?;
+        Some(self.0.client().stream_bounds().await.ok()?.at.index)
+    }
+
     /// Answers a request as the HTTP port does, with all its checks.
     pub async fn respond(&self, head: Parts, body: Vec<u8>) -> Response<Body> {
         http::respond(Arc::clone(&self.0), head, body).await

@@ -3,6 +3,7 @@
 //! The modules from the top down. No module uses one above it:
 //! - [`node`]: starts and stops the threads, and connects them
 //! - [`ops`]: the HTTP port for operators; [`statement`]: stock statements for auditors
+//! - [`backup`]: takes backups, and makes a new cluster from one
 //! - `net`: connections of clients
 //! - `shared`: the queues between the threads, and the state that they share
 //! - [`events`]: the threads for the event files
@@ -10,6 +11,7 @@
 //! - `descriptors`: how many connections the operating system allows
 //! - `spare_connections`: how an operator gets in when they are used up
 //! - [`config`]: the configuration
+//! - `backup_key`: encrypts the secrets in a backup
 //! - [`metrics`]: what a node reports about itself
 //! - [`first_release`]: the old names of settings, metrics and JSON fields
 //! - [`clock`], `listener`, `thread_waker`, [`http_client`], [`tls_mismatch`]: small tools
@@ -19,6 +21,8 @@
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
+pub mod backup;
+mod backup_key;
 pub mod clock;
 pub mod config;
 mod descriptors;

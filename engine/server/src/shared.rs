@@ -10,7 +10,8 @@
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::SyncSender;
+use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
+use std::time::Duration;
 
 use bytes::Bytes;
 use crossbeam_queue::{ArrayQueue, SegQueue};
@@ -133,7 +134,7 @@ pub(crate) struct NodeShared {
     /// Queue from the log thread and the snapshot thread to the replica thread.
     pub(crate) reports: ArrayQueue<StorageReport>,
     /// Queue from any thread to the replica thread, with requests for the current state. It has one
-    /// slot, and a new request replaces a waiting one.
+    /// slot for a statement and one for a backup.
     pub(crate) freeze_requests: ArrayQueue<SyncSender<Image>>,
     /// Wakes the replica thread.
     pub(crate) replica: Arc<ThreadWaker>,
@@ -159,6 +160,25 @@ pub(crate) struct NodeShared {
 impl NodeShared {
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
+    }
+
+    /// Gets the current state from the replica thread. `None` if the node is stopping.
+    pub(crate) fn freeze_ledger(&self) -> Option<Image> {
+        let (sender, receiver) = sync_channel(1);
+        self.freeze_requests.push(sender).ok()?;
+        self.replica.wake();
+        loop {
+            match receiver.recv_timeout(Duration::from_millis(5)) {
+                Err(RecvTimeoutError::Timeout) if !self.is_stopping() => {}
+                result => return result.ok(),
+            }
+        }
+    }
+
+    /// Lets the event files continue after the last event of a snapshot, which is published.
+    pub(crate) fn reset_events(&self, last: u64) {
+        self.event_writer.set_skipped(self.published.stream.groups().skipped());
+        self.event_writer.reset(last);
     }
 
     /// Sends a report to the replica thread, and wakes it.

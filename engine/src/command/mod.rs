@@ -58,6 +58,12 @@ pub enum SluiceCommand {
     Init(cluster::bootstrap::InitArgs),
     /// Create the data directory of a new node in an existing cluster
     Join(Box<cluster::bootstrap::JoinArgs>),
+    /// Write a backup of a running cluster
+    Backup(cluster::backup::BackupArgs),
+    /// Create a new cluster from a backup, or verify the backup
+    Restore(cluster::backup::restore::RestoreArgs),
+    /// Create a new cluster from one surviving data directory
+    Recover(cluster::backup::restore::RecoverArgs),
     /// List, promote, remove and replace nodes, and transfer the leadership
     #[command(subcommand)]
     Node(cluster::node::NodeCommand),
@@ -151,6 +157,9 @@ impl SluiceCli {
             SluiceCommand::Front(args) => args.run(),
             SluiceCommand::Init(args) => args.run(),
             SluiceCommand::Join(args) => args.run(),
+            SluiceCommand::Backup(args) => args.run(),
+            SluiceCommand::Restore(args) => args.run(),
+            SluiceCommand::Recover(args) => args.run(),
             SluiceCommand::Node(command) => command.run(),
             SluiceCommand::CheckConfig(args) => args.run(),
             SluiceCommand::Account(command) => command.run(),

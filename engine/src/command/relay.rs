@@ -69,7 +69,7 @@ pub struct RelayArgs {
     )]
     payload: PayloadArg,
     /// Name that distinguishes these messages from those of other clusters [default: the id of the
-    /// cluster]
+    /// cluster, from before any restore]
     #[arg(long, value_name = "NAME")]
     source: Option<String>,
     /// How long a newly created stream detects duplicates by their message ids
@@ -115,7 +115,7 @@ impl RelayArgs {
         target: NatsTarget,
         as_json: bool,
     ) -> Result<Exit, CommandError> {
-        let destination = self.destination(&client, target)?;
+        let destination = self.destination(&client, target).await?;
         let relay = Relay::new(client, destination).group(&self.group);
         let stop = stop_signal()
             .map_err(|error| CommandError::new(Exit::Internal, "internal", error.to_string()))?;
@@ -128,7 +128,7 @@ impl RelayArgs {
         Ok(printer::print(&line, Exit::Done))
     }
 
-    fn destination(
+    async fn destination(
         &self,
         client: &Client,
         mut target: NatsTarget,
@@ -144,8 +144,8 @@ impl RelayArgs {
         }
         let source = match &self.source {
             Some(name) => name.clone(),
-            None => client
-                .cluster_id()
+            None => (client.restore_status().await?.map(|status| status.origin()))
+                .or(client.cluster_id())
                 .expect("a connected client knows the id of its cluster")
                 .to_string(),
         };

@@ -11,6 +11,7 @@
 #[path = "../harness/mod.rs"]
 mod harness;
 
+mod backups;
 mod balancers;
 mod checkers;
 mod client_access;

@@ -98,6 +98,7 @@ const EXAMPLES: &str = "
     ? product retire 2
     ? status
     digest
+    backup shop.backup
     node list
     node invite
     ? node transfer 9

@@ -13,6 +13,7 @@
 #[path = "../harness/mod.rs"]
 mod harness;
 
+mod backups;
 mod destinations;
 mod examples;
 mod first_data;

@@ -39,6 +39,11 @@ pub(super) fn check_files(resolved: &ResolvedConfig) -> Vec<ConfigError> {
     let accounts = files.accounts.and_then(|path| AccountsFile::read(&path).err());
     let accounts = accounts.map(|error| ("access.accounts", error.why));
     let tls = files.tls.iter().flat_map(|tls| check_tls_files(tls, &files.advertised_hosts));
+    let backup = resolved
+        .config()
+        .backup
+        .key_file
+        .and_then(|path| crate::backup_key::BackupKey::read(&path).err());
     let error = |(key, why)| {
         let setting = resolved.find(key).expect("every declared setting has a value");
         setting_error(setting, SettingProblem::FileUnusable { why })
@@ -46,7 +51,13 @@ pub(super) fn check_files(resolved: &ResolvedConfig) -> Vec<ConfigError> {
     let secret = resolved.config().peers.secret_file;
     let secret =
         secret.and_then(|path| Some(("peers.secret_file", read_secret_lines(&path).err()?)));
-    accounts.into_iter().chain(tls).chain(secret).map(error).collect()
+    accounts
+        .into_iter()
+        .chain(tls)
+        .chain(secret)
+        .chain(backup.map(|why| ("backup.key_file", why)))
+        .map(error)
+        .collect()
 }
 
 /// Returns the key of the setting and the reason for each error.

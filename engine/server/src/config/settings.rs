@@ -288,6 +288,13 @@ sections! {
         lag_alarm_age: Duration = "stream-lag-alarm-age", "10s", SettingKind::duration(SECOND, DAY);
     }
 
+    /// The files of `sluice backup`.
+    backup: BackupConfig {
+        /// File with a random key that encrypts the keys of tickets and lines in a backup. Without
+        /// it, a backup leaves them out.
+        key_file: Option<PathBuf> = "backup-key-file", "off", SettingKind::FileOrOff;
+    }
+
     /// The HTTP port for operators.
     ops: OpsConfig {
         /// Address of the ops port with the dashboard, the probes, `/metrics` and `/stats`.

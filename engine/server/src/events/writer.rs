@@ -114,6 +114,11 @@ impl EventWriterHandle {
         self.enqueue(WriterJob::Reset(upto));
     }
 
+    /// See [`SequenceIndex::set_skipped`].
+    pub fn set_skipped(&self, ranges: &[(u64, u64)]) {
+        self.state.index.set_skipped(ranges);
+    }
+
     /// Waits until all events up to this sequence are durable, except those that are missing. The
     /// events must already have been sent.
     pub fn sync_upto(&self, sequence: u64) {

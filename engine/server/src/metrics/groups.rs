@@ -66,14 +66,14 @@ impl GroupLagMonitor {
     pub(crate) fn update(
         &mut self,
         groups: &[GroupView],
-        last_sequence: u64,
+        events_after: impl Fn(u64) -> u64,
         now_ms: u64,
     ) -> Vec<GroupStats> {
         let previous = std::mem::take(&mut self.lagging);
         let mut stats = Vec::with_capacity(groups.len());
         let mut late_groups = Vec::new();
         for view in groups {
-            let lag = last_sequence.saturating_sub(view.cursor);
+            let lag = events_after(view.cursor);
             let unchanged = previous
                 .iter()
                 .find(|(group, cursor, _)| (*group, *cursor) == (view.id, view.cursor));
@@ -167,7 +167,8 @@ mod tests {
     fn a_group_is_late_if_its_oldest_event_is_too_old() {
         let mut monitor = GroupLagMonitor::new(10_000);
         let mut update = |cursor, oldest_ms, now_ms| {
-            let stats = monitor.update(&[view(cursor, oldest_ms)], 9, now_ms).remove(0);
+            let stats =
+                monitor.update(&[view(cursor, oldest_ms)], |cursor| 9 - cursor, now_ms).remove(0);
             (stats.lag, stats.oldest_unacknowledged_seconds, stats.is_late)
         };
         assert_eq!(update(9, 0, 50_000), (0, 0.0, false));
@@ -179,8 +180,9 @@ mod tests {
     #[test]
     fn without_an_event_time_the_age_starts_at_the_last_progress() {
         let mut monitor = GroupLagMonitor::new(10_000);
-        let mut is_late =
-            |cursor, now_ms| monitor.update(&[view(cursor, 0)], 9, now_ms).remove(0).is_late;
+        let mut is_late = |cursor, now_ms| {
+            monitor.update(&[view(cursor, 0)], |cursor| 9 - cursor, now_ms).remove(0).is_late
+        };
         assert!(!is_late(5, 50_000) && !is_late(5, 60_000) && is_late(5, 60_001));
         assert!(!is_late(6, 60_500) && is_late(6, 70_501));
     }
@@ -190,7 +192,8 @@ mod tests {
         let stops = |lag_max| {
             let mut group = view(5, 0);
             group.settings.admission_lag_max = lag_max;
-            GroupLagMonitor::new(10_000).update(&[group], 9, 0)[0].stops_reservations
+            GroupLagMonitor::new(10_000).update(&[group], |cursor| 9 - cursor, 0)[0]
+                .stops_reservations
         };
         // The lag is 9 - 5 = 4 events. The limit 0 disables the check.
         assert_eq!([0, 3, 4, 5].map(stops), [false, true, true, false]);

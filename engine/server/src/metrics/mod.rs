@@ -88,6 +88,8 @@ macro_rules! metrics {
             pub lines: LinesCell,
             /// The reports of programs outside the node.
             pub reports: ReportsCell,
+            /// The time of the last stored backup, in milliseconds since 1970. 0 = none.
+            pub last_backup_ms: UnsignedGauge,
             $($(#[doc = $help])+ pub $field: $cell,)*
         }
 
@@ -403,6 +405,10 @@ impl Collector for Metrics {
         groups::encode(&self.groups.get(), &mut encoder)?;
         self.lines.encode(&mut encoder)?;
         self.reports.encode(&mut encoder)?;
+        let age_ms = crate::clock::system_clock_ms().saturating_sub(self.last_backup_ms.get());
+        let help =
+            "Age of the last backup that this node knows of. Without one, the time since 1970.";
+        export(&mut encoder, "sluice_backup_age_seconds", help, &ConstGauge::new(age_ms / 1000))?;
         let totals = self.totals.get();
         holds::encode(&totals.hold_ages, &mut encoder)?;
         for (name, help, read) in TOTALS_METRICS {

@@ -71,6 +71,7 @@ use sluice_core::session::ServerInfo;
 use sluice_core::stream::RecentEvents;
 use sluice_protocol::{ClusterId, NodeId};
 use sluice_storage::data_dir::DataDir;
+use sluice_storage::events::EventReader;
 use sluice_storage::failpoint::{self, Point};
 use sluice_storage::snapshot::SnapshotReader;
 use sluice_storage::wal::LogStore;
@@ -93,6 +94,7 @@ use self::scheduler::NodeScheduler;
 use self::services::NodeServices;
 use self::snapshot_worker::{SnapshotFiles, SnapshotJob};
 pub use self::upgrade::report_needed_upgrade;
+use crate::backup::source::BackupSource;
 use crate::config::{Config, LimitsConfig};
 use crate::descriptors;
 use crate::events::read_queue::EventReadQueue;
@@ -164,7 +166,7 @@ impl Node {
             Some((inbox, outbox, thread)) => (Some(inbox), Some(outbox), Some(thread)),
             None => (None, None, None),
         };
-        let event_reader = opened.events.reader();
+        let event_readers = [opened.events.reader(), opened.events.reader()];
         let (workers, event_queues) = event_threads::new_workers(opened.events);
         let shared = new_shared(config, Arc::clone(&published), services, event_queues);
         let shared = Arc::new(NodeShared { replica: replica_waker, peer_inbox: inbox, ..shared });
@@ -182,10 +184,7 @@ impl Node {
         let [for_log, for_replica] = [Arc::clone(&scheduler), Arc::clone(&scheduler)];
         let log_writer = spawn("log", &data_dir, move || for_log.run_log_thread())?;
         let replica = spawn("replica", &data_dir, move || for_replica.run_replica_thread())?;
-        let snapshot_reader = SnapshotReader::new(&config.node.data, identity.0);
-        let builder =
-            StatementBuilder::new(Arc::clone(&shared), identity, snapshot_reader, event_reader);
-        ops.set_statement_builder(builder);
+        offer_state(&ops, &shared, identity, config, event_readers);
         let (adapters, links) = adapters::start(config, &limits, &shared, &ops)?;
         let nets = client_port
             .start(&limits, &server_info(identity, &limits), &shared, &(scheduler as _), links)
@@ -286,6 +285,20 @@ impl Node {
             peers.join().expect("the threads of a node end without a panic");
         }
     }
+}
+
+/// Enables the statements and the backups of the ops port.
+fn offer_state(
+    ops: &OpsServer,
+    shared: &Arc<NodeShared>,
+    identity: (ClusterId, NodeId),
+    config: &Config,
+    [for_statements, for_backups]: [EventReader; 2],
+) {
+    let snapshots = SnapshotReader::new(&config.node.data, identity.0);
+    let builder = StatementBuilder::new(Arc::clone(shared), identity, snapshots, for_statements);
+    ops.set_statement_builder(builder);
+    ops.set_backup_source(BackupSource::new(shared, identity, config, for_backups));
 }
 
 /// Checks that this build can use the recovered state, and that other members can reach the node.
@@ -429,7 +442,7 @@ fn new_shared(
         // The queue must hold every step in progress, because a failed push panics.
         log_steps: ArrayQueue::new(limits.log_queue_max.max(LOG_STEPS_MAX)),
         reports: ArrayQueue::new(REPORT_QUEUE_LEN),
-        freeze_requests: ArrayQueue::new(1),
+        freeze_requests: ArrayQueue::new(2),
         replica: Arc::default(),
         event_writer,
         event_read_queue,

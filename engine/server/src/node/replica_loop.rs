@@ -114,7 +114,7 @@ fn forward_events(shared: &NodeShared, actions: &mut ReplicaActions) {
     for step in actions.event_log_steps.drain(..) {
         match step {
             EventLogStep::Append(block) => shared.event_writer.push(block),
-            EventLogStep::Reset(next) => shared.event_writer.reset(next - 1),
+            EventLogStep::Reset(next) => shared.reset_events(next - 1),
         }
     }
 }
@@ -470,7 +470,8 @@ impl ReplicaLoop {
     fn sample_group_metrics(&mut self, now_ms: u64) {
         let stream = &self.shared.published.stream;
         let groups = if self.replica.is_gate_open() { stream.group_views() } else { Vec::new() };
-        self.shared.metrics.groups.set(self.groups.update(&groups, stream.recent.last(), now_ms));
+        let events_after = |cursor| stream.groups().events_between(cursor, stream.recent.last());
+        self.shared.metrics.groups.set(self.groups.update(&groups, events_after, now_ms));
     }
 
     /// If the leadership has changed, logs it and samples the metrics at once. So when the node

@@ -5,10 +5,12 @@
 //! - `guard`: checks the headers and the token of each request
 //! - `dashboard`: the page for operators, with its data and its changes
 //! - `statement`: the responses to auditors
+//! - `backup`: streams a backup
 //! - `reports`: receives and lists the reports of a shop
 //!
 //! Deliberately not here: the metrics themselves ([`crate::metrics`]).
 
+mod backup;
 mod bounded;
 mod dashboard;
 mod guard;

@@ -26,11 +26,13 @@ use sluice_adapter::AdapterHandle;
 use thiserror::Error;
 use tokio::sync::oneshot;
 
+use super::backup::BackupSourceSlot;
 use super::bounded::{BoundedListener, TimeExtension};
 use super::dashboard::Dashboard;
 use super::guard::{self, OpsGuard};
 use super::statement;
 use super::stream::OpsListener;
+use crate::backup::source::BackupSource;
 use crate::config::OpsConfig;
 use crate::first_release;
 use crate::metrics::health::{NodeCondition, NodeHealth};
@@ -76,6 +78,7 @@ pub struct OpsServer {
     thread: Option<JoinHandle<()>>,
     statement_builder: StatementBuilderSlot,
     dashboard: Arc<Dashboard>,
+    backup_source: BackupSourceSlot,
 }
 
 /// The builder of stock statements. It is empty until the node has loaded its state.
@@ -122,6 +125,7 @@ impl OpsServer {
         let statement_builder = StatementBuilderSlot::default();
         let guard = OpsGuard { access: Arc::clone(&access), metrics: Arc::clone(&metrics) };
         let dashboard = Dashboard::new(guard.clone(), Arc::clone(&health));
+        let backup_source = BackupSourceSlot::default();
         let router = router(
             scope,
             guard,
@@ -129,6 +133,7 @@ impl OpsServer {
             health,
             Arc::clone(&statement_builder),
             &dashboard,
+            &backup_source,
         );
         let (stop_sender, stop_receiver) = oneshot::channel::<()>();
         let limits = (config.connections_max, config.request_timeout);
@@ -153,6 +158,7 @@ impl OpsServer {
             thread: Some(thread),
             statement_builder,
             dashboard,
+            backup_source,
         })
     }
 
@@ -165,6 +171,11 @@ impl OpsServer {
     /// Enables stock statements. The node calls this once, after it has loaded its state.
     pub(crate) fn set_statement_builder(&self, builder: StatementBuilder) {
         self.statement_builder.set(Arc::new(builder)).expect("a node loads its state once");
+    }
+
+    /// Enables backups, at the same time.
+    pub(crate) fn set_backup_source(&self, source: BackupSource) {
+        self.backup_source.set(Arc::new(source)).expect("a node loads its state once");
     }
 
     /// The address on which the port listens. If the configured port is 0, this contains the one
@@ -192,6 +203,7 @@ fn router(
     health: Arc<NodeHealth>,
     statement_builder: StatementBuilderSlot,
     dashboard: &Arc<Dashboard>,
+    backup_source: &BackupSourceSlot,
 ) -> Router {
     let mut registry = Registry::default();
     registry.register_collector(match scope {
@@ -209,6 +221,7 @@ fn router(
             .route(PATHS[4], get(stats).route_layer(needs(Permission::Observe)))
             .route(PATHS[5], get(statement::digest).route_layer(needs(Permission::Observe)))
             .route(PATHS[6], get(statement::statement).route_layer(needs(read_all_events)))
+            .merge(super::backup::routes(&guard, backup_source, dashboard))
             .merge(dashboard.router())
             .fallback(unknown_path),
         OpsScope::Front => Router::new().fallback(unknown_front_path),

@@ -47,8 +47,8 @@ const STALLED_READER_MAX: Duration = Duration::from_secs(30);
 const SEND_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Bytes of one piece of the response, and the number of pieces that can be queued.
-const PIECE_LEN: usize = 64 * 1024;
-const PIECES_MAX: usize = 8;
+pub(super) const PIECE_LEN: usize = 64 * 1024;
+pub(super) const PIECES_MAX: usize = 8;
 
 /// Value of the `Retry-After` header if another request is being processed, in seconds.
 const RETRY_AFTER_SECONDS: u32 = 1;
@@ -205,7 +205,7 @@ fn make_digest(
     }
 }
 
-type PieceSender = mpsc::Sender<io::Result<Bytes>>;
+pub(super) type PieceSender = mpsc::Sender<io::Result<Bytes>>;
 
 fn stream_statement(
     builder: &StatementBuilder,
@@ -256,7 +256,10 @@ fn write_statement(
 }
 
 /// Sends a piece to the client. Fails if the client has disconnected or does not read.
-fn send(pieces: &PieceSender, mut piece: io::Result<Bytes>) -> Result<(), ReaderDisconnected> {
+pub(super) fn send(
+    pieces: &PieceSender,
+    mut piece: io::Result<Bytes>,
+) -> Result<(), ReaderDisconnected> {
     let started = Instant::now();
     loop {
         piece = match pieces.try_send(piece) {
@@ -294,7 +297,7 @@ fn statement_error_response(error: &StatementError) -> Response {
 }
 
 /// The body of the response, as a stream of pieces.
-struct PieceStream(mpsc::Receiver<io::Result<Bytes>>);
+pub(super) struct PieceStream(pub(super) mpsc::Receiver<io::Result<Bytes>>);
 
 impl Stream for PieceStream {
     type Item = io::Result<Bytes>;

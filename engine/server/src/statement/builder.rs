@@ -5,7 +5,6 @@
 //! connected. Deliberately not here: creating that thread.
 
 use std::sync::Arc;
-use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -209,18 +208,7 @@ impl StatementBuilder {
 
     /// Requests the current state from the replica thread.
     fn request_current_state(&self) -> Result<Image, StatementError> {
-        let (sender, receiver) = sync_channel(1);
-        // Only one statement is built at a time. So if the queue contains another request, the
-        // caller of that request no longer waits, and this request can replace it.
-        self.shared.freeze_requests.force_push(sender);
-        self.shared.replica.wake();
-        loop {
-            match receiver.recv_timeout(POLL_INTERVAL) {
-                Ok(image) => return Ok(image),
-                Err(RecvTimeoutError::Timeout) if !self.shared.is_stopping() => {}
-                Err(_) => return Err(StatementError::Stopping),
-            }
-        }
+        self.shared.freeze_ledger().ok_or(StatementError::Stopping)
     }
 
     /// Converts the error of a failed event read. If the events are no longer stored, the result

@@ -116,12 +116,12 @@ impl JoinArgs {
     }
 }
 
-fn load_config(args: &ConfigArgs) -> Result<Config, CommandError> {
+pub(super) fn load_config(args: &ConfigArgs) -> Result<Config, CommandError> {
     Config::load(args).map_err(|errors| CommandError::new(Exit::Usage, "usage", errors.to_string()))
 }
 
 /// Returns the command that starts the node of this configuration.
-fn serve_command(args: &ConfigArgs, config: &Config) -> ShellCommand {
+pub(super) fn serve_command(args: &ConfigArgs, config: &Config) -> ShellCommand {
     ShellCommand::new(
         ["serve".to_owned()].into_iter().chain(args.to_absolute_arguments(&config.node.data)),
     )

@@ -3,10 +3,12 @@
 //! - `serve`, `front`, `check_config`, `digest`, `limits`, `account`, `certificates`: the commands
 //!   of these names
 //! - `bootstrap`: `sluice init` and `join`
+//! - `backup`: `sluice backup`, `restore` and `recover`
 //! - `node`: `sluice node`, with `promotion` for `promote` and `replace`
 //! - `status`: `sluice status`, with `diagnosis` for what counts as a problem
 
 pub(super) mod account;
+pub(super) mod backup;
 pub(super) mod bootstrap;
 pub(super) mod certificates;
 pub(super) mod check_config;

@@ -275,14 +275,14 @@ impl GroupSeekArgs {
         let Some(group) = client.group(&self.name).await? else {
             return Ok(unknown_group(&self.name));
         };
-        let bounds = client.stream_bounds().await?;
+        let (bounds, skipped) = read_stream(client).await?;
         let after = sequence_before(client, self.to, &bounds).await?;
         let fields = json!({
             "group": self.name,
             "cursor": group.cursor,
             "new_cursor": after,
-            "skipped_events": after.saturating_sub(group.cursor),
-            "redelivered_events": group.cursor.saturating_sub(after),
+            "skipped_events": skipped.events_between(group.cursor, after),
+            "redelivered_events": skipped.events_between(after, group.cursor),
             "members": group.members,
         });
         if !self.yes {
@@ -328,11 +328,11 @@ impl GroupRemoveArgs {
         let Some(group) = client.group(&self.name).await? else {
             return Ok(unknown_group(&self.name));
         };
-        let bounds = client.stream_bounds().await?;
+        let (bounds, skipped) = read_stream(client).await?;
         let fields = json!({
             "group": self.name,
             "cursor": group.cursor,
-            "lag": bounds.last.saturating_sub(group.cursor),
+            "lag": skipped.events_between(group.cursor, bounds.last),
             "members": group.members,
             "dead_letters": group.dead_letters,
         });
@@ -349,19 +349,20 @@ pub(super) fn unknown_group(name: &str) -> CommandOutput {
 
 async fn list(client: &Client) -> Result<CommandOutput, CommandError> {
     let groups = client.groups().await?;
-    let bounds = client.stream_bounds().await?;
-    let row =
-        |group: &Group| merged([json!(GroupJson::from(group)), progress_fields(group, &bounds)]);
+    let (bounds, skipped) = read_stream(client).await?;
+    let row = |group: &Group| {
+        merged([json!(GroupJson::from(group)), progress_fields(group, &bounds, skipped)])
+    };
     Ok(CommandOutput::list("groups", groups.iter().map(row)).columns(LIST_COLUMNS))
 }
 
 async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let Some(group) = client.group(name).await? else { return Ok(unknown_group(name)) };
-    let bounds = client.stream_bounds().await?;
+    let (bounds, skipped) = read_stream(client).await?;
     let members = client.members(name).await?.unwrap_or_default();
     let output = CommandOutput::success("group", json!({ "group": name, "cursor": group.cursor }))
         .json_only(json!(GroupJson::from(&group)))
-        .fields(progress_fields(&group, &bounds))
+        .fields(progress_fields(&group, &bounds, skipped))
         .show(["members", "dead_letters"])
         .field("epoch", group.epoch)
         .fields(settings_fields(client, &group.settings).await?)
@@ -374,20 +375,39 @@ async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError
             "member": format!("{:016x}", member.id),
             "partitions": member.partitions.count_ones(),
             "cursor": member.cursor,
-            "lag": bounds.last.saturating_sub(member.cursor),
+            "lag": skipped.events_between(member.cursor, bounds.last),
             "joined_epoch": member.joined_epoch,
         })
     };
     Ok(output.table("group_members", members.iter().map(row)))
 }
 
-fn progress_fields(group: &Group, bounds: &StreamBounds) -> Json {
+/// The sequences that the last restore has skipped. They do not count as events.
+#[derive(Clone, Copy)]
+struct SkippedSequences {
+    after: u64,
+    last: u64,
+}
+
+impl SkippedSequences {
+    fn events_between(self, after: u64, last: u64) -> u64 {
+        last.saturating_sub(after) - last.min(self.last).saturating_sub(after.max(self.after))
+    }
+}
+
+async fn read_stream(client: &Client) -> Result<(StreamBounds, SkippedSequences), Error> {
+    let status = client.restore_status().await?;
+    let (after, last) = status.map_or((0, 0), |status| (status.last_known(), status.gap_end()));
+    Ok((client.stream_bounds().await?, SkippedSequences { after, last }))
+}
+
+fn progress_fields(group: &Group, bounds: &StreamBounds, skipped: SkippedSequences) -> Json {
     let age_ms = match group.oldest_unacked_ms {
         0 => 0,
         oldest_ms => bounds.at.time_ms.saturating_sub(oldest_ms),
     };
     json!({
-        "lag": bounds.last.saturating_sub(group.cursor),
+        "lag": skipped.events_between(group.cursor, bounds.last),
         "oldest_unacknowledged_ms": age_ms,
         "acknowledged_per_second": group.rate_milli as f64 / 1e3,
         "failed_deliveries": group.failed_deliveries,

@@ -1,0 +1,323 @@
+//! Makes a new cluster from a backup or from one data directory. No node runs meanwhile.
+//!
+//! Nobody knows the last sequence of the lost cluster. So the new one continues at the microseconds
+//! since 1970. No earlier cluster has reached this number, unless it has created more than a
+//! million events a second on average. Until the year 2255 it is below 2^53, and exact in JSON.
+
+use std::io::Read;
+use std::path::Path;
+
+use sluice_client::Utc;
+use sluice_core::hash_key::HashKey;
+use sluice_core::ledger::{Image, ImageError, Ledger, LedgerTotals};
+use sluice_core::stream::EventBlock;
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::{ClusterId, NodeId};
+use sluice_storage::data_dir::DataDirIdentity;
+use sluice_storage::events::{EventReadError, READ_EVENTS_MAX};
+use sluice_storage::recovery::{StorageError, on_two_threads};
+use sluice_storage::rescue::backup_file::{
+    BackupFileError, BackupHeader, BackupReader, BackupRecord,
+};
+use sluice_storage::rescue::new_dir::NewClusterDir;
+use sluice_storage::rescue::survivor::{self, Survivor, SurvivorError, SurvivorLog};
+use sluice_storage::wal::LogOptions;
+use thiserror::Error;
+
+use crate::backup_key::BackupKey;
+use crate::clock::system_clock_ms;
+use crate::config::Config;
+
+const SEQUENCES_PER_MS: u64 = 1000;
+
+/// How far the clock may be behind the old ledger. Voters may differ by as much.
+const CLOCK_TOLERANCE_MS: u64 = 2000;
+
+/// Why there is no new cluster.
+#[derive(Debug, Error)]
+pub enum RescueError {
+    /// The backup cannot be read.
+    #[error(transparent)]
+    File(#[from] BackupFileError),
+    /// Its ledger is invalid, or newer than this build.
+    #[error("the ledger in the backup cannot be used: {0}")]
+    Image(#[from] ImageError),
+    /// The old directory cannot be read.
+    #[error(transparent)]
+    Survivor(#[from] SurvivorError),
+    /// Its events cannot be read.
+    #[error(transparent)]
+    Events(#[from] EventReadError),
+    /// The new directory cannot be written.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// The secrets cannot be decrypted.
+    #[error(
+        "{0}. Name the key of the old cluster with --backup-key-file. If it is lost, add \
+        --without-secrets"
+    )]
+    Key(String),
+    /// The clock may be wrong.
+    #[error("the clock of this machine says {}, but the data is from {}. The new sequences come from \
+        the clock, so correct it. If it is right, add --trust-clock", Utc(*.0), Utc(*.1))]
+    Clock(u64, u64),
+    /// There is only the initial snapshot.
+    #[error("there is nothing to recover: the ledger has not applied any log entry")]
+    Empty,
+}
+
+/// What has happened to the keys of tickets and lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum RescuedSecrets {
+    /// The ledger has all that it had.
+    Complete,
+    /// The ledger has neither ticket keys nor lines.
+    LeftOut,
+    /// They are encrypted, and a verification had no key.
+    NotChecked,
+}
+
+/// What a backup or a directory has.
+#[derive(Debug)]
+pub struct RescueReport {
+    /// The cluster and the node that have written it.
+    pub source: (ClusterId, u64),
+    /// The new cluster, and its first sequence. `None` after a verification.
+    pub new: Option<(ClusterId, u64)>,
+    /// What is certainly committed.
+    pub log: SurvivorLog,
+    /// The number of later entries, and of their events.
+    pub uncommitted: (u64, u64),
+    /// Sales from this time on may be missing, in milliseconds since 1970.
+    pub missing_from_ms: u64,
+    /// The totals of the ledger.
+    pub totals: LedgerTotals,
+    /// The number of stored events.
+    pub events: u64,
+    /// The number of committed events that a group needs, and that are not stored.
+    pub events_lost: u64,
+    /// The state of the secrets.
+    pub secrets: RescuedSecrets,
+    /// The sales that had a ticket key or a line.
+    pub sales_with_secrets: Vec<SaleName>,
+}
+
+/// One restore or recovery.
+pub struct Rescue<'a> {
+    /// The settings of the new node.
+    pub config: &'a Config,
+    /// Whether the data is only checked.
+    pub is_verification: bool,
+    /// Whether the clock may be behind the data.
+    pub trusts_clock: bool,
+    /// Gets the name of the current step, and the bytes that it has processed since the last call.
+    pub progress: &'a mut dyn FnMut(&'static str, u64),
+}
+
+impl Rescue<'_> {
+    /// Reads a backup. Without `wants_secrets`, it needs no key.
+    pub fn restore(
+        &mut self,
+        input: &mut dyn Read,
+        wants_secrets: bool,
+    ) -> Result<RescueReport, RescueError> {
+        let mut dir = self.create_dir()?;
+        let (mut reader, header) = BackupReader::start(input)?;
+        let (state, secrets) = self.open_secrets(&header, wants_secrets)?;
+        let (mut sections, mut record) = (Vec::new(), reader.read()?);
+        while let Some(BackupRecord::Section(section)) = record {
+            (self.progress)("reading the ledger", section.len() as u64);
+            sections.push(section);
+            record = reader.read()?;
+        }
+        let parts = sections
+            .iter()
+            .map(Vec::as_slice)
+            .inspect(|section| (self.progress)("checking the ledger", section.len() as u64));
+        let mut ledger =
+            Ledger::from_sections_with(parts, 0, HashKey::new(random()), on_two_threads)?;
+        drop(sections);
+        let mismatch = ImageError::Damaged("it does not match the header of the backup");
+        if ledger.sequence() != header.sequence {
+            return Err(mismatch.into());
+        }
+        let log = SurvivorLog::of(ledger.index(), &ledger);
+        let mut report = self.describe(&ledger, (header.cluster, header.node), log)?;
+        report.secrets = state;
+        dir.iter_mut().try_for_each(|dir| dir.start_events(header.events_after))?;
+        while let Some(BackupRecord::Events(block)) = record {
+            self.add_events(&block, &ledger, &mut report, dir.as_mut())?;
+            record = reader.read()?;
+        }
+        let Some(dir) = dir else { return Ok(report) };
+        let mut image = mark_restored(&mut ledger, &report);
+        if state != RescuedSecrets::Complete {
+            image.remove_keys_and_lines();
+        } else if !image.put_secrets(&secrets) {
+            return Err(mismatch.into());
+        }
+        self.complete(dir, image, report)
+    }
+
+    /// Reads the data directory `old`. A verification copies it into the empty folder `scratch`.
+    pub fn recover(
+        &mut self,
+        old: &Path,
+        scratch: Option<&Path>,
+        uses_log: bool,
+    ) -> Result<RescueReport, RescueError> {
+        let _lock = survivor::lock(old)?;
+        let mut dir = self.create_dir()?;
+        let copy = dir.as_ref().map(NewClusterDir::scratch).or(scratch.map(Into::into));
+        let copy = copy.expect("a verification has a folder for the copy");
+        survivor::copy(old, copy.as_path(), uses_log, &mut |len| (self.progress)("copying", len))?;
+        let (hash_key, open_timeout) = (HashKey::new(random()), self.config.log.open_timeout);
+        let options = || LogOptions { open_timeout, ..LogOptions::default() };
+        let progress = &mut |len| (self.progress)("applying the log", len);
+        let Survivor { identity, mut ledger, log, events } = match uses_log {
+            true => Survivor::replay(copy.as_path(), hash_key, options, progress)?,
+            false => {
+                Survivor::from_snapshot(copy.as_path(), hash_key).map_err(SurvivorError::from)?
+            }
+        };
+        let mut report = self.describe(&ledger, (identity.cluster, identity.node.0), log)?;
+        let mut reader = events.reader();
+        let mut after = reader.first() - 1;
+        dir.iter_mut().try_for_each(|dir| dir.start_events(after))?;
+        loop {
+            after = match reader.read_block(after + 1, READ_EVENTS_MAX) {
+                Ok(Some(block)) => {
+                    self.add_events(&block, &ledger, &mut report, dir.as_mut())?;
+                    block.last()
+                }
+                Ok(None) => break,
+                Err(EventReadError::Missing(gap) | EventReadError::Lost(gap)) => gap.to,
+                Err(
+                    EventReadError::Damaged { sequence: to, .. } | EventReadError::Dropped { to },
+                ) => to,
+                Err(error) => return Err(error.into()),
+            };
+        }
+        let Some(dir) = dir else { return Ok(report) };
+        self.complete(dir, mark_restored(&mut ledger, &report), report)
+    }
+
+    fn create_dir(&self) -> Result<Option<NewClusterDir>, StorageError> {
+        let identity = DataDirIdentity {
+            cluster: ClusterId(random()),
+            node: NodeId(1),
+            incarnation: random() as u64,
+        };
+        let create = || NewClusterDir::create(&self.config.node.data, identity);
+        (!self.is_verification).then(create).transpose()
+    }
+
+    fn open_secrets(
+        &self,
+        header: &BackupHeader,
+        is_wanted: bool,
+    ) -> Result<(RescuedSecrets, Vec<u8>), RescueError> {
+        let is_sealed = is_wanted && !header.sealed_secrets.is_empty();
+        let state = match &self.config.backup.key_file {
+            _ if header.secrets == 0 => RescuedSecrets::Complete,
+            _ if !is_sealed => RescuedSecrets::LeftOut,
+            None if self.is_verification => RescuedSecrets::NotChecked,
+            None => return Err(RescueError::Key("the secrets in the backup are encrypted".into())),
+            Some(file) => {
+                let wrong = || format!("{} is not the key of this backup", file.display());
+                let opened = BackupKey::read(file)
+                    .and_then(|key| key.open(&header.sealed_secrets).ok_or_else(wrong));
+                return Ok((RescuedSecrets::Complete, opened.map_err(RescueError::Key)?));
+            }
+        };
+        Ok((state, Vec::new()))
+    }
+
+    /// Starts the report, and checks that a cluster can continue from this ledger now.
+    fn describe(
+        &self,
+        ledger: &Ledger,
+        source: (ClusterId, u64),
+        log: SurvivorLog,
+    ) -> Result<RescueReport, RescueError> {
+        if ledger.index() == 0 {
+            return Err(RescueError::Empty);
+        }
+        let now_ms = system_clock_ms();
+        if now_ms + CLOCK_TOLERANCE_MS < ledger.now_ms()
+            && !self.trusts_clock
+            && !self.is_verification
+        {
+            return Err(RescueError::Clock(now_ms, ledger.now_ms()));
+        }
+        let (groups, sales) = (ledger.groups(), ledger.shared_sales());
+        let sales = sales.iter().filter(|sale| !sale.accepted_keys().is_empty());
+        let unfinished = ledger.restore_status().filter(|status| !status.is_selling());
+        Ok(RescueReport {
+            source,
+            new: None,
+            log,
+            uncommitted: (
+                ledger.index() - log.commit_index,
+                ledger.sequence() - log.commit_sequence,
+            ),
+            missing_from_ms: unfinished.map_or(log.commit_ms, |status| status.missing_from_ms()),
+            totals: ledger.totals(),
+            events: 0,
+            events_lost: groups
+                .events_between(groups.last_unneeded(log.commit_sequence), log.commit_sequence),
+            secrets: RescuedSecrets::Complete,
+            sales_with_secrets: sales.map(|sale| sale.name).collect(),
+        })
+    }
+
+    fn add_events(
+        &mut self,
+        block: &EventBlock,
+        ledger: &Ledger,
+        report: &mut RescueReport,
+        dir: Option<&mut NewClusterDir>,
+    ) -> Result<(), StorageError> {
+        let needed =
+            block.events_from(ledger.groups().last_unneeded(report.log.commit_sequence) + 1);
+        report.events_lost = report.events_lost.saturating_sub(needed.len() as u64);
+        report.events += block.events().len() as u64;
+        (self.progress)("reading events", block.byte_len() as u64);
+        dir.map_or(Ok(()), |dir| dir.append(block))
+    }
+
+    fn complete(
+        &mut self,
+        dir: NewClusterDir,
+        image: Image,
+        report: RescueReport,
+    ) -> Result<RescueReport, RescueError> {
+        let (new, mut before) = (Some((dir.identity().cluster, image.sequence() + 1)), 0);
+        dir.complete(image, self.config.log.backend, |written| {
+            (self.progress)(
+                "writing the ledger",
+                written - std::mem::replace(&mut before, written),
+            );
+        })?;
+        Ok(RescueReport { new, ..report })
+    }
+}
+
+fn mark_restored(ledger: &mut Ledger, report: &RescueReport) -> Image {
+    let now_ms = system_clock_ms();
+    let mut resume_after = now_ms.max(1) * SEQUENCES_PER_MS;
+    // The clock of an earlier restore was ahead.
+    if resume_after <= ledger.sequence() {
+        resume_after += ledger.sequence();
+    }
+    ledger.mark_restored(report.source.0, resume_after, now_ms);
+    ledger.widen_gap(report.log.commit_sequence, report.log.commit_ms);
+    ledger.freeze()
+}
+
+fn random() -> u128 {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).expect("the operating system has random numbers");
+    u128::from_le_bytes(bytes)
+}

@@ -1,0 +1,148 @@
+//! Writes a backup of a running node. The replica only freezes its ledger, as for a snapshot. All
+//! other work blocks the thread of the caller.
+
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
+use sluice_core::ledger::Image;
+use sluice_protocol::ticket::SECRET_LEN;
+use sluice_protocol::{ClusterId, NodeId};
+use sluice_storage::data_dir::{verify_checksum, with_checksum};
+use sluice_storage::events::{EventReadError, EventReader, READ_EVENTS_MAX};
+use sluice_storage::file_system::DiskPath;
+use sluice_storage::files::replace_atomically;
+use sluice_storage::rescue::backup_file::{BackupHeader, BackupRecord, BackupWriter};
+
+use crate::backup_key::BackupKey;
+use crate::clock::system_clock_ms;
+use crate::config::Config;
+use crate::shared::NodeShared;
+
+/// How long a backup waits for the previous one, for log entries, and for each missing event.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Writes one backup at a time, and remembers the time of the last. The ops port owns it.
+#[derive(Debug)]
+pub(crate) struct BackupSource {
+    shared: Arc<NodeShared>,
+    pub(crate) identity: (ClusterId, NodeId),
+    key_file: Option<PathBuf>,
+    events: Mutex<EventReader>,
+    time_file: Mutex<DiskPath>,
+}
+
+/// A backup that is ready to be written.
+pub(crate) struct FrozenBackup<'a> {
+    source: &'a BackupSource,
+    events: MutexGuard<'a, EventReader>,
+    header: BackupHeader,
+    image: Image,
+}
+
+impl BackupSource {
+    pub(crate) fn new(
+        shared: &Arc<NodeShared>,
+        identity: (ClusterId, NodeId),
+        config: &Config,
+        events: EventReader,
+    ) -> Self {
+        let time_file = DiskPath::from(&config.node.data).join("BACKUP");
+        shared.metrics.last_backup_ms.set(read_time(&time_file).unwrap_or(0));
+        let key_file = config.backup.key_file.clone();
+        if let Some(Err(why)) = key_file.as_deref().map(BackupKey::read) {
+            tracing::warn!("{why}. Backups fail until you correct this");
+        }
+        Self {
+            shared: Arc::clone(shared),
+            identity,
+            key_file,
+            events: events.into(),
+            time_file: time_file.into(),
+        }
+    }
+
+    /// Freezes a state that includes the log entry `index`. The error is a message.
+    pub(crate) fn freeze(
+        &self,
+        index: u64,
+        has_all_events: bool,
+    ) -> Result<FrozenBackup<'_>, String> {
+        let key = self.key_file.as_deref().map(BackupKey::read).transpose()?;
+        let events = self.events.try_lock_for(WAIT_MAX).ok_or("another backup is running")?;
+        let (published, started) = (&self.shared.published, Instant::now());
+        while published.applied().index < index {
+            self.wait(started, "this node lags behind the leader")?;
+        }
+        let taken_ms = system_clock_ms();
+        let mut image = self.shared.freeze_ledger().ok_or("the node is stopping")?;
+        let (sequence, secrets) = (image.sequence(), image.take_secrets());
+        let unneeded = if has_all_events { 0 } else { image.last_unneeded() };
+        let header = BackupHeader {
+            cluster: self.identity.0,
+            node: self.identity.1.0,
+            taken_ms,
+            sequence,
+            events_after: unneeded.max(published.stream.recent.range().first - 1).min(sequence),
+            secrets: (secrets.len() / SECRET_LEN) as u64,
+            sealed_secrets: key.map(|key| key.seal(secrets)).unwrap_or_default(),
+        };
+        Ok(FrozenBackup { source: self, events, header, image })
+    }
+
+    /// Records that a client has stored a whole backup.
+    pub(crate) fn record(&self, taken_ms: u64) -> io::Result<()> {
+        let (file, last_ms) = (self.time_file.lock(), &self.shared.metrics.last_backup_ms);
+        let taken_ms = taken_ms.max(last_ms.get()).min(system_clock_ms());
+        last_ms.set(taken_ms);
+        let text = with_checksum(format!("format=1\ntaken_ms={taken_ms}\n"));
+        replace_atomically(&file, &file.with_extension("tmp"), text.as_bytes(), None)
+    }
+
+    fn wait(&self, started: Instant, why: &str) -> Result<(), String> {
+        std::thread::sleep(POLL_INTERVAL);
+        if started.elapsed() < WAIT_MAX && !self.shared.is_stopping() {
+            Ok(())
+        } else {
+            Err(why.to_owned())
+        }
+    }
+}
+
+impl FrozenBackup<'_> {
+    pub(crate) fn write(mut self, output: impl Write) -> io::Result<()> {
+        let mut writer = BackupWriter::start(output, &self.header)?;
+        for section in self.image.sections() {
+            writer.write(&BackupRecord::Section(section))?;
+        }
+        let (mut after, mut started) = (self.header.events_after, Instant::now());
+        while after < self.header.sequence {
+            let max = (self.header.sequence - after).min(READ_EVENTS_MAX as u64) as usize;
+            match self.events.read_block(after + 1, max) {
+                Ok(Some(block)) => {
+                    after = block.last();
+                    writer.write(&BackupRecord::Events(block))?;
+                    started = Instant::now();
+                }
+                Err(EventReadError::Lost(lost)) => after = lost.to,
+                Err(EventReadError::Dropped { to }) => after = to,
+                // The node is writing the event, or fetching it from another member.
+                other => {
+                    let why =
+                        other.err().map_or("events are not written".into(), |e| e.to_string());
+                    self.source.wait(started, &why).map_err(io::Error::other)?;
+                }
+            }
+        }
+        writer.finish()
+    }
+}
+
+fn read_time(file: &DiskPath) -> Option<u64> {
+    let bytes = file.read().ok()?;
+    let text = verify_checksum(&bytes, file.as_path(), file.as_path(), 1).ok()?;
+    text.lines().find_map(|line| line.strip_prefix("taken_ms=")?.parse().ok())
+}

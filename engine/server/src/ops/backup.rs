@@ -1,0 +1,129 @@
+//! `GET /backup` streams a backup. `POST /backup/stored` tells the node that a client has stored
+//! one, because only the client knows this.
+//!
+//! Deliberately not here: the contents ([`crate::backup`]).
+
+use std::io::{self, BufWriter, Write};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Extension, State};
+use axum::http::{StatusCode, Uri, header};
+use axum::middleware::from_fn_with_state;
+use axum::response::{IntoResponse, Json, Response};
+use axum::routing::{get, post};
+use serde::Deserialize;
+use serde_json::json;
+use sluice_access::role::{Account, Permission};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::spawn_blocking;
+
+use super::bounded::TimeExtension;
+use super::dashboard::Dashboard;
+use super::guard::{self, OpsGuard};
+use super::server::error_response;
+use super::statement::{PIECE_LEN, PIECES_MAX, PieceSender, PieceStream, send};
+use crate::backup::source::BackupSource;
+
+/// Maximum time for one backup. The node gives up much earlier if the client does not read.
+const TRANSFER_TIME_MAX: Duration = Duration::from_secs(6 * 3600);
+
+const NOT_LOADED: &str = "this node has not loaded its state yet";
+
+/// It is empty until the node has loaded its state.
+pub(super) type BackupSourceSlot = Arc<OnceLock<Arc<BackupSource>>>;
+
+type BackupState = State<(BackupSourceSlot, Arc<Dashboard>)>;
+
+#[derive(Deserialize)]
+struct StoredBackup {
+    cluster: String,
+    taken_ms: u64,
+}
+
+pub(super) fn routes<S: Clone + Send + Sync + 'static>(
+    guard: &OpsGuard,
+    source: &BackupSourceSlot,
+    dashboard: &Arc<Dashboard>,
+) -> Router<S> {
+    Router::new()
+        .route("/backup", get(backup))
+        .route("/backup/stored", post(stored))
+        .route_layer(from_fn_with_state((guard.clone(), Permission::Operate), guard::require))
+        .with_state((Arc::clone(source), Arc::clone(dashboard)))
+}
+
+async fn backup(
+    State((source, dashboard)): BackupState,
+    ConnectInfo(time_extension): ConnectInfo<TimeExtension>,
+    Extension(account): Extension<Account>,
+    uri: Uri,
+) -> Response {
+    let has_all_events = match uri.query().unwrap_or("") {
+        "" => false,
+        "events=all" => true,
+        _ => return error_response(StatusCode::BAD_REQUEST, "the only parameter is events=all"),
+    };
+    let (Some(source), Some(adapter)) = (source.get().cloned(), dashboard.adapter.get()) else {
+        return unavailable(NOT_LOADED);
+    };
+    time_extension.grant(TRANSFER_TIME_MAX);
+    let Some(index) = adapter.current_index().await else {
+        return unavailable(
+            "this node reaches no leader, so its data may be outdated. If the majority is lost, \
+            stop the node and use `sluice recover`",
+        );
+    };
+    tracing::info!(target: "sluice::audit", account = account.name, "backup");
+    let (pieces, body) = mpsc::channel(PIECES_MAX);
+    let (refusal_sender, refusal) = oneshot::channel();
+    spawn_blocking(move || match source.freeze(index, has_all_events) {
+        // The client may have disconnected.
+        Err(why) => drop(refusal_sender.send(why)),
+        Ok(backup) => {
+            drop(refusal_sender);
+            // Without its last record, no client takes the backup for complete.
+            if let Err(error) = backup.write(BufWriter::new(PieceWriter(&pieces))) {
+                tracing::warn!(%error, "a backup has failed");
+                let _ = send(&pieces, Err(error));
+            }
+        }
+    });
+    if let Ok(why) = refusal.await {
+        return unavailable(&why);
+    }
+    let content_type = [(header::CONTENT_TYPE, "application/octet-stream")];
+    (content_type, Body::from_stream(PieceStream(body))).into_response()
+}
+
+async fn stored(State((source, _)): BackupState, Json(backup): Json<StoredBackup>) -> Response {
+    let Some(source) = source.get().cloned() else { return unavailable(NOT_LOADED) };
+    if backup.cluster != source.identity.0.to_string() {
+        return error_response(StatusCode::CONFLICT, "this node belongs to another cluster");
+    }
+    match spawn_blocking(move || source.record(backup.taken_ms)).await {
+        Ok(Ok(())) => Json(json!({ "ok": true })).into_response(),
+        Ok(Err(error)) => unavailable(&format!("cannot store the time of the backup: {error}")),
+        Err(_) => unavailable("the node is stopping"),
+    }
+}
+
+fn unavailable(why: &str) -> Response {
+    error_response(StatusCode::SERVICE_UNAVAILABLE, why)
+}
+
+struct PieceWriter<'a>(&'a PieceSender);
+
+impl Write for PieceWriter<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let piece = &bytes[..bytes.len().min(PIECE_LEN)];
+        let sent = send(self.0, Ok(piece.to_vec().into()));
+        sent.map(|()| piece.len()).map_err(|_| io::Error::other("the client has stopped reading"))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

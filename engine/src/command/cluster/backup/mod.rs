@@ -1,0 +1,196 @@
+//! `sluice backup`: fetches a backup from a node, and checks each byte while it stores it.
+//!
+//! - `target`: the file, the folder or standard output
+//! - `restore`: `sluice restore` and `sluice recover`
+//! - `progress`: how far each of them is
+
+mod progress;
+pub(crate) mod restore;
+mod target;
+
+use std::io::{self, Read, Write};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::json;
+use sluice_storage::rescue::backup_file::{
+    BackupFileError, BackupHeader, BackupReader, BackupRecord,
+};
+
+use self::progress::ByteProgress;
+use self::target::BackupTarget;
+use crate::command::credentials::CredentialArgs;
+use crate::command::input::arguments::{OpsAddress, parse_number, parse_ops_address};
+use crate::command::input::file::is_standard_input;
+use crate::command::input::time::parse_duration;
+use crate::command::ops_client::OpsClient;
+use crate::command::output::{CommandError, CommandOutput, Exit, printer};
+
+const EXAMPLES: &str = "\
+Examples:
+  sluice backup shop.backup
+  sluice backup /backups --keep 48 --ops db1:7480,db2:7480,db3:7480
+  sluice backup - | zstd > shop.backup.zst";
+
+const LEFT_OUT_NOTE: &str = "The keys of tickets and lines are left out, because the node has no \
+    backup.key_file. After a restore, you must add the keys and the lines again.";
+
+/// Write a backup of a running cluster.
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct BackupArgs {
+    /// A file, an existing folder, or - for standard output
+    #[arg(value_name = "TARGET")]
+    target: PathBuf,
+    /// Ops ports of one or more nodes, separated by commas. The first that can, writes the backup
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        env = "SLUICE_OPS",
+        hide_env_values = true,
+        default_value = "127.0.0.1:7480",
+        value_delimiter = ',',
+        value_parser = parse_ops_address
+    )]
+    ops: Vec<OpsAddress>,
+    #[command(flatten)]
+    credentials: CredentialArgs,
+    /// Afterwards, keep only this many backups of this cluster in the folder
+    #[arg(long, value_name = "FILES", value_parser = parse_files)]
+    keep: Option<u64>,
+    /// Also store the events that all consumer groups have acknowledged
+    #[arg(long)]
+    all_events: bool,
+    /// Give up if a node does not accept the connection within this time
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
+    deadline: Duration,
+    /// Print JSON instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+impl BackupArgs {
+    pub(crate) fn run(&self) -> Exit {
+        let result = self.back_up();
+        if !is_standard_input(&self.target) {
+            return printer::print_result(result, self.json);
+        }
+        // Standard output has only the backup.
+        let (exit, text) = match (result, self.json) {
+            (Ok(output), true) => (output.exit(), printer::json_line(output.into_json())),
+            (Ok(output), false) => (output.exit(), output.text()),
+            (Err(error), true) => (error.exit(), printer::json_line(error.json())),
+            (error, false) => return printer::print_result(error, false),
+        };
+        let _ = io::stderr().write_all(text.as_bytes());
+        exit
+    }
+
+    fn back_up(&self) -> Result<CommandOutput, CommandError> {
+        let target = BackupTarget::new(&self.target, self.keep)?;
+        let nodes =
+            self.ops.iter().map(|ops| OpsClient::new(ops, &self.credentials, self.deadline));
+        let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
+        let mut remaining = nodes.iter();
+        let (header, output) = loop {
+            match self.fetch(remaining.next().expect("there is a further node"), &target) {
+                Err(error) if error.is("incomplete") && is_standard_input(&self.target) => {
+                    return Err(error);
+                }
+                Err(error) if error.exit() == Exit::Unavailable && remaining.len() > 0 => {
+                    printer::report(&format!("{}. Trying the next node", error.line()));
+                }
+                result => break result?,
+            }
+        };
+        let stored = json!({ "cluster": header.cluster.to_string(), "taken_ms": header.taken_ms });
+        for error in nodes.iter().filter_map(|node| node.post("/backup/stored", &stored).err()) {
+            printer::report(&format!(
+                "the backup is complete, but a node has not recorded it: {}",
+                error.line()
+            ));
+        }
+        Ok(output)
+    }
+
+    fn fetch(
+        &self,
+        node: &OpsClient<'_>,
+        target: &BackupTarget,
+    ) -> Result<(BackupHeader, CommandOutput), CommandError> {
+        let (file, temp_path) = target.create()?;
+        let path = if self.all_events { "/backup?events=all" } else { "/backup" };
+        let input = node.get_as_of(path, Duration::ZERO)?;
+        let mut copy = CopyingReader {
+            input,
+            output: &file,
+            len: 0,
+            write_error: None,
+            progress: ByteProgress::new(),
+        };
+        let checked = check(&mut copy);
+        let (header, events) = checked.map_err(|error| match &copy.write_error {
+            Some(error) => target.write_error(error),
+            None => {
+                let why = format!("there is no backup, because the transfer has failed: {error}. The log of the node may say why");
+                CommandError::new(Exit::Unavailable, "incomplete", why)
+            }
+        })?;
+        let (path, deleted) = target.complete(&file, temp_path, &header)?;
+        let secrets = match (header.secrets, header.sealed_secrets.is_empty()) {
+            (0, _) => "none",
+            (_, true) => "left_out",
+            (_, false) => "encrypted",
+        };
+        let fields = json!({
+            "file": path.display().to_string(),
+            "bytes": copy.len,
+            "cluster": header.cluster.to_string(),
+            "node": header.node,
+            "taken_ms": header.taken_ms,
+            "last_sequence": header.sequence,
+            "events": events,
+            "secrets": secrets,
+            "deleted_backups": deleted,
+        });
+        let output = CommandOutput::success("backed_up", fields);
+        Ok((header, output.note_if(secrets == "left_out", LEFT_OUT_NOTE)))
+    }
+}
+
+/// Writes all bytes that are read through it.
+struct CopyingReader<R, W> {
+    input: R,
+    output: W,
+    len: u64,
+    write_error: Option<io::Error>,
+    progress: ByteProgress,
+}
+
+impl<R: Read, W: Write> Read for CopyingReader<R, W> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let len = self.input.read(buffer)?;
+        self.output
+            .write_all(&buffer[..len])
+            .map_err(|error| self.write_error.insert(error).kind())?;
+        self.len += len as u64;
+        self.progress.advance("receiving the backup", len as u64);
+        Ok(len)
+    }
+}
+
+/// Reads a whole backup, and counts its events.
+fn check(input: impl Read) -> Result<(BackupHeader, usize), BackupFileError> {
+    let ((mut reader, header), mut events) = (BackupReader::start(input)?, 0);
+    while let Some(record) = reader.read()? {
+        if let BackupRecord::Events(block) = record {
+            events += block.events().len();
+        }
+    }
+    Ok((header, events))
+}
+
+fn parse_files(text: &str) -> Result<u64, String> {
+    parse_number(text, 1..=1_000_000, "expected a number of files")
+}

@@ -1,0 +1,220 @@
+//! `sluice restore` and `sluice recover`: create the data directory of a new cluster, and say what
+//! it has and what it may lack.
+
+use std::fs::{File, Permissions};
+use std::io::{self, BufReader, Read};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde_json::{Value as Json, json};
+use sluice_server::backup::restore::{Rescue, RescueError, RescueReport, RescuedSecrets};
+use sluice_server::config::{Config, ConfigArgs};
+use sluice_storage::names::RESTORE_MARKER;
+
+use super::progress::ByteProgress;
+use super::target::newest_in;
+use crate::command::cluster::bootstrap::{load_config, serve_command};
+use crate::command::input::file::{input_name, is_standard_input, usage_error};
+use crate::command::input::time::Utc;
+use crate::command::output::{CommandError, CommandOutput, Exit, printer};
+
+const NEXT_STEPS: &str = "The new cluster sells nothing yet. Stop all old nodes, start this one, \
+    and run `sluice reconcile --catch-up`. Then count the stock, and run `sluice resume`.";
+
+const LEFT_OUT_NOTE: &str = "The sales without secrets admit nobody who needs a ticket, until you \
+    run `sluice sale key add` or `sluice line put` again.";
+
+const NOT_CHECKED_NOTE: &str =
+    "A restore needs the key of the secrets. To check it too, add --backup-key-file.";
+
+const UNCOMMITTED_NOTE: &str = "The node did not know whether its last entries were committed. \
+    Buyers may have their answers, so the stock includes them. But consumers get a gap for their \
+    events, because a later leader may have used these sequences.";
+
+/// Create the data directory of a new cluster from a backup.
+#[derive(Debug, Args)]
+pub struct RestoreArgs {
+    /// A file, a folder for its newest backup, or - for standard input
+    #[arg(value_name = "BACKUP")]
+    backup: PathBuf,
+    /// Give up the ticket keys and the lines, because the key of the backup is lost
+    #[arg(long)]
+    without_secrets: bool,
+    #[command(flatten)]
+    rescue: RescueArgs,
+}
+
+/// Create the data directory of a new cluster from that of one stopped node.
+#[derive(Debug, Args)]
+pub struct RecoverArgs {
+    /// The data directory that has survived. It is not changed. --data names the new one
+    #[arg(value_name = "OLD_DIR")]
+    old: PathBuf,
+    /// Give up the changes after the newest snapshot, because the log cannot be read
+    #[arg(long)]
+    snapshot_only: bool,
+    #[command(flatten)]
+    rescue: RescueArgs,
+}
+
+#[derive(Debug, Args)]
+struct RescueArgs {
+    /// Only check the data, and show what it has
+    #[arg(long)]
+    verify: bool,
+    /// Continue although the data is from a later time than the clock of this machine
+    #[arg(long)]
+    trust_clock: bool,
+    /// Print JSON instead of text
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    config: ConfigArgs,
+}
+
+impl RestoreArgs {
+    pub(crate) fn run(&self) -> Exit {
+        printer::print_result(self.restore(), self.rescue.json)
+    }
+
+    fn restore(&self) -> Result<CommandOutput, CommandError> {
+        let config = load_config(&self.rescue.config)?;
+        let is_folder = self.backup.is_dir() && !is_standard_input(&self.backup);
+        let path = if is_folder { newest_in(&self.backup)? } else { self.backup.clone() };
+        let name = input_name(&path);
+        let unreadable = |error| usage_error(format!("cannot read {name}: {error}"));
+        let mut input: Box<dyn Read> = match is_standard_input(&path) {
+            true => Box::new(io::stdin().lock()),
+            false => Box::new(BufReader::new(File::open(&path).map_err(unreadable)?)),
+        };
+        let report =
+            self.rescue.run(&config, |rescue| rescue.restore(&mut input, !self.without_secrets));
+        let report = report.map_err(|error| match error {
+            RescueError::File(_) | RescueError::Image(_) => {
+                to_error(&error, format!("{name}: {error}"))
+            }
+            _ => to_error(&error, error.to_string()),
+        })?;
+        Ok(self.rescue.output(
+            "restored",
+            json!({ "file": path.display().to_string() }),
+            &config,
+            &report,
+        ))
+    }
+}
+
+impl RecoverArgs {
+    pub(crate) fn run(&self) -> Exit {
+        printer::print_result(self.recover(), self.rescue.json)
+    }
+
+    fn recover(&self) -> Result<CommandOutput, CommandError> {
+        let (config, old) = (load_config(&self.rescue.config)?, self.old.display().to_string());
+        if !self.rescue.verify && is_within(&config.node.data, &self.old) {
+            return Err(usage_error(format!(
+                "{old} stays unchanged, so --data must name a new directory outside of it"
+            )));
+        }
+        let create =
+            || tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir();
+        let scratch = self.rescue.verify.then(create).transpose();
+        let scratch = scratch
+            .map_err(|error| usage_error(format!("cannot create a folder in TMPDIR: {error}")))?;
+        let scratch = scratch.as_ref().map(|dir| dir.path());
+        let report = self
+            .rescue
+            .run(&config, |rescue| rescue.recover(&self.old, scratch, !self.snapshot_only));
+        let report = report.map_err(|error| {
+            // A damaged file is named by its original, because the copy is gone.
+            let copy = scratch.map_or_else(|| config.node.data.join(RESTORE_MARKER), PathBuf::from);
+            to_error(
+                &error,
+                error
+                    .to_string()
+                    .replace(&copy.display().to_string(), &format!("the copy of {old}")),
+            )
+        })?;
+        let fields = json!({
+            "old_data": old,
+            "snapshot_index": report.log.snapshot_index,
+            "commit_index": report.log.commit_index,
+            "uncommitted_entries": report.uncommitted.0,
+            "uncommitted_events": report.uncommitted.1,
+        });
+        Ok(self.rescue.output("recovered", fields, &config, &report))
+    }
+}
+
+impl RescueArgs {
+    fn run<T>(&self, config: &Config, work: impl FnOnce(&mut Rescue<'_>) -> T) -> T {
+        let mut bar = ByteProgress::new();
+        let progress = &mut |step, bytes| bar.advance(step, bytes);
+        work(&mut Rescue {
+            config,
+            is_verification: self.verify,
+            trusts_clock: self.trust_clock,
+            progress,
+        })
+    }
+
+    fn output(
+        &self,
+        outcome: &'static str,
+        source: Json,
+        config: &Config,
+        report: &RescueReport,
+    ) -> CommandOutput {
+        let RescueReport { totals, secrets, missing_from_ms, .. } = *report;
+        let mut output = CommandOutput::success("verified", source).fields(json!({
+            "old_cluster": report.source.0.to_string(),
+            "old_node": report.source.1,
+            "products": totals.products,
+            "records": totals.records,
+            "stock": totals.stock,
+            "free": totals.free,
+            "held": totals.held,
+            "sold": totals.sold,
+            "last_sequence": report.log.commit_sequence,
+            "events": report.events,
+            "events_lost": report.events_lost,
+            "secrets": <&str>::from(secrets),
+            "missing_from_ms": missing_from_ms,
+        }));
+        output = output
+            .note(format!("Sales from {} on may be missing.", Utc(missing_from_ms)))
+            .note_if(report.uncommitted.1 > 0, UNCOMMITTED_NOTE)
+            .note_if(secrets == RescuedSecrets::NotChecked, NOT_CHECKED_NOTE);
+        if secrets == RescuedSecrets::LeftOut {
+            let sales: Vec<_> =
+                report.sales_with_secrets.iter().map(|name| name.as_str()).collect();
+            output = output.field("sales_without_secrets", sales).note(LEFT_OUT_NOTE);
+        }
+        let Some((cluster, next_sequence)) = report.new else { return output };
+        let data = config.node.data.display().to_string();
+        output
+            .named(outcome)
+            .fields(json!({ "cluster": cluster.to_string(), "next_sequence": next_sequence, "data": data }))
+            .command("next_command", serve_command(&self.config, config))
+            .note(NEXT_STEPS)
+    }
+}
+
+/// `path` need not exist yet.
+fn is_within(path: &Path, dir: &Path) -> bool {
+    let path = std::path::absolute(path).unwrap_or_default();
+    let existing = path.ancestors().find_map(|path| path.canonicalize().ok());
+    existing.zip(dir.canonicalize().ok()).is_some_and(|(path, dir)| path.starts_with(dir))
+}
+
+fn to_error(error: &RescueError, message: String) -> CommandError {
+    let (exit, code) = match error {
+        RescueError::File(_) | RescueError::Image(_) => (Exit::DataRefused, "bad_backup"),
+        RescueError::Key(_) => (Exit::Usage, "backup_key"),
+        RescueError::Clock(..) => (Exit::Usage, "clock"),
+        RescueError::Storage(error) if error.is_disk_full() => (Exit::Internal, "disk_full"),
+        _ => (Exit::DataRefused, "data_refused"),
+    };
+    CommandError::new(exit, code, message)
+}

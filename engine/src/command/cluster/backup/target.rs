@@ -1,0 +1,184 @@
+//! Where backups are stored. A file gets its name only when it is whole and durable.
+//!
+//! In a folder, the name has the time and the cluster. After a disaster, an empty cluster may form
+//! and be backed up on schedule. Its backups must neither delete nor hide those of the lost one.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, IsTerminal, Read};
+use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use sluice_storage::rescue::backup_file::{BackupHeader, MAGIC};
+use tempfile::TempPath;
+
+use crate::command::input::file::{is_standard_input, usage_error};
+use crate::command::input::time::Utc;
+use crate::command::output::{CommandError, Exit};
+
+/// The names in a folder. Each `#` is a decimal or hexadecimal digit.
+const NAME_PATTERN: &str = "sluice-########T######.###Z-########.backup";
+
+const TEMP_PREFIX: &str = ".sluice-backup-part-";
+
+/// A temporary file that has not changed for this long belongs to a command that was killed.
+const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
+
+pub(super) struct BackupTarget {
+    path: PathBuf,
+    /// The path itself, or its parent. `None` for standard output.
+    folder: Option<PathBuf>,
+    keep: Option<u64>,
+}
+
+impl BackupTarget {
+    pub(super) fn new(path: &Path, keep: Option<u64>) -> Result<Self, CommandError> {
+        let (name, is_folder) = (path.display(), path.is_dir() && !is_standard_input(path));
+        if !is_folder && (keep.is_some() || name.to_string().ends_with('/')) {
+            return Err(usage_error(format!("{name} must be an existing folder")));
+        }
+        if is_standard_input(path) {
+            return match io::stdout().is_terminal() {
+                true => {
+                    Err(usage_error("standard output is a terminal: redirect it, or name a file"))
+                }
+                false => Ok(Self { path: path.into(), folder: None, keep }),
+            };
+        }
+        if !is_folder && path.exists() && !is_replaceable(path) {
+            return Err(usage_error(format!(
+                "{name} exists, and is no backup: choose another name, or - for standard output"
+            )));
+        }
+        let path = path.canonicalize().or_else(|_| std::path::absolute(path));
+        let path = path.map_err(|error| usage_error(format!("{name}: {error}")))?;
+        let folder = path.parent().filter(|_| !is_folder).unwrap_or(&path).to_owned();
+        Ok(Self { path, folder: Some(folder), keep })
+    }
+
+    /// Opens the output. Dropping the path deletes the file.
+    pub(super) fn create(&self) -> Result<(File, Option<TempPath>), CommandError> {
+        let created = match &self.folder {
+            None => io::stdout().as_fd().try_clone_to_owned().map(|output| (output.into(), None)),
+            Some(folder) => {
+                remove_abandoned(folder);
+                let file = tempfile::Builder::new().prefix(TEMP_PREFIX).tempfile_in(folder);
+                file.map(|file| file.into_parts()).map(|(file, path)| (file, Some(path)))
+            }
+        };
+        created.map_err(|error| self.write_error(&error))
+    }
+
+    /// Returns the final path, and the number of older backups that were deleted.
+    pub(super) fn complete(
+        &self,
+        file: &File,
+        temp_path: Option<TempPath>,
+        header: &BackupHeader,
+    ) -> Result<(PathBuf, usize), CommandError> {
+        let failed = |error| self.write_error(&error);
+        if file.metadata().map_err(failed)?.is_file() {
+            file.sync_all().map_err(failed)?;
+        }
+        let (Some(folder), Some(temp_path)) = (&self.folder, temp_path) else {
+            return Ok((self.path.clone(), 0));
+        };
+        let time = Utc(header.taken_ms).to_string().replace(['-', ':'], "");
+        let cluster = format!("{:08x}", header.cluster.0 >> 96);
+        let path = match *folder == self.path {
+            true => folder.join(format!("sluice-{time}-{cluster}.backup")),
+            false => self.path.clone(),
+        };
+        temp_path.persist(&path).map_err(|error| failed(error.error))?;
+        File::open(folder).and_then(|folder| folder.sync_all()).map_err(failed)?;
+        let Some(keep) = self.keep else { return Ok((path, 0)) };
+        let deleted = backups_in(folder).and_then(|mut backups| {
+            let mut others = backups.remove(&cluster).unwrap_or_default();
+            others.retain(|other| *other != path);
+            others.truncate(others.len().saturating_sub(keep as usize - 1));
+            others.iter().try_for_each(fs::remove_file).map(|()| others.len())
+        });
+        let deleted = deleted.map_err(|error| {
+            let why = format!(
+                "{} is complete, but older backups cannot be deleted: {error}",
+                path.display()
+            );
+            CommandError::new(Exit::Internal, "output", why)
+        })?;
+        Ok((path, deleted))
+    }
+
+    pub(super) fn write_error(&self, error: &io::Error) -> CommandError {
+        let name = self.folder.as_ref().map_or(Path::new("standard output"), |_| &self.path);
+        let exit = match error.kind() {
+            io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied => Exit::Usage,
+            _ => Exit::Internal,
+        };
+        CommandError::new(
+            exit,
+            "output",
+            format!("cannot write the backup to {}: {error}", name.display()),
+        )
+    }
+}
+
+/// The newest backup in a folder that has those of only one cluster.
+pub(super) fn newest_in(folder: &Path) -> Result<PathBuf, CommandError> {
+    let name = folder.display();
+    let backups =
+        backups_in(folder).map_err(|error| usage_error(format!("cannot read {name}: {error}")))?;
+    let newest: Vec<_> = backups.values().filter_map(|files| files.last()).collect();
+    match newest[..] {
+        [file] => Ok(file.clone()),
+        [] => Err(usage_error(format!(
+            "{name} has no file sluice-….backup: name the file. For a data directory, use `sluice recover`"
+        ))),
+        _ => {
+            let files: Vec<_> = newest.iter().map(|file| file.display().to_string()).collect();
+            Err(usage_error(format!(
+                "{name} has backups of several clusters: name the file. The newest of each are {}",
+                files.join(", ")
+            )))
+        }
+    }
+}
+
+/// The backups of each cluster, the oldest first.
+fn backups_in(folder: &Path) -> io::Result<BTreeMap<String, Vec<PathBuf>>> {
+    let mut backups = BTreeMap::<_, Vec<_>>::new();
+    let fits = |(byte, wanted): (u8, u8)| {
+        if wanted == b'#' { byte.is_ascii_hexdigit() } else { byte == wanted }
+    };
+    for entry in fs::read_dir(folder)? {
+        let name = entry?.file_name().into_string().unwrap_or_default();
+        if name.len() == NAME_PATTERN.len() && name.bytes().zip(NAME_PATTERN.bytes()).all(fits) {
+            let cluster = name.rsplit(['-', '.']).nth(1).expect("the name has the pattern");
+            backups.entry(cluster.to_owned()).or_default().push(folder.join(&name));
+        }
+    }
+    backups.values_mut().for_each(|files| files.sort());
+    Ok(backups)
+}
+
+/// Whether the file is a backup, or empty.
+fn is_replaceable(path: &Path) -> bool {
+    let mut start = Vec::new();
+    path.is_file()
+        && File::open(path)
+            .and_then(|file| file.take(MAGIC.len() as u64).read_to_end(&mut start))
+            .is_ok()
+        && (start.is_empty() || start == MAGIC)
+}
+
+/// Ignores errors, because such a file only takes space.
+fn remove_abandoned(folder: &Path) {
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
+        if entry.file_name().to_string_lossy().starts_with(TEMP_PREFIX)
+            && age() > Some(ABANDONED_AFTER)
+        {
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! A backup of a million reservations during a sale. The test prints how long buyers have waited.
+
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use sluice_client::{Client, ProductId, Reserve, ReserveOutcome, UserId};
+use sluice_testkit::TIMEOUT;
+
+use super::{OperatorSite, number};
+use crate::harness::run;
+
+const RESERVATIONS: u64 = 1_000_000;
+
+/// Reserves and confirms, one request at a time. Returns the number of reserves, and the longest
+/// wait. The confirms are spread over the ledger, so it must copy many chunks of a frozen image.
+async fn sell(
+    client: &Client,
+    held: &mut Vec<sluice_client::ReservationId>,
+    mut goes_on: impl FnMut() -> bool,
+) -> (u64, Duration) {
+    let (mut count, mut longest) = (0, Duration::ZERO);
+    while goes_on() {
+        let (id, started) = (held.swap_remove(fastrand::usize(..held.len())), Instant::now());
+        let order = Reserve::new(ProductId(1), UserId(1), 1);
+        let (reserved, confirmed) = tokio::join!(client.reserve_with(order), client.confirm(id));
+        assert!(matches!(reserved, Ok(ReserveOutcome::Reserved { .. })) && confirmed.is_ok());
+        (count, longest) = (count + 1, longest.max(started.elapsed()));
+    }
+    (count, longest)
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn a_million_reservations_are_backed_up_during_a_sale() {
+    run(async {
+        let mut site = OperatorSite::new();
+        let node = site.serve("old", "").await;
+        site.ok("group create orders; product put 1 --stock 9000000 --per-user-limit 0");
+        let client = Client::builder().deadline(TIMEOUT).connect(&node.url()).await.unwrap();
+        let mut held = Vec::new();
+        for first in (1..=RESERVATIONS).step_by(10_000) {
+            let orders: Vec<_> = (first..first + 10_000)
+                .map(|user| Reserve::new(ProductId(1), UserId(user), 1))
+                .collect();
+            for outcome in client.reserve_many(&orders).await {
+                let Ok(ReserveOutcome::Reserved { id, .. }) = outcome else {
+                    panic!("{outcome:?}")
+                };
+                held.push(id);
+            }
+        }
+        let mut total = RESERVATIONS;
+        for _ in 0..3 {
+            let started = Instant::now();
+            let (before, usual) =
+                sell(&client, &mut held, || started.elapsed().as_secs() < 1).await;
+            let started = Instant::now();
+            let mut backup = site.command("backup b").stdout(Stdio::null()).spawn().unwrap();
+            let (during, longest) =
+                sell(&client, &mut held, || backup.try_wait().unwrap().is_none()).await;
+            assert!(backup.wait().unwrap().success());
+            println!(
+                "backup in {:?}; longest of {during} commits {longest:?}; before it {usual:?}",
+                started.elapsed()
+            );
+            let found = site.ok("restore b --verify");
+            let [records, sold, events] =
+                ["records", "sold", "events"].map(|it| number(&found, it));
+            assert!((total + before..=total + before + during).contains(&records), "{found}");
+            assert_eq!(events, 2 + records + sold);
+            total += before + during;
+        }
+        let restored = site.ok("restore b --data new");
+        let hash = site.ok(&format!("digest --at {}", restored["last_sequence"]))["hash"].take();
+        let _node = site.serve("new", "").await;
+        assert_eq!(site.ok("digest")["hash"], hash);
+    });
+}
