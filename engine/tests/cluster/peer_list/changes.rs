@@ -3,6 +3,8 @@
 use std::fs;
 use std::thread;
 
+use sluice_server::peers::operator::{OperatorRequest, OperatorResponse};
+
 use super::hosts::{ALL, ListedHosts, PEER_PORT, SECRET, wait};
 
 #[test]
@@ -39,6 +41,23 @@ fn a_node_from_init_adopts_a_list_and_empty_nodes_become_its_voters() {
     assert!(hosts.wait_until_formed().removed.is_empty());
     assert_eq!(hosts.held(5), 1);
     hosts.wait_for_report(1, &format!("lacks the voter at {}", hosts.address(5, PEER_PORT)));
+}
+
+#[test]
+fn a_join_token_of_the_old_secret_does_not_get_the_new_one() {
+    let mut hosts = ListedHosts::new();
+    hosts.list = vec![1];
+    hosts.start(&[1]);
+    hosts.wait_until_formed();
+    let invited = hosts.ask(1, OperatorRequest::Invite { valid_ms: 600_000 });
+    let Some(OperatorResponse::Invited { token, .. }) = invited else { panic!("{invited:?}") };
+    hosts.write_secret(1, &format!("new-{SECRET}\n{SECRET}"));
+    hosts.wait_for_report(1, "is being replaced");
+    let mut join = hosts.command(2, &[]);
+    join.args(["join", "--json", "--peer-list", "off", "--join-token", &token, "--cluster"]);
+    let output = join.arg(hosts.address(1, PEER_PORT)).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("is being replaced"), "{output:?}");
+    assert!(!hosts.path(2, "data/SECRET").exists());
 }
 
 #[test]

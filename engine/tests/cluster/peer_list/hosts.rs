@@ -195,7 +195,8 @@ impl ListedHosts {
 
     pub fn reserve(&self, host: u8) {
         let user = getrandom::u32().unwrap();
-        self.call(host, &format!(r#"POST /v1/reservations {{"product":"7","user":"{user}"}}"#));
+        let body = format!(r#"{{"product":"7","user":"{user}","quantity":1}}"#);
+        self.call(host, &format!("POST /v1/reservations {body}"));
     }
 
     pub fn held(&self, host: u8) -> u64 {
