@@ -118,7 +118,7 @@ class Scenario:
         wait_for("further sales", lambda: not shop.is_alive())
         product = wait_for("the product", lambda: self.sluice("product", "show", "phone"))
         assert (int(product["sold"]), int(product["free"])) == (self.sold, STOCK - self.sold), product
-        query = "select count(*) from sluice_orders where state = 'confirmed'"
+        query = "select count(*) from sluice_orders where state = 'sold'"
         wait_for(f"{self.sold} orders in PostgreSQL, after {self.retries} retries",
                  lambda: int(run("psql", DATABASE, "-Atc", query)) == self.sold)
 
