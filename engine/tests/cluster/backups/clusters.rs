@@ -97,7 +97,7 @@ fn one_disk_becomes_three_voters_that_reject_the_old_nodes() {
                     .matches(r#":"voter""#)
                     .count()
             };
-            until("three voters", async || voters() == 3).await;
+            until("two voters beside the leader", async || voters() == 2).await;
             until("all events", async || metric(node, "sluice_events_missing") == Some(0)).await;
             assert_eq!(metric(node, "sluice_events_lost"), Some(0));
         }

@@ -25,7 +25,9 @@ const FIRST_SALE: &str = "group create orders; product put SHOE --stock 9; \
 
 fn metric(node: &ServerProcess, name: &str) -> Option<u64> {
     let (_, text) = http_client::get(node.ops_address(), "/metrics", TIMEOUT).unwrap();
-    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+    text.lines().find_map(|line| {
+        line.strip_prefix(name)?.strip_prefix(' ')?.trim_end_matches(".0").parse().ok()
+    })
 }
 
 fn number(object: &Value, field: &str) -> u64 {

@@ -15,7 +15,7 @@ read -r ready <&"${COPROC[0]}"
 SLUICE_SERVER=$(jq -r .url <<<"$ready") SLUICE_OPS=$(jq -r .ops <<<"$ready")
 export SLUICE_SERVER SLUICE_OPS
 
-while read -ra words; do "$binary" "${words[@]}" >/dev/null </dev/null; done <<END
+while read -ra words; do "$binary" "${words[@]}" </dev/null; done <<END
 group create orders
 product put SHOE --stock 9
 product put 1 --stock 7
@@ -29,6 +29,8 @@ sale product add drop 2
 sale key add drop 1 --key-file drop.key
 sale open drop
 sale put queue --opens +2d
+product put 3 --stock 1
+sale product add queue 3
 line put queue
 line join queue --user 3
 END
