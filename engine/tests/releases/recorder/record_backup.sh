@@ -45,6 +45,6 @@ report() {
     report . tail --from beginning --no-follow
     report '{keys}' sale show drop
     report '{commitment, early_joins}' line show queue
-    report '{bans}' ban list
+    report '{user}' ban show mallory
     report '{cursor, lag}' group show orders
 } >"$name.jsonl"
