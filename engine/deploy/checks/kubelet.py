@@ -132,8 +132,8 @@ class Pod:
             elif self.spec["restartPolicy"] == "Never":
                 break
             elif not self.is_killed:
-                # A connector gives up if no node answers at its start.
-                assert self.component.startswith("connector") and status == 3, f"{self.name} ended with {status}"
+                # A connector ends if no node answers at its start, and before a catch-up.
+                assert self.component.startswith("connector") and status in (2, 3), (self.name, status)
                 self.container.start(self.wanted["args"])
             time.sleep(1)
         self.container.send(signal.SIGTERM)
