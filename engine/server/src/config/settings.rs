@@ -192,7 +192,7 @@ sections! {
         /// together. Further connections are rejected, except those of operators.
         connections_max: usize = "connections-max", "16000", SettingKind::count(1, 1_000_000);
         /// Memory that a member of the cluster may use. Reservations get `Full` when the ledger
-        /// needs a quarter of it. `auto` is the limit of the cgroup, if there is one.
+        /// needs a fifth of it. `auto` is the limit of the cgroup, if there is one.
         memory_max: Option<u64> = "memory-max", "auto", SettingKind::Memory;
         /// Maximum unanswered frames of one connection. Beyond it, the server stops reading from
         /// the connection.

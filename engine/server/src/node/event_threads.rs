@@ -188,7 +188,12 @@ async fn fetch(
     let fetcher = EventFetcher::connect(address, cluster, rate, &token, tls).await?;
     let (mut range, mut result) = (wanted.range(), MemberEvents::Unknown);
     while range.from <= range.to && !shared.is_stopping() {
-        let answer = match fetcher.fetch_gap(range).await {
+        // One fetch holds its events in memory several times. They get about 1 % of the limit.
+        let to = match shared.metrics.memory_limit_bytes.get() {
+            0 => range.to,
+            limit => range.to.min(range.from + limit / 8192),
+        };
+        let answer = match fetcher.fetch_gap(EventGap { to, ..range }).await {
             // Some events are already stored, so another member must not send them again. The next
             // check determines what is still missing.
             Err(_) if matches!(result, MemberEvents::Progress) => break,

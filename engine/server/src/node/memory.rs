@@ -1,6 +1,6 @@
 //! Divides the memory limit of a node, and measures how much of it is used.
 //!
-//! The ledger gets a quarter. A follower that receives a snapshot holds its old ledger, the file
+//! The ledger gets a fifth. A follower that receives a snapshot holds its old ledger, the file
 //! and the new ledger at once. A start, and a snapshot during a sale, need less than that. Buffers
 //! and the log share the rest.
 //!
@@ -19,7 +19,7 @@ use crate::metrics::Metrics;
 
 /// What a process needs without any data.
 const BASE_BYTES: u64 = 32 << 20;
-const LEDGER_DIVISOR: u64 = 4;
+const LEDGER_DIVISOR: u64 = 5;
 /// Tombstones and the changes of operators may fill the ledger's share to this ratio.
 const EXHAUSTED_RATIO: f64 = 1.1;
 /// The process counts as full at this part of the limit. The kernel needs the rest for sockets.

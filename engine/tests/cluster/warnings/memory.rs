@@ -74,7 +74,7 @@ fn running(harness: &ClusterHarness) -> Vec<&ServerProcess> {
 }
 
 /// Only the followers have the low limit.
-async fn fill_a_cluster(mib: u64) {
+async fn fill_a_cluster(mib: u64, further_snapshots: usize) {
     let flags = ["--memory-max", &format!("{mib}MiB")];
     let (mut harness, operator) = (ClusterHarness::start(seed(), &flags).await, OnCall::default());
     raise_limit(&mut harness, 1, 2 * mib).await;
@@ -110,12 +110,31 @@ async fn fill_a_cluster(mib: u64) {
     until("all confirms", async || sold() == held.end - 1).await;
     assert!(operator.metric(third, "sluice_snapshots_received_total") > 0.0);
     assert_peak_within(third, mib, "started, and received a snapshot");
+    for _ in 0..further_snapshots {
+        send_another_snapshot(&mut harness).await;
+        assert_peak_within(process(&harness.cluster, 3), mib, "received another snapshot");
+    }
 
     // A majority with more memory sells again, whichever node leads at first.
     raise_limit(&mut harness, 2, 2 * mib).await;
     let (nodes, id) = (running(&harness), held.end + FRAME_ITEMS);
     until("a sale", async || send(&nodes, FrameKind::Reserve, id..id + 1).await != Status::Full)
         .await;
+}
+
+/// Pauses node 3 until the other nodes no longer have the entries that it lacks.
+async fn send_another_snapshot(harness: &mut ClusterHarness) {
+    let count =
+        |it: &ClusterHarness| it.node_log(3).matches("snapshot from a peer is in use").count();
+    until("the first snapshot", async || count(harness) > 0).await;
+    let before = count(harness);
+    process(&harness.cluster, 3).pause().unwrap();
+    for id in [1, 2, 1, 2] {
+        harness.stop(id).await;
+        harness.restart(id).await;
+    }
+    process(&harness.cluster, 3).resume().unwrap();
+    until("another snapshot", async || count(harness) > before).await;
 }
 
 async fn raise_limit(harness: &mut ClusterHarness, id: u64, mib: u64) {
@@ -126,7 +145,7 @@ async fn raise_limit(harness: &mut ClusterHarness, id: u64, mib: u64) {
 
 #[test]
 fn the_leader_answers_full_for_the_memory_of_the_majority() {
-    run(fill_a_cluster(96));
+    run(fill_a_cluster(96, 0));
 }
 
 #[test]
@@ -177,8 +196,8 @@ fn a_full_node_sells_again_when_its_records_are_freed() {
 
 mod thorough {
     #[test]
-    #[ignore = "fills a gigabyte"]
-    fn nodes_with_a_gigabyte_stay_within_it() {
-        super::run(super::fill_a_cluster(1024));
+    #[ignore = "fills three large ledgers"]
+    fn a_full_follower_receives_several_snapshots_within_its_limit() {
+        super::run(super::fill_a_cluster(512, 3));
     }
 }
