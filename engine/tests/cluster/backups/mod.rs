@@ -65,7 +65,8 @@ fn a_group_gets_its_unacknowledged_events_and_a_gap_and_no_sequence_twice() {
             let lag = "sluice_group_lag_events{group=\"orders\"}";
             until("the lag", async || metric(&node, lag) == Some(2)).await;
 
-            let client = Client::builder().deadline(TIMEOUT).connect(&node.url()).await.unwrap();
+            let client =
+                Client::builder().deadline(TIMEOUT / 2).connect(&node.url()).await.unwrap();
             let mut consumer = client.consume("orders").open().await.unwrap();
             for expected in [(3, 3), (4, 4), (5, next - 1)] {
                 match consumer.next().await.unwrap().unwrap() {

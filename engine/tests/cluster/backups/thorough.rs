@@ -36,7 +36,7 @@ fn a_million_reservations_are_backed_up_during_a_sale() {
         let mut site = OperatorSite::new();
         let node = site.serve("old", "").await;
         site.ok("group create orders; product put 1 --stock 9000000 --per-user-limit 0");
-        let client = Client::builder().deadline(TIMEOUT).connect(&node.url()).await.unwrap();
+        let client = Client::builder().deadline(TIMEOUT / 2).connect(&node.url()).await.unwrap();
         let mut held = Vec::new();
         for first in (1..=RESERVATIONS).step_by(10_000) {
             let orders: Vec<_> = (first..first + 10_000)
