@@ -58,8 +58,8 @@ impl BalancedBuyers {
 
     /// Waits for more sales of each buyer, and prints the longest waits since the last call.
     pub async fn report(&self, step: &str) {
-        for (buyer, thread) in &self.0 {
-            let goal = buyer.sold.load(Relaxed) + 3;
+        let goals: Vec<_> = self.0.iter().map(|(buyer, _)| buyer.sold.load(Relaxed) + 10).collect();
+        for ((buyer, thread), goal) in self.0.iter().zip(goals) {
             until("sales", async || buyer.sold.load(Relaxed) >= goal || thread.is_finished()).await;
             assert!(!thread.is_finished(), "{step}: a request has failed");
         }

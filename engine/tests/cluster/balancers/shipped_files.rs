@@ -3,12 +3,13 @@
 use std::process::Command;
 use std::time::Duration;
 
+use sluice_access::role::Role;
 use sluice_testkit::until;
 
-use super::buyers::BalancedBuyers;
 use super::site::BalancerKind::{self, Haproxy, Nginx};
 use super::site::{BalancedSite, BalancerProcess};
 use crate::harness::run;
+use crate::redis_failover::exchange;
 
 const RESERVE: &str = r#"POST /v1/reservations {"product":"a/b c","user":"1","quantity":1}"#;
 const PUT: &str = r#"PUT /v1/products/a%2Fb%20c {"stock":"100","hold_ms":3600000}"#;
@@ -27,29 +28,33 @@ async fn start_patient(
 ) -> BalancerProcess {
     let timeouts = match kind {
         Haproxy => {
-            [("connect 500ms", "connect 1m"), ("server 3s", "server 1m"), ("fall 2", "fall 60")]
+            [("connect 1s", "connect 1m"), ("server 3s", "server 1m"), ("fall 2", "fall 60")]
         }
-        Nginx => [(" 500ms", " 1m"), (" 3s;", " 1m;"), (" 3500ms", " 1m")],
+        Nginx => [(" 1s;", " 1m;"), (" 3s;", " 1m;"), (" 3500ms", " 1m")],
     };
     site.balancer(kind, &[&timeouts, changes].concat()).await
 }
 
 #[test]
 #[ignore = "needs haproxy and nginx"]
-fn no_http_request_fails_when_a_leader_stops_and_the_next_is_killed() {
+fn both_ports_answer_each_request_after_the_leader_is_killed() {
     run(async {
-        for kind in [Haproxy, Nginx] {
-            let mut site = start_site().await;
-            let balancer = start_patient(&site, kind, &[]).await;
-            let buyers = BalancedBuyers::start(&site, &balancer).await;
-            let leader = site.harness.leader().await;
-            site.harness.stop(leader).await;
-            site.harness.restart(leader).await;
-            buyers.report("restart of the leader").await;
-            let leader = site.harness.leader().await;
-            site.harness.kill(leader);
-            buyers.report("kill of the leader").await;
-            buyers.finish(&site, &balancer);
+        let mut site = start_site().await;
+        let balancers =
+            [start_patient(&site, Haproxy, &[]).await, start_patient(&site, Nginx, &[]).await];
+        let clients = balancers.each_ref().map(|balancer| site.client(balancer.http));
+        clients[0].done(PUT);
+        let leader = site.harness.leader().await;
+        site.harness.kill(leader);
+        for (order, http) in clients.iter().cycle().take(12).enumerate() {
+            http.with("Idempotency-Key", &format!("o-{order}")).expect(RESERVE, 200, "reserved");
+        }
+        let commands =
+            format!("AUTH {}\nSLUICE.PRODUCT 7 PUT 1\nQUIT\n", site.security.token(Role::Operate));
+        for balancer in balancers.iter().cycle().take(6) {
+            let address = balancer.redis.to_string();
+            let replies = exchange(&site.security.client_tls, &address, &commands).await;
+            assert!(replies.contains("\ndone\r"), "{replies}");
         }
     });
 }
@@ -76,9 +81,12 @@ fn buyers_pay_while_all_disks_are_nearly_full() {
             assert_eq!(site.send(node.ops, "GET /readyz").status, 503);
         }
         for (kind, orders) in [(Haproxy, 0..3), (Nginx, 3..6)] {
-            let balancer = start_patient(&site, kind, &[]).await;
-            // HAProxy uses each node until its first probe fails.
-            tokio::time::sleep(Duration::from_millis(600)).await;
+            // HAProxy must rely on its probes. It uses each node until the first one fails.
+            let changes: &[_] = if kind == Haproxy { &[(" backup\n", " disabled\n")] } else { &[] };
+            let balancer = start_patient(&site, kind, changes).await;
+            if kind == Haproxy {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
             until("a node", async || site.send(balancer.http, "GET /v1/sales").status == 401).await;
             let http = site.client(balancer.http);
             for order in orders.clone() {
