@@ -1,7 +1,8 @@
 //! The two steps in which the ports of a stopping node give up their clients.
 //!
-//! 1. *Draining:* the ports serve as usual, but each HTTP response ends its connection. So clients
-//!    connect again, and their load balancer chooses another node.
+//! 1. *Draining:* the ports serve as usual, but each open HTTP connection ends with its next
+//!    response, so that its load balancer can choose another node. New connections stay open.
+//!    Otherwise each request would cost a TLS handshake until the balancer has noticed the stop.
 //! 2. *Closing:* the ports refuse new connections. Polls and event streams end, and each connection
 //!    ends when its requests are answered.
 
@@ -29,6 +30,11 @@ impl PortDrain {
     /// True in both steps.
     pub(crate) fn is_draining(&self) -> bool {
         self.is_draining.load(Ordering::Relaxed)
+    }
+
+    /// Whether a response must end its connection. A *late* one was opened during the drain.
+    pub(crate) fn is_last_response(&self, is_late: bool) -> bool {
+        self.is_draining() && (!is_late || *self.is_closing.borrow())
     }
 
     pub(crate) fn closing(&self) -> impl Future<Output = ()> + use<> {

@@ -139,7 +139,7 @@ impl AdapterThreads {
         self.metrics.redis_connections.get() + self.metrics.http_connections.get()
     }
 
-    /// Lets each later HTTP response end its connection.
+    /// Lets each open HTTP connection end with its next response.
     pub fn begin_drain(&self) {
         self.drain.begin();
     }

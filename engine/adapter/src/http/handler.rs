@@ -33,6 +33,7 @@ pub(crate) async fn respond(
 /// Like [`respond`], but counts the request, and ends its connection if the node stops.
 pub(super) async fn respond_on_port(
     context: &Arc<AdapterContext>,
+    is_late: bool,
     head: Parts,
     body: Vec<u8>,
 ) -> Response<Body> {
@@ -41,7 +42,7 @@ pub(super) async fn respond_on_port(
     if response.status() == StatusCode::SERVICE_UNAVAILABLE {
         context.node.metrics.requests_unanswered.inc();
     }
-    if context.node.drain.is_draining() {
+    if context.node.drain.is_last_response(is_late) {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     response

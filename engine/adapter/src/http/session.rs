@@ -30,12 +30,22 @@ pub(crate) struct HttpSession<'a> {
     tunnel: Option<HyperTunnel>,
     /// A new connection must send its first request within the timeout of a request.
     is_new: bool,
+    /// Whether the node was draining when the connection was opened.
+    is_late: bool,
     output: Vec<u8>,
 }
 
 impl<'a> HttpSession<'a> {
     pub(crate) fn new(link: &'a PortLink, connection: u64) -> Self {
-        Self { link, connection, request: None, tunnel: None, is_new: true, output: Vec::new() }
+        Self {
+            link,
+            connection,
+            request: None,
+            tunnel: None,
+            is_new: true,
+            is_late: link.node.drain.is_draining(),
+            output: Vec::new(),
+        }
     }
 
     /// Returns the length of the request. hyper explains and counts each refused one.
@@ -51,7 +61,7 @@ impl<'a> HttpSession<'a> {
     /// Writes the same headers as hyper does, in the same order. Returns whether the connection
     /// stays open.
     fn respond(&mut self, status: StatusCode, retry_after_s: Option<u32>, body: &str) -> bool {
-        let is_last = self.link.node.drain.is_draining();
+        let is_last = self.link.node.drain.is_last_response(self.is_late);
         let mut write = |parts: &[&str]| {
             parts.iter().for_each(|part| self.output.extend_from_slice(part.as_bytes()));
         };
@@ -94,7 +104,12 @@ impl PortSession for HttpSession<'_> {
                     return RestOfRequest;
                 }
                 Err(_) => {
-                    self.tunnel = Some(HyperTunnel::open(self.link, self.connection, &mut input));
+                    self.tunnel = Some(HyperTunnel::open(
+                        self.link,
+                        self.connection,
+                        self.is_late,
+                        &mut input,
+                    ));
                 }
             }
         }

@@ -26,7 +26,12 @@ pub(super) struct HyperTunnel {
 }
 
 impl HyperTunnel {
-    pub(super) fn open(link: &PortLink, connection: u64, input: &mut SessionInput<'_>) -> Self {
+    pub(super) fn open(
+        link: &PortLink,
+        connection: u64,
+        is_late: bool,
+        input: &mut SessionInput<'_>,
+    ) -> Self {
         let (mut stream, far_end) = tokio::io::duplex(TUNNEL_BYTES_MAX);
         let (worker, waker) = (&link.workers[link.worker_of(connection)], link.waker(connection));
         // The deadline may have passed, so hyper must find the bytes in its first read.
@@ -34,7 +39,7 @@ impl HyperTunnel {
         let (context, deadline) = (Arc::clone(&worker.context), input.deadline);
         let task = worker.runtime.spawn(async move {
             let limits = (context.node.limits.request_timeout, deadline);
-            let answer = |head, body| respond_on_port(&context, head, body);
+            let answer = |head, body| respond_on_port(&context, is_late, head, body);
             connection::serve(&connection::settings(), far_end, limits, answer).await
         });
         Self { stream, task, waker }

@@ -52,6 +52,7 @@ impl BalancedBuyers {
         };
         let buyers =
             Self((0..HTTP_BUYERS + REDIS_BUYERS).map(|n| start(n < HTTP_BUYERS)).collect());
+        buyers.report("first connections").await;
         buyers.report("no fault").await;
         buyers
     }

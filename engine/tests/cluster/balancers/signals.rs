@@ -53,7 +53,8 @@ async fn start_front(dir: &tempfile::TempDir, server: &str, flags: &[&str]) -> F
 fn expect_last_response(mut socket: TcpStream, request: &str) {
     socket.write_all(request.as_bytes()).unwrap();
     let text = io::read_to_string(socket).unwrap();
-    assert!(text.starts_with("HTTP/1.1 200") && text.contains("connection: close\r\n"), "{text}");
+    let last = text.rsplit("HTTP/1.1 ").next().unwrap();
+    assert!(last.starts_with("200") && last.contains("connection: close\r\n"), "{text}");
 }
 
 #[test]
@@ -95,17 +96,27 @@ fn a_probed_node_fails_the_probe_at_sigterm_and_hands_over_but_serves_on() {
             (member.id(), ports.map(|port| member.port_address(port))),
             (front.id(), ports.map(|port| front.port_address(port))),
         ] {
+            let send = |request: &str| {
+                let mut socket = connect(http.parse().unwrap());
+                socket.write_all(request.as_bytes()).unwrap();
+                socket.peek(&mut [0]).unwrap();
+                socket
+            };
+            let early = REQUESTS.map(|request| (send(request), request));
             wait_for_probe(ops, 200).await;
             signal(process, Signal::TERM);
             until("the stop", async || get(ops, "/servez").text().contains("stopping")).await;
             assert_eq!(["/servez", "/healthz"].map(|path| get(ops, path).status), [503, 200]);
             until("another leader", async || harness.leader().await != leader).await;
-            for request in REQUESTS {
-                expect_last_response(connect(http.parse().unwrap()), request);
+            for (socket, request) in early {
+                expect_last_response(socket, request);
+                let late = BufReader::new(send(request)).lines().map(Result::unwrap);
+                let head: String = late.take_while(|line| !line.is_empty()).collect();
+                assert!(head.starts_with("HTTP/1.1 200") && !head.contains("close"), "{head}");
             }
             let put = RespClient::connect(redis).unwrap().call("SLUICE.PRODUCT 7 PUT 1");
             assert_eq!(put.unwrap().status(), "done");
-            wait_for_metric(ops, r#"sluice_port_requests_total{port="http"} 2"#).await;
+            wait_for_metric(ops, r#"sluice_port_requests_total{port="http"} 6"#).await;
             wait_for_metric(ops, r#"sluice_port_requests_total{port="redis"} 1"#).await;
         }
     });
