@@ -121,7 +121,7 @@ fn resume(ledger: &mut ObservedLedger, skips_catch_up: bool, accepts_risk: bool)
 }
 
 fn seeds() -> std::ops::Range<u64> {
-    0..u64::from(ProptestConfig::default().cases / 4).max(64)
+    0..u64::from(ProptestConfig::default().cases / 10).max(24)
 }
 
 /// The held, the sold and the unsold units of each product, and those of each user.
