@@ -220,7 +220,11 @@ impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
         let lacking = u64::from(units).saturating_sub(product.free());
         if lacking > 0 && !product.is_unlimited() {
             product.change_stock(lacking as i64);
-            *self.ledger.restore.added_units.entry(slot).or_default() += lacking;
+            match product.extras.as_mut().filter(|extras| extras.counted_ms > 0) {
+                // A hold proves no restock here: the count may not have found its units.
+                Some(extras) => extras.shortfall += lacking,
+                None => *self.ledger.restore.added_units.entry(slot).or_default() += lacking,
+            }
             self.effects.on_available_change(product.id.into(), lacking as i64);
         }
     }

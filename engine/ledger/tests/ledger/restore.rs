@@ -273,6 +273,14 @@ fn a_repeated_restock_replaces_the_units_that_the_takeover_has_added() {
 }
 
 #[test]
+fn a_hold_creates_no_unit_that_a_count_has_not_found() {
+    let mut ledger = small_backup();
+    send(&mut ledger, Batch::SetCount(vec![CountItem::new(9_u128.into(), ProductId(1), 1, 0)]));
+    take_over(&mut ledger, &row(4, 2, Held));
+    assert_eq!(units(&ledger.ledger)[0].0, [3, 0, 1]);
+}
+
+#[test]
 fn a_backup_of_a_paused_ledger_lacks_the_same_orders_and_no_gap_counts_as_events() {
     let mut ledger = small_backup().restored();
     assert!(take_over(&mut ledger, &row(1, 1, Confirmed))[0].has_changed());
