@@ -50,25 +50,29 @@ fn a_million_reservations_are_backed_up_during_a_sale() {
             }
         }
         let mut total = RESERVATIONS;
-        for _ in 0..3 {
+        for target in ["-", "-", "a", "b", "b"] {
             let started = Instant::now();
             let (before, usual) =
                 sell(&client, &mut held, || started.elapsed().as_secs() < 1).await;
             let started = Instant::now();
-            let mut backup = site.command("backup b").stdout(Stdio::null()).spawn().unwrap();
+            let mut backup =
+                site.command(&format!("backup {target}")).stdout(Stdio::null()).spawn().unwrap();
             let (during, longest) =
                 sell(&client, &mut held, || backup.try_wait().unwrap().is_none()).await;
             assert!(backup.wait().unwrap().success());
             println!(
-                "backup in {:?}; longest of {during} commits {longest:?}; before it {usual:?}",
+                "to {target} in {:?}; longest of {during} commits {longest:?}; before it {usual:?}",
                 started.elapsed()
             );
-            let found = site.ok("restore b --verify");
+            total += before + during;
+            if target == "-" {
+                continue;
+            }
+            let found = site.ok(&format!("restore {target} --verify"));
             let [records, sold, events] =
                 ["records", "sold", "events"].map(|it| number(&found, it));
-            assert!((total + before..=total + before + during).contains(&records), "{found}");
+            assert!((total - during..=total).contains(&records), "{found}");
             assert_eq!(events, 2 + records + sold);
-            total += before + during;
         }
         let restored = site.ok("restore b --data new");
         let hash = site.ok(&format!("digest --at {}", restored["last_sequence"]))["hash"].take();

@@ -8,6 +8,7 @@ mod progress;
 pub(crate) mod restore;
 mod target;
 
+use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -26,6 +27,9 @@ use crate::command::input::file::is_standard_input;
 use crate::command::input::time::parse_duration;
 use crate::command::ops_client::OpsClient;
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};
+
+/// The file may share its disk with a node, whose commits would wait for one large sync.
+const SYNC_EVERY_BYTES: u64 = 2 << 20;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -160,21 +164,30 @@ impl BackupArgs {
 }
 
 /// Writes all bytes that are read through it.
-struct CopyingReader<R, W> {
+struct CopyingReader<'a, R> {
     input: R,
-    output: W,
+    output: &'a File,
     len: u64,
     write_error: Option<io::Error>,
     progress: ByteProgress,
 }
 
-impl<R: Read, W: Write> Read for CopyingReader<R, W> {
+impl<R> CopyingReader<'_, R> {
+    fn store(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.output.write_all(bytes)?;
+        let syncs = self.len / SYNC_EVERY_BYTES;
+        self.len += bytes.len() as u64;
+        if self.len / SYNC_EVERY_BYTES > syncs && self.output.metadata()?.is_file() {
+            self.output.sync_data()?;
+        }
+        Ok(())
+    }
+}
+
+impl<R: Read> Read for CopyingReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let len = self.input.read(buffer)?;
-        self.output
-            .write_all(&buffer[..len])
-            .map_err(|error| self.write_error.insert(error).kind())?;
-        self.len += len as u64;
+        self.store(&buffer[..len]).map_err(|error| self.write_error.insert(error).kind())?;
         self.progress.advance("receiving the backup", len as u64);
         Ok(len)
     }
