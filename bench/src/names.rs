@@ -27,6 +27,9 @@ const CALLERS: u64 = 8;
 /// The number of first pages that a round reads.
 const LOOKUPS: u64 = 21;
 
+/// The number of short sales, of which half have lookups beside them.
+const SLICES: u64 = 48;
+
 /// Measure texts and lookups
 #[derive(Debug, Args)]
 pub struct NamesArgs {
@@ -168,6 +171,21 @@ impl NamingShop {
         Ok((numbers.end - numbers.start) as f64 / began.elapsed().as_secs_f64())
     }
 
+    /// Like [`Self::sell`], while a client looks earlier buyers up without a pause.
+    async fn sell_beside_lookups(&self, numbers: Range<u64>) -> Result<f64, BenchError> {
+        let (is_selling, users) = (Rc::new(Cell::new(true)), 0..numbers.start);
+        let (reader, goes_on) = (self.clone(), Rc::clone(&is_selling));
+        let lookups = spawn_local(async move {
+            for user in users.cycle().step_by(7919).take_while(|_| goes_on.get()) {
+                reader.first_page(Lookup::of_user(reader.user(user))).await?;
+            }
+            Ok::<_, BenchError>(())
+        });
+        let rate = self.sell(numbers).await;
+        is_selling.set(false);
+        lookups.await.expect("the lookups do not panic").and(rate)
+    }
+
     async fn first_page(&self, lookup: Lookup) -> Result<Duration, BenchError> {
         let began = Instant::now();
         match self.client.look_up(&lookup).await? {
@@ -209,18 +227,16 @@ async fn measure(
             slowest.max(shop.first_page(Lookup::of_user(shop.user(nth * live / LOOKUPS))).await?);
     }
 
-    let (tenth, is_selling) = (live / 10, Rc::new(Cell::new(true)));
-    let alone = shop.sell(live..live + tenth).await?;
-    let (reader, goes_on) = (shop.clone(), Rc::clone(&is_selling));
-    let lookups = spawn_local(async move {
-        for user in (0..live).cycle().step_by(7919).take_while(|_| goes_on.get()) {
-            reader.first_page(Lookup::of_user(reader.user(user))).await?;
+    // Snapshots and growing tables change the rate, so the two kinds of slice alternate.
+    let (slice, mut rates) = ((live / 5).div_ceil(SLICES), [Vec::new(), Vec::new()]);
+    for nth in 0..SLICES {
+        let numbers = live + nth * slice..live + (nth + 1) * slice;
+        match nth % 4 {
+            0 | 3 => rates[0].push(shop.sell(numbers).await?),
+            _ => rates[1].push(shop.sell_beside_lookups(numbers).await?),
         }
-        Ok::<_, BenchError>(())
-    });
-    let beside = shop.sell(live + tenth..live + 2 * tenth).await?;
-    is_selling.set(false);
-    lookups.await.expect("the lookups do not panic")?;
+    }
+    let [alone, beside] = rates.map(|rates| median(&rates));
     let (first_page_ms_max, rate_beside_lookups) = (slowest.as_secs_f64() * 1e3, beside / alone);
     Ok(NamingFigures {
         reserved_per_second,
