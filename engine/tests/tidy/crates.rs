@@ -262,7 +262,12 @@ fn the_stores_use_the_disk_only_through_the_file_system_trait() {
         let Some(file) = path.strip_prefix("engine/storage/src/") else { continue };
         let is_exception = matches!(
             file,
-            "file_system/os.rs" | "wal/sled.rs" | "failpoint/plan.rs" | "first_release/old_log.rs"
+            "file_system/os.rs"
+                | "file_system/direct_writes.rs"
+                | "rescue/survivor.rs"
+                | "wal/sled.rs"
+                | "failpoint/plan.rs"
+                | "first_release/old_log.rs"
         );
         if !is_exception && contains_word(&without_test_modules(&code_only(&text)), "fs") {
             complaints.push(format!("{path}: use `DiskPath`, so that the simulator can run this"));

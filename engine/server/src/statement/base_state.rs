@@ -26,7 +26,7 @@ pub(super) enum BaseState {
     /// was read.
     Image(Box<Image>),
     /// A snapshot file, read into memory.
-    SnapshotFile(Snapshot),
+    SnapshotFile(Box<Snapshot>),
 }
 
 impl BaseState {

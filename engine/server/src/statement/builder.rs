@@ -191,7 +191,7 @@ impl StatementBuilder {
             };
             match base_state::sequence_of(&snapshot)? {
                 sequence if sequence <= at => {
-                    return Ok((sequence, BaseState::SnapshotFile(snapshot)));
+                    return Ok((sequence, BaseState::SnapshotFile(Box::new(snapshot))));
                 }
                 sequence => lowest_available = lowest_available.min(sequence),
             }
