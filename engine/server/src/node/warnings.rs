@@ -105,7 +105,8 @@ fn certificate_warning(node: u64, shared: &NodeShared, period: Duration) -> Opti
 
 fn voter_warning(members: &Membership) -> Option<String> {
     let (voters, count) = (members.voters.len(), members.nodes().count());
-    if count < 2 || voters >= VOTERS_MIN {
+    // No promotion lets two nodes survive a failure.
+    if count < VOTERS_MIN || voters >= VOTERS_MIN {
         return None;
     }
     let commands: Vec<_> =
