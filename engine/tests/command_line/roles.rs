@@ -209,6 +209,13 @@ fn each_command_needs_exactly_its_documented_roles() {
 }
 
 #[test]
+fn only_an_operator_resumes_sales() {
+    let node = NodeWithAccounts::start();
+    node.assert_needs(documented_grants("resume"), "resume");
+    assert_eq!(node.run_as(OPERATE, "resume").1["error"], "not_restored");
+}
+
+#[test]
 fn each_command_that_needs_an_account_has_an_example() {
     let manual = tempfile::tempdir().unwrap();
     assert_eq!(run_sluice_text(&["man", "--dir", manual.path().to_str().unwrap()]).0, 0);
@@ -216,8 +223,11 @@ fn each_command_that_needs_an_account_has_an_example() {
     let pages: Vec<String> =
         files.map(|file| format!("{}-", file.file_stem().unwrap().display())).collect();
     let examples = EXAMPLES.lines().map(|line| line.trim_start_matches([' ', '?']));
-    let examples: Vec<String> =
-        examples.chain(CONNECTORS).map(|line| format!("{}-", line.replace(' ', "-"))).collect();
+    let examples: Vec<String> = examples
+        .chain(CONNECTORS)
+        .chain(["resume"])
+        .map(|line| format!("{}-", line.replace(' ', "-")))
+        .collect();
     let is_command = |page: &&String| pages.iter().filter(|p| p.starts_with(*page)).count() == 1;
     assert!(pages.len() > examples.len());
     for page in pages.iter().filter(is_command) {

@@ -357,6 +357,11 @@ fn is_section(name: &str) -> bool {
 /// Returns the known key that is most similar. The names are also compared without their sections,
 /// so a correct name in the wrong section is found too.
 fn nearest_key(key: &str) -> Option<&'static str> {
+    // A misspelt section is near no setting.
+    let mut sections = SETTINGS.iter().filter_map(|setting| setting.key.split('.').next());
+    if sections.any(|section| levenshtein(key, section) == 1) {
+        return None;
+    }
     let name = |key| str::rsplit(key, '.').next().unwrap_or_default();
     SETTINGS
         .iter()

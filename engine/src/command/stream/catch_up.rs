@@ -40,8 +40,9 @@ impl ResumeArgs {
     pub(crate) fn run(&self) -> Exit {
         let item = ResumeItem::new(self.grace, self.skip_catch_up, self.accept_risk);
         self.remote.run(async |client| {
+            let answer = client.resume_sales(item).await?;
             let status = client.restore_status().await?.ok_or_else(not_restored)?;
-            let (answer, fields) = (client.resume_sales(item).await?, missing_from(&status));
+            let fields = missing_from(&status);
             Ok(match answer.status() {
                 Some(Status::Done) => {
                     CommandOutput::success("selling", fields).field("changed", answer.has_changed())
