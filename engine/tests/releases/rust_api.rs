@@ -20,7 +20,8 @@ const RELEASED: &[&str] =
     &[include_str!("data/cfa2960/rust-api.txt"), include_str!("data/71fa258f/rust-api.txt")];
 
 /// In the order of their dependencies.
-const PACKAGES: &[&str] = &["sluice-protocol", "sluice-client", "sluice-postgres", "sluice-relay"];
+const PACKAGES: &[&str] =
+    &["sluice-protocol", "sluice-client", "sluice-sink", "sluice-postgres", "sluice-relay"];
 
 #[test]
 #[ignore = "needs Rust 1.95, and runs rustdoc in its own target directory"]

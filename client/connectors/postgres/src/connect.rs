@@ -1,7 +1,7 @@
 //! Tries the hosts of a [`PostgresTarget`] in turn, until one gives a session of the wanted kind.
 //!
 //! tokio-postgres gets one address at a time. Its own loop limits only the time of the TCP
-//! handshake, and cannot ask for a primary. Deliberately not here: retries ([`crate::runner`]).
+//! handshake, and cannot ask for a primary. Deliberately not here: retries ([`sluice_sink`]).
 
 use std::error::Error;
 use std::hash::{BuildHasher, RandomState};

@@ -1,41 +1,37 @@
-//! The sink's connection to PostgreSQL, and the start of its transactions.
+//! The start of the sink's transactions.
 //!
 //! A pooler can run each transaction in another session, and even on another server. So nothing
 //! here relies on a session: each transaction applies its own settings, and no statement has a
 //! name. The sink discards a connection after any error. Deliberately not here: when to retry
-//! ([`crate::runner`]).
+//! ([`sluice_sink`]).
 
 use std::time::Duration;
 
-use tokio::task::JoinHandle;
+use sluice_sink::failure::SinkFailure;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, IsolationLevel, Transaction};
 
 use crate::postgres_error::error_text;
-use crate::sink_failure::SinkFailure;
-
-/// A client and the task that drives its connection.
-pub(crate) struct PostgresConnection {
-    pub(crate) client: Client,
-    pub(crate) driver: JoinHandle<()>,
-    /// Whether the last consistency check on this connection has passed. Only then may the sink
-    /// write events and positions.
-    pub(crate) is_checked: bool,
-}
+use crate::sink_failure::failure;
 
 /// Starts a transaction that can write. It fails on a standby, whose data may lag.
 ///
 /// With `ReadCommitted`, each statement sees everything that was committed before it started. So
 /// the statements after a lock see the changes of the transaction that held the lock before.
-pub(crate) async fn begin(client: &mut Client) -> Result<Transaction<'_>, SinkFailure> {
+pub(crate) async fn begin(
+    client: &mut Client,
+    idle_timeout: Duration,
+) -> Result<Transaction<'_>, SinkFailure> {
     let builder = client.build_transaction().isolation_level(IsolationLevel::ReadCommitted);
-    builder.read_only(false).start().await.map_err(|error| {
+    let transaction = builder.read_only(false).start().await.map_err(|error| {
         if error.code() == Some(&SqlState::FEATURE_NOT_SUPPORTED) {
             SinkFailure::Transient(format!("the server is a standby: {}", error_text(&error)))
         } else {
-            error.into()
+            failure(error)
         }
-    })
+    })?;
+    transaction.batch_execute(&transaction_settings_sql(idle_timeout)).await.map_err(failure)?;
+    Ok(transaction)
 }
 
 /// Returns the SQL that applies the settings on which a writing transaction relies, so that the

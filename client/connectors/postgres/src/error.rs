@@ -3,9 +3,8 @@
 //! Deliberately not here: transient errors. The sink retries after them and reports them only as
 //! [`crate::SinkNotice`].
 
-use std::fmt;
-
 use sluice_client::{ClusterId, ConsumeError};
+use sluice_sink::{Shard, SinkError, UnstoredEvents};
 use thiserror::Error;
 
 use crate::handler::EventHandlerError;
@@ -57,15 +56,7 @@ pub enum PostgresSinkError {
     /// - Another consumer uses the same group, possibly a sink with another database.
     /// - The database was restored from an older backup, or a standby that lagged has taken over.
     /// - An operator has moved the group forward.
-    #[error(
-        "group {group} has acknowledged events that this database has not stored: {unstored}. Either \
-        a standby that lagged has taken over, or the database was restored from an older backup, or \
-        another consumer uses this group, or an operator moved the group forward. Use a separate group for each consumer, and stop all members \
-        of this one. Then deliver the events again; events that are already stored are not applied \
-        twice: `sluice group seek {group} --to {} --yes`. If you do not need these events, start with \
-        --accept-gap",
-        unstored.from - 1
-    )]
+    #[error("{}", SinkError::EventsNotStored { group: group.clone(), unstored: unstored.clone() })]
     EventsNotStored {
         /// The name of the group.
         group: String,
@@ -74,13 +65,7 @@ pub enum PostgresSinkError {
     },
     /// The database has no data of this group yet, but a member of the group has already
     /// acknowledged events.
-    #[error(
-        "group {group} has acknowledged events up to {cursor}, but this database has no data of the group: \
-        another consumer or a sink with another database has used it, or this database is an \
-        older copy. Choose one: use a new group with \
-        --group; or stop all members of {group} and deliver all retained events again with `sluice \
-        group seek {group} --to 0 --yes`; or start after event {cursor} with --accept-gap"
-    )]
+    #[error("{}", SinkError::GroupInUse { group: group.clone(), cursor: *cursor })]
     GroupInUse {
         /// The name of the group.
         group: String,
@@ -89,12 +74,9 @@ pub enum PostgresSinkError {
     },
     /// An operator has moved the group back to a sequence before the one at which this sink
     /// started.
-    #[error(
-        "group {group} was moved back to event {cursor}, but the sink for this database started after event \
-        {began_after}. To include the earlier orders, rebuild the table: stop all members, then empty \
-        the table of orders and the tables of the sink, as docs/guides/postgres.md describes. Otherwise run \
-        `sluice group seek {group} --to {began_after} --yes`"
-    )]
+    #[error("{}", SinkError::MovedBeforeStart {
+        group: group.clone(), cursor: *cursor, began_after: *began_after
+    })]
     MovedBeforeStart {
         /// The name of the group.
         group: String,
@@ -105,12 +87,9 @@ pub enum PostgresSinkError {
     },
     /// The database contains orders of another cluster. The same sequence means different events in
     /// different clusters.
-    #[error(
-        "this database contains orders of cluster {stored} for group {group}, but the servers belong to \
-        cluster {cluster}. If it was restored from a backup, run `sluice reconcile --catch-up`. \
-        Otherwise use another database or another schema. If you do not need the stored \
-        orders, empty the table of orders and the tables of the sink"
-    )]
+    #[error("{}", SinkError::OtherCluster {
+        group: group.clone(), stored: *stored, cluster: *cluster
+    })]
     OtherCluster {
         /// The name of the group.
         group: String,
@@ -121,12 +100,7 @@ pub enum PostgresSinkError {
     },
     /// The database contains events that the servers do not have, because the servers were restored
     /// from an older backup.
-    #[error(
-        "this database has events of group {group} up to {stored}, but the servers only have events up to \
-        {last}: the servers were restored from an older backup, and will use these sequences again for \
-        other events. Make a copy of the table of orders, then rebuild it: stop all members, empty the \
-        table of orders and the tables of the sink, and run `sluice group seek {group} --to 0 --yes`"
-    )]
+    #[error("{}", SinkError::DatabaseAhead { group: group.clone(), stored: *stored, last: *last })]
     DatabaseAhead {
         /// The name of the group.
         group: String,
@@ -135,39 +109,50 @@ pub enum PostgresSinkError {
         /// The sequence of the last event that the servers have.
         last: u64,
     },
+    /// The database holds the orders of other users than this sink would write.
+    #[error("{}", SinkError::OtherShard { stored: *stored, given: *given })]
+    OtherShard {
+        /// What the tables hold.
+        stored: Shard,
+        /// The setting of this sink.
+        given: Shard,
+    },
     /// Rows of the sink's own tables were deleted.
-    #[error(
-        "rows of group {group} were deleted from the tables of the sink. To rebuild them, empty all tables \
-        of the sink and the table of orders, then start again"
-    )]
+    #[error("{}", SinkError::CursorsDeleted { group: group.clone() })]
     CursorsDeleted {
         /// The name of the group.
         group: String,
     },
 }
 
-/// Events that a group has acknowledged, but that a database has not stored.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UnstoredEvents {
-    /// The sequences of the first missing events.
-    pub sequences: Vec<u64>,
-    /// Whether `sequences` contains all missing events.
-    pub lists_all: bool,
-    /// The first sequence that may be missing. It is smaller than `sequences[0]` if retention has
-    /// already deleted earlier events, or if the group has not acknowledged them yet.
-    pub from: u64,
-    /// The last sequence that may be missing.
-    pub to: u64,
-}
-
-impl fmt::Display for UnstoredEvents {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (position, sequence) in self.sequences.iter().enumerate() {
-            write!(f, "{}{sequence}", if position == 0 { "" } else { ", " })?;
+impl From<SinkError> for PostgresSinkError {
+    fn from(error: SinkError) -> Self {
+        let other = |error| Self::Handler(EventHandlerError::Fatal(error));
+        match error {
+            SinkError::Consume(error) => Self::Consume(error),
+            SinkError::Database(error) => error.downcast().map_or_else(other, |own| *own),
+            SinkError::Refused { cause, reason } => {
+                Self::Handler(EventHandlerError::Refused { cause, reason })
+            }
+            SinkError::InvalidSetting { setting, got, allowed } => {
+                Self::InvalidSetting { setting, got, allowed }
+            }
+            SinkError::EventsNotStored { group, unstored } => {
+                Self::EventsNotStored { group, unstored }
+            }
+            SinkError::GroupInUse { group, cursor } => Self::GroupInUse { group, cursor },
+            SinkError::MovedBeforeStart { group, cursor, began_after } => {
+                Self::MovedBeforeStart { group, cursor, began_after }
+            }
+            SinkError::OtherCluster { group, stored, cluster } => {
+                Self::OtherCluster { group, stored, cluster }
+            }
+            SinkError::DatabaseAhead { group, stored, last } => {
+                Self::DatabaseAhead { group, stored, last }
+            }
+            SinkError::OtherShard { stored, given } => Self::OtherShard { stored, given },
+            SinkError::CursorsDeleted { group } => Self::CursorsDeleted { group },
+            error => other(Box::new(error)),
         }
-        if !self.lists_all {
-            write!(f, " and more, up to {} at most", self.to)?;
-        }
-        Ok(())
     }
 }

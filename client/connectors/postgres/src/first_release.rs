@@ -52,16 +52,19 @@ pub(crate) mod in_root {
             Self(PostgresSink::new(client.consume(group), target_of(&config), effect))
         }
 
-        pub fn start(self, start: Start) -> Self {
-            Self(PostgresSink { consumer: self.0.consumer.start(start), ..self.0 })
+        pub fn start(mut self, start: Start) -> Self {
+            self.0.settings.consumer = self.0.settings.consumer.start(start);
+            self
         }
 
-        pub fn terms(self, terms: GroupSettings) -> Self {
-            Self(PostgresSink { consumer: self.0.consumer.settings(terms), ..self.0 })
+        pub fn terms(mut self, terms: GroupSettings) -> Self {
+            self.0.settings.consumer = self.0.settings.consumer.settings(terms);
+            self
         }
 
-        pub fn ack_every(self, pause: Duration) -> Self {
-            Self(PostgresSink { consumer: self.0.consumer.ack_interval(pause), ..self.0 })
+        pub fn ack_every(mut self, pause: Duration) -> Self {
+            self.0.settings.consumer = self.0.settings.consumer.ack_interval(pause);
+            self
         }
 
         pub fn tables(self, tables: SinkTables) -> Self {
@@ -77,7 +80,9 @@ pub(crate) mod in_root {
         }
 
         pub fn observe(self, mut observe: impl FnMut(&News) + Send + 'static) -> Self {
-            Self(self.0.observe(move |notice| observe(&News::from_notice(notice.clone()))))
+            Self(self.0.observe(move |notice| {
+                News::from_notice(notice.clone()).iter().for_each(&mut observe)
+            }))
         }
 
         pub fn accept_skipped(self) -> Self {
@@ -147,8 +152,8 @@ pub(crate) mod in_root {
     }
 
     impl News {
-        fn from_notice(notice: SinkNotice) -> Self {
-            match notice {
+        fn from_notice(notice: SinkNotice) -> Option<Self> {
+            Some(match notice {
                 SinkNotice::Connected => Self::Connected,
                 SinkNotice::Committed { applied, repeated } => {
                     Self::Committed { done: applied, repeated }
@@ -162,7 +167,8 @@ pub(crate) mod in_root {
                 SinkNotice::Skipped { from, to } | SinkNotice::Gap { from, to } => {
                     Self::Gap { from, to }
                 }
-            }
+                _ => return None,
+            })
         }
     }
 

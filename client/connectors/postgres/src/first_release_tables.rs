@@ -15,12 +15,13 @@
 use std::time::Duration;
 
 use sluice_client::ConsumerBuilder;
+use sluice_sink::SinkError;
+use sluice_sink::failure::SinkFailure;
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, GenericClient, Transaction};
 
-use crate::connection::{begin, transaction_settings_sql};
-use crate::error::PostgresSinkError;
-use crate::sink_failure::SinkFailure;
+use crate::connection::begin;
+use crate::sink_failure::failure;
 use crate::tables::SinkTables;
 use crate::values::{Uuid, bigint};
 
@@ -32,21 +33,23 @@ pub(crate) async fn convert(
     consumer: &ConsumerBuilder,
     idle_timeout: Duration,
 ) -> Result<(), SinkFailure> {
-    if !has_column(db, tables, "base").await? {
+    if !has_column(db, tables, "base").await.map_err(failure)? {
         return Ok(());
     }
-    let transaction = begin(db).await?;
-    transaction.batch_execute(&transaction_settings_sql(idle_timeout)).await?;
-    if !has_column(&transaction, tables, "cluster").await? {
+    let transaction = begin(db, idle_timeout).await?;
+    if !has_column(&transaction, tables, "cluster").await.map_err(failure)? {
         let SinkTables { groups, cursors, .. } = tables;
-        transaction.batch_execute(&format!("LOCK TABLE {groups}, {cursors}")).await?;
-        if !has_column(&transaction, tables, "cluster").await? {
-            transaction.batch_execute(&convert_cursors_sql(tables)).await?;
-            rename_undone(&transaction, tables).await?;
+        transaction
+            .batch_execute(&format!("LOCK TABLE {groups}, {cursors}"))
+            .await
+            .map_err(failure)?;
+        if !has_column(&transaction, tables, "cluster").await.map_err(failure)? {
+            transaction.batch_execute(&convert_cursors_sql(tables)).await.map_err(failure)?;
+            rename_undone(&transaction, tables).await.map_err(failure)?;
         }
     }
     record_cluster(&transaction, tables, consumer).await?;
-    Ok(transaction.commit().await?)
+    transaction.commit().await.map_err(failure)
 }
 
 /// Returns whether the table of groups exists and has this column.
@@ -120,14 +123,15 @@ async fn record_cluster(
         "SELECT (SELECT coalesce(max(done_through), 0) FROM {cursors} WHERE group_name = $1) \
          FROM {groups} WHERE group_name = $1 AND cluster IS NULL FOR UPDATE"
     );
-    let row = transaction.query_typed_opt(&select, &[(&group, Type::TEXT)]).await?;
+    let row =
+        transaction.query_typed_opt(&select, &[(&group, Type::TEXT)]).await.map_err(failure)?;
     let Some(row) = row else { return Ok(()) };
-    let stored = row.try_get::<_, i64>(0)? as u64;
+    let stored = row.try_get::<_, i64>(0).map_err(failure)? as u64;
     let bounds = sluice.stream_bounds().await?;
     if stored > bounds.last {
         // The sink may have the address of another cluster, so nothing is committed.
         let (group, last) = (group.to_owned(), bounds.last);
-        return Err(SinkFailure::Fatal(PostgresSinkError::DatabaseAhead { group, stored, last }));
+        return Err(SinkFailure::Fatal(SinkError::DatabaseAhead { group, stored, last }));
     }
     // cfa2960 does not move the cursor of a partition without events. If retention has deleted the
     // events after such a cursor, the consistency check would report a gap that does not exist.
@@ -142,6 +146,7 @@ async fn record_cluster(
             &update,
             &[(&group, Type::TEXT), (&Uuid(cluster.0), Type::UUID), (&deleted, Type::INT8)],
         )
-        .await?;
+        .await
+        .map_err(failure)?;
     Ok(())
 }

@@ -63,37 +63,26 @@
 //! - `tables`: the sink's own tables
 //! - [`snapshot`]: reads these tables
 //! - `error`, `sink_failure`: which failures skip an event, are retried, or end the sink
-//! - `notice`: what the sink reports
-//! - `connection`: the connection to PostgreSQL
-//! - `transaction`: one transaction, and the rule that makes events take effect exactly once
-//! - `batch_limit`: how many events a transaction may have
-//! - `received`: messages of the consumer that the sink has not started to process
-//! - `open_deliveries`: deliveries that the sink is processing
-//! - `consistency`: checks that the database has stored everything that the group has acknowledged
+//! - `connection`: starts transactions
 //! - [`reconcile`]: compares the table of orders with the server
-//! - `sink`: the settings
 //! - `first_release_tables`: converts the tables of the first release
-//! - `runner`: the main loop, which collects, retries and acknowledges events
+//! - `database`: the statements that the main loop in [`sluice_sink`] runs
+//! - `sink`: the settings
 //! - `first_release`: deprecated aliases for the names of the first release
 
-mod batch_limit;
 mod connect;
 mod connection;
 mod connection_string;
-mod consistency;
+mod database;
 mod error;
 mod first_release;
 mod first_release_tables;
 mod handler;
-mod notice;
-mod open_deliveries;
 pub mod orders;
 mod parameters;
 mod passfile;
 mod postgres_error;
-mod received;
 pub mod reconcile;
-mod runner;
 mod schema;
 mod sink;
 mod sink_failure;
@@ -101,19 +90,18 @@ pub mod snapshot;
 mod tables;
 mod target;
 mod tls;
-mod transaction;
 mod values;
 
-pub use error::{PostgresSinkError, UnstoredEvents};
+pub use error::PostgresSinkError;
 #[doc(hidden)]
 pub use first_release::in_root::*;
 pub use handler::{EventHandler, EventHandlerError};
-pub use notice::{SinkCounts, SinkNotice};
 pub use postgres_error::{error_text, sqlstate_from_cause};
 pub use schema::{SchemaError, TableName};
 pub use sink::{
     BATCH_DEFAULT, BATCH_MAX, GROUP_DEFAULT, PostgresSink, TRANSACTION_TIMEOUT_DEFAULT,
 };
+pub use sluice_sink::{Shard, SinkCounts, SinkNotice, UnstoredEvents};
 pub use tables::SinkTables;
 pub use target::{PostgresConnectError, PostgresTarget, PostgresTargetError};
 pub use tls::PostgresTlsError;

@@ -1,13 +1,15 @@
-//! The settings of a PostgreSQL sink.
+//! The settings of a PostgreSQL sink, and its start.
 
 use std::time::Duration;
 
 use sluice_client::ConsumerBuilder;
-use sluice_connector_base::for_connector;
+use sluice_sink::runner::run_sink;
+use sluice_sink::settings::{self, SinkSettings};
+use sluice_sink::{Shard, SinkCounts, SinkError, SinkNotice};
 
+use crate::database::PostgresDatabase;
 use crate::error::PostgresSinkError;
 use crate::handler::EventHandler;
-use crate::notice::SinkNotice;
 use crate::tables::SinkTables;
 use crate::target::{PostgresTarget, WantedSession};
 
@@ -17,21 +19,13 @@ use crate::target::{PostgresTarget, WantedSession};
 pub const GROUP_DEFAULT: &str = "postgres-sink";
 
 /// Default of [`PostgresSink::batch_max`]. Larger transactions are not noticeably faster.
-pub const BATCH_DEFAULT: usize = 4_096;
+pub const BATCH_DEFAULT: usize = settings::BATCH_DEFAULT;
 
 /// The largest value that [`PostgresSink::batch_max`] accepts.
-pub const BATCH_MAX: usize = 65_536;
+pub const BATCH_MAX: usize = settings::BATCH_MAX;
 
 /// Default of [`PostgresSink::transaction_timeout`].
-pub const TRANSACTION_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
-
-/// The window of the consumer, in batches. The window is the maximum number of deliveries that are
-/// not acknowledged. It is larger than one batch, so that the consumer fetches the next batches
-/// while the sink writes the current one.
-const WINDOW_BATCHES: usize = 4;
-
-/// A callback that receives the notices of the sink.
-type Observer = Box<dyn FnMut(&SinkNotice) + Send>;
+pub const TRANSACTION_TIMEOUT_DEFAULT: Duration = settings::TRANSACTION_TIMEOUT_DEFAULT;
 
 /// Writes the events of a consumer group to PostgreSQL. Each event takes effect exactly once.
 ///
@@ -39,14 +33,10 @@ type Observer = Box<dyn FnMut(&SinkNotice) + Send>;
 /// The crate's documentation lists its guarantees.
 #[must_use = "a PostgreSQL sink does nothing until it runs"]
 pub struct PostgresSink<E> {
-    pub(crate) consumer: ConsumerBuilder,
-    pub(crate) target: PostgresTarget,
-    pub(crate) handler: E,
-    pub(crate) tables: SinkTables,
-    pub(crate) batch_max: usize,
-    pub(crate) transaction_timeout: Duration,
-    pub(crate) accepts_skipped: bool,
-    pub(crate) observer: Option<Observer>,
+    pub(crate) settings: SinkSettings,
+    target: PostgresTarget,
+    handler: E,
+    tables: SinkTables,
 }
 
 impl<E: EventHandler> PostgresSink<E> {
@@ -59,14 +49,10 @@ impl<E: EventHandler> PostgresSink<E> {
     /// [`ConsumerBuilder::redeliver_after`].
     pub fn new(consumer: ConsumerBuilder, target: PostgresTarget, handler: E) -> Self {
         Self {
-            consumer,
+            settings: SinkSettings::new(consumer),
             target,
             handler,
             tables: SinkTables::default(),
-            batch_max: BATCH_DEFAULT,
-            transaction_timeout: TRANSACTION_TIMEOUT_DEFAULT,
-            accepts_skipped: false,
-            observer: None,
         }
     }
 
@@ -80,7 +66,7 @@ impl<E: EventHandler> PostgresSink<E> {
     /// until a batch is full. If a transaction fails, for example with a timeout, the sink uses
     /// smaller batches for a while.
     pub fn batch_max(mut self, events: usize) -> Self {
-        self.batch_max = events;
+        self.settings.batch_max = events;
         self
     }
 
@@ -88,14 +74,14 @@ impl<E: EventHandler> PostgresSink<E> {
     /// After this time the sink closes the connection and opens another one. PostgreSQL also ends a
     /// transaction that is idle for this long. This time is also the default of `connect_timeout`.
     pub fn transaction_timeout(mut self, timeout: Duration) -> Self {
-        self.transaction_timeout = timeout;
+        self.settings.transaction_timeout = timeout;
         self
     }
 
     /// Sets a callback for notices. The sink calls it between transactions and waits for it to
     /// return.
     pub fn observe(mut self, observe: impl FnMut(&SinkNotice) + Send + 'static) -> Self {
-        self.observer = Some(Box::new(observe));
+        self.settings.observer = Some(Box::new(observe));
         self
     }
 
@@ -107,22 +93,54 @@ impl<E: EventHandler> PostgresSink<E> {
     /// [`PostgresSinkError::GroupInUse`] if the database has no data of the group yet, and
     /// [`PostgresSinkError::EventsNotStored`] otherwise.
     pub fn accept_skipped(mut self) -> Self {
-        self.accepts_skipped = true;
+        self.settings.accepts_skipped = true;
         self
     }
 
-    /// Returns the settings with which the sink opens its consumer.
-    pub(crate) fn consumer_builder(&self) -> ConsumerBuilder {
-        for_connector(self.consumer.clone(), self.batch_max * WINDOW_BATCHES)
+    /// Makes this database one of several: the handler gets only the events of this shard. Each
+    /// shard needs its own group. The database remembers its shard, and refuses another.
+    pub fn shard(mut self, shard: Shard) -> Self {
+        self.settings.shard = shard;
+        self
     }
 
-    pub(crate) fn validate(&self) -> Result<(), PostgresSinkError> {
-        let invalid = |setting, got, allowed| {
-            Err(PostgresSinkError::InvalidSetting { setting, got, allowed })
-        };
-        if !(1..=BATCH_MAX).contains(&self.batch_max) {
-            return invalid("batch_max", self.batch_max.to_string(), "1 to 65536");
-        }
+    /// Processes events until `stop` completes. Then it acknowledges the last committed events and
+    /// leaves the group, so that other members continue at once. A transaction in progress is
+    /// aborted, and its events are delivered again.
+    ///
+    /// You can also drop the future. Then the sink does not leave the group, and the other members
+    /// get its partitions only after the session timeout.
+    ///
+    /// # Errors
+    /// [`PostgresSinkError`] if the sink cannot continue. A lost connection to PostgreSQL or Sluice
+    /// is not an error: the sink reconnects.
+    ///
+    /// # Panics
+    /// If it is called outside of a tokio runtime.
+    pub async fn run(
+        self,
+        stop: impl Future<Output = ()>,
+    ) -> Result<SinkCounts, PostgresSinkError> {
+        Ok(self.run_with_shared_error(stop).await?)
+    }
+
+    /// Like [`Self::run`], for the command that runs the sinks of all databases.
+    #[doc(hidden)]
+    pub async fn run_with_shared_error(
+        self,
+        stop: impl Future<Output = ()>,
+    ) -> Result<SinkCounts, SinkError> {
+        self.validate()?;
+        let Self { settings, target, handler, tables } = self;
+        let (consumer, timeout) = (settings.consumer.clone(), settings.transaction_timeout);
+        let mut db =
+            PostgresDatabase { target, handler, tables, consumer, timeout, connection: None };
+        run_sink(settings, &mut db, stop).await
+    }
+
+    fn validate(&self) -> Result<(), SinkError> {
+        let invalid =
+            |setting, got, allowed| Err(SinkError::InvalidSetting { setting, got, allowed });
         if self.target.hosts.is_empty() {
             return invalid("host", "none".to_owned(), "one or more");
         }
@@ -134,13 +152,6 @@ impl<E: EventHandler> PostgresSink<E> {
         if let Some(value) = unwritable {
             let allowed = "any, read-write or primary, because the sink writes";
             return invalid("target_session_attrs", value.to_owned(), allowed);
-        }
-        if self.transaction_timeout < Duration::from_millis(1) {
-            return invalid(
-                "transaction_timeout",
-                format!("{:?}", self.transaction_timeout),
-                "1 ms or more",
-            );
         }
         Ok(())
     }

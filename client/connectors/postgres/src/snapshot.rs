@@ -22,7 +22,7 @@ use tokio_postgres::{Client, IsolationLevel, RowStream, Transaction};
 
 use crate::connection::setting_ms;
 use crate::orders::texts::{TEXT_COLUMNS, has_text_columns, stores_unicode, texts_from_row};
-use crate::orders::{COLUMNS, Order, returns};
+use crate::orders::{COLUMNS, Order, order_from_row, returns};
 use crate::postgres_error::error_text;
 use crate::schema::{SchemaError, TableName};
 use crate::tables::{PartitionProgress, SinkTables};
@@ -299,7 +299,7 @@ impl OrderStream {
         &self,
         row: Result<tokio_postgres::Row, tokio_postgres::Error>,
     ) -> Result<Order, DatabaseReadError> {
-        Order::from_row(&row?)
+        order_from_row(&row?)
             .map_err(|why| DatabaseReadError::Damaged { table: self.table.clone(), why })
     }
 }

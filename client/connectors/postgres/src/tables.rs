@@ -2,15 +2,16 @@
 //!
 //! They are in the same database as the tables of the event handler, and both change in the same
 //! transactions. This is what makes each event take effect *exactly once*. Deliberately not here:
-//! when the tables change ([`crate::transaction`]).
+//! when the tables change ([`crate::database`]).
 
 use sluice_protocol::ClusterId;
-use sluice_protocol::event::PARTITIONS;
+use sluice_sink::cursors::CursorRow;
+pub(crate) use sluice_sink::cursors::{Cursors, PartitionProgress};
 use tokio_postgres::GenericClient;
 use tokio_postgres::types::Type;
 
 use crate::schema::{SchemaError, TableName, TableSchema};
-use crate::values::{Uuid, bigint};
+use crate::values::Uuid;
 
 /// The groups whose events this database stores, each with its cluster. The same sequence means
 /// different events in different clusters.
@@ -84,39 +85,6 @@ pub(crate) const GAPS: TableSchema = TableSchema {
 )",
 };
 
-/// A sequence for each partition.
-pub(crate) type Cursors = [u64; PARTITIONS as usize];
-
-/// Returns the greater of the two cursors of each partition.
-pub(crate) fn greatest(first: &Cursors, second: &Cursors) -> Cursors {
-    std::array::from_fn(|partition| first[partition].max(second[partition]))
-}
-
-/// The progress of all partitions of a group: its rows of [`CURSORS`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PartitionProgress {
-    pub(crate) began_after: [u64; PARTITIONS as usize],
-    pub(crate) done_through: [u64; PARTITIONS as usize],
-}
-
-impl PartitionProgress {
-    /// Returns the smallest `began_after`. In some partitions the sink may have started after a
-    /// later sequence.
-    pub(crate) fn began_after(&self) -> u64 {
-        self.began_after.iter().copied().min().unwrap_or(0)
-    }
-
-    /// Returns the sequence up to which all partitions are processed.
-    pub(crate) fn min_done_through(&self) -> u64 {
-        self.done_through.iter().copied().min().unwrap_or(0)
-    }
-
-    /// Returns the largest processed sequence of any partition.
-    pub(crate) fn max_done_through(&self) -> u64 {
-        self.done_through.iter().copied().max().unwrap_or(0)
-    }
-}
-
 /// The names of the sink's own tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SinkTables {
@@ -184,26 +152,30 @@ impl SinkTables {
         db: &impl GenericClient,
         group: &str,
     ) -> Result<Option<Option<PartitionProgress>>, tokio_postgres::Error> {
+        let rows = self.cursor_rows(db, group, "BETWEEN 0 AND 63").await?;
+        Ok(if rows.is_empty() { Some(None) } else { PartitionProgress::from_rows(&rows).map(Some) })
+    }
+
+    /// `partitions` is the end of the query, and starts with a condition on the partition.
+    pub(crate) async fn cursor_rows(
+        &self,
+        db: &impl GenericClient,
+        group: &str,
+        partitions: &str,
+    ) -> Result<Vec<CursorRow>, tokio_postgres::Error> {
         let select = format!(
-            "SELECT partition, began_after, done_through FROM {} WHERE group_name = $1 AND partition BETWEEN 0 AND 63",
+            "SELECT partition, began_after, done_through FROM {} \
+             WHERE group_name = $1 AND partition {partitions}",
             self.cursors
         );
-        let rows = db.query_typed(&select, &[(&group, Type::TEXT)]).await?;
-        if rows.is_empty() {
-            return Ok(Some(None));
-        }
-        let mut progress = PartitionProgress {
-            began_after: [0; PARTITIONS as usize],
-            done_through: [0; PARTITIONS as usize],
-        };
-        for row in &rows {
+        let mut rows = Vec::new();
+        for row in db.query_typed(&select, &[(&group, Type::TEXT)]).await? {
             let (partition, began_after, done_through): (i16, i64, i64) =
                 (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
             // The CHECK constraints of the table exclude negative numbers.
-            progress.began_after[partition as usize] = began_after as u64;
-            progress.done_through[partition as usize] = done_through as u64;
+            rows.push((partition as usize, began_after as u64, done_through as u64));
         }
-        Ok((rows.len() == PARTITIONS as usize).then_some(Some(progress)))
+        Ok(rows)
     }
 
     /// Returns the cluster whose events of a group are stored, or `None` if this database has no
@@ -216,128 +188,5 @@ impl SinkTables {
         let select = format!("SELECT cluster FROM {} WHERE group_name = $1", self.groups);
         let row = db.query_typed_opt(&select, &[(&group, Type::TEXT)]).await?;
         row.map(|row| row.try_get::<_, Uuid>(0).map(|id| ClusterId(id.0))).transpose()
-    }
-
-    /// Records that this database stores the events of a group, starting after these sequences,
-    /// one for each partition. Existing cursors do not change.
-    pub(crate) async fn record_group(
-        &self,
-        db: &impl GenericClient,
-        group: &str,
-        cluster: ClusterId,
-        after: &[u64; PARTITIONS as usize],
-    ) -> Result<(), tokio_postgres::Error> {
-        let SinkTables { groups, cursors, .. } = self;
-        let insert = format!(
-            "WITH entered AS (INSERT INTO {groups} (group_name, cluster) VALUES ($1, $2) \
-             ON CONFLICT (group_name) DO UPDATE SET cluster = excluded.cluster, noted_at = now()) \
-             INSERT INTO {cursors} (group_name, partition, began_after, done_through) \
-             SELECT $1, partition - 1, after, after FROM unnest($3::bigint[]) WITH ORDINALITY AS l(after, partition) \
-             ORDER BY partition ON CONFLICT DO NOTHING"
-        );
-        let after = after.map(bigint);
-        db.execute_typed(
-            &insert,
-            &[
-                (&group, Type::TEXT),
-                (&Uuid(cluster.0), Type::UUID),
-                (&after.as_slice(), Type::INT8_ARRAY),
-            ],
-        )
-        .await?;
-        Ok(())
-    }
-
-    /// Moves the cursors forward to `through`. The caller has checked that the events between
-    /// `after` and `through` need no processing, or has recorded them as gaps. A cursor that is
-    /// already beyond its new value does not change.
-    ///
-    /// Returns `false` if a cursor was lower than `after`. The caller must then roll back.
-    pub(crate) async fn advance_cursors(
-        &self,
-        db: &impl GenericClient,
-        group: &str,
-        after: &Cursors,
-        through: &Cursors,
-    ) -> Result<bool, tokio_postgres::Error> {
-        let cursors = &self.cursors;
-        // Locks the rows in the same order as the transactions that process events. So these
-        // transactions cannot deadlock.
-        let update = format!(
-            "WITH lagging AS MATERIALIZED (SELECT c.partition, n.upto, c.done_through >= n.after AS is_whole \
-             FROM {cursors} AS c JOIN unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS n(after, upto, nth) \
-             ON c.partition = n.nth - 1 \
-             WHERE c.group_name = $1 AND c.done_through < n.upto ORDER BY c.partition FOR UPDATE OF c) \
-             UPDATE {cursors} AS c SET done_through = lagging.upto FROM lagging \
-             WHERE c.group_name = $1 AND c.partition = lagging.partition AND c.done_through < lagging.upto \
-             RETURNING lagging.is_whole"
-        );
-        let (after, through) = (after.map(bigint).to_vec(), through.map(bigint).to_vec());
-        let rows = db
-            .query_typed(
-                &update,
-                &[(&group, Type::TEXT), (&after, Type::INT8_ARRAY), (&through, Type::INT8_ARRAY)],
-            )
-            .await?;
-        Ok(rows.iter().all(|row| row.get::<_, bool>(0)))
-    }
-
-    /// Records a dead letter of another consumer as a skipped event.
-    pub(crate) async fn record_dead_letter(
-        &self,
-        db: &impl GenericClient,
-        group: &str,
-        sequence: i64,
-        reservation: Uuid,
-    ) -> Result<(), tokio_postgres::Error> {
-        let insert = format!(
-            "INSERT INTO {} (group_name, sequence, reservation, cause) \
-             VALUES ($1, $2, $3, 'a dead letter of another consumer') ON CONFLICT DO NOTHING",
-            self.skipped
-        );
-        db.execute_typed(
-            &insert,
-            &[(&group, Type::TEXT), (&sequence, Type::INT8), (&reservation, Type::UUID)],
-        )
-        .await?;
-        Ok(())
-    }
-
-    /// Records events that the sink never received.
-    pub(crate) async fn record_gap(
-        &self,
-        db: &impl GenericClient,
-        group: &str,
-        from: u64,
-        to: u64,
-    ) -> Result<(), tokio_postgres::Error> {
-        let columns = "(group_name, from_sequence, to_sequence)";
-        let insert = format!(
-            "INSERT INTO {} {columns} VALUES ($1, $2, $3) ON CONFLICT DO NOTHING",
-            self.gaps
-        );
-        db.execute_typed(
-            &insert,
-            &[(&group, Type::TEXT), (&bigint(from), Type::INT8), (&bigint(to), Type::INT8)],
-        )
-        .await?;
-        Ok(())
-    }
-
-    /// Returns whether this event is part of a recorded gap.
-    pub(crate) async fn has_gap(
-        &self,
-        db: &impl GenericClient,
-        group: &str,
-        sequence: u64,
-    ) -> Result<bool, tokio_postgres::Error> {
-        let select = format!(
-            "SELECT FROM {} WHERE group_name = $1 AND $2 BETWEEN from_sequence AND to_sequence LIMIT 1",
-            self.gaps
-        );
-        let sequence = bigint(sequence);
-        let row =
-            db.query_typed_opt(&select, &[(&group, Type::TEXT), (&sequence, Type::INT8)]).await?;
-        Ok(row.is_some())
     }
 }

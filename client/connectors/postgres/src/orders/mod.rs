@@ -3,8 +3,7 @@
 //! One statement writes the states of a batch, with one array per column. A second one moves the
 //! deadlines, if the batch has extensions. Two more record its counts and its returns.
 //!
-//! - `row`: the row type and the table definition
-//! - `fold`: merges the events of a batch into one row per reservation
+//! - `row`: the table definition
 //! - `texts`: the columns for names, notes and baskets
 //! - `counts`: the table of counts
 //! - `returns`: the table of returns
@@ -13,6 +12,7 @@
 
 use sluice_client::statement::StatementReturn;
 use sluice_client::{Event, EventType, EventView, Texts};
+use sluice_sink::orders::{REUSED_ID, RowMerge, fold};
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, Transaction};
 
@@ -21,7 +21,6 @@ use crate::schema::TableName;
 use crate::values::{Numeric, TimeMs, Uuid, bigint};
 
 pub(crate) mod counts;
-mod fold;
 mod items;
 pub(crate) mod returns;
 mod row;
@@ -29,9 +28,10 @@ pub(crate) mod texts;
 pub(crate) mod upgrade;
 
 pub use counts::RecordedCount;
-pub(crate) use row::COLUMNS;
 use row::ORDERS_SCHEMA;
-pub use row::{Order, OrderState};
+pub(crate) use row::order_from_row;
+pub(crate) use sluice_sink::orders::COLUMNS;
+pub use sluice_sink::{Order, OrderState};
 use texts::{TEXT_COLUMNS, TEXT_PARAMETERS, TextArrays};
 
 #[doc(hidden)]
@@ -42,35 +42,7 @@ pub const TABLE_DEFAULT: &str = "sluice_orders";
 
 /// The cause of a dead letter whose event would overwrite a sold order, or extend an ended one. The
 /// number is that of HTTP's `409 Conflict`.
-pub const CAUSE_REUSED_ID: u32 = 409;
-
-/// Merges a state into a stored row. If the row is newer, only a missing deadline and a missing
-/// reservation time are filled in. A row with the sequence 0 has only seen extensions, whose
-/// deadline stays. A newer event never changes a sold order.
-const MERGE_STATE: &str = "\
-    product = CASE WHEN excluded.sequence > o.sequence THEN excluded.product ELSE o.product END, \
-    user_id = CASE WHEN excluded.sequence > o.sequence THEN excluded.user_id ELSE o.user_id END, \
-    quantity = CASE WHEN excluded.sequence > o.sequence THEN excluded.quantity ELSE o.quantity END, \
-    state = CASE WHEN excluded.sequence > o.sequence THEN excluded.state ELSE o.state END, \
-    reason = CASE WHEN excluded.sequence > o.sequence THEN excluded.reason ELSE o.reason END, \
-    updated_at = CASE WHEN excluded.sequence > o.sequence THEN excluded.updated_at ELSE o.updated_at END, \
-    sequence = greatest(o.sequence, excluded.sequence), \
-    deadline = CASE WHEN o.sequence = 0 THEN greatest(o.deadline, excluded.deadline) \
-    WHEN excluded.sequence > o.sequence THEN coalesce(excluded.deadline, o.deadline) \
-    ELSE coalesce(o.deadline, excluded.deadline) END, \
-    reserved_at = CASE WHEN excluded.sequence > o.sequence THEN coalesce(excluded.reserved_at, o.reserved_at) \
-    ELSE coalesce(o.reserved_at, excluded.reserved_at) END \
-    WHERE o.state <> 'sold' OR excluded.sequence <= o.sequence";
-
-/// Merges an extension into a stored row: only the deadline changes, and it never goes back.
-///
-/// Ledger time shows if the two belong to different uses of one id. An extension from before the
-/// row's hold is obsolete. One from after its end is refused, so that it can be redriven when the
-/// row has the later hold.
-const MERGE_EXTENSION: &str = "\
-    deadline = CASE WHEN excluded.updated_at < o.reserved_at THEN o.deadline \
-    ELSE greatest(o.deadline, excluded.deadline) END \
-    WHERE o.state = 'held' OR excluded.updated_at <= o.updated_at";
+pub const CAUSE_REUSED_ID: u32 = sluice_sink::orders::CAUSE_REUSED_ID;
 
 /// An [`EventHandler`] that stores the latest state of each reservation in one row, and each count
 /// in a second table. Only [`EventHandler::apply_with_texts`] stores names, notes, the basket of an
@@ -125,7 +97,7 @@ impl OrdersTable {
         transaction: &Transaction<'_>,
         orders: &[Order],
         texts: Option<TextArrays<'_>>,
-        merge: &str,
+        merge: RowMerge,
     ) -> Result<(), EventHandlerError> {
         if orders.is_empty() {
             return Ok(());
@@ -138,8 +110,8 @@ impl OrdersTable {
             "INSERT INTO {} AS o ({COLUMNS}{text_columns}) \
              SELECT * FROM unnest($1::uuid[], $2::numeric[], $3::numeric[], $4::numeric[], $5::text[], $6::bigint[], \
              $7::timestamptz[], $8::bigint[], $9::timestamptz[], $10::timestamptz[]{text_arrays}) \
-             ON CONFLICT (reservation) DO UPDATE SET {merge}",
-            self.table
+             ON CONFLICT (reservation) DO UPDATE SET {} WHERE {}",
+            self.table, merge.assignments, merge.condition
         );
         let reservations: Vec<_> = orders.iter().map(|order| Uuid(order.reservation.0)).collect();
         let products: Vec<_> = orders.iter().map(|order| Numeric(order.product.0)).collect();
@@ -165,11 +137,9 @@ impl OrdersTable {
         ];
         parameters.extend(texts.iter().flat_map(TextArrays::parameters));
         if transaction.execute_typed(&upsert, &parameters).await? < orders.len() as u64 {
-            let reason =
-                "the id of a sold or ended order was used again after the servers had forgotten it";
             return Err(EventHandlerError::Refused {
                 cause: CAUSE_REUSED_ID,
-                reason: reason.into(),
+                reason: REUSED_ID.into(),
             });
         }
         Ok(())
@@ -232,13 +202,10 @@ impl EventHandler for OrdersTable {
             let rows = orders.iter().map(|order| texts[&order.reservation]);
             (!texts.is_empty()).then(|| TextArrays::new(rows, is_unicode))
         };
-        let merge_state = match self.has_text_columns || !texts.is_empty() {
-            true => &format!("{}, {MERGE_STATE}", texts::merge_texts_sql()),
-            false => MERGE_STATE,
-        };
+        let merge_state = RowMerge::state(self.has_text_columns || !texts.is_empty(), false);
         let (states, extensions) = (fold::fold_events(&events), fold::fold_extensions(&events));
         self.write(transaction, &states, arrays(&states), merge_state).await?;
-        self.write(transaction, &extensions, arrays(&extensions), MERGE_EXTENSION).await?;
+        self.write(transaction, &extensions, arrays(&extensions), RowMerge::extension()).await?;
         if has_counts {
             counts::write(transaction, &self.table, named, is_unicode).await?;
         }

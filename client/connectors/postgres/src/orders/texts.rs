@@ -7,15 +7,12 @@ use sluice_client::Texts;
 use sluice_protocol::basket::OrderLink;
 use sluice_protocol::limits::{NAME_MAX, NOTE_MAX};
 use sluice_protocol::text::TextFields;
+pub(crate) use sluice_sink::orders::{TEXT_COLUMNS, link_of, order_name};
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{GenericClient, Row};
 
 use crate::schema::{SchemaError, TableName, has_columns};
 use crate::values::Uuid;
-
-/// The columns, in the order in which the sink writes and reads them.
-pub(crate) const TEXT_COLUMNS: &str = "product_text, user_text, reservation_text, note_bytes, \
-    basket_uuid, basket_text, basket_version, basket_item, basket_item_count, basket_drawn";
 
 pub(super) const TEXT_COLUMN_TYPES: [(&str, &str); 10] = [
     ("product_text", "text"),
@@ -32,27 +29,6 @@ pub(super) const TEXT_COLUMN_TYPES: [(&str, &str); 10] = [
 
 /// The parameters for [`TEXT_COLUMNS`], after those of the other columns.
 pub(crate) const TEXT_PARAMETERS: &str = "$11, $12, $13, $14, $15, $16, $17, $18, $19, $20";
-
-/// A name stays as long as its number does, also if an event comes without texts.
-const MERGE_NAMES: &str = "\
-    product_text = CASE WHEN excluded.product = o.product THEN coalesce(excluded.product_text, o.product_text) \
-    WHEN excluded.sequence > o.sequence THEN excluded.product_text ELSE o.product_text END, \
-    user_text = CASE WHEN excluded.user_id = o.user_id THEN coalesce(excluded.user_text, o.user_text) \
-    WHEN excluded.sequence > o.sequence THEN excluded.user_text ELSE o.user_text END, \
-    reservation_text = coalesce(excluded.reservation_text, o.reservation_text)";
-
-/// Merges texts into a stored row. If an id is used again, the note and the basket of the earlier
-/// reservation go.
-pub(super) fn merge_texts_sql() -> String {
-    let merge = |(name, _): &(&str, &str)| {
-        format!(
-            ", {name} = CASE WHEN excluded.sequence <= o.sequence THEN o.{name} \
-             WHEN excluded.reserved_at IS NOT NULL THEN excluded.{name} \
-             ELSE coalesce(excluded.{name}, o.{name}) END"
-        )
-    };
-    MERGE_NAMES.to_owned() + &TEXT_COLUMN_TYPES[3..].iter().map(merge).collect::<String>()
-}
 
 /// The texts of some rows, with one array for each column.
 #[derive(Default)]
@@ -104,14 +80,6 @@ impl<'a> TextArrays<'a> {
             (&self.drawn, Type::BOOL_ARRAY),
         ]
     }
-}
-
-pub(crate) fn link_of(texts: &Texts) -> Option<OrderLink> {
-    texts.fields().link().map(|(link, _)| link)
-}
-
-pub(crate) fn order_name(texts: &Texts) -> Option<&str> {
-    str::from_utf8(texts.fields().link()?.1).ok().filter(|name| !name.is_empty())
 }
 
 /// Reads [`TEXT_COLUMNS`], which start at this column. Another program may have written a text

@@ -14,11 +14,11 @@ use super::error::ReconcileError;
 use super::finding::{Finding, ReconcileReport};
 use super::names::{product_names, text_differences};
 use super::server_side::{DetailedStatement, StockStatement, entries_as_of, last_event_of};
-use crate::consistency::{PartitionRanges, receives};
 use crate::orders::Order;
 use crate::schema::TableName;
 use crate::snapshot::{DatabaseSnapshot, read_snapshot};
 use crate::tables::{Cursors, SinkTables};
+use sluice_sink::consistency::{PartitionRanges, receives};
 
 /// How long [`Reconciliation::compare`] and [`TableRepair::write`](super::TableRepair::write) wait
 /// for each answer of the database, and for a standby that lags.

@@ -25,7 +25,6 @@ use super::finding::{Finding, order_state};
 use super::reconciliation::{DATABASE_TIMEOUT_DEFAULT, Reconciliation, answer_within};
 use super::server_side::last_event_of;
 use crate::connection::transaction_settings_sql;
-use crate::consistency::PartitionRanges;
 use crate::orders::texts::{
     TEXT_COLUMNS, TEXT_PARAMETERS, TextArrays, has_text_columns, link_of, stores_unicode,
 };
@@ -33,6 +32,7 @@ use crate::orders::upgrade::{ensure_items_and_returns, ensure_text_columns};
 use crate::orders::{COLUMNS, returns};
 use crate::schema::TableName;
 use crate::values::{Numeric, TimeMs, Uuid, bigint};
+use sluice_sink::consistency::PartitionRanges;
 
 /// The returns in one statement, which must end within the timeout.
 const RETURNS_PER_STATEMENT: usize = 1_000;

@@ -58,7 +58,7 @@ fn merge(left: &Order, right: &Order) -> Order {
 }
 
 /// Returns one order for each reservation in these events.
-pub(super) fn fold_events(events: &[Event]) -> Vec<Order> {
+pub fn fold_events(events: &[Event]) -> Vec<Order> {
     let mut orders: Vec<Order> = Vec::with_capacity(events.len());
     let mut order_indexes = HashMap::with_capacity(events.len());
     for order in events.iter().filter_map(order_from_event) {
@@ -67,9 +67,8 @@ pub(super) fn fold_events(events: &[Event]) -> Vec<Order> {
                 let existing: &mut Order = &mut orders[*slot.get()];
                 if existing.state == OrderState::Sold && order.sequence > existing.sequence {
                     // A new reservation has reused the id of a sold order, and must not overwrite
-                    // this order. So the result contains both. PostgreSQL then refuses the
-                    // statement, because it would change one row twice. The sink then splits the
-                    // batch until it has found the event to refuse.
+                    // this order. So the result contains both. The database refuses the statement,
+                    // and the sink splits the batch until it has found the event to refuse.
                     orders.push(order);
                 } else {
                     *existing = merge(existing, &order);
@@ -87,7 +86,7 @@ pub(super) fn fold_events(events: &[Event]) -> Vec<Order> {
 /// Returns one order for each hold that these events extend, with its last deadline. An extension
 /// does not name the event that made the hold, so the sequence is 0 and the reservation time is
 /// missing.
-pub(super) fn fold_extensions(events: &[Event]) -> Vec<Order> {
+pub fn fold_extensions(events: &[Event]) -> Vec<Order> {
     let mut extensions: Vec<_> =
         events.iter().filter(|event| event.kind == EventType::Extended).collect();
     extensions.sort_unstable_by_key(|event| (event.id, Reverse(event.sequence)));
@@ -98,7 +97,7 @@ pub(super) fn fold_extensions(events: &[Event]) -> Vec<Order> {
 }
 
 /// The texts of the last event of each reservation. Empty if no event of a user has a text.
-pub(super) fn fold_texts<'a>(events: &[(Event, &'a Texts)]) -> HashMap<ReservationId, &'a Texts> {
+pub fn fold_texts<'a>(events: &[(Event, &'a Texts)]) -> HashMap<ReservationId, &'a Texts> {
     let mut own: Vec<_> = events.iter().filter(|(event, _)| event.kind.has_user()).collect();
     if own.iter().all(|(_, texts)| texts.is_empty()) {
         return HashMap::new();

@@ -7,7 +7,7 @@
 //!
 //! The check compares the group's cursors in the cluster with those in the database, and reads the
 //! events in between. It fails if one of these events should be in the database: the group's filter
-//! of kinds and products lets the event pass, and the event is not a dead letter.
+//! of kinds and products lets the event pass, it belongs to this shard, and it is no dead letter.
 //!
 //! The cursors in the cluster are read before those in the database. The sink acknowledges only
 //! committed events. So if an event is acknowledged and not in the database, another consumer has
@@ -19,21 +19,19 @@
 //! this member has committed, whether the cluster knows of them or not.
 
 use std::collections::HashMap;
-use std::future::Future;
 use std::time::Duration;
 
 use sluice_client::view::DeadLetter;
 use sluice_client::{
     Client as Sluice, ClusterId, ConsumeError, ConsumerBuilder, Event, Group, GroupSettings, Start,
 };
-use tokio::time::timeout;
-use tokio_postgres::Client;
 
-use crate::connection::begin;
-use crate::error::{PostgresSinkError, UnstoredEvents};
-use crate::sink_failure::SinkFailure;
-use crate::tables::{Cursors, PartitionProgress, SinkTables, greatest};
-use crate::transaction::{CursorAdvance, partition_index};
+use crate::cursors::{Cursors, PartitionProgress, greatest, partition_index};
+use crate::database::SinkDatabase;
+use crate::error::{SinkError, UnstoredEvents};
+use crate::failure::{SinkFailure, within};
+use crate::shard::Shard;
+use crate::transaction::{CursorAdvance, stored_cluster};
 
 /// The maximum number of missing events that an error lists. The search stops there, because there
 /// may be millions.
@@ -62,7 +60,7 @@ pub(crate) struct ConsistencyReport {
 /// The parameters of a check.
 pub(crate) struct ConsistencyCheck<'a> {
     pub(crate) sluice: &'a Sluice,
-    pub(crate) tables: &'a SinkTables,
+    pub(crate) shard: Shard,
     pub(crate) group: &'a str,
     /// What this member knows to be acknowledged.
     pub(crate) acknowledged: &'a Cursors,
@@ -87,7 +85,7 @@ impl ConsistencyCheck<'_> {
     /// it belongs to another cluster.
     pub(crate) async fn run(
         &self,
-        db: &mut Client,
+        db: &mut dyn SinkDatabase,
         upto: Option<&Cursors>,
     ) -> Result<ConsistencyReport, SinkFailure> {
         let before = self.stored_progress(db).await?;
@@ -97,7 +95,7 @@ impl ConsistencyCheck<'_> {
         let stored = before.as_ref().map_or(0, PartitionProgress::max_done_through);
         if stored > group.last {
             let (group, last) = (self.group.to_owned(), group.last);
-            return Err(PostgresSinkError::DatabaseAhead { group, stored, last }.into());
+            return Err(SinkError::DatabaseAhead { group, stored, last }.into());
         }
         let Some(cluster_cursors) = self.sluice.partition_cursors(&group).await? else {
             return self.without_group(before.as_ref());
@@ -119,19 +117,20 @@ impl ConsistencyCheck<'_> {
     /// Reads the cursors of the database, or `None` if it does not know the group.
     async fn stored_progress(
         &self,
-        db: &mut Client,
+        db: &mut dyn SinkDatabase,
     ) -> Result<Option<PartitionProgress>, SinkFailure> {
         let read = async {
             // This fails if a pooler leads to a standby, on which lag would look like loss.
-            let transaction = begin(db).await?;
-            let progress = self.tables.partition_progress(&transaction, self.group).await?;
-            let cluster = self.tables.cluster(&transaction, self.group).await?;
+            let mut transaction = db.begin().await?;
+            let rows = transaction.cursors().await?;
+            let cluster = stored_cluster(&mut *transaction, self.group, self.shard).await?;
             transaction.rollback().await?;
-            Ok::<_, SinkFailure>((progress, cluster))
+            Ok((rows, cluster))
         };
-        match self.with_timeout(read).await?? {
-            (Some(None), _) => Ok(None),
-            (Some(progress), Some(cluster)) => self.check_cluster(cluster).map(|()| progress),
+        let (rows, cluster) = within(self.statement_timeout, read).await?;
+        match (PartitionProgress::from_rows(&rows), cluster) {
+            _ if rows.is_empty() => Ok(None),
+            (Some(progress), Some(cluster)) => self.check_cluster(cluster).map(|()| Some(progress)),
             _ => Err(SinkFailure::cursors_deleted(self.group)),
         }
     }
@@ -142,7 +141,7 @@ impl ConsistencyCheck<'_> {
         match self.sluice.cluster_id() {
             Some(cluster) if cluster != stored => {
                 let group = self.group.to_owned();
-                Err(PostgresSinkError::OtherCluster { group, stored, cluster }.into())
+                Err(SinkError::OtherCluster { group, stored, cluster }.into())
             }
             _ => Ok(()),
         }
@@ -195,7 +194,7 @@ impl ConsistencyCheck<'_> {
         let is_unused = group.epoch == 0 || cluster_cursors.iter().all(|cursor| *cursor == 0);
         if !is_unused && !self.accepts_skipped {
             let (group, cursor) = (self.group.to_owned(), group.cursor);
-            return Err(PostgresSinkError::GroupInUse { group, cursor }.into());
+            return Err(SinkError::GroupInUse { group, cursor }.into());
         }
         let cluster =
             self.sluice.cluster_id().expect("the client knows its cluster after the first answer");
@@ -211,7 +210,7 @@ impl ConsistencyCheck<'_> {
     /// events that the database has not stored.
     async fn compare_cursors(
         &self,
-        db: &Client,
+        db: &mut dyn SinkDatabase,
         group: &Group,
         progress: &PartitionProgress,
         cluster_cursors: &Cursors,
@@ -220,7 +219,7 @@ impl ConsistencyCheck<'_> {
         let began_after = progress.began_after();
         if cursor < began_after {
             let group = self.group.to_owned();
-            return Err(PostgresSinkError::MovedBeforeStart { group, cursor, began_after }.into());
+            return Err(SinkError::MovedBeforeStart { group, cursor, began_after }.into());
         }
         let through = greatest(cluster_cursors, self.acknowledged);
         let unchecked = PartitionRanges { after: progress.done_through, through };
@@ -238,7 +237,7 @@ impl ConsistencyCheck<'_> {
                 let from = from.min(cursor + 1);
                 let unstored = UnstoredEvents { sequences: unstored, lists_all, from, to };
                 let group = self.group.to_owned();
-                return Err(PostgresSinkError::EventsNotStored { group, unstored }.into());
+                return Err(SinkError::EventsNotStored { group, unstored }.into());
             }
             report =
                 ConsistencyReport { skipped: Some((from, to)), ..ConsistencyReport::default() };
@@ -253,7 +252,7 @@ impl ConsistencyCheck<'_> {
     /// stored.
     async fn find_unstored(
         &self,
-        db: &Client,
+        db: &mut dyn SinkDatabase,
         group: &Group,
         unchecked: &PartitionRanges,
     ) -> Result<SearchResult, SinkFailure> {
@@ -265,7 +264,7 @@ impl ConsistencyCheck<'_> {
             // If a sink of this group has already recorded the start of the gap, it will also
             // record the rest.
             if let Some((from, to)) = read.gap
-                && !self.with_timeout(self.tables.has_gap(db, self.group, from)).await??
+                && !within(self.statement_timeout, has_gap(db, from)).await?
             {
                 result.gaps.push((from, to.min(unchecked.last())));
             }
@@ -273,6 +272,7 @@ impl ConsistencyCheck<'_> {
                 .events
                 .iter()
                 .filter(|event| unchecked.contains(event) && receives(&group.settings, event))
+                .filter(|event| self.shard.has_event(event))
             {
                 if let Some(dead_letter) = dead_letters.get(&event.sequence) {
                     result.dead_letters.push(*dead_letter);
@@ -297,12 +297,12 @@ impl ConsistencyCheck<'_> {
             .map(|dead_letter| (dead_letter.sequence, dead_letter))
             .collect())
     }
+}
 
-    /// Executes statements with the timeout.
-    async fn with_timeout<T>(&self, statements: impl Future<Output = T>) -> Result<T, SinkFailure> {
-        let time_limit = self.statement_timeout;
-        timeout(time_limit, statements).await.map_err(|_| SinkFailure::timed_out(time_limit))
-    }
+async fn has_gap(db: &mut dyn SinkDatabase, sequence: u64) -> Result<bool, SinkFailure> {
+    let mut transaction = db.begin().await?;
+    let has_gap = transaction.has_gap(sequence).await?;
+    transaction.rollback().await.map(|()| has_gap)
 }
 
 /// The result of a search for events that the database has not stored.
@@ -319,11 +319,11 @@ struct SearchResult {
 }
 
 /// A range of sequences for each partition: the events between two cursors.
-pub(crate) struct PartitionRanges {
+pub struct PartitionRanges {
     /// Each range starts after this sequence.
-    pub(crate) after: Cursors,
+    pub after: Cursors,
     /// Each range ends with this sequence, and includes it.
-    pub(crate) through: Cursors,
+    pub through: Cursors,
 }
 
 impl PartitionRanges {
@@ -333,29 +333,29 @@ impl PartitionRanges {
         ranges.filter(|(after, through)| after < through)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.ranges().next().is_none()
     }
 
     /// Returns the smallest sequence of all ranges.
-    pub(crate) fn first(&self) -> u64 {
+    pub fn first(&self) -> u64 {
         self.ranges().map(|(after, _)| after + 1).min().unwrap_or(1)
     }
 
     /// Returns the largest sequence of all ranges.
-    pub(crate) fn last(&self) -> u64 {
+    pub fn last(&self) -> u64 {
         self.ranges().map(|(_, through)| through).max().unwrap_or(0)
     }
 
     /// Returns whether the event is in the range of its partition.
-    pub(crate) fn contains(&self, event: &Event) -> bool {
+    pub fn contains(&self, event: &Event) -> bool {
         let partition = partition_index(event);
         self.after[partition] < event.sequence && event.sequence <= self.through[partition]
     }
 
     /// Returns the sequence of the first event in these ranges that `counts`, or of the first one
     /// that retention has deleted. The servers must have all events up to the end of the ranges.
-    pub(crate) async fn find(
+    pub async fn find(
         &self,
         sluice: &Sluice,
         counts: impl Fn(&Event) -> bool,
@@ -380,7 +380,7 @@ impl PartitionRanges {
 }
 
 /// Returns whether a group with these settings selects the true kind of the event, and its product.
-pub(crate) fn receives(settings: &GroupSettings, event: &Event) -> bool {
+pub fn receives(settings: &GroupSettings, event: &Event) -> bool {
     let products = &settings.products;
     settings.selected_kinds() & event.kind.bit() != 0
         && (products.contains(&event.product) || products.iter().all(|product| product.0 == 0))

@@ -1,12 +1,12 @@
 //! Collects the messages that the consumer has returned and the sink has not started to process.
 //!
-//! The sink collects messages while PostgreSQL works on the current transaction. So the events for
+//! The sink collects messages while the database works on the current transaction. So the events for
 //! the next transaction are ready when the current one ends.
 
 use sluice_client::{ConsumeError, ConsumerMessage, Delivery, EventView};
 use sluice_connector_base::GroupRead;
 
-use crate::transaction::partition_index;
+use crate::cursors::partition_index;
 
 /// A message of the consumer that is not a delivery. The sink processes it before the deliveries
 /// that came with it.

@@ -6,7 +6,7 @@ use sluice_client::{ConsumeError, EventView};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum SinkNotice {
-    /// The sink connected to PostgreSQL and prepared the session.
+    /// The sink connected to the database and prepared the session.
     Connected,
     /// A batch was committed.
     Committed {
@@ -15,7 +15,7 @@ pub enum SinkNotice {
         /// Events that were delivered again and skipped, because they had been applied before.
         repeated: usize,
     },
-    /// The connection to PostgreSQL was lost, or a statement failed with a transient error. The
+    /// The connection to the database was lost, or a statement failed with a transient error. The
     /// sink retries on another connection.
     ConnectionLost {
         /// The error message.
@@ -29,8 +29,8 @@ pub enum SinkNotice {
     EventRefused {
         /// The refused event, or its [stand-in](sluice_client::Event::stand_in).
         event: EventView,
-        /// The code that is stored with a dead letter: a SQLSTATE in base 36, or the handler's own
-        /// code.
+        /// The code that is stored with a dead letter: a SQLSTATE in base 36, an error number of
+        /// MySQL, or the handler's own code.
         cause: u32,
         /// The error message.
         reason: String,
@@ -43,7 +43,7 @@ pub enum SinkNotice {
         attempts: u64,
     },
     /// The group has acknowledged events that this database has not stored. The sink skips them,
-    /// because [`crate::PostgresSink::accept_skipped`] was set, and records the range in
+    /// because `accept_skipped` was set, and records the range in
     /// `sluice_gaps`.
     Skipped {
         /// The first skipped sequence.
@@ -59,6 +59,11 @@ pub enum SinkNotice {
         /// The last sequence that is missing.
         to: u64,
     },
+    /// The sink continues, but the operator should change a setting of the database.
+    Warning {
+        /// What is wrong, and what to do.
+        message: String,
+    },
 }
 
 /// Totals over all notices of a sink.
@@ -71,9 +76,9 @@ pub struct SinkCounts {
     pub batches: u64,
     /// Events that were delivered again and skipped, because they had been applied before.
     pub repeated: u64,
-    /// Connections to PostgreSQL that were opened.
+    /// Connections to the database that were opened.
     pub connections: u64,
-    /// Connections that were lost, and transient errors of PostgreSQL.
+    /// Connections that were lost, and transient errors of the database.
     pub connection_losses: u64,
     /// Problems that the Sluice consumer reported.
     pub consumer_errors: u64,
@@ -100,6 +105,7 @@ impl SinkCounts {
             SinkNotice::EventRefused { .. } => self.refused_deliveries += 1,
             SinkNotice::Parked { .. } => self.parked += 1,
             SinkNotice::Gap { .. } | SinkNotice::Skipped { .. } => self.gaps += 1,
+            SinkNotice::Warning { .. } => {}
         }
     }
 }

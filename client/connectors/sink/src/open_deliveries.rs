@@ -4,7 +4,7 @@
 
 use sluice_client::{Delivery, Event, Texts};
 
-use crate::transaction::partition_index;
+use crate::cursors::partition_index;
 
 /// One batch of deliveries with their events. The sink calls [`Self::unblocked`] to find out which
 /// events it may apply, and then [`Self::acknowledge`] or [`Self::fail`] for each of them.

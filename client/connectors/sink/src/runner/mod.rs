@@ -1,10 +1,10 @@
-//! The main loop of a PostgreSQL sink, and its start and end. The loop receives events, commits
-//! them and acknowledges them. If PostgreSQL or Sluice fails, it retries.
+//! The main loop of a sink, and its start and end. The loop receives events, commits
+//! them and acknowledges them. If the database or Sluice fails, it retries.
 //!
 //! Each future here may be dropped at any point. Events that were committed but not acknowledged
 //! are delivered again, and then recognised as already applied.
 //!
-//! - `database`: connects, checks the database, and runs a transaction
+//! - `attempts`: connects, checks the database, and runs a transaction
 
 use std::future::Future;
 use std::mem;
@@ -17,18 +17,17 @@ use sluice_protocol::event::PARTITIONS;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::batch_limit::BatchLimit;
-use crate::connection::PostgresConnection;
-use crate::error::PostgresSinkError;
-use crate::handler::{EventHandler, EventHandlerError};
+use crate::cursors::Cursors;
+use crate::database::SinkDatabase;
+use crate::error::SinkError;
+use crate::failure::EventRefusal;
 use crate::notice::{SinkCounts, SinkNotice};
 use crate::open_deliveries::OpenDeliveries;
 use crate::received::{ReceivedMessages, ReceivedNotice};
-use crate::sink::PostgresSink;
-use crate::sink_failure::EventRefusal;
-use crate::tables::Cursors;
+use crate::settings::SinkSettings;
 use crate::transaction::{AppliedCounts, TransactionJob};
 
-mod database;
+mod attempts;
 
 /// The pause after a first failure. It doubles with each further failure, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -37,42 +36,35 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// How often the sink checks whether another consumer has acknowledged events of the group.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How long the sink may take to store its last positions in PostgreSQL before it leaves the group.
+/// How long the sink may take to store its last positions before it leaves the group.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl<E: EventHandler> PostgresSink<E> {
-    /// Processes events until `stop` completes. Then it acknowledges the last committed events and
-    /// leaves the group, so that other members continue at once. A transaction in progress is
-    /// aborted, and its events are delivered again.
-    ///
-    /// You can also drop the future. Then the sink does not leave the group, and the other members
-    /// get its partitions only after the session timeout.
-    ///
-    /// # Errors
-    /// [`PostgresSinkError`] if the sink cannot continue. A lost connection to PostgreSQL or Sluice
-    /// is not an error: the sink reconnects.
-    ///
-    /// # Panics
-    /// If it is called outside of a tokio runtime.
-    pub async fn run(
-        self,
-        stop: impl Future<Output = ()>,
-    ) -> Result<SinkCounts, PostgresSinkError> {
-        self.validate()?;
-        let (mut runner, mut joined_consumer) = (SinkRunner::new(self), None);
-        let result = unless_stopped(stop, runner.run(&mut joined_consumer)).await;
-        if let Some(consumer) = joined_consumer {
-            runner.leave(consumer).await;
-        }
-        result.transpose().map(|_| runner.counts)
+/// Processes events until `stop` completes or an error ends the sink, and then leaves the group.
+pub async fn run_sink(
+    sink: SinkSettings,
+    db: &mut dyn SinkDatabase,
+    stop: impl Future<Output = ()>,
+) -> Result<SinkCounts, SinkError> {
+    sink.validate()?;
+    let (mut runner, mut joined_consumer) = (SinkRunner::new(sink, db), None);
+    let result = unless_stopped(stop, runner.run(&mut joined_consumer)).await;
+    if let Some(consumer) = joined_consumer {
+        runner.leave(consumer).await;
     }
+    result.transpose().map(|_| runner.counts)
 }
 
-/// The state of a running sink. [`PostgresSink::run`] creates it and calls `run`. If the sink has
-/// joined the group, it then calls `leave`.
-struct SinkRunner<E> {
-    sink: PostgresSink<E>,
-    connection: Option<PostgresConnection>,
+/// The state of a running sink. [`run_sink`] creates it and calls `run`. If the sink has joined
+/// the group, it then calls `leave`.
+struct SinkRunner<'a> {
+    sink: SinkSettings,
+    db: &'a mut dyn SinkDatabase,
+    is_connected: bool,
+    /// Whether the last consistency check on this connection has passed. Only then may the sink
+    /// write events and positions.
+    is_checked: bool,
+    /// The warning of the last connection, which is not repeated.
+    warning: Option<String>,
     batch_limit: BatchLimit,
     backoff: Backoff,
     /// Whether this sink has joined the group as a member.
@@ -94,11 +86,14 @@ struct SinkRunner<E> {
     counts: SinkCounts,
 }
 
-impl<E: EventHandler> SinkRunner<E> {
-    fn new(sink: PostgresSink<E>) -> Self {
+impl<'a> SinkRunner<'a> {
+    fn new(sink: SinkSettings, db: &'a mut dyn SinkDatabase) -> Self {
         Self {
             sink,
-            connection: None,
+            db,
+            is_connected: false,
+            is_checked: false,
+            warning: None,
             batch_limit: BatchLimit::NONE,
             backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX),
             has_joined: false,
@@ -114,10 +109,7 @@ impl<E: EventHandler> SinkRunner<E> {
 
     /// Runs until an error ends the sink or the consumer ends. The caller owns the consumer, so it
     /// can leave the group even if this future is dropped.
-    async fn run(
-        &mut self,
-        joined_consumer: &mut Option<Consumer>,
-    ) -> Result<(), PostgresSinkError> {
+    async fn run(&mut self, joined_consumer: &mut Option<Consumer>) -> Result<(), SinkError> {
         // The database records the group before the first member joins. So if a group has had
         // members and the database has no record of it, another consumer has used the group.
         self.ensure_ready().await?;
@@ -136,7 +128,7 @@ impl<E: EventHandler> SinkRunner<E> {
                 }
             }
             if let Some(end) = received.end.take() {
-                return end.map_err(PostgresSinkError::from);
+                return end.map_err(SinkError::from);
             }
             let blocked_partitions = {
                 let mut processing = pin!(self.process(mem::take(&mut received)));
@@ -174,7 +166,7 @@ impl<E: EventHandler> SinkRunner<E> {
         }
     }
 
-    async fn open_consumer(&mut self) -> Result<Consumer, PostgresSinkError> {
+    async fn open_consumer(&mut self) -> Result<Consumer, SinkError> {
         loop {
             match self.sink.consumer_builder().open().await {
                 Ok(consumer) => return Ok(consumer),
@@ -189,7 +181,7 @@ impl<E: EventHandler> SinkRunner<E> {
 
     /// Processes the received messages. Returns a bit mask of the partitions in which an event has
     /// failed.
-    async fn process(&mut self, mut received: ReceivedMessages) -> Result<u64, PostgresSinkError> {
+    async fn process(&mut self, mut received: ReceivedMessages) -> Result<u64, SinkError> {
         for notice in mem::take(&mut received.notices) {
             match notice {
                 ReceivedNotice::Gap(from, to) => {
@@ -222,10 +214,7 @@ impl<E: EventHandler> SinkRunner<E> {
     /// transaction is refused, the sink halves its batch until it has found the refused event.
     /// After a transient failure, it tries again with fewer events. Returns a bit mask of the
     /// partitions with a refused event.
-    async fn apply_deliveries(
-        &mut self,
-        mut deliveries: OpenDeliveries,
-    ) -> Result<u64, PostgresSinkError> {
+    async fn apply_deliveries(&mut self, mut deliveries: OpenDeliveries) -> Result<u64, SinkError> {
         let all = 0..deliveries.events.len();
         let mut parts = vec![all];
         while let Some(part) = parts.pop() {
@@ -269,7 +258,7 @@ impl<E: EventHandler> SinkRunner<E> {
         deliveries: &mut OpenDeliveries,
         index: usize,
         refusal: EventRefusal,
-    ) -> Result<(), PostgresSinkError> {
+    ) -> Result<(), SinkError> {
         let EventRefusal { cause, reason } = refusal;
         let event = deliveries.events[index];
         let counts = self.run_record_job(TransactionJob::Skip(&event, &reason)).await?;
@@ -283,15 +272,13 @@ impl<E: EventHandler> SinkRunner<E> {
         Ok(())
     }
 
-    /// Runs a job that only records a gap or a skipped event. If PostgreSQL refuses it, the sink
+    /// Runs a job that only records a gap or a skipped event. If the database refuses it, the sink
     /// ends, because skipping an event cannot help.
     async fn run_record_job(
         &mut self,
         job: TransactionJob<'_>,
-    ) -> Result<AppliedCounts, PostgresSinkError> {
-        let into_sink_error = |EventRefusal { cause, reason }| {
-            PostgresSinkError::Handler(EventHandlerError::Refused { cause, reason })
-        };
+    ) -> Result<AppliedCounts, SinkError> {
+        let into_sink_error = |EventRefusal { cause, reason }| SinkError::Refused { cause, reason };
         loop {
             if let Some(result) = self.attempt(job).await? {
                 return result.map_err(into_sink_error);

@@ -1,0 +1,98 @@
+//! How a new version of an order changes its stored row, in the SQL that all databases share.
+//!
+//! `o` is the stored row, and `excluded` is the new one. In MySQL, an assignment sees the results
+//! of those before it. So each column is assigned after all others that read it.
+
+use super::row::TEXT_COLUMNS;
+
+/// The cause of a dead letter whose event would overwrite a sold order, or extend an ended one.
+pub const CAUSE_REUSED_ID: u32 = 409;
+
+/// The explanation of [`CAUSE_REUSED_ID`].
+pub const REUSED_ID: &str =
+    "the id of a sold or ended order was used again after the servers had forgotten it";
+
+const IS_NEWER: &str = "excluded.sequence > o.sequence";
+
+/// In MySQL, `greatest` is null if one of its arguments is.
+const LATER_DEADLINE: &str =
+    "coalesce(greatest(o.deadline, excluded.deadline), o.deadline, excluded.deadline)";
+
+/// The second half of an upsert.
+#[derive(Clone, Debug)]
+pub struct RowMerge {
+    /// A list of `column = value`.
+    pub assignments: String,
+    /// If this is false, the event is refused with [`CAUSE_REUSED_ID`].
+    pub condition: &'static str,
+}
+
+impl RowMerge {
+    /// Merges a state. If the row is newer, only a missing deadline and a missing reservation time
+    /// are filled in. A row with the sequence 0 has only seen extensions, whose deadline stays. A
+    /// newer event never changes a sold order. The arguments say which columns the table has.
+    pub fn state(has_texts: bool, has_traceparent: bool) -> Self {
+        let mut parts = if has_texts { text_assignments() } else { Vec::new() };
+        if has_traceparent {
+            parts.push(format!(
+                "traceparent = CASE WHEN excluded.reserved_at IS NULL THEN o.traceparent \
+                 WHEN {IS_NEWER} OR o.reserved_at IS NULL THEN excluded.traceparent \
+                 ELSE o.traceparent END"
+            ));
+        }
+        let fill = |name: &str| {
+            format!(
+                "WHEN {IS_NEWER} THEN coalesce(excluded.{name}, o.{name}) \
+                 ELSE coalesce(o.{name}, excluded.{name}) END"
+            )
+        };
+        let deadline = fill("deadline");
+        parts.push(format!("deadline = CASE WHEN o.sequence = 0 THEN {LATER_DEADLINE} {deadline}"));
+        parts.push(format!("reserved_at = CASE {}", fill("reserved_at")));
+        for name in ["product", "user_id", "quantity", "state", "reason", "updated_at", "sequence"]
+        {
+            parts.push(format!(
+                "{name} = CASE WHEN {IS_NEWER} THEN excluded.{name} ELSE o.{name} END"
+            ));
+        }
+        let condition = "o.state <> 'sold' OR excluded.sequence <= o.sequence";
+        Self { assignments: parts.join(", "), condition }
+    }
+
+    /// Merges an extension: only the deadline changes, and it never goes back.
+    ///
+    /// Ledger time shows if the two belong to different uses of one id. An extension from before
+    /// the row's hold is obsolete. One from after its end is refused, so that it can be redriven
+    /// when the row has the later hold.
+    pub fn extension() -> Self {
+        let assignments = format!(
+            "deadline = CASE WHEN excluded.updated_at < o.reserved_at THEN o.deadline \
+             ELSE {LATER_DEADLINE} END"
+        );
+        Self { assignments, condition: "o.state = 'held' OR excluded.updated_at <= o.updated_at" }
+    }
+}
+
+/// A name stays as long as its number does, also if an event comes without texts. If an id is used
+/// again, the note and the basket of the earlier reservation go.
+fn text_assignments() -> Vec<String> {
+    let assign = |name: &str| {
+        let filled = format!("coalesce(excluded.{name}, o.{name})");
+        let beside = |number: &str| {
+            format!(
+                "{name} = CASE WHEN excluded.{number} = o.{number} THEN {filled} \
+                 WHEN {IS_NEWER} THEN excluded.{name} ELSE o.{name} END"
+            )
+        };
+        match name {
+            "product_text" => beside("product"),
+            "user_text" => beside("user_id"),
+            "reservation_text" => format!("{name} = {filled}"),
+            _ => format!(
+                "{name} = CASE WHEN excluded.sequence <= o.sequence THEN o.{name} \
+                 WHEN excluded.reserved_at IS NOT NULL THEN excluded.{name} ELSE {filled} END"
+            ),
+        }
+    };
+    TEXT_COLUMNS.split(", ").map(assign).collect()
+}

@@ -1,0 +1,12 @@
+//! How events become the rows of a table of orders.
+//!
+//! - `row`: the row type and its columns
+//! - `fold`: merges the events of a batch into one row for each reservation
+//! - `merge`: merges such a row into the stored one
+
+pub mod fold;
+mod merge;
+mod row;
+
+pub use merge::{CAUSE_REUSED_ID, REUSED_ID, RowMerge};
+pub use row::{COLUMNS, Order, OrderState, TEXT_COLUMNS, link_of, order_name};
