@@ -4,7 +4,7 @@
 //!
 //! - `stock`: products and reservations
 //! - `admission`: sales, lines and bans
-//! - `stream`: events and consumer groups; `postgres_sink` and `relay` run the connectors
+//! - `stream`: events and consumer groups; `sink` and `relay` run the connectors
 //! - `cluster`: nodes, their settings, their accounts and their health
 //! - [`demo`]: a flash sale on this machine
 //! - `help`: completions, manual pages and errors of usage
@@ -25,9 +25,9 @@ mod help;
 mod input;
 mod ops_client;
 mod output;
-mod postgres_sink;
 mod relay;
 mod server_client;
+mod sink;
 mod stock;
 mod stream;
 
@@ -125,7 +125,9 @@ pub enum SluiceCommand {
     /// Print the events of all products when they happen
     Tail(stream::tail::TailArgs),
     /// Maintain a table of orders in PostgreSQL, with one row for each reservation
-    PostgresSink(postgres_sink::PostgresSinkArgs),
+    PostgresSink(sink::PostgresSinkArgs),
+    /// Maintain a table of orders in MySQL or MariaDB
+    MysqlSink(sink::MysqlSinkArgs),
     /// Copy all events to NATS JetStream, each once and in order
     Relay(Box<relay::RelayArgs>),
     /// List, show, create, move and remove consumer groups
@@ -188,6 +190,7 @@ impl SluiceCli {
             SluiceCommand::Position(args) => args.run(),
             SluiceCommand::Tail(args) => args.run(),
             SluiceCommand::PostgresSink(args) => args.run(),
+            SluiceCommand::MysqlSink(args) => args.run(),
             SluiceCommand::Relay(args) => args.run(),
             SluiceCommand::Group(command) => command.run(),
             SluiceCommand::Dead(command) => command.run(),

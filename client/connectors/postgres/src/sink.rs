@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sluice_client::ConsumerBuilder;
+use sluice_sink::database::SinkDatabase;
 use sluice_sink::runner::run_sink;
 use sluice_sink::settings::{self, SinkSettings};
 use sluice_sink::{Shard, SinkCounts, SinkError, SinkNotice};
@@ -121,30 +122,26 @@ impl<E: EventHandler> PostgresSink<E> {
         self,
         stop: impl Future<Output = ()>,
     ) -> Result<SinkCounts, PostgresSinkError> {
-        Ok(self.run_with_shared_error(stop).await?)
+        let mut db = self.target.into_database(&self.settings, self.tables, self.handler)?;
+        Ok(run_sink(self.settings, &mut *db, stop).await?)
     }
+}
 
-    /// Like [`Self::run`], for the command that runs the sinks of all databases.
+impl PostgresTarget {
+    /// Returns the part of a sink that is special to PostgreSQL.
     #[doc(hidden)]
-    pub async fn run_with_shared_error(
+    pub fn into_database<'a>(
         self,
-        stop: impl Future<Output = ()>,
-    ) -> Result<SinkCounts, SinkError> {
-        self.validate()?;
-        let Self { settings, target, handler, tables } = self;
-        let (consumer, timeout) = (settings.consumer.clone(), settings.transaction_timeout);
-        let mut db =
-            PostgresDatabase { target, handler, tables, consumer, timeout, connection: None };
-        run_sink(settings, &mut db, stop).await
-    }
-
-    fn validate(&self) -> Result<(), SinkError> {
+        settings: &SinkSettings,
+        tables: SinkTables,
+        handler: impl EventHandler + 'a,
+    ) -> Result<Box<dyn SinkDatabase + 'a>, SinkError> {
         let invalid =
             |setting, got, allowed| Err(SinkError::InvalidSetting { setting, got, allowed });
-        if self.target.hosts.is_empty() {
+        if self.hosts.is_empty() {
             return invalid("host", "none".to_owned(), "one or more");
         }
-        let unwritable = match self.target.wanted {
+        let unwritable = match self.wanted {
             WantedSession::Standby => Some("standby"),
             WantedSession::ReadOnly => Some("read-only"),
             _ => None,
@@ -153,6 +150,14 @@ impl<E: EventHandler> PostgresSink<E> {
             let allowed = "any, read-write or primary, because the sink writes";
             return invalid("target_session_attrs", value.to_owned(), allowed);
         }
-        Ok(())
+        let (consumer, timeout) = (settings.consumer.clone(), settings.transaction_timeout);
+        Ok(Box::new(PostgresDatabase {
+            target: self,
+            handler,
+            tables,
+            consumer,
+            timeout,
+            connection: None,
+        }))
     }
 }

@@ -1,12 +1,13 @@
-//! Command-line arguments for the shop's database: its address, and the tables of the PostgreSQL
-//! sink.
+//! Reads the arguments that name the shop's databases, and the tables and groups of their sinks.
 //!
 //! Deliberately not here: connecting to the database.
 
 use clap::Args;
 use sluice_postgres::orders::TABLE_DEFAULT;
 use sluice_postgres::{GROUP_DEFAULT, PostgresTarget, SinkTables, TableName};
+use sluice_sink::Shard;
 
+use crate::command::connector::ConnectorKind;
 use crate::command::input::arguments::parse_group;
 use crate::command::output::{CommandError, Exit};
 
@@ -52,4 +53,67 @@ impl DatabaseArgs {
     pub(crate) fn sink_tables(&self) -> SinkTables {
         self.schema.as_deref().map_or_else(SinkTables::default, SinkTables::in_schema)
     }
+}
+
+pub(crate) fn postgres_targets(urls: &[String]) -> Result<Vec<PostgresTarget>, CommandError> {
+    parse_targets(urls, ConnectorKind::Postgres, "postgres", 5432)
+}
+
+#[cfg(feature = "mysql")]
+pub(crate) fn mysql_targets(
+    urls: &[String],
+) -> Result<Vec<sluice_mysql::MysqlTarget>, CommandError> {
+    parse_targets(urls, ConnectorKind::Mysql, "mysql", 3306)
+}
+
+/// Says how to get a build with MySQL, unless an address is that of another system.
+#[cfg(not(feature = "mysql"))]
+pub(crate) fn no_mysql(urls: &[String]) -> CommandError {
+    let wrong = urls.iter().find_map(|url| ConnectorKind::Mysql.check_address(url).err());
+    wrong.unwrap_or_else(|| ConnectorKind::Mysql.not_built())
+}
+
+/// Returns the shard and the group of each of `count` databases.
+pub(crate) fn shard_groups(base: &str, count: usize) -> Result<Vec<(Shard, String)>, CommandError> {
+    let with_group = |shard: Shard| {
+        let group = shard.group_name(base);
+        parse_group(&group).map(|group| (shard, group)).map_err(|why| {
+            let message = format!("{shard} needs the group {group}: {why}. Shorten --group");
+            CommandError::new(Exit::Usage, "usage", message)
+        })
+    };
+    (0..).map_while(|index| Shard::new(index, count as u32)).map(with_group).collect()
+}
+
+pub(crate) fn orders_table(name: &str) -> TableName {
+    match name.split_once('.') {
+        Some((schema, table)) => TableName::new(table).in_schema(schema),
+        None => TableName::new(name),
+    }
+}
+
+pub(crate) fn sink_tables(schema: Option<&str>) -> SinkTables {
+    schema.map_or_else(SinkTables::default, SinkTables::in_schema)
+}
+
+/// The error omits the address, because it may contain a password.
+fn parse_targets<T: std::str::FromStr<Err: std::fmt::Display>>(
+    urls: &[String],
+    kind: ConnectorKind,
+    flag: &str,
+    port: u16,
+) -> Result<Vec<T>, CommandError> {
+    let usage = |message: String| CommandError::new(Exit::Usage, "usage", message);
+    let parse = |(nth, url): (usize, &String)| {
+        kind.check_address(url)?;
+        if urls[..nth].contains(url) {
+            return Err(usage(format!("--{flag} names the same database twice")));
+        }
+        url.parse().map_err(|error| {
+            usage(format!(
+                "--{flag} is invalid: {error}. A valid example is {flag}://shop@10.0.0.5:{port}/shop"
+            ))
+        })
+    };
+    urls.iter().enumerate().map(parse).collect()
 }

@@ -10,7 +10,6 @@
 //! - `items`: the view with the current items of each order
 //! - `upgrade`: adds all of these when the first event needs them
 
-use sluice_client::statement::StatementReturn;
 use sluice_client::{Event, EventType, EventView, Texts};
 use sluice_sink::orders::{REUSED_ID, RowMerge, fold};
 use tokio_postgres::types::{ToSql, Type};
@@ -52,6 +51,7 @@ pub struct OrdersTable {
     table: TableName,
     /// Whether `prepare` has found the columns for texts.
     has_text_columns: bool,
+    has_traceparent: bool,
 }
 
 impl Default for OrdersTable {
@@ -63,7 +63,7 @@ impl Default for OrdersTable {
 impl OrdersTable {
     /// Writes to this table. `prepare` creates it if it does not exist.
     pub fn new(table: TableName) -> Self {
-        Self { table, has_text_columns: false }
+        Self { table, has_text_columns: false, has_traceparent: false }
     }
 
     /// The name of the table.
@@ -82,6 +82,7 @@ impl OrdersTable {
     pub fn upgrade_sql(&self) -> String {
         let parts = [
             texts::add_columns_sql,
+            texts::add_traceparent_sql,
             texts::indexes_sql,
             counts::create_sql,
             returns::create_sql,
@@ -97,15 +98,20 @@ impl OrdersTable {
         transaction: &Transaction<'_>,
         orders: &[Order],
         texts: Option<TextArrays<'_>>,
+        traces: Option<Vec<Option<String>>>,
         merge: RowMerge,
     ) -> Result<(), EventHandlerError> {
         if orders.is_empty() {
             return Ok(());
         }
-        let (text_columns, text_arrays) = match texts {
+        let (mut text_columns, mut text_arrays) = match texts {
             Some(_) => (format!(", {TEXT_COLUMNS}"), format!(", {TEXT_PARAMETERS}")),
             None => Default::default(),
         };
+        if traces.is_some() {
+            text_columns += ", traceparent";
+            text_arrays += if texts.is_some() { ", $21" } else { ", $11" };
+        }
         let upsert = format!(
             "INSERT INTO {} AS o ({COLUMNS}{text_columns}) \
              SELECT * FROM unnest($1::uuid[], $2::numeric[], $3::numeric[], $4::numeric[], $5::text[], $6::bigint[], \
@@ -136,6 +142,9 @@ impl OrdersTable {
             (&updated, Type::TIMESTAMPTZ_ARRAY),
         ];
         parameters.extend(texts.iter().flat_map(TextArrays::parameters));
+        if let Some(traces) = &traces {
+            parameters.push((traces, Type::TEXT_ARRAY));
+        }
         if transaction.execute_typed(&upsert, &parameters).await? < orders.len() as u64 {
             return Err(EventHandlerError::Refused {
                 cause: CAUSE_REUSED_ID,
@@ -150,6 +159,7 @@ impl EventHandler for OrdersTable {
     async fn prepare(&mut self, client: &Client) -> Result<(), EventHandlerError> {
         let indexes = texts::indexes_sql(&self.table);
         ORDERS_SCHEMA.create_with_or_check(client, &self.table, &indexes).await?;
+        self.has_traceparent = texts::has_traceparent(client, &self.table).await?;
         self.has_text_columns = texts::has_text_columns(client, &self.table).await?;
         Ok(())
     }
@@ -188,12 +198,10 @@ impl EventHandler for OrdersTable {
         if !texts.is_empty() && !self.has_text_columns {
             upgrade::ensure_text_columns(transaction, &self.table).await?;
         }
-        let linked = || {
-            named
-                .iter()
-                .filter(|(event, texts)| event.kind.has_user() && texts::link_of(texts).is_some())
-        };
-        if linked().next().is_some() {
+        if named
+            .iter()
+            .any(|(event, texts)| event.kind.has_user() && texts::link_of(texts).is_some())
+        {
             upgrade::ensure_items_and_returns(transaction, &self.table).await?;
         }
         let has_names = !texts.is_empty() || has_counts;
@@ -202,16 +210,20 @@ impl EventHandler for OrdersTable {
             let rows = orders.iter().map(|order| texts[&order.reservation]);
             (!texts.is_empty()).then(|| TextArrays::new(rows, is_unicode))
         };
-        let merge_state = RowMerge::state(self.has_text_columns || !texts.is_empty(), false);
+        let merge_state =
+            RowMerge::state(self.has_text_columns || !texts.is_empty(), self.has_traceparent);
         let (states, extensions) = (fold::fold_events(&events), fold::fold_extensions(&events));
-        self.write(transaction, &states, arrays(&states), merge_state).await?;
-        self.write(transaction, &extensions, arrays(&extensions), RowMerge::extension()).await?;
+        let traces = fold::fold_traces(named);
+        let trace = |order: &Order| traces.get(&order.reservation).map(ToString::to_string);
+        let traces = (self.has_traceparent && !traces.is_empty())
+            .then(|| states.iter().map(trace).collect());
+        self.write(transaction, &states, arrays(&states), traces, merge_state).await?;
+        self.write(transaction, &extensions, arrays(&extensions), None, RowMerge::extension())
+            .await?;
         if has_counts {
             counts::write(transaction, &self.table, named, is_unicode).await?;
         }
-        let returns: Vec<_> = linked()
-            .filter_map(|(event, texts)| StatementReturn::from_event(event, texts))
-            .collect();
+        let returns = fold::returned_items(named);
         Ok(returns::write(transaction, &self.table, &returns, is_unicode).await?)
     }
 }

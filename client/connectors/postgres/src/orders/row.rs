@@ -44,7 +44,8 @@ pub(crate) const ORDERS_SCHEMA: TableSchema = TableSchema {
   basket_version smallint,
   basket_item smallint,
   basket_item_count smallint,
-  basket_drawn boolean
+  basket_drawn boolean,
+  traceparent text
 ) WITH (fillfactor = 75)",
 };
 

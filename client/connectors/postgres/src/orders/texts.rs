@@ -125,6 +125,22 @@ pub(crate) async fn has_text_columns(
     }
 }
 
+/// The sink never adds this column itself. A tracing library sends traces without being asked, and
+/// that must not stop a sink which may not change its table.
+pub(super) async fn has_traceparent(
+    db: &impl GenericClient,
+    table: &TableName,
+) -> Result<bool, SchemaError> {
+    match has_columns(db, table, &[("traceparent", "text")]).await {
+        Err(SchemaError::WrongColumn { .. }) => Ok(false),
+        result => result,
+    }
+}
+
+pub(super) fn add_traceparent_sql(table: &TableName) -> String {
+    format!("ALTER TABLE {table} ADD IF NOT EXISTS traceparent text;")
+}
+
 pub(super) fn add_columns_sql(table: &TableName) -> String {
     let columns = TEXT_COLUMN_TYPES.map(|(name, kind)| format!("ADD IF NOT EXISTS {name} {kind}"));
     format!("ALTER TABLE {table} {};", columns.join(", "))

@@ -10,9 +10,10 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use sluice_client::{Event, EventKind, EventType, ReservationId, Texts};
+use sluice_client::statement::StatementReturn;
+use sluice_client::{Event, EventKind, EventType, ReservationId, Texts, TraceParent};
 
-use super::row::{Order, OrderState};
+use super::row::{Order, OrderState, link_of};
 
 /// Returns the order with the fields that this event contains. `None` if the event changes the
 /// state of no reservation.
@@ -99,12 +100,24 @@ pub fn fold_extensions(events: &[Event]) -> Vec<Order> {
 /// The texts of the last event of each reservation. Empty if no event of a user has a text.
 pub fn fold_texts<'a>(events: &[(Event, &'a Texts)]) -> HashMap<ReservationId, &'a Texts> {
     let mut own: Vec<_> = events.iter().filter(|(event, _)| event.kind.has_user()).collect();
-    if own.iter().all(|(_, texts)| texts.is_empty()) {
+    if own.iter().all(|(_, texts)| texts.fields().without_trace().is_empty()) {
         return HashMap::new();
     }
     // A return can have the id of a forgotten reservation, whose texts must win.
     own.sort_by_key(|(event, _)| (event.kind != EventType::Returned, event.sequence));
     own.into_iter().map(|(event, texts)| (event.id, *texts)).collect()
+}
+
+/// The trace of the request that made each reservation, if it had one.
+pub fn fold_traces(events: &[(Event, &Texts)]) -> HashMap<ReservationId, TraceParent> {
+    let reserved = events.iter().filter(|(event, _)| event.kind == EventType::Reserved);
+    reserved.filter_map(|(event, texts)| Some((event.id, texts.traceparent()?))).collect()
+}
+
+/// The items of the returns among these events.
+pub fn returned_items(events: &[(Event, &Texts)]) -> Vec<StatementReturn> {
+    let linked = events.iter().filter(|(_, texts)| link_of(texts).is_some());
+    linked.filter_map(|(event, texts)| StatementReturn::from_event(event, texts)).collect()
 }
 
 #[cfg(test)]

@@ -1,0 +1,133 @@
+//! Tries the hosts of a [`MysqlTarget`] in turn. Each attempt reads the password and the
+//! certificates again, so that an operator can replace them.
+
+use std::path::Path;
+use std::time::Duration;
+
+use mysql_async::{ClientIdentity, Conn, DriverError, Error, IoError, OptsBuilder, SslOpts};
+use sluice_client::certificates::{TlsSettingNames, explain_handshake, read_authorities};
+use sluice_input::{read_pem_file, read_secret, read_text_file};
+use tokio::time::timeout;
+
+use crate::connection::MysqlConnection;
+use crate::error::MysqlError;
+use crate::target::{MysqlTarget, MysqlTlsMode, UrlOptions};
+
+/// How long one host may take, including the login. The server gives a client as long.
+const CONNECT_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
+
+impl MysqlTarget {
+    /// Connects to the first host that answers.
+    ///
+    /// # Errors
+    /// The first error that needs a person, or else [`MysqlError::Unavailable`].
+    pub async fn connect(&self) -> Result<MysqlConnection, MysqlError> {
+        self.search(false, false).await
+    }
+
+    /// Connects to the first host that answers and is not read-only.
+    ///
+    /// # Errors
+    /// As [`Self::connect`].
+    pub async fn connect_to_primary(&self) -> Result<MysqlConnection, MysqlError> {
+        self.search(true, false).await
+    }
+
+    /// If the settings have worked before, a TLS error is transient, and so is a refused login
+    /// while another host may come back.
+    pub(crate) async fn search(
+        &self,
+        must_write: bool,
+        has_connected: bool,
+    ) -> Result<MysqlConnection, MysqlError> {
+        let time_limit = self.options.connect_timeout.unwrap_or(CONNECT_TIMEOUT_DEFAULT);
+        let (mut permanent, mut reasons) = (Vec::new(), Vec::new());
+        for (host, port) in &self.hosts {
+            let error = match timeout(time_limit, self.try_host(host, *port, must_write)).await {
+                Ok(Ok(connection)) => return Ok(connection),
+                Ok(Err(error)) => error,
+                Err(_) => MysqlError::Unavailable(format!("no answer within {time_limit:?}")),
+            };
+            let place = self.options.socket.clone().unwrap_or(format!("{host} port {port}"));
+            reasons.push(format!("{place}: {error}"));
+            if !(error.is_transient() || has_connected && matches!(error, MysqlError::Tls(_))) {
+                permanent.push(error);
+            }
+        }
+        let may_recover = has_connected && permanent.len() < self.hosts.len();
+        let permanent = permanent.into_iter().next().filter(|_| !may_recover);
+        Err(permanent.unwrap_or_else(|| MysqlError::Unavailable(reasons.join("; "))))
+    }
+
+    async fn try_host(
+        &self,
+        host: &str,
+        port: u16,
+        must_write: bool,
+    ) -> Result<MysqlConnection, MysqlError> {
+        let plain = OptsBuilder::default()
+            .ip_or_hostname(host)
+            .tcp_port(port)
+            .socket(self.options.socket.clone())
+            // Otherwise the driver would move to any local socket that has the server's path.
+            .prefer_socket(false)
+            .user(Some(&self.user))
+            .pass(self.read_password()?)
+            .db_name(Some(&self.database));
+        let secure = plain.clone().ssl_opts(tls_settings(&self.options)?);
+        let driver = match Conn::new(secure).await.map_err(explain_tls) {
+            Err(MysqlError::Tls(_)) if self.options.mode == MysqlTlsMode::Preferred => {
+                Conn::new(plain).await?
+            }
+            result => result?,
+        };
+        let mut connection = MysqlConnection::open(driver).await?;
+        if must_write {
+            connection.check_writable().await?;
+        }
+        Ok(connection)
+    }
+
+    fn read_password(&self) -> Result<Option<String>, MysqlError> {
+        let Some(file) = &self.options.password_file else { return Ok(self.password.clone()) };
+        let text = read_text_file(file).map_err(|error| {
+            MysqlError::Invalid(format!("cannot read password-file {}: {error}", file.display()))
+        })?;
+        Ok(Some(read_secret(&text).to_owned()))
+    }
+}
+
+fn tls_settings(options: &UrlOptions) -> Result<Option<SslOpts>, MysqlError> {
+    if options.mode == MysqlTlsMode::Disabled {
+        return Ok(None);
+    }
+    let read = |file: &Path| match read_pem_file(file) {
+        Ok(text) => Ok(text.into_bytes().into()),
+        Err(error) => Err(MysqlError::Tls(format!("cannot read {}: {error}", file.display()))),
+    };
+    let mut tls = SslOpts::default()
+        .with_danger_accept_invalid_certs(options.mode != MysqlTlsMode::VerifyIdentity)
+        .with_danger_tls_hostname_override(options.server_name.clone());
+    if let Some(file) = &options.authorities {
+        read_authorities(file).map_err(|error| MysqlError::Tls(error.to_string()))?;
+        tls = tls.with_disable_built_in_roots(true).with_root_certs(vec![read(file)?]);
+    }
+    if let (Some(certificate), Some(key)) = (&options.certificate, &options.key) {
+        tls = tls.with_client_identity(Some(ClientIdentity::new(read(certificate)?, read(key)?)));
+    }
+    Ok(Some(tls))
+}
+
+fn explain_tls(error: Error) -> MysqlError {
+    let names =
+        TlsSettingNames { authorities: "ssl-ca", client_certificate: "ssl-cert and ssl-key" };
+    let explanation = match &error {
+        Error::Driver(DriverError::NoClientSslFlagFromServer) => {
+            Some("the server does not offer TLS, but the URL requires it".to_owned())
+        }
+        Error::Driver(DriverError::NoKeyFound) => Some("ssl-key has no private key".to_owned()),
+        Error::Io(IoError::Tls(why)) => Some(format!("{why}. Check ssl-ca, ssl-cert and ssl-key")),
+        _ => explain_handshake(&error, names),
+    };
+    explanation.map_or(MysqlError::Driver(error), MysqlError::Tls)
+}

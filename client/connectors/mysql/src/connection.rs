@@ -1,0 +1,135 @@
+//! A session whose settings do not depend on the defaults of the server, and its transactions.
+
+use std::time::Duration;
+
+use mysql_async::prelude::{FromRow, Queryable};
+use mysql_async::{Conn, Row};
+
+use crate::error::MysqlError;
+
+/// Without the strict mode, the server would cut a value that does not fit, and report success.
+const SESSION: [&str; 3] = [
+    "SET NAMES utf8mb4",
+    "SET sql_mode = 'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION', \
+     autocommit = 1, sql_select_limit = 18446744073709551615",
+    "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED",
+];
+
+/// The length at which an insert is split, unless `max_allowed_packet` is lower. The server needs
+/// many times as much memory to parse it.
+const STATEMENT_BYTES_MAX: usize = 256 << 10;
+
+/// A connection to MySQL or MariaDB, with a strict `sql_mode`, utf8mb4 and `READ COMMITTED`.
+pub struct MysqlConnection {
+    driver: Conn,
+    statement_bytes_max: usize,
+}
+
+impl MysqlConnection {
+    /// The connection of the driver, for your own statements.
+    pub fn driver(&mut self) -> &mut Conn {
+        &mut self.driver
+    }
+
+    pub(crate) async fn open(driver: Conn) -> Result<Self, MysqlError> {
+        let mut db = Self { driver, statement_bytes_max: STATEMENT_BYTES_MAX };
+        for statement in SESSION {
+            db.execute(statement).await?;
+        }
+        for packet_max in db.rows::<usize>("SELECT @@max_allowed_packet").await? {
+            db.statement_bytes_max = STATEMENT_BYTES_MAX.min(packet_max / 2);
+        }
+        Ok(db)
+    }
+
+    /// Returns the number of changed rows.
+    pub(crate) async fn execute(&mut self, sql: &str) -> Result<u64, MysqlError> {
+        self.driver.query_drop(sql).await?;
+        Ok(self.driver.affected_rows())
+    }
+
+    pub(crate) async fn rows<T: FromRow>(&mut self, sql: &str) -> Result<Vec<T>, MysqlError> {
+        convert_rows(self.driver.query(sql).await?)
+    }
+
+    /// Runs `{start} VALUES (row), (row) {end}` in as many statements as their length requires.
+    pub(crate) async fn insert(
+        &mut self,
+        start: &str,
+        rows: &[String],
+        end: &str,
+    ) -> Result<(), MysqlError> {
+        let mut rows = rows.iter().peekable();
+        while let Some(first) = rows.next() {
+            let mut sql = format!("{start} VALUES ({first})");
+            let room = self.statement_bytes_max.saturating_sub(end.len());
+            while let Some(row) = rows.next_if(|row| sql.len() + row.len() < room) {
+                sql.extend([",(", row, ")"]);
+            }
+            sql.extend([" ", end]);
+            self.execute(&sql).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn is_read_only(&mut self) -> Result<bool, MysqlError> {
+        let select = "SELECT @@global.read_only, @@global.innodb_read_only";
+        let is_off = |value: &str| matches!(value, "0" | "OFF");
+        let rows = self.rows::<(String, String)>(select).await?;
+        Ok(!rows.iter().all(|(server, engine)| is_off(server) && is_off(engine)))
+    }
+
+    /// The server itself would let an administrator's login write to a replica.
+    pub(crate) async fn check_writable(&mut self) -> Result<(), MysqlError> {
+        match self.is_read_only().await? {
+            true => Err(MysqlError::Unavailable("the server is read-only".to_owned())),
+            false => Ok(()),
+        }
+    }
+
+    /// Starts a transaction that can write. The server ends it if the client is silent for
+    /// `timeout`, so that a paused member does not keep its locks.
+    pub(crate) async fn begin(&mut self, timeout: Duration) -> Result<(), MysqlError> {
+        let seconds = timeout.as_millis().div_ceil(1_000).clamp(1, 86_400);
+        self.execute(&format!(
+            "SET wait_timeout = {seconds}, net_read_timeout = {seconds}, \
+             innodb_lock_wait_timeout = {seconds}, lock_wait_timeout = {seconds}"
+        ))
+        .await?;
+        self.execute("START TRANSACTION READ WRITE").await?;
+        self.check_writable().await
+    }
+
+    pub(crate) async fn commit(&mut self) -> Result<(), MysqlError> {
+        self.end("COMMIT").await
+    }
+
+    pub(crate) async fn rollback(&mut self) -> Result<(), MysqlError> {
+        self.end("ROLLBACK").await
+    }
+
+    /// Says so if a crash of the server's machine can undo a commit. No session can change that.
+    pub(crate) async fn durability_warning(&mut self) -> Result<Option<String>, MysqlError> {
+        let select = "SELECT concat_ws(' and ', \
+            if(@@innodb_flush_log_at_trx_commit IN (1, 3), NULL, 'innodb_flush_log_at_trx_commit = 1'), \
+            if(@@log_bin AND @@sync_binlog <> 1, 'sync_binlog = 1', NULL))";
+        let settings = self.rows::<String>(select).await?.concat();
+        Ok((!settings.is_empty()).then(|| {
+            format!(
+                "a crash of the database can lose committed orders. The sink would then stop, and \
+                 you would have to deliver them again. Set {settings}"
+            )
+        }))
+    }
+
+    async fn end(&mut self, verb: &str) -> Result<(), MysqlError> {
+        self.execute(&format!("{verb} AND NO CHAIN NO RELEASE")).await?;
+        self.execute("SET wait_timeout = 28800").await.map(drop)
+    }
+}
+
+/// The driver's own conversion would panic.
+pub(crate) fn convert_rows<T: FromRow>(rows: Vec<Row>) -> Result<Vec<T>, MysqlError> {
+    let converted: Result<_, _> = rows.into_iter().map(T::from_row_opt).collect();
+    converted.map_err(|error| MysqlError::Invalid(format!("a row has unexpected values: {error}")))
+}

@@ -1,0 +1,146 @@
+//! An event handler that writes one row for each reservation, count, and item of a return.
+//!
+//! - `tables`: their definitions
+//! - `rows`: their values
+//! - `upsert`: the statement that writes them
+
+use sluice_client::statement::StatementReturn;
+use sluice_client::{Event, Texts};
+use sluice_sink::Order;
+use sluice_sink::orders::{COLUMNS, RowMerge, TEXT_COLUMNS, fold};
+
+use self::upsert::{overwrite, upsert};
+use crate::connection::MysqlConnection;
+use crate::error::MysqlError;
+use crate::handler::{MysqlHandler, MysqlTransaction};
+use crate::schema::create_if_missing;
+use crate::values::Nullable;
+
+mod rows;
+mod tables;
+mod upsert;
+
+const TABLE_DEFAULT: &str = "sluice_orders";
+
+/// A name has up to 64 characters, and the longest suffix is `_returns`.
+const NAME_CHARS_MAX: usize = 56;
+
+/// A [`MysqlHandler`] that stores the latest state of each reservation in one row of
+/// `sluice_orders`. It also keeps `sluice_counts`, `sluice_returns` and the view `sluice_items`.
+#[derive(Clone, Debug)]
+pub struct MysqlOrders {
+    /// This name and the others are quoted.
+    pub(crate) orders: String,
+    pub(crate) counts: String,
+    pub(crate) returns: String,
+    items: String,
+}
+
+impl Default for MysqlOrders {
+    fn default() -> Self {
+        Self::new(TABLE_DEFAULT).expect("the default name is valid")
+    }
+}
+
+impl MysqlOrders {
+    /// Uses this table of the URL's database, with `NAME_counts`, `NAME_returns` and `NAME_items`.
+    ///
+    /// # Errors
+    /// [`MysqlError::Invalid`] unless the name has 1 to 56 letters, digits, `_` or `-`.
+    pub fn new(table: &str) -> Result<Self, MysqlError> {
+        let is_plain = table.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '-'));
+        if !is_plain || !(1..=NAME_CHARS_MAX).contains(&table.chars().count()) {
+            return Err(MysqlError::Invalid(format!(
+                "the table name {table:?} must have 1 to {NAME_CHARS_MAX} letters, digits, _ or -. \
+                 The database belongs into the URL"
+            )));
+        }
+        let stem = if table == TABLE_DEFAULT { "sluice" } else { table };
+        let [counts, returns, items] =
+            ["counts", "returns", "items"].map(|suffix| format!("`{stem}_{suffix}`"));
+        Ok(Self { orders: format!("`{table}`"), counts, returns, items })
+    }
+
+    /// Overwrites the rows of these orders. Their traces stay, and so do the times that are `None`.
+    pub(crate) async fn replace(
+        &self,
+        db: &mut MysqlConnection,
+        orders: &[(Order, &Texts)],
+    ) -> Result<(), MysqlError> {
+        let row = |(order, texts): &(Order, &Texts)| rows::order(order) + "," + &rows::texts(texts);
+        let rows: Vec<_> = orders.iter().map(row).collect();
+        let columns = format!("{COLUMNS}, {TEXT_COLUMNS}");
+        let mut merge = overwrite(&columns);
+        for time in ["deadline", "reserved_at"] {
+            let new = format!("excluded.{time}");
+            merge.assignments =
+                merge.assignments.replace(&new, &format!("coalesce({new}, o.{time})"));
+        }
+        upsert(db, &self.orders, &columns, &rows, merge).await
+    }
+
+    /// Writes these returns. A row with the same sequence is replaced.
+    pub(crate) async fn write_returns(
+        &self,
+        db: &mut MysqlConnection,
+        lines: &[StatementReturn],
+    ) -> Result<(), MysqlError> {
+        let rows: Vec<_> = lines.iter().map(rows::returned_item).collect();
+        let columns = tables::RETURNS.column_names();
+        upsert(db, &self.returns, &columns, &rows, overwrite(&columns)).await
+    }
+
+    async fn write(
+        &self,
+        db: &mut MysqlConnection,
+        named: &[(Event, &Texts)],
+    ) -> Result<(), MysqlError> {
+        let events: Vec<_> = named.iter().map(|(event, _)| *event).collect();
+        let (texts, traces) = (fold::fold_texts(named), fold::fold_traces(named));
+        // The server takes time for each value, so columns that are null in all rows are omitted.
+        let mut columns = vec![COLUMNS];
+        columns.extend((!texts.is_empty()).then_some(TEXT_COLUMNS));
+        columns.extend((!traces.is_empty()).then_some("traceparent"));
+        let row = |order: &Order| {
+            let mut row = rows::order(order);
+            if !texts.is_empty() {
+                row.extend([",", &rows::texts(texts[&order.reservation])]);
+            }
+            if !traces.is_empty() {
+                let trace = traces.get(&order.reservation).map(|trace| format!("'{trace}'"));
+                row += &format!(",{}", Nullable(trace));
+            }
+            row
+        };
+        for (orders, merge) in [
+            (fold::fold_events(&events), RowMerge::state(true, true)),
+            (fold::fold_extensions(&events), RowMerge::extension()),
+        ] {
+            let rows: Vec<_> = orders.iter().map(row).collect();
+            upsert(db, &self.orders, &columns.join(", "), &rows, merge).await?;
+        }
+        let counts: Vec<_> = named.iter().filter_map(rows::count).collect();
+        let columns = tables::COUNTS.column_names();
+        upsert(db, &self.counts, &columns, &counts, overwrite(&columns)).await?;
+        self.write_returns(db, &fold::returned_items(named)).await
+    }
+}
+
+impl MysqlHandler for MysqlOrders {
+    async fn prepare(&mut self, db: &mut MysqlConnection) -> Result<(), MysqlError> {
+        let Self { orders, counts, returns, items } = self;
+        tables::ORDERS.create_or_check(db, orders).await?;
+        tables::COUNTS.create_or_check(db, counts).await?;
+        tables::RETURNS.create_or_check(db, returns).await?;
+        create_if_missing(db, items, &tables::items_sql(items, orders, returns)).await.map(drop)
+    }
+
+    async fn apply(
+        &mut self,
+        transaction: &mut MysqlTransaction<'_>,
+        events: &[(Event, &Texts)],
+    ) -> Result<(), MysqlError> {
+        let result = self.write(transaction.lend()?, events).await;
+        transaction.note(result)
+    }
+}

@@ -1,0 +1,73 @@
+//! The values of rows, as lists of literals in the order of the columns of their table.
+
+use sluice_client::statement::StatementReturn;
+use sluice_client::{Event, Texts};
+use sluice_sink::Order;
+use sluice_sink::orders::{link_of, order_name};
+
+use crate::values::{Binary, Id, Nullable, Text, TimeMs};
+
+pub(super) fn order(order: &Order) -> String {
+    format!(
+        "{},{},{},{},'{}',{},{},{},{},{}",
+        Id(order.reservation.0),
+        order.product.0,
+        order.user.0,
+        order.quantity,
+        order.state,
+        Nullable(order.reason),
+        Nullable(order.deadline_ms.map(TimeMs)),
+        order.sequence,
+        Nullable(order.reserved_ms.map(TimeMs)),
+        TimeMs(order.updated_ms)
+    )
+}
+
+pub(super) fn texts(texts: &Texts) -> String {
+    let [product, user, id] = [texts.product(), texts.user(), texts.id()].map(name);
+    format!("{product},{user},{id},{},{}", Nullable(texts.note().map(Binary)), link(texts))
+}
+
+/// `None` if the event is no count.
+pub(super) fn count((event, texts): &(Event, &Texts)) -> Option<String> {
+    let (taken_ms, shortfall) = event.moment_and_shortfall()?;
+    Some(format!(
+        "{},{},{},{},{},{},{shortfall},{},{}",
+        event.sequence,
+        Id(event.id.0),
+        name(texts.id()),
+        event.product.0,
+        name(texts.product()),
+        event.quantity,
+        TimeMs(taken_ms),
+        TimeMs(event.time_ms)
+    ))
+}
+
+pub(super) fn returned_item(line: &StatementReturn) -> String {
+    format!(
+        "{},{},{},{},{},{},{},{},{},{},{},{}",
+        line.sequence,
+        Id(line.id.0),
+        name(line.texts.id()),
+        link(&line.texts),
+        line.product.0,
+        name(line.texts.product()),
+        line.user.0,
+        name(line.texts.user()),
+        line.quantity,
+        line.is_written_off,
+        line.keeps_limit,
+        TimeMs(line.time_ms)
+    )
+}
+
+fn link(texts: &Texts) -> String {
+    let Some(link) = link_of(texts) else { return "NULL,NULL,NULL,NULL,NULL,NULL".to_owned() };
+    let (id, text) = (Id(link.order().0), name(order_name(texts)));
+    format!("{id},{text},{},{},{},{}", link.version(), link.line(), link.lines(), link.is_drawn())
+}
+
+fn name(text: Option<&str>) -> Nullable<Text<'_>> {
+    Nullable(text.map(Text))
+}
