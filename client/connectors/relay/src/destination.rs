@@ -27,6 +27,15 @@ pub trait Destination {
     /// The broker does not answer, or the relay must not append to the stream.
     fn resume(&mut self) -> impl Future<Output = Result<Option<u64>, DestinationError>> + Send;
 
+    /// Like [`Self::resume`], for a relay that does not have the lease. It must not disturb the
+    /// relay that publishes, and may return `None` without reading the stream.
+    ///
+    /// # Errors
+    /// As [`Self::resume`].
+    fn stand_by(&mut self) -> impl Future<Output = Result<Option<u64>, DestinationError>> + Send {
+        self.resume()
+    }
+
     /// Sends or queues the next message. It is not stored until [`Destination::wait_stored`]
     /// reports its sequence. The call can wait for free space in the send queue.
     ///
@@ -61,6 +70,12 @@ pub trait Destination {
 
     /// The number of messages that were sent or queued, and not yet acknowledged.
     fn outstanding(&self) -> usize;
+
+    /// The limit of [`Self::outstanding`]. A larger number keeps the throughput high if the round
+    /// trip to the broker is long. But the relay must then send more messages again after an error.
+    fn outstanding_max(&self) -> usize {
+        4_096
+    }
 
     /// What the operator could improve, as far as [`Destination::resume`] has found out. The relay
     /// reports it once.

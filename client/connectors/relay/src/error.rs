@@ -75,6 +75,12 @@ pub enum RelayError {
         /// The sequence of the last event that the servers have.
         last: u64,
     },
+    /// The members or the position of the group have changed while a [`crate::PushRelay`] ran.
+    #[error(
+        "the group was moved, or its members have changed. Only relays to this destination may use \
+        it, because the events that another consumer takes are not published"
+    )]
+    GroupChanged,
 }
 
 impl RelayError {
@@ -86,6 +92,7 @@ impl RelayError {
             Self::Consume(error) => error.is_transient(),
             Self::OtherRelayActive
             | Self::OtherMemberJoined
+            | Self::GroupChanged
             | Self::AcknowledgedButNotStored { .. }
             | Self::MissingEvent { .. } => true,
             Self::FilteredGroup { .. } | Self::DestinationAhead { .. } => false,

@@ -34,7 +34,7 @@ use crate::notice::RelayNotice;
 
 /// How often a waiting relay checks whether the group is free. A random time of up to the same
 /// length is added.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The session timeout in milliseconds. After a crash, or a pause of this length, another relay
 /// takes over.
@@ -57,20 +57,12 @@ pub(crate) async fn acquire_lease(
     destination: &mut impl Destination,
     on_notice: &mut impl FnMut(RelayNotice<'_>),
 ) -> Result<RelayLease, RelayError> {
-    destination.resume().await?;
+    destination.stand_by().await?;
     if let Some(group) = wait_for_free_group(client, name, destination, on_notice).await? {
         let stored = destination.resume().await?;
         seek_to_last_stored(client, name, &group, stored, on_notice).await?;
     }
-    // The group has no limit of attempts, so that no event becomes a dead letter. The group does
-    // not deliver a dead letter, and the relay must not publish later events without it.
-    let settings = GroupSettings {
-        attempts_max: 0,
-        session_timeout_ms: SESSION_MS,
-        ..GroupSettings::default()
-    };
-    let consumer = client.consume(name).start(Start::Beginning).settings(settings);
-    let consumer = for_connector(consumer, 2 * WINDOW_DEFAULT).open().await?;
+    let consumer = join_group(client, name, destination.outstanding_max()).await?;
     let epoch = consumer.epoch();
     match read_start_position(client, name, destination).await {
         Ok((after, is_empty)) => {
@@ -83,6 +75,32 @@ pub(crate) async fn acquire_lease(
             Err(error)
         }
     }
+}
+
+/// Joins the group, and creates it if it is missing.
+pub(crate) async fn join_group(
+    client: &Client,
+    name: &str,
+    outstanding_max: usize,
+) -> Result<Consumer, ConsumeError> {
+    // The group has no limit of attempts, so that no outage makes an event a dead letter.
+    let settings = GroupSettings {
+        attempts_max: 0,
+        session_timeout_ms: SESSION_MS,
+        ..GroupSettings::default()
+    };
+    let consumer = client.consume(name).start(Start::Beginning).settings(settings);
+    for_connector(consumer, outstanding_max.max(WINDOW_DEFAULT).saturating_mul(2)).open().await
+}
+
+/// Returns the group that this relay has joined, unless it has another member.
+pub(crate) async fn read_own_group(client: &Client, name: &str) -> Result<Group, RelayError> {
+    let unknown_group = || ConsumeError::UnknownGroup { name: name.to_owned() };
+    let group = client.group(name).await?.ok_or_else(unknown_group)?;
+    if group.members > 1 {
+        return Err(RelayError::OtherRelayActive);
+    }
+    Ok(group)
 }
 
 /// Waits until the group has no members, and returns it. Returns `None` if the group does not
@@ -105,7 +123,7 @@ async fn wait_for_free_group(
         // A relay acknowledges only stored events. This code reads the group's cursor first and
         // asks the destination afterwards. So the destination must have all events up to this
         // cursor.
-        if let Some(stored) = destination.resume().await?.filter(|stored| *stored < group.cursor) {
+        if let Some(stored) = destination.stand_by().await?.filter(|stored| *stored < group.cursor) {
             let (group, acknowledged) = (name.to_owned(), group.cursor);
             return Err(RelayError::AcknowledgedButNotStored { group, acknowledged, stored });
         }
@@ -151,11 +169,7 @@ async fn read_start_position(
     name: &str,
     destination: &mut impl Destination,
 ) -> Result<(u64, bool), RelayError> {
-    let unknown_group = || ConsumeError::UnknownGroup { name: name.to_owned() };
-    let group = client.group(name).await?.ok_or_else(unknown_group)?;
-    if group.members > 1 {
-        return Err(RelayError::OtherRelayActive);
-    }
+    let group = read_own_group(client, name).await?;
     let stored = destination.resume().await?;
     let after = stored.unwrap_or(group.cursor);
     // This code asks the destination first and the servers afterwards. So the servers must have
@@ -168,7 +182,7 @@ async fn read_start_position(
 }
 
 /// Returns an error if the group does not receive all events.
-fn check_unfiltered(name: &str, settings: &GroupSettings) -> Result<(), RelayError> {
+pub(crate) fn check_unfiltered(name: &str, settings: &GroupSettings) -> Result<(), RelayError> {
     let all_kinds = EventKind::all_bits();
     let has_all_kinds = settings.kinds == 0 || settings.kinds & all_kinds == all_kinds;
     let has_all_products = settings.products.iter().all(|product| product.0 == 0);

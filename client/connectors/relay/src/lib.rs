@@ -1,5 +1,7 @@
-//! Copies the event stream to message brokers: every event exactly once, in the order of the
-//! sequences.
+//! Copies the event stream to message brokers and webhooks.
+//!
+//! [`Relay`] stores every event exactly once, in a broker that can tell which events it has.
+//! [`PushRelay`] sends every event at least once, to a destination that cannot tell.
 //!
 //! ```no_run
 //! # async fn example(client: sluice_client::Client) -> Result<(), Box<dyn std::error::Error>> {
@@ -16,7 +18,7 @@
 //! # }
 //! ```
 //!
-//! # Guarantees
+//! # Guarantees of [`Relay`]
 //!
 //! - **The destination is a copy of the stream.** It contains each event once, in the order of the
 //!   sequences, from the group's start position. If the servers have already deleted some events,
@@ -44,6 +46,8 @@
 //! - [`Destination`]: the interface that a broker must implement. It stores each [`TrueMessage`],
 //!   or only its [`Message`].
 //! - [`nats`]: NATS JetStream
+//! - [`PushRelay`]: its loop. `push_queue` has the messages that are not confirmed.
+//! - [`webhook`], and `rabbitmq` with the feature of this name. `socket` connects to both.
 //! - [`event_json`]: the JSON form of an event
 //! - [`RelayNotice`], [`RelayCounts`]: progress reports. [`RelayError`]: the reason why the relay
 //!   stopped.
@@ -57,9 +61,16 @@ mod message;
 #[cfg(feature = "nats")]
 pub mod nats;
 mod notice;
+mod push_queue;
+mod push_relay;
+#[cfg(feature = "rabbitmq")]
+pub mod rabbitmq;
 mod relay;
 mod sequence_tracker;
 mod session;
+mod setting;
+mod socket;
+pub mod webhook;
 
 pub use destination::{Destination, DestinationError};
 pub use error::RelayError;
@@ -68,4 +79,7 @@ pub use first_release::in_root::*;
 pub use json::{event_json, kind_name};
 pub use message::{Message, PayloadFormat, TrueMessage};
 pub use notice::{RelayCounts, RelayNotice};
+pub use push_relay::{PushDestination, PushRelay};
 pub use relay::{GROUP_DEFAULT, Relay};
+pub use setting::SettingError;
+pub use socket::{DestinationTls, TargetSyntaxError};

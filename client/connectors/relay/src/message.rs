@@ -66,6 +66,33 @@ impl TrueMessage {
     pub fn sequence(&self) -> u64 {
         self.message.sequence()
     }
+
+    /// The kind of the event, or `gap`.
+    pub fn kind_name(&self) -> &'static str {
+        self.event.as_ref().map_or("gap", |event| event.kind.name())
+    }
+
+    /// The id that all copies of this message share. `source` names the cluster.
+    pub fn id(&self, source: &str) -> String {
+        match self.message {
+            Message::Event(event) => format!("{source}-{}", event.sequence),
+            Message::Gap { to, .. } => format!("{source}-gap-{to}"),
+        }
+    }
+
+    /// The names and values of the headers that the message has in RabbitMQ and Kafka.
+    pub fn headers(&self, source: &str) -> Vec<(&'static str, String)> {
+        let mut headers = Vec::with_capacity(6);
+        headers.push(("Sluice-Source", source.to_owned()));
+        headers.push(("Sluice-Sequence", self.sequence().to_string()));
+        headers.push(("Sluice-Kind", self.kind_name().to_owned()));
+        if let Some(event) = &self.event {
+            headers.push(("Sluice-Index", event.index.to_string()));
+            headers.push(("Sluice-Time", event.time_ms.to_string()));
+        }
+        headers.extend(self.texts.traceparent().map(|trace| ("traceparent", trace.to_string())));
+        headers
+    }
 }
 
 impl From<Event> for TrueMessage {

@@ -19,9 +19,12 @@ pub struct RelayCounts {
     pub duplicates: u64,
     /// The number of published gaps.
     pub gaps: u64,
+    /// The number of events that the destination has refused, and that became dead letters.
+    pub dead_letters: u64,
     /// How often the relay has started again after an error.
     pub restarts: u64,
     /// All events up to this sequence are stored in the destination. 0 if it is not known yet.
+    /// For a [`crate::PushRelay`], it is only the greatest sequence that is done.
     pub stored_upto: u64,
 }
 
@@ -61,7 +64,7 @@ pub enum RelayNotice<'a> {
         /// The error.
         error: &'a ConsumeError,
     },
-    /// The totals, at most every ten seconds and only if they have changed.
+    /// The totals, at intervals if they have changed, and with each restart.
     Progress(RelayCounts),
     /// An error has interrupted the relay. It starts again after a pause.
     Restarting {
@@ -72,6 +75,13 @@ pub enum RelayNotice<'a> {
     },
     /// What the operator could improve at the destination.
     Advice(&'a str),
+    /// The destination refuses an event, which is now a dead letter of the group.
+    DeadLetter {
+        /// The sequence of the event.
+        sequence: u64,
+        /// How often it has become one.
+        attempts: u64,
+    },
 }
 
 impl fmt::Display for RelayNotice<'_> {
@@ -105,6 +115,11 @@ impl fmt::Display for RelayNotice<'_> {
                 )
             }
             Self::ConsumerError { error } => write!(f, "{error}; retrying"),
+            Self::DeadLetter { sequence, .. } => write!(
+                f,
+                "the destination refuses event {sequence}, which is now a dead letter. See `sluice \
+                dead list`, and send it again with `sluice dead redrive`"
+            ),
             Self::Advice(text) => f.write_str(text),
             Self::Progress(counts) => write!(f, "{counts}"),
             Self::Restarting { error, pause } => {
@@ -116,11 +131,14 @@ impl fmt::Display for RelayNotice<'_> {
 
 impl fmt::Display for RelayCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { events, duplicates, gaps, restarts, stored_upto } = self;
+        let Self { events, duplicates, gaps, dead_letters, restarts, stored_upto } = self;
         write!(
             f,
             "published {events} events up to sequence {stored_upto}, {duplicates} were already stored, "
         )?;
+        if *dead_letters > 0 {
+            write!(f, "{dead_letters} dead letters, ")?;
+        }
         write!(f, "{gaps} gaps, {restarts} restarts")
     }
 }

@@ -22,11 +22,14 @@ pub const GROUP_DEFAULT: &str = "relay-nats";
 /// The pause before a restart if the relay has published events since the previous restart.
 /// Otherwise the pause is twice as long as the previous one. The value is small, because errors are
 /// normal when two relays try to get the lease at the same time.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
+pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(100);
 
 /// The longest pause, without the random time that is added to each pause. It limits how late the
 /// relay notices that a destination is available again.
-const PAUSE_MAX: Duration = Duration::from_secs(2);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// How often a relay reports its progress, by default.
+pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A relay with its settings. Create it with [`Self::new`], and then call [`Self::run`].
 #[derive(Debug)]
@@ -35,6 +38,7 @@ pub struct Relay<D> {
     client: Client,
     group: String,
     destination: D,
+    progress_interval: Duration,
     counts: RelayCounts,
     /// The advice of the destination at the last start. It is reported only when it changes.
     advice: Option<&'static str>,
@@ -48,6 +52,7 @@ impl<D: Destination> Relay<D> {
             client,
             group: GROUP_DEFAULT.to_owned(),
             destination,
+            progress_interval: PROGRESS_INTERVAL,
             counts: RelayCounts::default(),
             advice: None,
         }
@@ -58,6 +63,12 @@ impl<D: Destination> Relay<D> {
     /// group.
     pub fn group(mut self, name: impl Into<String>) -> Self {
         self.group = name.into();
+        self
+    }
+
+    /// Sets the time between two reports of the progress. The default is 10 seconds.
+    pub fn progress_every(mut self, interval: Duration) -> Self {
+        self.progress_interval = interval;
         self
     }
 
@@ -87,6 +98,7 @@ impl<D: Destination> Relay<D> {
                 backoff.reset();
             }
             let pause = with_jitter(backoff.next_pause());
+            on_notice(RelayNotice::Progress(self.counts));
             on_notice(RelayNotice::Restarting { error: &error, pause });
             if unless_stopped(&mut stop, sleep(pause)).await.is_none() {
                 return Ok(self.counts);
@@ -111,7 +123,7 @@ impl<D: Destination> Relay<D> {
         }
         self.advice = advice;
         let mut session = RelaySession::new(lease, &mut self.destination, &mut self.counts);
-        let result = session.run(stop, on_notice).await;
+        let result = session.run(self.progress_interval, stop, on_notice).await;
         // Acknowledges the stored events and releases the lease at once. If the servers cannot be
         // reached, the lease ends with the session timeout.
         let _ = session.close().await;

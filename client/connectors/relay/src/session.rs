@@ -17,24 +17,16 @@ use crate::message::{Message, TrueMessage};
 use crate::notice::{RelayCounts, RelayNotice};
 use crate::sequence_tracker::{EventOrder, SequenceTracker};
 
-/// The maximum number of messages that are sent and not yet stored. A larger number keeps the
-/// throughput high if the round trip to the broker is long. But the relay must then send more
-/// messages again after an error.
-const OUTSTANDING_MAX: usize = 4_096;
-
 /// The maximum number of events that the relay takes from the group at once. A small number leaves
 /// time to acknowledge stored events in between.
 const BATCH_MAX: usize = 256;
-
-/// How often the relay reports its progress.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How often the relay checks that it is still the only member of its group.
 const MEMBERSHIP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long a session that ends continues to store its outstanding messages. A distant broker
 /// that takes them one by one could need minutes.
-const DRAIN_MAX: Duration = Duration::from_secs(5);
+pub(crate) const DRAIN_MAX: Duration = Duration::from_secs(5);
 
 /// The state of a relay that publishes. It is created from a lease. Call `run`, then `close`.
 #[derive(Debug)]
@@ -77,15 +69,17 @@ impl<'a, D: Destination> RelaySession<'a, D> {
     /// Publishes events until `stop` completes, then waits a while for the outstanding messages.
     pub(crate) async fn run(
         &mut self,
+        progress_interval: Duration,
         stop: &mut (impl Future<Output = ()> + Unpin),
         on_notice: &mut impl FnMut(RelayNotice<'_>),
     ) -> Result<(), RelayError> {
         let (mut progress_timer, mut membership_timer) =
-            (timer(PROGRESS_INTERVAL), timer(MEMBERSHIP_CHECK_INTERVAL));
+            (timer(progress_interval), timer(MEMBERSHIP_CHECK_INTERVAL));
+        let outstanding_max = self.destination.outstanding_max();
         let mut reported = *self.counts;
         loop {
             let capacity =
-                OUTSTANDING_MAX.saturating_sub(self.destination.outstanding()).min(BATCH_MAX);
+                outstanding_max.saturating_sub(self.destination.outstanding()).min(BATCH_MAX);
             tokio::select! {
                 () = &mut *stop => return self.drain().await,
                 stored = self.destination.wait_stored() => self.record_stored(stored?),
@@ -230,7 +224,7 @@ impl<'a, D: Destination> RelaySession<'a, D> {
 }
 
 fn timer(period: Duration) -> Interval {
-    let mut timer = interval(period);
+    let mut timer = interval(period.max(Duration::from_millis(1)));
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     timer
 }

@@ -11,13 +11,14 @@ use super::error::NatsError;
 use super::publish_queue::PublishQueue;
 use super::publisher::Publisher;
 use super::settings::{
-    DUPLICATE_WINDOW_DEFAULT, DUPLICATE_WINDOW_MIN, NAME_LEN_MAX, REPLICAS_MAX, STREAM_DEFAULT,
-    SUBJECT_PREFIX_DEFAULT, SettingError, StreamSettings, is_name, is_name_char,
+    DUPLICATE_WINDOW_DEFAULT, DUPLICATE_WINDOW_MIN, REPLICAS_MAX, STREAM_DEFAULT,
+    SUBJECT_PREFIX_DEFAULT, StreamSettings, is_name,
 };
 use super::stream::find_end;
 use super::target::NatsTarget;
 use crate::destination::{Destination, DestinationError};
 use crate::message::{Message, PayloadFormat, TrueMessage};
+use crate::setting::{SettingError, check_source};
 
 /// The advice for a stream that allows no atomic batches.
 const ONE_BY_ONE: &str = "the stream does not allow atomic batches, so the relay waits for NATS \
@@ -48,12 +49,7 @@ impl NatsDestination {
     /// # Errors
     /// The source contains other characters, is empty or is too long.
     pub fn new(target: NatsTarget, source: impl Into<String>) -> Result<Self, SettingError> {
-        let source = source.into();
-        let is_allowed = |c: char| is_name_char(c) || c == '.';
-        if source.is_empty() || source.len() > NAME_LEN_MAX || !source.chars().all(is_allowed) {
-            let allowed = "1 to 64 letters, digits, -, _ and .";
-            return Err(SettingError { setting: "source", got: source, allowed });
-        }
+        let source = check_source(source.into())?;
         let settings = StreamSettings {
             source,
             stream: STREAM_DEFAULT.to_owned(),

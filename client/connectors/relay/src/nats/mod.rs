@@ -16,6 +16,7 @@
 //!   gap.
 //! - `Sluice-Event`: the event as JSON, only if the payload is binary, and is a stand-in or lacks
 //!   texts
+//! - `traceparent`: the trace of the request that has caused the event, if it had one
 //!
 //! Only one message, or one atomic batch, is in flight at a time. With more, the position would not
 //! be enough. Suppose that another publisher's message takes the position of the relay's message A.
@@ -48,11 +49,11 @@ mod settings;
 mod stream;
 mod target;
 
+pub use crate::setting::SettingError;
 pub use error::NatsError;
 pub use jetstream::NatsDestination;
 pub use settings::{
     DUPLICATE_WINDOW_DEFAULT, DUPLICATE_WINDOW_MIN, STREAM_DEFAULT, SUBJECT_PREFIX_DEFAULT,
-    SettingError,
 };
 pub use stream::{HEADER_EVENT, HEADER_INDEX, HEADER_SEQUENCE, HEADER_SOURCE, HEADER_TIME};
 pub use target::{NatsTarget, NatsTargetError};

@@ -179,20 +179,20 @@ impl Publisher {
         headers.insert(NATS_EXPECTED_STREAM, self.settings.stream.as_str());
         headers.insert(HEADER_SOURCE, source);
         headers.insert(HEADER_SEQUENCE, sequence.to_string());
-        let id = match message.event() {
-            Some(event) => {
-                headers.insert(HEADER_INDEX, event.index.to_string());
-                headers.insert(HEADER_TIME, event.time_ms.to_string());
-                let is_whole = event.kind.in_version_1().is_some() && message.texts().is_empty();
-                if !is_whole && self.settings.payload == PayloadFormat::Binary {
-                    let json = event_json_text(event, message.texts());
-                    headers.insert(HEADER_EVENT, json_for_header(&json));
-                }
-                format!("{source}-{sequence}{id_suffix}")
+        if let Some(event) = message.event() {
+            headers.insert(HEADER_INDEX, event.index.to_string());
+            headers.insert(HEADER_TIME, event.time_ms.to_string());
+            let has_texts = !message.texts().fields().without_trace().is_empty();
+            let is_whole = event.kind.in_version_1().is_some() && !has_texts;
+            if !is_whole && self.settings.payload == PayloadFormat::Binary {
+                let json = event_json_text(event, message.texts());
+                headers.insert(HEADER_EVENT, json_for_header(&json));
             }
-            None => format!("{source}-gap-{sequence}{id_suffix}"),
-        };
-        headers.insert(NATS_MESSAGE_ID, id);
+        }
+        if let Some(trace) = message.texts().traceparent() {
+            headers.insert("traceparent", trace.to_string());
+        }
+        headers.insert(NATS_MESSAGE_ID, message.id(source) + id_suffix);
         headers
     }
 }

@@ -4,8 +4,6 @@
 
 use std::time::Duration;
 
-use thiserror::Error;
-
 use crate::message::PayloadFormat;
 
 /// The default name of the stream.
@@ -26,19 +24,7 @@ pub const DUPLICATE_WINDOW_MIN: Duration = Duration::from_millis(100);
 pub(super) const REPLICAS_MAX: usize = 5;
 
 /// The longest name, in characters.
-pub(super) const NAME_LEN_MAX: usize = 64;
-
-/// A setting has a value that is not allowed.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("invalid {setting} {got:?}: expected {allowed}")]
-pub struct SettingError {
-    /// The name of the setting.
-    pub setting: &'static str,
-    /// The rejected value.
-    pub got: String,
-    /// A description of the allowed values.
-    pub allowed: &'static str,
-}
+const NAME_LEN_MAX: usize = 64;
 
 /// The validated settings of the stream and its messages.
 /// [`NatsDestination`](super::NatsDestination) owns them.
@@ -60,7 +46,7 @@ impl StreamSettings {
 }
 
 /// Returns whether names may contain this character.
-pub(super) fn is_name_char(c: char) -> bool {
+fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, '-' | '_')
 }
 

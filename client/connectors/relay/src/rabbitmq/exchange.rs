@@ -1,0 +1,160 @@
+//! [`RabbitmqDestination`]: connects to one server after another, and decides which errors end the
+//! relay.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::connection::AmqpError;
+use super::publisher::AmqpPublisher;
+use super::setup::{
+    ACCESS_REFUSED, ExchangeSettings, NOT_ALLOWED, PRECONDITION_FAILED, open_channel,
+};
+use super::target::RabbitmqTarget;
+use crate::destination::DestinationError;
+use crate::push_queue::{PushQueue, PushState};
+use crate::setting::{SettingError, check_source};
+use crate::socket::SocketError;
+
+/// The limit for the login and the declarations. A node without its cluster never finishes them.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Publishes the events of a [`crate::PushRelay`] to one exchange.
+#[derive(Debug)]
+pub struct RabbitmqDestination {
+    target: RabbitmqTarget,
+    settings: ExchangeSettings,
+    publisher: Option<AmqpPublisher>,
+    /// The connected server, or the one to try first.
+    host_index: usize,
+    /// After a success, a refusal means that a certificate or a permission is being replaced, or
+    /// that the service which checks logins is down.
+    has_connected: bool,
+    has_published: bool,
+}
+
+impl RabbitmqDestination {
+    /// Publishes to the exchange `sluice`. `source` names the cluster in each message id.
+    ///
+    /// # Errors
+    /// The source is not 1 to 64 letters, digits, `-`, `_` and `.`.
+    pub fn new(target: RabbitmqTarget, source: impl Into<String>) -> Result<Self, SettingError> {
+        let source = check_source(source.into())?;
+        Ok(Self {
+            target,
+            settings: ExchangeSettings { source, exchange: "sluice".to_owned(), queue: None },
+            publisher: None,
+            host_index: 0,
+            has_connected: false,
+            has_published: false,
+        })
+    }
+
+    /// Sets the exchange. A missing one is created as a durable topic exchange.
+    ///
+    /// # Errors
+    /// The name is empty, has more than 255 bytes, or has a control character.
+    pub fn exchange(mut self, name: impl Into<String>) -> Result<Self, SettingError> {
+        self.settings.exchange = check_name("exchange", name.into())?;
+        Ok(self)
+    }
+
+    /// Binds this queue to all routing keys. A missing one is created as a quorum queue.
+    ///
+    /// # Errors
+    /// As [`Self::exchange`].
+    pub fn queue(mut self, name: impl Into<String>) -> Result<Self, SettingError> {
+        self.settings.queue = Some(check_name("queue", name.into())?);
+        Ok(self)
+    }
+
+    pub(crate) async fn connect(&mut self) -> Result<(), DestinationError> {
+        if let Some(publisher) = &mut self.publisher {
+            let result = publisher.keep_alive().await;
+            return result.map_err(|error| classify(self.disconnect(&error), false));
+        }
+        let (mut reasons, mut is_permanent) = (Vec::new(), !self.has_connected);
+        for _ in 0..self.target.hosts.len() {
+            let host = &self.target.hosts[self.host_index];
+            let opening = timeout(SETUP_TIMEOUT, open_channel(&self.target, host, &self.settings));
+            match opening.await.unwrap_or(Err(SocketError::Timeout(SETUP_TIMEOUT).into())) {
+                Ok(amqp) => {
+                    (self.publisher, self.has_connected) = (Some(AmqpPublisher::new(amqp)), true);
+                    return Ok(());
+                }
+                Err(error) => {
+                    is_permanent &= is_about_settings(&error);
+                    reasons.push(self.disconnect(&error));
+                }
+            }
+        }
+        Err(classify(reasons.join("; "), is_permanent))
+    }
+
+    pub(crate) async fn push(&mut self, queue: &mut PushQueue) -> Result<(), DestinationError> {
+        let Some(publisher) = &mut self.publisher else {
+            return Err(classify("RabbitMQ is not connected".to_owned(), false));
+        };
+        let Err(error) = publisher.push(queue, &self.settings).await else {
+            self.has_published = true;
+            return Ok(());
+        };
+        let is_too_large = match &error {
+            AmqpError::Blocked(_) | AmqpError::Unroutable { .. } | AmqpError::Rejected { .. } => {
+                return Err(classify(self.describe(&error), false));
+            }
+            AmqpError::Closed { code: PRECONDITION_FAILED, text } => text.contains("message size"),
+            _ => false,
+        };
+        let state = match is_too_large && publisher.in_flight == 1 {
+            true => PushState::Refused(PRECONDITION_FAILED),
+            false => PushState::Waiting,
+        };
+        let sent = queue.iter_mut().filter(|entry| matches!(entry.state, PushState::Sent { .. }));
+        sent.for_each(|entry| entry.state = state);
+        let is_permanent = is_about_settings(&error) && !self.has_published && !is_too_large;
+        Err(classify(self.disconnect(&error), is_permanent))
+    }
+
+    pub(crate) async fn close(&mut self) {
+        if let Some(publisher) = self.publisher.take() {
+            publisher.close().await;
+        }
+    }
+
+    /// Chooses the next server, and returns the message for the error of the present one.
+    fn disconnect(&mut self, error: &AmqpError) -> String {
+        let message = self.describe(error);
+        self.publisher = None;
+        self.host_index = (self.host_index + 1) % self.target.hosts.len();
+        message
+    }
+
+    fn describe(&self, error: &AmqpError) -> String {
+        format!("RabbitMQ at {}: {error}", self.target.hosts[self.host_index])
+    }
+}
+
+fn is_about_settings(error: &AmqpError) -> bool {
+    match error {
+        AmqpError::Socket(error) => error.is_about_settings(),
+        // A limit of connections has the same code as an unknown virtual host.
+        AmqpError::Closed { code: NOT_ALLOWED, text } => !text.contains("limit ("),
+        AmqpError::Closed { code, .. } => matches!(*code, ACCESS_REFUSED | PRECONDITION_FAILED),
+        other => matches!(other, AmqpError::Protocol | AmqpError::NoPlainLogin),
+    }
+}
+
+fn classify(message: String, is_permanent: bool) -> DestinationError {
+    match is_permanent {
+        true => DestinationError::Permanent(message.into()),
+        false => DestinationError::Transient(message.into()),
+    }
+}
+
+fn check_name(setting: &'static str, name: String) -> Result<String, SettingError> {
+    if (1..=255).contains(&name.len()) && !name.contains(char::is_control) {
+        return Ok(name);
+    }
+    Err(SettingError { setting, got: name, allowed: "1 to 255 bytes without control characters" })
+}

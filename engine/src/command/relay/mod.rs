@@ -1,0 +1,219 @@
+//! `sluice relay`: publishes the event stream to a message broker or a webhook until it receives
+//! SIGTERM or SIGINT. `nats`, `rabbitmq` and `webhook` have the flags of their destinations.
+//!
+//! Deliberately not here: the delivery guarantees and their implementation ([`sluice_relay`]).
+
+mod nats;
+mod rabbitmq;
+mod webhook;
+
+use std::env;
+use std::time::Duration;
+
+use clap::{ArgGroup, Args};
+use serde_json::json;
+use sluice_client::{Client, ConsumeError, EventType};
+use sluice_relay::nats::NatsTarget;
+use sluice_relay::webhook::{WebhookSecrets, WebhookTarget};
+use sluice_relay::{
+    Destination, DestinationError, GROUP_DEFAULT, PushDestination, PushRelay, Relay, RelayError,
+    RelayNotice, SettingError, TargetSyntaxError,
+};
+
+use super::connector::{ConnectorArgs, ConnectorKind, ConnectorMonitor, GroupReport};
+use super::input::arguments::parse_group;
+use super::output::{CommandError, Exit};
+use super::stream::tail::parse_kind;
+
+/// How old the totals in the metrics and in the progress can be.
+const COUNT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Copy the events to NATS, Kafka, RabbitMQ or a webhook.
+#[derive(Debug, Args)]
+#[command(group(
+    ArgGroup::new("destination")
+        .args(["nats", "rabbitmq", "webhook"])
+        .required(true)
+        .multiple(true)
+))]
+pub struct RelayArgs {
+    /// Consumer group of this command. No other consumer may use it. It is created if it does not
+    /// exist [default: relay-nats, relay-kafka, relay-rabbitmq or relay-webhook]
+    #[arg(long, value_parser = parse_group)]
+    group: Option<String>,
+    /// Name that distinguishes these messages from those of other clusters [default: the id of the
+    /// cluster, from before any restore]
+    #[arg(long, value_name = "NAME")]
+    source: Option<String>,
+    /// Send only these kinds to RabbitMQ or the webhook, such as confirmed,returned [default: all]
+    #[arg(long, value_name = "KIND,…", value_parser = parse_kind, value_delimiter = ',')]
+    kinds: Vec<EventType>,
+    #[command(flatten)]
+    nats: nats::NatsArgs,
+    #[command(flatten)]
+    rabbitmq: rabbitmq::RabbitmqArgs,
+    #[command(flatten)]
+    webhook: webhook::WebhookArgs,
+    #[command(flatten)]
+    connector: ConnectorArgs,
+}
+
+/// What is checked before the command connects to Sluice.
+enum RelayTarget {
+    Nats(NatsTarget),
+    #[cfg(feature = "rabbitmq")]
+    Rabbitmq(sluice_relay::rabbitmq::RabbitmqTarget),
+    Webhook((WebhookTarget, WebhookSecrets)),
+}
+
+impl RelayArgs {
+    pub(super) fn run(&self) -> Exit {
+        self.connector.run("relay", self.target(), async |client, target, monitor| {
+        let source = match &self.source {
+            Some(name) => name.clone(),
+            None => (client.restore_status().await?.map(|status| status.origin()))
+                .or(client.cluster_id())
+                .expect("a connected client knows the id of its cluster")
+                .to_string(),
+        };
+            match target {
+                RelayTarget::Nats(target) => {
+                    let nats = self.nats.destination(target, source)?;
+                    self.copy(client, nats, GROUP_DEFAULT, monitor).await
+                }
+                #[cfg(feature = "rabbitmq")]
+                RelayTarget::Rabbitmq(target) => {
+                    let rabbitmq = self.rabbitmq.destination(target, source)?;
+                    self.push(client, rabbitmq.into(), monitor).await
+                }
+                RelayTarget::Webhook(target) => {
+                    let webhook = self.webhook.destination(target, source)?;
+                    self.push(client, webhook.into(), monitor).await
+                }
+            }
+        })
+    }
+
+    fn target(&self) -> Result<RelayTarget, CommandError> {
+        let (kind, address) = self.address()?;
+        kind.check_address(address)?;
+        if matches!(kind, ConnectorKind::Nats | ConnectorKind::Kafka) && !self.kinds.is_empty() {
+            let why = "--kinds is for RabbitMQ and webhooks. NATS and Kafka get every event, so \
+                that the relay can notice a loss. Their readers select by the subject or by the \
+                header Sluice-Kind";
+            return Err(CommandError::new(Exit::Usage, "usage", why));
+        }
+        Ok(match kind {
+            ConnectorKind::Nats => RelayTarget::Nats(self.nats.target(address)?),
+            #[cfg(feature = "rabbitmq")]
+            ConnectorKind::Rabbitmq => RelayTarget::Rabbitmq(self.rabbitmq.target(address)?),
+            ConnectorKind::Webhook => RelayTarget::Webhook(self.webhook.target(address)?),
+            other => return Err(other.not_built()),
+        })
+    }
+
+    /// Returns the one destination. Several relays may share an environment, so a flag comes before
+    /// the variables of other destinations.
+    fn address(&self) -> Result<(ConnectorKind, &str), CommandError> {
+        let mut given = vec![
+            (ConnectorKind::Nats, "--nats", &self.nats.nats),
+            (ConnectorKind::Rabbitmq, "--rabbitmq", &self.rabbitmq.rabbitmq),
+            (ConnectorKind::Webhook, "--webhook", &self.webhook.webhook),
+        ];
+        given.retain(|(.., address)| address.is_some());
+        let flags: Vec<&str> = given.iter().map(|(_, flag, _)| *flag).collect();
+        if given.len() > 1 {
+            given.retain(|(_, flag, _)| {
+                env::args_os().any(|word| word.to_string_lossy().split('=').next() == Some(flag))
+            });
+        }
+        if let [(kind, _, Some(address))] = given[..] {
+            return Ok((kind, address));
+        }
+        let why = format!(
+            "a relay has one destination, but flags or variables set {}: run one relay for each",
+            flags.join(" and ")
+        );
+        Err(CommandError::new(Exit::Usage, "usage", why))
+    }
+
+    /// Stores each event exactly once.
+    async fn copy(
+        &self,
+        client: Client,
+        destination: impl Destination,
+        default_group: &str,
+        monitor: &ConnectorMonitor,
+    ) -> Result<(), CommandError> {
+        let group = self.group.as_deref().unwrap_or(default_group);
+        let (report, stop) = (monitor.watch(group), monitor.stop_signal()?);
+        let relay = Relay::new(client, destination).group(group).progress_every(COUNT_INTERVAL);
+        report.count(relay.run(stop, |notice| report_notice(&report, &notice)).await?);
+        Ok(())
+    }
+
+    /// Sends each event at least once.
+    async fn push(
+        &self,
+        client: Client,
+        destination: PushDestination,
+        monitor: &ConnectorMonitor,
+    ) -> Result<(), CommandError> {
+        let group = self.group.as_deref().unwrap_or(destination.default_group());
+        let (report, stop) = (monitor.watch(group), monitor.stop_signal()?);
+        let relay = PushRelay::new(client, destination).group(group).kinds(&self.kinds);
+        let relay = relay.progress_every(Duration::ZERO);
+        report.count(relay.run(stop, |notice| report_notice(&report, &notice)).await?);
+        Ok(())
+    }
+}
+
+fn report_notice(report: &GroupReport, notice: &RelayNotice<'_>) {
+    let (state, fields) = match notice {
+        RelayNotice::Progress(counts) => return report.count(*counts),
+        RelayNotice::Standby => ("standby", json!({})),
+        RelayNotice::Started { after, .. } => ("started", json!({ "after": after })),
+        RelayNotice::MovedBack { from, to } => ("moved_back", json!({ "from": from, "to": to })),
+        RelayNotice::Gap { from, to } => ("gap", json!({ "from": from, "to": to })),
+        RelayNotice::DeadLetter { sequence, attempts } => {
+            ("dead_letter", json!({ "sequence": sequence, "attempts": attempts }))
+        }
+        RelayNotice::Restarting { error, pause } => {
+            let pause_ms = pause.as_millis() as u64;
+            ("restarting", json!({ "message": error.to_string(), "retry_in_ms": pause_ms }))
+        }
+        other => ("note", json!({ "message": other.to_string() })),
+    };
+    report.notice(state, fields, &notice.to_string());
+}
+
+impl From<TargetSyntaxError> for CommandError {
+    fn from(error: TargetSyntaxError) -> Self {
+        Self::new(Exit::Usage, "usage", error.to_string())
+    }
+}
+
+impl From<SettingError> for CommandError {
+    fn from(error: SettingError) -> Self {
+        Self::new(Exit::Usage, "usage", error.to_string())
+    }
+}
+
+/// The relay returns only errors that an operator has to fix. After all other errors, it retries by
+/// itself.
+impl From<RelayError> for CommandError {
+    fn from(error: RelayError) -> Self {
+        match error {
+            RelayError::Call(error) | RelayError::Consume(ConsumeError::Call(error)) => {
+                error.into()
+            }
+            RelayError::Destination(DestinationError::Permanent(error)) => {
+                Self::new(Exit::Usage, "destination", error.to_string())
+            }
+            RelayError::FilteredGroup { .. } | RelayError::DestinationAhead { .. } => {
+                Self::new(Exit::Usage, "usage", error.to_string())
+            }
+            other => Self::new(Exit::Unavailable, "unavailable", other.to_string()),
+        }
+    }
+}
