@@ -123,7 +123,8 @@ async fn wait_for_free_group(
         // A relay acknowledges only stored events. This code reads the group's cursor first and
         // asks the destination afterwards. So the destination must have all events up to this
         // cursor.
-        if let Some(stored) = destination.stand_by().await?.filter(|stored| *stored < group.cursor) {
+        if let Some(stored) = destination.stand_by().await?.filter(|stored| *stored < group.cursor)
+        {
             let (group, acknowledged) = (name.to_owned(), group.cursor);
             return Err(RelayError::AcknowledgedButNotStored { group, acknowledged, stored });
         }

@@ -39,7 +39,10 @@ pub(crate) enum PushState {
     Waiting,
     /// RabbitMQ will answer with this delivery tag.
     #[cfg(feature = "rabbitmq")]
-    Sent { tag: u64, is_returned: bool },
+    Sent {
+        tag: u64,
+        is_returned: bool,
+    },
     Stored,
     /// The destination works, and refuses this message with this code.
     Refused(u16),

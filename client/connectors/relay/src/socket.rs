@@ -79,7 +79,10 @@ impl DestinationTls {
     }
 }
 
-pub(crate) trait DestinationSocket: AsyncRead + AsyncWrite + fmt::Debug + Send + Unpin {}
+pub(crate) trait DestinationSocket:
+    AsyncRead + AsyncWrite + fmt::Debug + Send + Unpin
+{
+}
 
 impl<T: AsyncRead + AsyncWrite + fmt::Debug + Send + Unpin> DestinationSocket for T {}
 

@@ -69,13 +69,13 @@ enum RelayTarget {
 impl RelayArgs {
     pub(super) fn run(&self) -> Exit {
         self.connector.run("relay", self.target(), async |client, target, monitor| {
-        let source = match &self.source {
-            Some(name) => name.clone(),
-            None => (client.restore_status().await?.map(|status| status.origin()))
-                .or(client.cluster_id())
-                .expect("a connected client knows the id of its cluster")
-                .to_string(),
-        };
+            let source = match &self.source {
+                Some(name) => name.clone(),
+                None => (client.restore_status().await?.map(|status| status.origin()))
+                    .or(client.cluster_id())
+                    .expect("a connected client knows the id of its cluster")
+                    .to_string(),
+            };
             match target {
                 RelayTarget::Nats(target) => {
                     let nats = self.nats.destination(target, source)?;

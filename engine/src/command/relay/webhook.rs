@@ -53,7 +53,10 @@ pub(super) struct WebhookArgs {
 }
 
 impl WebhookArgs {
-    pub(super) fn target(&self, url: &str) -> Result<(WebhookTarget, WebhookSecrets), CommandError> {
+    pub(super) fn target(
+        &self,
+        url: &str,
+    ) -> Result<(WebhookTarget, WebhookSecrets), CommandError> {
         let files = [&self.webhook_trust, &self.webhook_certificate, &self.webhook_key];
         let target = WebhookTarget::parse(url)?.tls(tls_files(files))?;
         match (&self.webhook_secret_file, std::env::var("SLUICE_WEBHOOK_SECRET")) {

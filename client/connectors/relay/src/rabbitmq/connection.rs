@@ -114,7 +114,9 @@ impl AmqpConnection {
             match method {
                 AMQPClass::Connection(Blocked(it)) => self.blocked_by = Some(it.reason.into()),
                 AMQPClass::Connection(Unblocked(_)) => self.blocked_by = None,
-                AMQPClass::Connection(Close(connection::Close { reply_code, reply_text, .. }))
+                AMQPClass::Connection(Close(connection::Close {
+                    reply_code, reply_text, ..
+                }))
                 | AMQPClass::Channel(channel::AMQPMethod::Close(channel::Close {
                     reply_code,
                     reply_text,

@@ -31,7 +31,8 @@ impl WebhookPayload {
             Some(Message::Event(event)) => ("events", event.time_ms, String::new()),
             None => ("events", now_ms, String::new()),
         };
-        let events = messages.iter().filter_map(|it| Some(event_json_text(it.event()?, it.texts())));
+        let events =
+            messages.iter().filter_map(|it| Some(event_json_text(it.event()?, it.texts())));
         let (time, data) = (Utc(time_ms), events.collect::<Vec<_>>().join(","));
         // A source has no character that JSON escapes.
         let head = format!(r#""type":"sluice.{kind}","timestamp":"{time}","source":"{source}""#);

@@ -36,7 +36,9 @@ impl WebhookSecrets {
                 Ok(bytes) if (24..=64).contains(&bytes.len()) => {
                     keys.push(hmac::Key::new(hmac::HMAC_SHA256, &bytes));
                 }
-                _ => return Err(invalid("a webhook secret is whsec_ and 24 to 64 bytes in base64")),
+                _ => {
+                    return Err(invalid("a webhook secret is whsec_ and 24 to 64 bytes in base64"));
+                }
             }
         }
         if !(1..=SECRETS_MAX).contains(&keys.len()) {
@@ -51,7 +53,8 @@ impl WebhookSecrets {
     /// The file cannot be read, or as [`Self::parse`].
     pub fn read(path: &Path) -> Result<Self, TargetSyntaxError> {
         let invalid = |why| TargetSyntaxError(format!("cannot use {}: {why}", path.display()));
-        let text = sluice_input::read_text_file(path).map_err(|error| invalid(error.to_string()))?;
+        let text =
+            sluice_input::read_text_file(path).map_err(|error| invalid(error.to_string()))?;
         let secrets = Self::parse(&text).map_err(|error| invalid(error.0))?;
         Ok(Self { file: path.is_file().then(|| path.to_owned()), ..secrets })
     }
