@@ -235,6 +235,11 @@ impl Client {
     ) -> (&'a [usize], CallRequest) {
         let (item_len, mut texts) = (kind.declaration().item_len, Vec::new());
         let mut count = rest.len().min(self.batch_items_max(kind));
+        let trace = self.trace_for(kind);
+        let texts_of = |index| {
+            let own = texts_of(index);
+            TextFields { trace: own.trace.or(trace), ..own }
+        };
         if rest[..count].iter().any(|index| !texts_of(*index).is_empty()) {
             let (candidates, body_max) =
                 (&rest[..std::mem::take(&mut count)], self.text_body_max());

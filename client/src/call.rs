@@ -9,7 +9,7 @@ use sluice_protocol::event::EventRecord;
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::response::parse_items;
 use sluice_protocol::text::{TextFields, TextList};
-use sluice_protocol::{Answer, Status};
+use sluice_protocol::{Answer, Status, TraceParent};
 use smallvec::SmallVec;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -47,6 +47,26 @@ impl CallRequest {
             request.texts = bytes.into();
         }
         request
+    }
+
+    /// Gives the first item this trace, unless it has one. It stands for a whole basket or return.
+    pub(crate) fn add_trace(&mut self, trace: &TraceParent) {
+        let (first, rest) = TextFields::decode(&self.texts).unwrap_or_default();
+        let first = TextFields { trace: first.trace.or(Some(trace)), ..first };
+        let mut bytes = Vec::with_capacity(first.encoded_len() + rest.len());
+        first.encode(&mut bytes);
+        bytes.extend_from_slice(rest);
+        if self.texts.is_empty() {
+            (1..self.item_count()).for_each(|_| TextFields::NONE.encode(&mut bytes));
+        }
+        self.texts = bytes.into();
+    }
+
+    /// Removes the texts for a server of version 1. Returns whether they were only traces.
+    pub(crate) fn remove_texts(&mut self) -> bool {
+        let bytes = std::mem::take(&mut self.texts);
+        std::iter::successors(TextFields::decode(&bytes), |(_, rest)| TextFields::decode(rest))
+            .all(|(texts, _)| texts.without_trace().is_empty())
     }
 
     /// The bytes that the call adds to a frame that has texts.

@@ -11,8 +11,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
-use sluice_protocol::ClusterId;
 use sluice_protocol::limits::BUDGET_MS_MAX;
+use sluice_protocol::operation::Operation;
+use sluice_protocol::{ClusterId, TraceParent};
 
 use crate::connection::{ConnectionHandle, Route};
 use crate::connection_context::ConnectionContext;
@@ -44,6 +45,7 @@ pub(crate) const TIME_MAX: Duration = Duration::from_millis(BUDGET_MS_MAX as u64
 pub struct Client {
     shared: Arc<ClientShared>,
     deadline: Duration,
+    trace: Option<TraceParent>,
 }
 
 /// The connections and the settings that all clones of a [`Client`] share.
@@ -81,6 +83,7 @@ impl Client {
                 resolve_budget,
             }),
             deadline,
+            trace: None,
         }
     }
 
@@ -88,7 +91,21 @@ impl Client {
     /// replaced by the nearest allowed one.
     #[must_use]
     pub fn with_deadline(&self, deadline: Duration) -> Self {
-        Self { shared: Arc::clone(&self.shared), deadline: deadline.clamp(TIME_MIN, TIME_MAX) }
+        Self { deadline: deadline.clamp(TIME_MIN, TIME_MAX), ..self.clone() }
+    }
+
+    /// Returns the same client, whose calls pass this trace on to their events: reserves, baskets,
+    /// changes, extensions, confirms, cancels, returns and joins. It is as cheap as a clone.
+    ///
+    /// A trace never changes an outcome. It is dropped while a node runs a release without traces.
+    #[must_use]
+    pub fn traced(&self, trace: impl Into<Option<TraceParent>>) -> Self {
+        Self { trace: trace.into(), ..self.clone() }
+    }
+
+    #[inline]
+    pub(crate) fn trace_for(&self, operation: Operation) -> Option<&TraceParent> {
+        self.trace.as_ref().filter(|_| operation.declaration().item_texts.is_traced())
     }
 
     /// Returns the deadline of a call. If a reply is lost, the call may take longer to find out its
@@ -111,7 +128,7 @@ impl Client {
             next_connection: AtomicUsize::new(0),
             resolve_budget: self.shared.resolve_budget,
         };
-        Self { shared: Arc::new(shared), deadline: self.deadline }
+        Self { shared: Arc::new(shared), deadline: self.deadline, trace: self.trace }
     }
 
     /// Returns the address of the leader, if this client is connected to it now.

@@ -211,7 +211,7 @@ pub use sluice_protocol::tier::TierTerms;
 pub use sluice_protocol::{
     ClusterId, FaultCode, FrameKind, IdError, Name, NodeId, OrderPart, ProductId, ProductKey,
     RefusedField, ReservationId, ReservationKey, ReservationState, Status, TextError, Texts,
-    UserId, UserKey,
+    TraceParent, TraceParentError, UserId, UserKey,
 };
 pub use tail::{Tail, TailBatch, TailEvents};
 pub use ticket_issuer::{TicketIssuer, new_key_secret};

@@ -291,8 +291,8 @@ impl ClientSession {
                 (items <= space || items > items_max) && (count == 0 || texts.fits(&call.request))
             };
             let Some(call) = send_queues.pop_if(kind, fits) else { break };
-            let QueuedCall { request, deadline: call_deadline, reply_sender } = call;
-            if self.limits.version < 2 && !request.texts.is_empty() {
+            let QueuedCall { mut request, deadline: call_deadline, reply_sender } = call;
+            if self.limits.version < 2 && !request.remove_texts() {
                 reply_sender.send(Err(CallFailure::NeedsUpgrade));
                 continue;
             }

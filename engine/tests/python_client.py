@@ -74,6 +74,7 @@ WANTED = struct.Struct("<8Q8I")
 SALE_LIMIT = struct.Struct("<32sI4x")
 ORDER_LINK = struct.Struct("<16sHHHH")
 HAS_ORDER = 0x8000
+HAS_TRACE = 0x4000
 TEXT_LENGTHS = struct.Struct("<BBBH")
 PLACE_CLAIMS = struct.Struct("<BBB13x32sQQQQ")
 
@@ -392,6 +393,12 @@ def text_entry(product: bytes = b"", user: bytes = b"", id_: bytes = b"", note: 
     return lengths + product + user + id_ + note + (bytes([len(order)]) + order if order else b"")
 
 
+def with_trace(entry: bytes, traceparent: str) -> bytes:
+    *names, note = TEXT_LENGTHS.unpack_from(entry)
+    trace = bytes.fromhex(traceparent[3:].replace("-", ""))
+    return TEXT_LENGTHS.pack(*names, note | HAS_TRACE) + entry[TEXT_LENGTHS.size :] + trace
+
+
 def ask_with_texts(server: Connection, name: str, items: list[bytes], entries: list[bytes], row_len: int) -> list[dict]:
     """Returns the rows of the reply, each with its texts."""
     server.socket.sendall(frame(KINDS[name], items + entries, 1, version=2, count=len(items), budget_ms=5000))
@@ -401,11 +408,13 @@ def ask_with_texts(server: Connection, name: str, items: list[bytes], entries: l
     for row in rows if rest else []:
         lengths, rest, row["texts"] = TEXT_LENGTHS.unpack_from(rest), rest[TEXT_LENGTHS.size :], []
         for length in lengths:
-            row["texts"].append(rest[: length % HAS_ORDER].decode())
-            rest = rest[length % HAS_ORDER :]
+            row["texts"].append(rest[: length % HAS_TRACE].decode())
+            rest = rest[length % HAS_TRACE :]
         if lengths[3] & HAS_ORDER:
             link, rest = rest[1 : 1 + rest[0]], rest[1 + rest[0] :]
             row["order"] = [link[ORDER_LINK.size :].decode(), *ORDER_LINK.unpack_from(link)[1:]]
+        if lengths[3] & HAS_TRACE:
+            row["traceparent"], rest = f"00-{rest[:16].hex()}-{rest[16:24].hex()}-{rest[24]:02x}", rest[25:]
     return rows
 
 
@@ -443,7 +452,7 @@ def checkout(address: str) -> None:
     ask("confirm version", "confirm-version", [VERSION.pack(order, 2)])
     item = RETURN.pack(id_of_text(b"R-1"), order, large, 0, 1, 1, 2)
     entry = text_entry(id_=b"R-1", order=ORDER_LINK.pack(order, 0, 0, 0, 0) + b"A-2")
-    done = ask("return", "return", [item], entry)
+    done = ask("return", "return", [item], with_trace(entry, "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"))
     ask("return again", "return", [item], entry)
     _head, event = ask_with_texts(server, "fetch", [FETCH.pack(0, 0, done["a"] - 1, 0, 1, 4000, 0)], [], 80)
     print_step("returned", **event)

@@ -253,7 +253,7 @@ pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>
     let length = number(&bytes[4..8]) as usize;
     let has_reply_texts = version == 2
         && matches!(row.kind, 0x94 | 0x95 | 0x99 | 0xa4 | 0xac | 0xb8 | 0xbb | 0xc7 | 0xce);
-    if length > row.body_max + if has_reply_texts { 1024 * 798 } else { 0 } {
+    if length > row.body_max + if has_reply_texts { 1024 * 823 } else { 0 } {
         return Err(BODY_TOO_LONG);
     }
     Ok(Some(ReferenceHeader {

@@ -16,7 +16,7 @@ use sluice_protocol::basket::line_id;
 use sluice_protocol::limits::{HOLD_MS_MAX, NAME_MAX, NOTE_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::request::PUT_KEEP_TERMS;
 use sluice_protocol::stock::CountItem;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{TextFields, TraceParent};
 
 pub use self::access::{ScriptRule, sale_names};
 pub use self::lines::ScriptLine;
@@ -223,6 +223,7 @@ fn count((id_byte, product_byte, units, moment): &(u8, u8, u8, u8)) -> CountItem
 fn texts(byte: u8) -> TextFields<'static> {
     const NAMES: [&[u8]; 4] = [b"", b"a", b"01", &[b'z'; NAME_MAX]];
     const NOTES: [&[u8]; 4] = [b"", b"", &[0], &[0xff; NOTE_MAX]];
+    const TRACE: &TraceParent = &TraceParent::from_wire([1; 25]);
     let [product, user, id, note] = [0, 2, 4, 6].map(|shift| usize::from((byte >> shift) & 3));
     TextFields {
         product: NAMES[product],
@@ -230,6 +231,7 @@ fn texts(byte: u8) -> TextFields<'static> {
         id: NAMES[id],
         note: NOTES[note],
         order: &[],
+        trace: (note % 2 == 1).then_some(TRACE),
     }
 }
 

@@ -176,10 +176,11 @@ fn encode_with_texts(kind: u8, texts: &[[Vec<u8>; 5]], rest: Option<&[u8]>) -> V
     let operation = Operation::ALL[1 + usize::from(kind) % (Operation::ALL.len() - 1)];
     let texts = &texts[..texts.len().min(ITEMS_MAX.into())];
     let mut frame = vec![0; HEADER_LEN + texts.len() * operation.declaration().item_len];
-    for item in texts {
+    for (nth, item) in texts.iter().enumerate() {
         frame.extend(item[..3].iter().map(|text| text.len() as u8));
-        let has_order = !item[4].is_empty();
-        frame.extend((item[3].len() as u16 | u16::from(has_order) << 15).to_le_bytes());
+        let (has_order, has_trace) = (!item[4].is_empty(), kind >= 128 && nth % 2 == 0);
+        let bits = u16::from(has_order) << 15 | u16::from(has_trace) << 14;
+        frame.extend((item[3].len() as u16 | bits).to_le_bytes());
         frame.extend(item[..4].concat());
         if has_order {
             // Two bytes of the fuzzer complete the link, and the others are the name.
@@ -187,6 +188,9 @@ fn encode_with_texts(kind: u8, texts: &[[Vec<u8>; 5]], rest: Option<&[u8]>) -> V
             frame.push((start.len() + item[4].len()) as u8);
             frame.extend_from_slice(&start);
             frame.extend_from_slice(&item[4]);
+        }
+        if has_trace {
+            frame.extend([nth as u8; 25]);
         }
     }
     frame.extend(rest.unwrap_or_default());
@@ -275,7 +279,9 @@ impl<'a> ObservedSession<'a> {
                         body: items.bytes().to_vec(),
                         texts: texts
                             .map(|it| {
-                                [it.product, it.user, it.id, it.note, it.order].map(Vec::from)
+                                let trace = it.trace.map_or(Vec::new(), |it| it.to_wire().into());
+                                [it.product, it.user, it.id, it.note, it.order, &trace]
+                                    .map(Vec::from)
                             })
                             .collect(),
                     }

@@ -83,7 +83,10 @@ pub use frame_kind::FrameType;
 pub use header::{FrameHeader, HEADER_LEN};
 pub use ids::{ClusterId, IdError, NodeId, ProductId, ReservationId, UserId};
 pub use response::{Answer, RefusedField, ReservationState, Status};
-pub use text::{Name, OrderPart, ProductKey, ReservationKey, TextError, Texts, UserKey};
+pub use text::{
+    Name, OrderPart, ProductKey, ReservationKey, TextError, Texts, TraceParent, TraceParentError,
+    UserKey,
+};
 
 /// The version of the protocol that [`FrameKind`] and [`FrameHeader`] describe. Every server
 /// supports it.

@@ -54,16 +54,16 @@ operations! {
         [Buy], Write(AllRequests), texts REQUEST => NONE;
     /// Confirms a held reservation.
     Confirm = 0x11, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts ID => NONE;
+        [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
     /// Cancels a reservation. If no reservation has this id, the id becomes a tombstone.
     Cancel = 0x12, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts ID => NONE;
+        [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
     /// Returns the outcome of an id. If it has none, the id becomes a tombstone.
     Resolve = 0x13, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(ExistingReservations), texts ID => NONE;
     /// Reads a reservation.
     QueryReservation = 0x14, since 1: [ReservationIdItem], ITEMS_MAX => ReservationReply, Each;
-        [Buy], Read, texts ID => ALL;
+        [Buy], Read, texts ID => STORED;
     /// Reads a product.
     QueryProduct = 0x15, since 1: [ProductIdItem], ITEMS_MAX => ProductReply, Each;
         [Buy], Read, texts PRODUCT => PRODUCT;
@@ -75,10 +75,10 @@ operations! {
         [Buy], Write(AllRequests), texts REQUEST => NONE;
     /// Moves the deadline of a hold to a later time.
     Extend = 0x18, since 2: [ExtendItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts ID => NONE;
+        [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
     /// Reads a page of the reservations of a user or of a product.
     ListReservations = 0x19, since 2: ListReservationsItem, 1 => ReservationReply, Page(ITEMS_MAX);
-        [Buy], Read, texts USER => ALL;
+        [Buy], Read, texts USER => STORED;
     /// Reserves all lines of a basket or none, or replaces the lines of a hold.
     ReserveBasket = 0x1A, since 2: [BasketItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;
@@ -87,7 +87,7 @@ operations! {
         [Buy], Write(AllRequests), texts REQUEST => NONE;
     /// Confirms a reservation, unless a change has given it another version.
     ConfirmVersion = 0x1C, since 2: [VersionItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts ID => NONE;
+        [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
 
     /// Creates a product, or changes its terms.
     PutProduct = 0x20, since 1: [PutProductItem], ITEMS_MAX => Answer, Each;
@@ -130,7 +130,7 @@ operations! {
     QueryRestore = 0x2D, since 2: [ProductIdItem], LINE_ITEMS_MAX => RestoreReply, Each; [], Read;
     /// Gives a restored cluster the orders, returns and counts that its backup lacks.
     TakeOver = 0x2E, since 2: [TakeOverItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests), texts ALL => NONE;
+        [Operate], Write(AllRequests), texts STORED => NONE;
     /// Lets a restored cluster sell again.
     Resume = 0x2F, since 2: ResumeItem, 1 => Answer, Each; [Operate], Write(ExistingReservations);
     /// Creates a consumer group, or changes its settings.
@@ -224,7 +224,7 @@ operations! {
     QueryLine = 0x53, since 1: SaleName, 1 => LineReply, Each; [Buy, Consume], Read;
     /// Adds a user to a line, and returns a place. Like a ticket, this decides who may buy.
     JoinLine = 0x54, since 1: [JoinLineItem], LINE_ITEMS_MAX => SignedReply, Each;
-        [Issue], Write(AllRequests), texts USER => NONE;
+        [Issue], Write(AllRequests), texts TRACED_USER => NONE;
     /// Presents a place, and returns a ticket if it is the user's turn.
     ClaimTicket = 0x55, since 1: [ClaimItem], LINE_ITEMS_MAX => SignedReply, Each;
         [Buy], Write(AllRequests);

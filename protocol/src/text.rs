@@ -7,9 +7,10 @@
 //!
 //! ```text
 //! 0 3 the lengths of the product, the user and the id
-//! 3 2 the length of the note; the highest bit announces the order
+//! 3 2 the length of the note; bit 15 announces the order, and bit 14 the trace
 //! 5 … the four texts
 //! … … the order: its length in one byte, an OrderLink, and the name of the order
+//! … … the trace: the 25 bytes of a TraceParent
 //! ```
 //!
 //! A length of 0 means that there is no such text.
@@ -17,6 +18,7 @@
 mod key;
 #[doc(hidden)]
 mod list;
+mod trace;
 
 use std::fmt;
 
@@ -25,6 +27,7 @@ use thiserror::Error;
 pub use self::key::{ProductKey, ReservationKey, UserKey};
 #[doc(hidden)]
 pub use self::list::{TEXTS_LEN_MAX, TextFields, TextKinds, TextList};
+pub use self::trace::{TraceParent, TraceParentError};
 use crate::limits::{NAME_MAX, NOTE_MAX};
 use crate::{ProductId, ReservationId, UserId};
 
@@ -59,7 +62,8 @@ fn as_name(bytes: &[u8]) -> Option<&str> {
     str::from_utf8(bytes).ok().filter(|text| !text.is_empty())
 }
 
-/// The texts of one reservation or event. It has none if its shop uses numbers and UUIDs.
+/// The texts of one reservation or event. It has none if its shop uses numbers and UUIDs, and
+/// sends no traces.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Texts(Box<[u8]>);
 
@@ -100,6 +104,12 @@ impl Texts {
             lines: link.lines(),
             is_drawn: link.is_drawn(),
         })
+    }
+
+    /// The trace of the request that has caused the event. An expiry has none, and neither has a
+    /// reservation that is read.
+    pub fn traceparent(&self) -> Option<TraceParent> {
+        self.fields().trace.copied().filter(TraceParent::has_ids)
     }
 
     /// The product with this number, as its shop names it.

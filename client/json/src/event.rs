@@ -92,6 +92,9 @@ pub struct EventJson {
     /// Whether the returned units still count towards the limits of their user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keeps_limit: Option<bool>,
+    /// The W3C `traceparent` of the request that has caused the event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub traceparent: Option<String>,
 }
 
 impl EventJson {
@@ -134,6 +137,7 @@ impl EventJson {
             drawn: part.map(|part| part.is_drawn),
             written_off: returned.map(|units| units.is_written_off),
             keeps_limit: returned.map(|units| units.keeps_limit),
+            traceparent: texts.traceparent().map(|trace| trace.to_string()),
         }
     }
 }

@@ -168,8 +168,11 @@ impl Client {
     ) -> Result<CallReply, NoFinalAnswer> {
         loop {
             let leader_generation = self.leader_generation();
-            let request = make_request(attempts.number());
+            let mut request = make_request(attempts.number());
             let operation = request.operation;
+            if let Some(trace) = self.trace_for(operation) {
+                request.add_trace(trace);
+            }
             let result = self.pick_connection().call(request, deadline).await;
             match attempts.next_step(
                 result,

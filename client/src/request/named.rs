@@ -6,7 +6,7 @@ use sluice_protocol::limits::NOTE_MAX;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::Ticket;
-use sluice_protocol::{ProductKey, ReservationId, ReservationKey, TextError, UserKey};
+use sluice_protocol::{ProductKey, ReservationId, ReservationKey, TextError, TraceParent, UserKey};
 
 use super::{IdOrigin, IdempotentRequest, Reserve, invalid_text};
 use crate::error::Error;
@@ -21,6 +21,7 @@ pub struct NamedReserve {
     user: UserKey,
     id: Option<ReservationKey>,
     note: Vec<u8>,
+    trace: Option<TraceParent>,
 }
 
 impl NamedReserve {
@@ -28,13 +29,13 @@ impl NamedReserve {
     pub fn new(product: impl Into<ProductKey>, user: impl Into<UserKey>, quantity: u32) -> Self {
         let (product, user) = (product.into(), user.into());
         let reserve = Reserve::new(product.id(), user.id(), quantity);
-        Self { reserve, product, user, id: None, note: Vec::new() }
+        Self { reserve, product, user, id: None, note: Vec::new(), trace: None }
     }
 
     /// Like [`Reserve::unmarked`].
     pub fn unmarked(id: ReservationKey, product: ProductKey, user: UserKey, quantity: u32) -> Self {
         let reserve = Reserve::unmarked(id.id(), product.id(), user.id(), quantity);
-        Self { reserve, product, user, id: Some(id), note: Vec::new() }
+        Self { reserve, product, user, id: Some(id), note: Vec::new(), trace: None }
     }
 
     /// Like [`Reserve::with_id`]. A text has no time, so it makes retries safe only while the
@@ -53,6 +54,11 @@ impl NamedReserve {
     /// Adds up to 256 bytes that each event of the reservation has. A repeat keeps the first note.
     pub fn with_note(self, note: impl Into<Vec<u8>>) -> Self {
         Self { note: note.into(), ..self }
+    }
+
+    /// Like [`Client::traced`](crate::Client::traced), for one order in a batch of many buyers.
+    pub fn traced(self, trace: impl Into<Option<TraceParent>>) -> Self {
+        Self { trace: trace.into(), ..self }
     }
 
     /// Like [`Reserve::with_ticket`].
@@ -103,7 +109,7 @@ impl NamedReserve {
     pub(crate) fn as_before_texts(&self) -> Option<Reserve> {
         let texts = self.texts();
         let product = ProductKey::padded_number(texts.product)?;
-        (TextFields { product: &[], ..texts })
+        (TextFields { product: &[], trace: None, ..texts })
             .is_empty()
             .then_some(Reserve { product, ..self.reserve })
     }
@@ -112,7 +118,7 @@ impl NamedReserve {
 impl From<Reserve> for NamedReserve {
     fn from(reserve: Reserve) -> Self {
         let (product, user) = (reserve.product.into(), reserve.user.into());
-        Self { reserve, product, user, id: None, note: Vec::new() }
+        Self { reserve, product, user, id: None, note: Vec::new(), trace: None }
     }
 }
 
@@ -130,7 +136,7 @@ impl IdempotentRequest for NamedReserve {
         let id = self.id.as_ref().and_then(ReservationKey::text);
         let [product, user, id] =
             [self.product.text(), self.user.text(), id].map(|text| text.unwrap_or("").as_bytes());
-        TextFields { product, user, id, note: &self.note, order: &[] }
+        TextFields { product, user, id, note: &self.note, order: &[], trace: self.trace.as_ref() }
     }
 
     fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {

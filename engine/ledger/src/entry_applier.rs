@@ -131,22 +131,32 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         let may_have_texts = match source {
             TextSource::None => false,
             TextSource::Command => !self.texts.is_empty(),
-            TextSource::Record(_) => !self.ledger.records.texts.is_unused(),
+            TextSource::Record(_) => {
+                !self.ledger.records.texts.is_unused() || self.texts.trace.is_some()
+            }
         };
         if may_have_texts || product.extras.is_some() {
-            self.emit_texts(product_slot, source);
+            // Any command can sweep the due holds of other buyers. A restock belongs to no buyer.
+            let is_traced = match change {
+                LedgerChange::Expired => fault::is_on(Mutant::ExpiryHasTrace),
+                other => !matches!(other, LedgerChange::Restocked),
+            };
+            self.emit_texts(product_slot, source, is_traced);
         }
         sequence
     }
 
     #[inline(never)]
-    fn emit_texts(&mut self, product_slot: u32, source: TextSource) {
+    fn emit_texts(&mut self, product_slot: u32, source: TextSource, is_traced: bool) {
         let others = match source {
             TextSource::None => TextFields::NONE,
             TextSource::Command => self.texts,
-            TextSource::Record(slot) => self.ledger.records.texts.get(slot),
+            TextSource::Record(slot) => {
+                TextFields { trace: self.texts.trace, ..self.ledger.records.texts.get(slot) }
+            }
         };
-        let texts = TextFields { product: self.ledger.products.get(product_slot).name(), ..others };
+        let product = self.ledger.products.get(product_slot).name();
+        let texts = TextFields { product, trace: others.trace.filter(|_| is_traced), ..others };
         if !texts.is_empty() {
             self.effects.on_event_texts(texts);
         }

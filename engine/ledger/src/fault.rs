@@ -88,6 +88,8 @@ mutants! {
     PaddedNameIsNumber = "padded_name_is_number";
     /// The event of an ended hold lacks its texts.
     EventLosesTexts = "event_loses_texts";
+    /// An expiry gets the trace of the buyer whose request has swept it.
+    ExpiryHasTrace = "expiry_has_trace";
     /// A count does not subtract the sales since its moment, so units are sold twice.
     CountIgnoresSales = "count_ignores_sales";
     /// A delayed count replaces a newer one.

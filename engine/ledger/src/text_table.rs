@@ -59,8 +59,9 @@ impl<const N: usize> TextTable<N> {
         }
     }
 
-    /// Stores the texts of a row that has none.
+    /// Stores the texts of a row that has none, without their trace.
     pub(super) fn insert(&mut self, slot: u32, texts: TextFields<'_>) {
+        let texts = texts.without_trace();
         if texts.is_empty() {
             return;
         }
@@ -112,6 +113,9 @@ impl<const N: usize> TextTable<N> {
     pub(super) fn load(&mut self, first: u32, rows: usize, appendix: &[u8]) -> bool {
         let Ok(list) = TextList::decode(appendix, rows) else { return false };
         if !list.is_empty() {
+            if (0..rows).any(|row| list.get(row).trace.is_some()) {
+                return false;
+            }
             (first..).zip(0..rows).for_each(|(slot, row)| self.insert(slot, list.get(row)));
         }
         list.is_empty() == appendix.is_empty()

@@ -14,10 +14,12 @@
 //! - `input` and `output`: what they read, and what they print
 //! - `server_client` and `ops_client` connect to the client port and the ops port, with
 //!   `credentials`
+//! - `connector`: the flags, the progress and the metrics of sinks and relays
 //! - `first_release`: the old names of commands and flags
 
 mod admission;
 mod cluster;
+mod connector;
 mod credentials;
 pub mod demo;
 mod first_release;

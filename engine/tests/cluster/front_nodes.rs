@@ -20,7 +20,7 @@ use crate::harness::{ClusterHarness, ServerHarness, TIMEOUT, run, seed};
 use crate::http_port::client::HttpClient;
 use crate::redis_failover::{RedisSale, RepeatingClient, exchange};
 
-async fn start(dir: &Path, server: &str, flags: &str) -> Result<FrontProcess, LaunchError> {
+pub async fn start(dir: &Path, server: &str, flags: &str) -> Result<FrontProcess, LaunchError> {
     let launch = FrontLaunch {
         binary: env!("CARGO_BIN_EXE_sluice").into(),
         server: server.to_owned(),

@@ -35,4 +35,5 @@ mod sales;
 mod single_node;
 mod stale_answers;
 mod statements;
+mod traces;
 mod warnings;

@@ -25,6 +25,7 @@ mod bans;
 mod capacity;
 mod catch_up;
 mod checkout;
+mod connector_flags;
 mod destination_tls;
 mod digest;
 mod http_tools;

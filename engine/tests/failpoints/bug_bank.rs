@@ -138,6 +138,7 @@ const BANK: &[(&str, BugCheck)] = &[
     ("texts_not_compared", Test("ledger", TEXTS)),
     ("padded_name_is_number", Test("ledger", TEXTS)),
     ("event_loses_texts", Test("ledger", TEXTS)),
+    ("expiry_has_trace", Test("ledger", TEXTS)),
     ("count_ignores_sales", Test("ledger", TEXTS)),
     ("older_count_accepted", Test("ledger", TEXTS)),
     ("shortfall_not_paid", Test("ledger", TEXTS)),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use sluice_client::{Client, EventKind, GroupSettings, ProductTerms, ReservationId, Start};
 use sluice_testkit::{NatsServer, PostgresServer, TestServer, sample_checkout, until};
 
-use super::{answer, binaries};
+use super::{TRACE, answer, binaries};
 use crate::destinations::ConsumerProcess;
 use crate::harness::{ClusterHarness, run, seed};
 use crate::recorded::assert_subset;
@@ -165,7 +165,8 @@ impl ConnectedShop {
     async fn extend_new_hold(&self, user: u64) -> ExtendedHold {
         let id = ReservationId(user.into());
         let deadline_ms = async || self.client.reservation(id).await.unwrap().unwrap().deadline_ms;
-        self.answer(format!("reserve {PRODUCT} --user {user} --id {id}")).await;
+        self.answer(format!("reserve {PRODUCT} --user {user} --id {id} --traceparent {TRACE}"))
+            .await;
         let first_deadline_ms = deadline_ms().await;
         self.answer(format!("extend {id} --until +20m")).await;
         let deadline_ms = deadline_ms().await;

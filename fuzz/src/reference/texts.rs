@@ -1,7 +1,7 @@
 //! The texts that follow the items of a request in version 2.
 
-/// The texts of one item: product, user, id, note and order.
-pub type ItemTexts = [Vec<u8>; 5];
+/// The texts of one item: product, user, id, note, order and trace.
+pub type ItemTexts = [Vec<u8>; 6];
 
 /// The bytes of the fifth text before the name of the order.
 pub const LINK_LEN: usize = 24;
@@ -9,7 +9,7 @@ pub const LINK_LEN: usize = 24;
 /// Which of the five texts the items of a request may have.
 pub fn allowed(kind: u8) -> [bool; 5] {
     match kind {
-        0x3a => [true; 5],
+        0x2e | 0x3a => [true; 5],
         0x10 | 0x16 | 0x17 | 0x1a | 0x1b => [true, true, true, true, false],
         0x2a => [true, true, true, false, true],
         0x15 | 0x20 | 0x27 | 0x29 => [true, false, false, false, false],
@@ -27,10 +27,10 @@ pub fn parse(kind: u8, count: u16, mut bytes: &[u8]) -> Option<Vec<ItemTexts>> {
     }
     for item in &mut items {
         let lengths = bytes.split_off(..5)?;
-        let has_order = lengths[4] >= 0x80;
+        let (has_order, has_trace) = (lengths[4] >= 0x80, lengths[4] & 0x40 != 0);
         let lengths = [&lengths[..1], &lengths[1..2], &lengths[2..3], &lengths[3..]];
         for (field, length) in lengths.into_iter().enumerate() {
-            let text = bytes.split_off(..super::number(length) as usize % 0x8000)?;
+            let text = bytes.split_off(..super::number(length) as usize % 0x4000)?;
             let is_accepted = allowed(kind)[field] && is_valid(field, text);
             if !text.is_empty() && !is_accepted {
                 return None;
@@ -44,6 +44,11 @@ pub fn parse(kind: u8, count: u16, mut bytes: &[u8]) -> Option<Vec<ItemTexts>> {
                 return None;
             }
             item[4] = order.to_vec();
+        }
+        if has_trace {
+            let is_allowed =
+                matches!(kind, 0x10..=0x12 | 0x16..=0x18 | 0x1a..=0x1c | 0x2a | 0x3a | 0x54);
+            item[5] = bytes.split_off(..25).filter(|_| is_allowed)?.to_vec();
         }
     }
     bytes.is_empty().then_some(items)

@@ -2,8 +2,10 @@
 
 use std::fmt;
 
+use zerocopy::{FromBytes, IntoBytes};
+
 use super::key::{plain_number, plain_uuid};
-use super::{as_name, check_name};
+use super::{TraceParent, as_name, check_name};
 use crate::DecodeError;
 use crate::basket::OrderLink;
 use crate::limits::{NAME_MAX, NOTE_MAX};
@@ -14,10 +16,14 @@ const LENGTHS_LEN: usize = 5;
 const HAS_ORDER: u16 = 1 << 15;
 const ORDER_MAX: usize = size_of::<OrderLink>() + NAME_MAX;
 
-/// The most bytes of one entry.
-pub const TEXTS_LEN_MAX: usize = LENGTHS_LEN + 3 * NAME_MAX + NOTE_MAX + 1 + ORDER_MAX;
+/// The bit that announces the trace, which ends the entry.
+const HAS_TRACE: u16 = 1 << 14;
+const TRACE_LEN: usize = size_of::<TraceParent>();
 
-/// A set of the five texts.
+/// The most bytes of one entry.
+pub const TEXTS_LEN_MAX: usize = LENGTHS_LEN + 3 * NAME_MAX + NOTE_MAX + 1 + ORDER_MAX + TRACE_LEN;
+
+/// A set of the five texts and the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TextKinds(u8);
 
@@ -26,13 +32,25 @@ impl TextKinds {
     pub const PRODUCT: Self = Self(1);
     pub const USER: Self = Self(2);
     pub const ID: Self = Self(4);
-    pub const REQUEST: Self = Self(15);
-    pub const RETURN: Self = Self(23);
-    pub const ALL: Self = Self(31);
+    pub const REQUEST: Self = Self(15 | Self::TRACE);
+    pub const RETURN: Self = Self(23 | Self::TRACE);
+    pub const TRACED_USER: Self = Self(2 | Self::TRACE);
+    pub const TRACED_ID: Self = Self(4 | Self::TRACE);
+    /// What the ledger stores with a reservation.
+    pub const STORED: Self = Self(31);
+    /// What an event can have.
+    pub const ALL: Self = Self(31 | Self::TRACE);
+    const TRACE: u8 = 32;
+
+    /// Whether a request with these texts takes the trace of its caller. A nak does not: it returns
+    /// that of its event.
+    pub fn is_traced(self) -> bool {
+        self.0 & Self::TRACE != 0 && self != Self::ALL
+    }
 
     /// The names of the texts in this set.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
-        let names = ["product", "user", "id", "note", "order"].into_iter().zip(0..);
+        let names = ["product", "user", "id", "note", "order", "trace"].into_iter().zip(0..);
         names.filter(move |(_, bit)| self.0 >> bit & 1 == 1).map(|(name, _)| name)
     }
 }
@@ -47,28 +65,39 @@ pub struct TextFields<'a> {
     pub note: &'a [u8],
     /// An [`OrderLink`], and then the name of its order.
     pub order: &'a [u8],
+    /// It passes from a request to its events. No record stores it, and no repeat compares it.
+    pub trace: Option<&'a TraceParent>,
 }
 
 impl<'a> TextFields<'a> {
-    pub const NONE: Self = Self { product: &[], user: &[], id: &[], note: &[], order: &[] };
+    pub const NONE: Self =
+        Self { product: &[], user: &[], id: &[], note: &[], order: &[], trace: None };
 
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.product.len() | self.user.len() | self.id.len() | self.note.len() | self.order.len()
             == 0
+            && self.trace.is_none()
+    }
+
+    #[inline]
+    #[must_use]
+    pub fn without_trace(self) -> Self {
+        Self { trace: None, ..self }
     }
 
     #[inline]
     pub fn encoded_len(&self) -> usize {
         let names_len = self.product.len() + self.user.len() + self.id.len();
         let order_len = self.order.len() + usize::from(!self.order.is_empty());
-        LENGTHS_LEN + names_len + self.note.len() + order_len
+        LENGTHS_LEN + names_len + self.note.len() + order_len + self.trace.map_or(0, |_| TRACE_LEN)
     }
 
     #[inline]
     pub fn encode(&self, out: &mut Vec<u8>) {
         let has_order = if self.order.is_empty() { 0 } else { HAS_ORDER };
-        let [low, high] = (self.note.len() as u16 | has_order).to_le_bytes();
+        let has_trace = self.trace.map_or(0, |_| HAS_TRACE);
+        let [low, high] = (self.note.len() as u16 | has_order | has_trace).to_le_bytes();
         let [product, user, id] = [self.product, self.user, self.id].map(|text| text.len() as u8);
         out.extend_from_slice(&[product, user, id, low, high]);
         for text in [self.product, self.user, self.id, self.note] {
@@ -80,6 +109,9 @@ impl<'a> TextFields<'a> {
             out.push(self.order.len() as u8);
             out.extend_from_slice(self.order);
         }
+        if let Some(trace) = self.trace {
+            out.extend_from_slice(trace.as_bytes());
+        }
     }
 
     /// Returns the first entry, and the bytes after it. `None` if it is incomplete, or a text is
@@ -88,22 +120,24 @@ impl<'a> TextFields<'a> {
     pub fn decode(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
         let (&[product, user, id, low, high], rest) = bytes.split_first_chunk()?;
         let last_length = u16::from_le_bytes([low, high]);
-        let note = usize::from(last_length & !HAS_ORDER);
+        let note = usize::from(last_length & !(HAS_ORDER | HAS_TRACE));
         if usize::from(product.max(user).max(id)) > NAME_MAX || note > NOTE_MAX {
             return None;
         }
         let (product, rest) = rest.split_at_checked(product.into())?;
         let (user, rest) = rest.split_at_checked(user.into())?;
         let (id, rest) = rest.split_at_checked(id.into())?;
-        let (note, rest) = rest.split_at_checked(note)?;
-        let fields = Self { product, user, id, note, order: &[] };
-        if last_length & HAS_ORDER == 0 {
-            return Some((fields, rest));
+        let (note, mut rest) = rest.split_at_checked(note)?;
+        let mut fields = Self { product, user, id, note, order: &[], trace: None };
+        if last_length & HAS_ORDER != 0 {
+            let len = usize::from(*rest.split_off_first()?);
+            let is_valid = (size_of::<OrderLink>()..=ORDER_MAX).contains(&len);
+            fields.order = rest.split_off(..len).filter(|_| is_valid)?;
         }
-        let (len, rest) = rest.split_first()?;
-        let (order, rest) = rest.split_at_checked((*len).into())?;
-        let is_valid = (size_of::<OrderLink>()..=ORDER_MAX).contains(&order.len());
-        is_valid.then_some((Self { order, ..fields }, rest))
+        if last_length & HAS_TRACE != 0 {
+            fields.trace = Some(TraceParent::ref_from_bytes(rest.split_off(..TRACE_LEN)?).ok()?);
+        }
+        Some((fields, rest))
     }
 
     /// The link of a line of a basket or of a return, and the name of its order.
@@ -116,7 +150,9 @@ impl<'a> TextFields<'a> {
     fn has_only(&self, allowed: TextKinds) -> bool {
         let present = [self.order, self.note, self.id, self.user, self.product]
             .iter()
-            .fold(0, |bits, text| bits << 1 | u8::from(!text.is_empty()));
+            .fold(u8::from(self.trace.is_some()), |bits, text| {
+                bits << 1 | u8::from(!text.is_empty())
+            });
         present & !allowed.0 == 0
     }
 
@@ -158,6 +194,9 @@ impl fmt::Debug for TextFields<'_> {
         }
         if let Some((link, name)) = self.link() {
             out.field("order", &(link, String::from_utf8_lossy(name)));
+        }
+        if let Some(trace) = self.trace {
+            out.field("trace", trace);
         }
         out.finish()
     }

@@ -7,7 +7,7 @@ use sluice_protocol::operation::Operation;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{
     DecodeError, FrameType, HEADER_LEN, ProductKey, ReservationId, ReservationKey, TextError,
-    UserKey,
+    Texts, TraceParent, UserKey,
 };
 
 /// Parses a frame with `count` items of zeros, and these bytes after them.
@@ -29,7 +29,8 @@ fn parse(
 fn each_item_has_one_entry() {
     let bytes = b"\0\0\0\0\0\x03\x02\x01\x02\0SKUme7\xff\0\0\0\0\0\0";
     let list = parse(Operation::Reserve, 2, 3, bytes).unwrap();
-    let texts = TextFields { product: b"SKU", user: b"me", id: b"7", note: b"\xff\0", order: b"" };
+    let texts =
+        TextFields { product: b"SKU", user: b"me", id: b"7", note: b"\xff\0", ..TextFields::NONE };
     assert_eq!([0, 1, 2].map(|item| list.get(item)), [TextFields::NONE, texts, TextFields::NONE]);
     let mut encoded = Vec::new();
     list.encode(3, &mut encoded);
@@ -123,4 +124,38 @@ fn the_ids_of_lines_are_the_documented_hashes() {
     assert_eq!(line_id(order, 2, 1).to_string(), "d3a688821a6182e3a257bcb4199c167f");
     assert_eq!(line_id(order, 1000, 900).to_string(), "c11c00885f8b81bf8f0567899eace33c");
     assert!(crate::page::text().contains(&format!("`{}`", line_id(order, 1, 2))));
+}
+
+#[test]
+fn bit_14_of_the_last_length_announces_the_trace() {
+    let bytes = b"\0\0\x01\0\x40R0123456789:;<=>?@ABCDEFG\x01";
+    let text = "00-303132333435363738393a3b3c3d3e3f-4041424344454647-01";
+    let list = parse(Operation::Confirm, 2, 1, bytes).unwrap();
+    assert_eq!(Texts::from(list.get(0)).traceparent().unwrap().to_string(), text);
+    let mut encoded = Vec::new();
+    TextFields { id: b"R", trace: Some(&text.parse().unwrap()), ..TextFields::NONE }
+        .encode(&mut encoded);
+    assert_eq!(encoded, bytes);
+    assert_eq!(parse(Operation::Confirm, 2, 1, &bytes[..30]), Err(DecodeError::BadText));
+    assert_eq!(parse(Operation::Restock, 2, 1, bytes), Err(DecodeError::BadText));
+    let zeros = parse(Operation::Confirm, 2, 1, &[&bytes[..6], &[0; 25]].concat()).unwrap();
+    assert_eq!(Texts::from(zeros.get(0)).traceparent(), None);
+}
+
+#[test]
+fn a_traceparent_is_read_by_the_rules_of_the_w3c() {
+    let fill = |form: &str| form.replace('T', &"4b".repeat(16)).replace('P', "00f067aa0ba902b7");
+    let read = |form: &str| fill(form).parse().ok().map(|it: TraceParent| it.to_string());
+    for (form, expected) in [
+        ("00-T-P-00", "00-T-P-00"),
+        (" \t00-T-P-ff\t ", "00-T-P-ff"),
+        ("01-T-P-01", "00-T-P-01"),
+        ("fe-T-P-ff-more", "00-T-P-03"),
+    ] {
+        assert_eq!(read(form), Some(fill(expected)));
+    }
+    let invalid = "ff-T-P-01 00-T-P-01- 00-T-P-01,00-T-P-01 01-T-P-01.x 00-T-P-0A 00-T-P-+1 00-T-P-1 \
+        0g-T-P-01 00_T-P-01 00-T_P-01 00-T-P_01 00-P-T-01 00-T-P-é 00-T-0000000000000000-01 \
+        00-00000000000000000000000000000000-P-01 ";
+    invalid.split(' ').for_each(|form| assert_eq!(read(form), None, "{form}"));
 }

@@ -1,5 +1,8 @@
 //! Tests of the handshake: the hello of the client, and the welcome of the server.
 
+use sluice_protocol::request::ReservationIdItem;
+use sluice_protocol::text::{TextFields, TraceParent};
+
 use super::*;
 
 #[test]
@@ -109,5 +112,20 @@ fn a_request_is_never_sent_in_a_version_that_lacks_it() {
             };
             assert_eq!((out.len(), receiver.cancel().unwrap_err()), expected, "{operation:?}");
         }
+    }
+}
+
+#[test]
+fn a_server_of_version_1_gets_a_request_without_its_trace() {
+    let item = [ReservationIdItem::new(1_u128.into())];
+    for (version, id, len) in [(1, "", HEADER_LEN + 24), (2, "", HEADER_LEN + 54), (1, "a", 0)] {
+        let mut fixture = SessionFixture::new();
+        fixture.session = ClientSession::new(ServerLimits { version, ..LIMITS }, REPLY_GRACE);
+        let texts = TextFields { id: id.as_bytes(), ..TextFields::NONE };
+        let mut request = CallRequest::new(RequestItems::Confirm(&item), texts);
+        request.add_trace(&TraceParent::from_wire([1; 25]));
+        let (_receiver, mut out) = (fixture.call(request), Vec::new());
+        fixture.session.write_calls(&mut fixture.send_queues, fixture.now, &mut out);
+        assert_eq!(out.len(), len);
     }
 }

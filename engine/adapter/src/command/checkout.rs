@@ -15,7 +15,7 @@ use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use super::reserve::{HoldValue, two_notes};
 use super::values::{
     FlagValue, IdValue, InputValue, ListValue, NoteBase64Value, NoteValue, ProductValue,
-    QuantityValue, TicketValue, UserValue, VersionValue,
+    QuantityValue, TicketValue, TraceValue, UserValue, VersionValue,
 };
 
 type ItemsValue = ListValue<ItemInput, 1, BASKET_LINES_MAX>;
@@ -49,6 +49,8 @@ pub struct BasketInput<Version, Hold> {
     note_base64: Option<NoteBase64Value>,
     /// Whether the units are sold at once.
     confirm: Option<FlagValue>,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
 }
 
 impl BasketInput<(), Option<HoldValue>> {
@@ -100,6 +102,8 @@ pub struct ReturnInput {
     write_off: Option<FlagValue>,
     /// Whether the units still count towards the limits of the buyer.
     keep_limit: Option<FlagValue>,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
 }
 
 impl ReturnInput {

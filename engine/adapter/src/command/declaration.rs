@@ -43,6 +43,11 @@ pub(crate) struct CommandDeclaration {
 }
 
 impl CommandDeclaration {
+    /// Whether the input has the field `traceparent`.
+    pub(crate) fn is_traced(&self) -> bool {
+        self.basis.operation().is_some_and(|it| it.declaration().item_texts.is_traced())
+    }
+
     pub(crate) fn is_read_only(&self) -> bool {
         self.basis.operation().is_none_or(|it| !matches!(it.declaration().effect, Effect::Write(_)))
     }

@@ -43,6 +43,7 @@ impl AdapterCommand {
             Self::Reserve(ReserveInput::Plain(reserve)) => visit_reserve(reserve, visit),
             Self::Reserve(ReserveInput::Named(order)) => visit_order(order, visit),
             Self::Confirm(it) => visit_texts(&it.id, it.product.as_ref(), |texts| {
+                let texts = TextFields { trace: it.traceparent.0.as_ref(), ..texts };
                 let id = it.id.0.id();
                 match it.version.get().map(|version| VersionItem::new(id, version)) {
                     Some(item) => visit(RequestItems::ConfirmVersion(&[item]), texts),
@@ -50,6 +51,7 @@ impl AdapterCommand {
                 }
             }),
             Self::Cancel(it) => visit_texts(&it.id, it.product.as_ref(), |texts| {
+                let texts = TextFields { trace: it.traceparent.0.as_ref(), ..texts };
                 let item = ReservationIdItem::with_reason(it.id.0.id(), it.reason.get());
                 visit(RequestItems::Cancel(&[item]), texts);
             }),

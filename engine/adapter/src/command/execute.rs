@@ -5,7 +5,7 @@ use futures_util::future::{join_all, join3};
 use sluice_access::AUDIT_TARGET;
 use sluice_access::accounts::Login;
 use sluice_access::role::{ALL_GROUPS, Account, Permission};
-use sluice_client::{Client, HoldOutcome, ReserveOutcome};
+use sluice_client::{Client, HoldOutcome, ReserveOutcome, TraceParent};
 use sluice_json::views::with_finality;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::outcome::Outcome;
@@ -20,6 +20,20 @@ impl AdapterCommand {
     /// Whether the audit log records the command.
     pub(crate) fn is_audited(&self) -> bool {
         self.basis().operation().is_some_and(|operation| operation.declaration().is_audited())
+    }
+
+    /// The trace for the client. That of a reserve is part of its request.
+    fn trace(&self) -> Option<TraceParent> {
+        match self {
+            Self::Extend(it) => it.traceparent.0,
+            Self::Confirm(it) => it.traceparent.0,
+            Self::Cancel(it) => it.traceparent.0,
+            Self::ReserveBasket(it) => it.traceparent.0,
+            Self::ChangeItems(it) => it.traceparent.0,
+            Self::ReturnUnits(it) => it.traceparent.0,
+            Self::JoinLine(it) => it.traceparent.0,
+            _ => None,
+        }
     }
 }
 
@@ -47,6 +61,8 @@ async fn execute_with(
     if is_logged {
         tracing::info!(target: AUDIT_TARGET, %account, ?command, "an operator sent a change");
     }
+    let traced = command.trace().map(|trace| client.traced(trace));
+    let client = traced.as_ref().unwrap_or(client);
     let (Ok(mut reply) | Err(mut reply)) = command.call(context, client).await;
     if let Some(operation) = command.basis().operation() {
         reply = reply.explain_full(operation);

@@ -19,7 +19,7 @@ use super::checkout::ItemInput;
 use super::reply::{AdapterReply, AdapterResult};
 use super::values::{
     BeaconBytesValue, CountValue, FlagValue, InputValue, ListValue, MillisValue, Or, PlaceValue,
-    QuantityValue, RoundValue, SaleValue, SourceValue, TierValue, TimeValue, UserValue,
+    QuantityValue, RoundValue, SaleValue, SourceValue, TierValue, TimeValue, TraceValue, UserValue,
 };
 use crate::context::AdapterContext;
 
@@ -93,6 +93,8 @@ pub struct JoinLineInput {
     /// The number of the user, or a name of up to 128 bytes.
     pub user: UserValue,
     pub(super) tier: Or<TierValue, 0>,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
 }
 
 /// A user who wants a ticket.

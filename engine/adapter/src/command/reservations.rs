@@ -11,7 +11,9 @@ use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus;
 
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
-use super::values::{AnyCount, IdValue, InputValue, Or, ProductValue, TimeValue, VersionValue};
+use super::values::{
+    AnyCount, IdValue, InputValue, Or, ProductValue, TimeValue, TraceValue, VersionValue,
+};
 
 /// A reservation.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -31,6 +33,8 @@ pub struct ConfirmInput {
     pub(super) product: Option<ProductValue>,
     /// The version that was paid. If the order has another one, nothing is sold. Default: any.
     pub(super) version: Option<VersionValue<1>>,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
 }
 
 /// A hold, and its new deadline.
@@ -42,6 +46,8 @@ pub struct ExtendInput {
     pub(super) product: Option<ProductValue>,
     /// When the hold expires at the earliest.
     pub(super) deadline_ms: TimeValue,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
 }
 
 /// A reservation, and why it ends.
@@ -53,6 +59,8 @@ pub struct CancelInput {
     pub(super) product: Option<ProductValue>,
     /// A code that your application defines.
     pub(super) reason: Or<AnyCount, 0>,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
 }
 
 pub(super) async fn confirm(client: &Client, input: &ConfirmInput) -> AdapterResult {

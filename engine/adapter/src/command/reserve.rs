@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use sluice_client::{Client, NamedReserve, ProductKey, ReservationId, Reserve, UserKey};
+use sluice_client::{
+    Client, NamedReserve, ProductKey, ReservationId, Reserve, TraceParent, UserKey,
+};
 use sluice_input::plain_digits;
 use sluice_json::views::with_finality;
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
@@ -18,7 +20,7 @@ use sluice_protocol::report::{ReportStatus, refusal};
 use super::reply::{AdapterReply, AdapterResult};
 use super::values::{
     IdValue, InputValue, MillisValue, NoteBase64Value, NoteValue, ProductValue, QuantityValue,
-    TicketValue, UserValue,
+    TicketValue, TraceValue, UserValue,
 };
 
 pub(super) type HoldValue = MillisValue<1, HOLD_AGE_MS_MAX>;
@@ -30,7 +32,7 @@ pub(super) type HoldValue = MillisValue<1, HOLD_AGE_MS_MAX>;
 pub enum ReserveInput {
     /// A request without a text.
     Plain(Reserve),
-    /// A request with a text or a note. The box keeps all commands small.
+    /// A request with a text, a note or a trace. The box keeps all commands small.
     Named(Box<NamedReserve>),
     /// A request with both `note` and `note_base64`, which is refused.
     TwoNotes(ReservationId),
@@ -48,6 +50,8 @@ struct ReserveFields {
     hold_ms: Option<HoldValue>,
     note: Option<NoteValue>,
     note_base64: Option<NoteBase64Value>,
+    #[schemars(skip)]
+    traceparent: TraceValue,
 }
 
 impl ReserveInput {
@@ -103,7 +107,7 @@ impl ReserveInput {
 impl ReserveFields {
     fn from_words(words: &[&[u8]]) -> Option<Self> {
         let [product, id, user, quantity, options @ ..] = words else { return None };
-        let (mut ticket, mut hold_ms, mut note) = (None, None, None);
+        let (mut ticket, mut hold_ms, mut note, mut trace) = (None, None, None, None);
         for option in options.chunks(2) {
             let [keyword, word] = option else { return None };
             let is = |name: &[u8]| keyword.eq_ignore_ascii_case(name);
@@ -113,6 +117,8 @@ impl ReserveFields {
                 hold_ms = Some(HoldValue::from_word(word)?);
             } else if is(b"NOTE") && note.is_none() {
                 note = Some(NoteValue::from_word(word)?);
+            } else if is(b"TRACEPARENT") && trace.is_none() {
+                trace = Some(TraceParent::from_header(word));
             } else {
                 return None;
             }
@@ -126,6 +132,7 @@ impl ReserveFields {
             hold_ms,
             note,
             note_base64: None,
+            traceparent: TraceValue(trace.flatten()),
         })
     }
 }
@@ -140,14 +147,20 @@ impl From<ReserveFields> for ReserveInput {
         };
         let (quantity, ticket) = (fields.quantity.get(), fields.ticket.get());
         let hold = fields.hold_ms.get().map(|ms| Duration::from_millis(ms.into()));
-        if note.is_empty() && id.text().or(product.text()).or(user.text()).is_none() {
+        let trace = fields.traceparent.0;
+        if note.is_empty()
+            && trace.is_none()
+            && id.text().or(product.text()).or(user.text()).is_none()
+        {
             let request = Reserve::unmarked(id.id(), product.id(), user.id(), quantity);
             return Self::Plain(
                 ticket.into_iter().fold(request.hold_for(hold), Reserve::with_ticket),
             );
         }
-        let order =
-            NamedReserve::unmarked(id, product, user, quantity).hold_for(hold).with_note(note);
+        let order = NamedReserve::unmarked(id, product, user, quantity)
+            .hold_for(hold)
+            .with_note(note)
+            .traced(trace);
         Self::Named(Box::new(ticket.into_iter().fold(order, NamedReserve::with_ticket)))
     }
 }

@@ -73,25 +73,27 @@ commands! { |context, client, it|
     /// Hold units of a product for a user
     Reserve(ReserveInput): Sends(Op::Reserve);
         http "POST /v1/reservations" => RESERVATION;
-        redis "RESERVE product id user quantity [TICKET ticket] [HOLD_MS hold_ms] [NOTE note]",
-            Reservation(it.id());
+        redis "RESERVE product id user quantity [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
+            [TRACEPARENT traceparent]", Reservation(it.id());
         call reserve(client, it).await?;
     /// Move the deadline of a hold to a later time
     Extend(ExtendInput): Sends(Op::Extend);
         http "POST /v1/reservations/{id}/extend" => RESERVATION;
-        redis "EXTEND product id deadline_ms", Reservation(it.id.0.id());
+        redis "EXTEND product id deadline_ms [TRACEPARENT traceparent]", Reservation(it.id.0.id());
         call client.extend_order(
             checked_id(client, &it.id, it.product.as_ref()).await?, it.deadline_ms.get()
         ).await?.report();
     /// Sell the units of a reservation
     Confirm(ConfirmInput): Sends(Op::Confirm);
         http "POST /v1/reservations/{id}/confirm" => RESERVATION;
-        redis "CONFIRM product id [VERSION version]", Reservation(it.id.0.id());
+        redis "CONFIRM product id [VERSION version] [TRACEPARENT traceparent]",
+            Reservation(it.id.0.id());
         call confirm(client, it).await?;
     /// Free the units of a reservation
     Cancel(CancelInput): Sends(Op::Cancel);
         http "POST /v1/reservations/{id}/cancel" => RESERVATION;
-        redis "CANCEL product id [REASON reason]", Reservation(it.id.0.id());
+        redis "CANCEL product id [REASON reason] [TRACEPARENT traceparent]",
+            Reservation(it.id.0.id());
         call client.cancel_order(
             checked_id(client, &it.id, it.product.as_ref()).await?, it.reason.get()
         ).await?.report();
@@ -110,13 +112,15 @@ commands! { |context, client, it|
     ReserveBasket(Box<BasketInput<(), Option<HoldValue>>>): Sends(Op::ReserveBasket);
         http "POST /v1/baskets" => BASKET;
         redis "ORDER id RESERVE user [ITEM items: product quantity]... [TICKET ticket] \
-            [HOLD_MS hold_ms] [NOTE note] [CONFIRM confirm]", Reservation(it.id.0.id());
+            [HOLD_MS hold_ms] [NOTE note] [CONFIRM confirm] [TRACEPARENT traceparent]",
+            Reservation(it.id.0.id());
         call it.reserve(client).await?;
     /// Replace the items of a hold
     ChangeItems(Box<BasketInput<VersionValue<2>, ()>>): Sends(Op::ReserveBasket);
         http "PUT /v1/reservations/{id}/items" => BASKET;
         redis "ORDER id CHANGE user version [ITEM items: product quantity]... [TICKET ticket] \
-            [NOTE note] [CONFIRM confirm]", Reservation(it.id.0.id());
+            [NOTE note] [CONFIRM confirm] [TRACEPARENT traceparent]",
+            Reservation(it.id.0.id());
         call it.change(client).await?;
     /// Read an order with all its items
     ShowOrder(ReservationInput): Sends(Op::QueryReservation);
@@ -127,7 +131,7 @@ commands! { |context, client, it|
     ReturnUnits(Box<ReturnInput>): Sends(Op::Return);
         http "POST /v1/returns" => report(&["sequence", "repeated"], &["returned", "folded"]);
         redis "ORDER order RETURN id [ITEM items: product quantity]... [USER user] \
-            [WRITE_OFF write_off] [KEEP_LIMIT keep_limit]";
+            [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
         call client.return_units(&it.to_return()).await?.report();
     /// List the reservations of a user
     ListUserReservations(LookupInput<UserValue, Option<ProductValue>>): Sends(Op::ListReservations);
@@ -289,7 +293,7 @@ commands! { |context, client, it|
     JoinLine(JoinLineInput): Sends(Op::JoinLine);
         http "POST /v1/sales/{sale}/line/join"
             => report(&["place", "late", "line_id", "tier", "joined_ms"], &["position"]);
-        redis "JOIN sale user [TIER tier]", WaitingUser(it.user.0.id());
+        redis "JOIN sale user [TIER tier] [TRACEPARENT traceparent]", WaitingUser(it.user.0.id());
         call client.join_line(it.sale.as_str(), &it.user.0, it.tier.get()).await?.report();
     /// Present a place: the status is admitted, or queueing while the user waits
     ClaimTicket(ClaimInput): Sends(Op::ClaimTicket);

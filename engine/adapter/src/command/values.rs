@@ -10,7 +10,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::de::{self, Deserialize, Deserializer, IntoDeserializer};
 use sluice_client::{
     BeaconSource, Bytes32, EventType, GroupName, KeySecret, Place, ProductKey, ReservationKey,
-    ReservationState, SaleName, Ticket, UserKey,
+    ReservationState, SaleName, Ticket, TraceParent, UserKey,
 };
 use sluice_protocol::limits::{BASKET_VERSION_MAX, NOTE_MAX, QUANTITY_MAX};
 
@@ -175,6 +175,17 @@ impl<T: InputValue> InputValue for Option<T> {
 
     fn get(self) -> Self::Inner {
         self.map(T::get)
+    }
+}
+
+/// A `traceparent`. An invalid one is none, as W3C Trace Context demands. It is in no schema,
+/// because the libraries for tracing add the header, and not the callers of a generated client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TraceValue(pub(crate) Option<TraceParent>);
+
+impl<'de> Deserialize<'de> for TraceValue {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Self(Option::<&[u8]>::deserialize(deserializer)?.and_then(TraceParent::from_header)))
     }
 }
 

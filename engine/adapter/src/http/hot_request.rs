@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use sluice_access::web_guard::WebRequest;
 use sluice_input::plain_digits;
 
-use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, path_field};
+use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, TRACE_HEADER, path_field};
 use super::text_forms::{read_id_header, read_segment};
 use crate::command::{AdapterCommand, Argument};
 
@@ -62,12 +62,12 @@ pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
         _ => return Err(Unusual),
     };
     let (route, in_path) = head.path.and_then(find_route).ok_or(Unusual)?;
-    let [host, origin, content_type, authorization, length, key] =
+    let [host, origin, content_type, authorization, length, key, trace] =
         read_headers(head.headers).ok_or(Unusual)?;
     let body_len = length.map_or(Some(0), plain_digits).filter(|len| *len <= PART_BYTES_MAX as u64);
     let len = head_len + body_len.ok_or(Unusual)? as usize;
     let body = bytes.get(head_len..len).ok_or(Incomplete)?;
-    let command = read_command(route, in_path, key, body).ok_or(Unusual)?;
+    let command = read_command(route, in_path, key, trace, body).ok_or(Unusual)?;
     let web = WebRequest { method: "POST", host, origin, content_type };
     Ok(HotRequest { command, web, authorization, len })
 }
@@ -89,9 +89,17 @@ fn find_route(path: &str) -> Option<(&'static HttpRoute, PathField<'_>)> {
 }
 
 /// `None` if one of these headers occurs twice, or if another one concerns the connection.
-fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]>; 6]> {
-    let names = ["host", "origin", "content-type", "authorization", "content-length", ID_HEADER];
-    let mut values = [None; 6];
+fn read_headers<'a>(headers: &[httparse::Header<'a>]) -> Option<[Option<&'a [u8]>; 7]> {
+    let names = [
+        "host",
+        "origin",
+        "content-type",
+        "authorization",
+        "content-length",
+        ID_HEADER,
+        TRACE_HEADER,
+    ];
+    let mut values = [None; 7];
     for header in headers {
         let is = |name: &&str| header.name.eq_ignore_ascii_case(name);
         let is_unusual = match names.iter().position(is) {
@@ -113,6 +121,7 @@ fn read_command(
     route: &HttpRoute,
     in_path: PathField<'_>,
     key: Option<&[u8]>,
+    trace: Option<&[u8]>,
     body: &[u8],
 ) -> Option<AdapterCommand> {
     let (name, text): (_, Cow<'_, str>) = match (in_path, route.has_id_header) {
@@ -128,6 +137,9 @@ fn read_command(
         return None;
     }
     fields.push((name, Argument::Text(&text)));
+    if let Some(trace) = trace.filter(|_| route.command.is_traced()) {
+        fields.push((TRACE_HEADER, Argument::Word(trace)));
+    }
     (route.command.parse)(&Argument::Object(fields)).ok()
 }
 
@@ -146,7 +158,9 @@ mod tests {
     #[test]
     fn hot_requests_and_their_mutations_have_the_command_that_hyper_gives() {
         let basket = r#"{"user":"a","items":[{"product":"b","quantity":2}],"confirm":true}"#;
+        let trace = "TraceParent: 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01\r\n";
         for request in [
+            post("reservations/a/confirm", trace, ""),
             post("reservations", "idempotency-key: order-1\r\nConnection: Keep-Alive\r\n", BODY),
             post("baskets", "Idempotency-Key: \"a b\"\r\n", basket),
             post("reservations/a%2Fb/confirm", "", ""),

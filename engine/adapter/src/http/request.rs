@@ -12,7 +12,7 @@ use serde_json::{Map, Value as Json};
 
 use super::connection;
 use super::problem::HttpProblem;
-use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, path_field};
+use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, TRACE_HEADER, path_field};
 use super::text_forms::{read_id_header, read_query_part, read_segment};
 use crate::command::{AdapterCommand, AdapterReply, ArgumentError, ReplyDelivery, check_names};
 
@@ -128,6 +128,11 @@ fn parameters(
         for value in head.headers.get_all(ID_HEADER) {
             found.push((ID_FIELD.to_owned(), read_id_header(value.as_bytes())));
         }
+    }
+    // Two such headers are invalid, so they are ignored too.
+    let mut traces = head.headers.get_all(TRACE_HEADER).iter();
+    if let (Some(value), None, true) = (traces.next(), traces.next(), route.command.is_traced()) {
+        found.push((TRACE_HEADER.into(), Some(String::from_utf8_lossy(value.as_bytes()).into())));
     }
     Ok(found)
 }

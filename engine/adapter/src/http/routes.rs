@@ -12,6 +12,9 @@ use crate::command::{COMMANDS, CommandDeclaration};
 pub(super) const ID_FIELD: &str = "id";
 pub(super) const ID_HEADER: &str = "Idempotency-Key";
 
+/// The name of the header, and of its field.
+pub(super) const TRACE_HEADER: &str = "traceparent";
+
 pub(super) static ROUTES: LazyLock<Vec<HttpRoute>> =
     LazyLock::new(|| COMMANDS.iter().map(HttpRoute::new).collect());
 

@@ -170,6 +170,8 @@ mod tests {
             (format!("7 {uuid} 18446744073709551616 1"), Some(false)),
             (format!("7 {uuid} 8 1 NOTE gift"), Some(false)),
             (format!("SKU 2026-1 {uuid} 2 NOTE a HOLD_MS 9 TICKET {ticket}"), Some(false)),
+            (format!("7 {uuid} 8 1 traceparent 00-{:032}-{:016}-01", 1, 2), Some(false)),
+            (format!("7 {uuid} 8 1 TRACEPARENT wrong"), Some(true)),
             ("7 123 8 1".to_owned(), Some(false)),
             ("7 123 8 1 NOTE a NOTE a".to_owned(), None),
             ("7 123 8 1 NOTE".to_owned(), None),

@@ -113,7 +113,7 @@ pub(crate) fn draws_command(item: &DrawsItem) -> LogCommand {
 /// The number of a named product does not count, because the server has chosen it.
 fn hash_items(items: impl Iterator<Item = (u64, u32)>, texts: &[Texts]) -> u64 {
     let items = items.zip(texts).map(|((number, quantity), texts)| {
-        let TextFields { product, user, id, note, order } = texts.fields();
+        let TextFields { product, user, id, note, order, .. } = texts.fields();
         (product.is_empty().then_some(number), quantity, [product, user, id, note, order])
     });
     hash_of(items.collect::<Vec<_>>())

@@ -93,7 +93,7 @@ impl LogCommand {
     /// Returns this command with its texts. If a reserve names its product, the number becomes 0,
     /// because the server has chosen it.
     pub fn with_texts(mut self, texts: TextFields<'_>) -> Self {
-        if !texts.is_empty() {
+        if !texts.without_trace().is_empty() {
             let mut hasher = DefaultHasher::new();
             [texts.product, texts.user, texts.id, texts.note].hash(&mut hasher);
             self.texts = Some(hasher.finish());

@@ -287,6 +287,8 @@ paths! {
     OtherText = "text: id of another text", true;
     /// Events were delivered with their texts.
     TextsDelivered = "text: delivered", true;
+    /// An event was delivered with the trace of its request.
+    TraceDelivered = "trace: delivered", true;
     /// A count named its moment.
     CountWithMoment = "count: with a moment", true;
     /// A count was refused because of its moment.

@@ -61,10 +61,12 @@ fn append(batches: &mut Vec<CommandBatch>, request: &ReplicaRequest) {
     }
 }
 
-/// Removes the texts of a request if they are only product numbers with leading zeros. Before the
-/// log can have names, such a text can only mean its number, as it did in earlier releases.
-fn replace_padded_numbers(request: &mut ReplicaRequest) {
-    let number = |texts: TextFields<'_>| match (TextFields { product: &[], ..texts }).is_empty() {
+/// Removes the texts of a request if they are only traces, and product numbers with leading zeros.
+/// Before the log can have texts, the request has the meaning that it had in earlier releases.
+fn remove_needless_texts(request: &mut ReplicaRequest) {
+    let number = |texts: TextFields<'_>| match (TextFields { product: &[], trace: None, ..texts })
+        .is_empty()
+    {
         true if texts.product.is_empty() => Some(None),
         true => ProductKey::padded_number(texts.product).map(Some),
         false => None,
@@ -79,6 +81,7 @@ fn replace_padded_numbers(request: &mut ReplicaRequest) {
         ReplicaOperation::Commands(CommandBatch::PutProduct(items)) if !numbers.is_empty() => {
             items.iter_mut().map(|item| &mut item.product).collect()
         }
+        _ if numbers.iter().all(Option::is_none) => Vec::new(),
         _ => return,
     };
     for (product, number) in products.into_iter().zip(numbers) {
@@ -137,7 +140,7 @@ impl ProposalQueue {
     /// Removes the requests that an entry of this format cannot contain.
     pub(super) fn remove_newer_than(&mut self, format: u8) -> VecDeque<Box<ReplicaRequest>> {
         if Formats::TEXTS_FROM > format && self.requests.iter().any(|it| !it.texts.is_empty()) {
-            self.requests.iter_mut().for_each(|request| replace_padded_numbers(request));
+            self.requests.iter_mut().for_each(|request| remove_needless_texts(request));
             self.bytes = self.requests.iter().map(|request| encoded_len(request)).sum();
         }
         let is_newer = |request: &ReplicaRequest| {

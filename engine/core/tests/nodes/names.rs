@@ -2,9 +2,9 @@
 
 use sluice_core::session::RequestItems;
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
-use sluice_protocol::request::PutProductItem;
+use sluice_protocol::request::{PutProductItem, ReservationIdItem};
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ProductId, Status};
+use sluice_protocol::{Answer, ProductId, ReservationId, Status, TraceParent};
 
 use crate::support::cluster::TestCluster;
 use crate::support::{TERMS, TestDisk, TestNode, reserve_item, status};
@@ -84,4 +84,22 @@ fn leading_zeros_find_an_old_product_during_an_upgrade_and_after_it() {
     assert_eq!(status(reserve(&mut cluster, "099", 4)), Status::UnknownProduct);
     assert_eq!([cluster.node(leader).free(1234), cluster.node(leader).tokens(1234)], [8, 8]);
     cluster.assert_replicas_equal();
+}
+
+#[test]
+fn a_trace_needs_no_upgrade() {
+    let mut cluster = TestCluster::new(3, u64::MAX);
+    cluster.kill(3);
+    cluster.put(1, 10);
+    let (leader, trace) = (cluster.leader(), TraceParent::from_wire([1; 25]));
+    for (items, name, expected) in [
+        (RequestItems::Reserve(&[reserve_item(1, 1, 7, 1)]), "", Status::Reserved),
+        (RequestItems::Reserve(&[reserve_item(2, 0, 7, 1)]), "01", Status::Reserved),
+        (RequestItems::Confirm(&[ReservationIdItem::new(ReservationId(1))]), "", Status::Confirmed),
+    ] {
+        let texts = TextFields { trace: Some(&trace), ..named(name) };
+        let correlation = cluster.node(leader).send_named(items, &[texts]);
+        cluster.pass_ticks(2);
+        assert_eq!(status(cluster.node(leader).answers(correlation)[0]), expected);
+    }
 }

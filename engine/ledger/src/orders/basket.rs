@@ -52,6 +52,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                         self.prefetch_baskets(&items[start..prefetched.min(items.len())]);
                     }
                     let texts = texts.get(start..).unwrap_or_default();
+                    self.texts.trace = texts_of(texts, 0).trace;
                     (run.len(), self.reserve_basket(run, texts, &mut demand))
                 }
                 Err(answer) => (items.len() - start, Err(answer.into())),

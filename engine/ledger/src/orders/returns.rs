@@ -62,7 +62,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             return Err(self.ledger.repeated_return_answer(slot, first, own, &named));
         }
         self.check_id_time(id).map_or(Ok(()), Err)?;
-        self.texts = TextFields { id: own.id, ..TextFields::NONE };
+        self.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
         let refused = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
         let order = match self.ledger.find_sold_order(first, own) {
             Some(order)

@@ -18,7 +18,7 @@ use sluice_protocol::group::GroupSettings;
 use sluice_protocol::limits::{BASKET_VERSION_MAX, QUANTITY_MAX};
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
 use sluice_protocol::stock::CountItem;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{TextFields, TraceParent};
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, ReservationId, ReservationState, UserId};
 
@@ -129,7 +129,19 @@ impl RandomShop {
         let spellings: [&[u8]; 3] = [b"", b"a", b"b"];
         let id = self.mostly(spellings[(id % 3) as usize], &spellings);
         let user = self.mostly(spellings[user as usize % 3], &spellings);
-        TextFields { id, user, note: self.pick(&spellings), ..TextFields::NONE }
+        TextFields {
+            id,
+            user,
+            note: self.pick(&spellings),
+            trace: self.trace(),
+            ..TextFields::NONE
+        }
+    }
+
+    fn trace(&self) -> Option<&'static TraceParent> {
+        static TRACES: [TraceParent; 2] =
+            [TraceParent::from_wire([1; 25]), TraceParent::from_wire([2; 25])];
+        TRACES.get((self.last_id % 3) as usize)
     }
 
     fn ticket(&mut self) -> TicketVerdict {
@@ -191,7 +203,7 @@ impl RandomShop {
         let line = line_id(order.id.into(), self.pick(&[1, order.version]), self.pick(&[1, 2]));
         let id = if self.one_in(5) { line.0 } else { order.id };
         let text = if id == order.id { self.texts(id, 0).id } else { &[] };
-        (order, id, TextFields { id: text, ..TextFields::NONE })
+        (order, id, TextFields { id: text, trace: self.trace(), ..TextFields::NONE })
     }
 
     fn follow_up(&mut self) -> Vec<Batch> {

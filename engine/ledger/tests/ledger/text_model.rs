@@ -21,7 +21,7 @@ use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::GroupSettings;
 use sluice_protocol::stock::{CountItem, REASON_SHORTFALL};
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{TextFields, TraceParent};
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, ReservationId, ReservationState, Status, UserId};
 use zerocopy::FromBytes;
@@ -98,14 +98,19 @@ impl TextCommand {
     /// The command as a batch, and those of its texts that its kind can have.
     fn to_batch(&self, comparison: &ModelComparison) -> (CommandBatch, TextFields<'static>) {
         use CommandBatch as Batch;
+        static TRACES: [TraceParent; 2] =
+            [TraceParent::from_wire([1; 25]), TraceParent::from_wire([2; 25])];
         let Self { id, amount, .. } = *self;
         let (state, name) = (comparison.model().state(), self.name().as_bytes());
         let number = self.product.checked_sub(NAMES.len()).map(|position| NUMBERS[position]);
         let product = number.or(state.find_name(name)).unwrap_or(0);
         let (user, now_ms) = (id as u64 % USERS, state.now_ms());
         let [user_text, id_text, note] = self.texts.map(str::as_bytes);
-        let all = TextFields { product: name, user: user_text, id: id_text, note, order: &[] };
+        let trace = TRACES.get(amount as usize % 3);
+        let all =
+            TextFields { product: name, user: user_text, id: id_text, note, order: &[], trace };
         let (none, by_id) = (TextFields::NONE, TextFields { id: id_text, ..TextFields::NONE });
+        let traced = TextFields { trace, ..by_id };
         let by_name = TextFields { product: name, ..none };
         let change = vec![StockChangeCommand { id, product, quantity: amount }];
         let put = PutProductCommand {
@@ -120,10 +125,10 @@ impl TextCommand {
                 let command = reserve_command(id, product, user, 1 + (id % 4 / 3) as u32);
                 (Batch::Reserve(vec![ReserveCommand { ticket, ..command }]), all)
             }
-            TextAction::Confirm => (Batch::Confirm(vec![id]), by_id),
-            TextAction::Cancel => (Batch::Cancel(vec![CancelCommand { id, reason: 1 }]), by_id),
+            TextAction::Confirm => (Batch::Confirm(vec![id]), traced),
+            TextAction::Cancel => (Batch::Cancel(vec![CancelCommand { id, reason: 1 }]), traced),
             TextAction::Resolve => (Batch::Resolve(vec![id]), by_id),
-            TextAction::Extend => (Batch::Extend(vec![(id, now_ms + 350)]), by_id),
+            TextAction::Extend => (Batch::Extend(vec![(id, now_ms + 350)]), traced),
             TextAction::Put => (Batch::PutProduct(vec![put]), by_name),
             TextAction::ReuseName => (Batch::ReuseName(vec![(put, 0)]), by_name),
             TextAction::Retire => (Batch::Retire(vec![product]), none),

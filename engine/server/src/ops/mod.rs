@@ -1,6 +1,7 @@
 //! The HTTP port for operators: metrics, health, stock statements.
 //!
 //! - [`server`]: the port, with limits for each connection in `bounded`
+//! - [`metrics_port`]: only `/metrics`, for connectors
 //! - `stream`: a connection with or without TLS
 //! - `guard`: checks the headers and the token of each request
 //! - `dashboard`: the page for operators, with its data and its changes
@@ -14,6 +15,7 @@ mod backup;
 mod bounded;
 mod dashboard;
 mod guard;
+pub mod metrics_port;
 mod reports;
 pub mod server;
 mod statement;

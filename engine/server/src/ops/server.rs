@@ -42,7 +42,7 @@ use crate::statement::StatementBuilder;
 
 const PATHS: [&str; 8] =
     ["/healthz", "/readyz", "/servez", "/metrics", "/stats", "/digest", "/statement", "/dashboard"];
-const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+pub(super) const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Why the ops port could not be opened.
 #[derive(Debug, Error)]
@@ -309,7 +309,7 @@ pub(super) fn error_response(status: StatusCode, error: &str) -> Response {
 
 /// Closes the connection after one response, so that the limits of the connection apply to one
 /// request.
-async fn close_connection_after(mut response: Response) -> Response {
+pub(super) async fn close_connection_after(mut response: Response) -> Response {
     response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     response
 }

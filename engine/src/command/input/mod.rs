@@ -6,6 +6,7 @@
 //! - `file`: a file or standard input
 //! - `question`: the answer of a person
 //! - `signals`: the signal to stop
+//! - `trace`: the `traceparent` of a buyer
 
 pub(super) mod arguments;
 pub(super) mod file;
@@ -13,3 +14,4 @@ pub(super) mod question;
 pub(super) mod rate;
 pub(super) mod signals;
 pub mod time;
+pub(super) mod trace;

@@ -13,6 +13,7 @@ use crate::command::input::arguments::{
     parse_user_key, parse_version,
 };
 use crate::command::input::time::parse_duration;
+use crate::command::input::trace::TraceArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit, product_json, user_json};
 use crate::command::server_client::ServerArgs;
 
@@ -35,6 +36,8 @@ struct BasketContentArgs {
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
     remote: ServerArgs,
 }
 
@@ -46,6 +49,7 @@ impl BasketContentArgs {
         version: u16,
         hold: Option<Duration>,
     ) -> Result<CommandOutput, CommandError> {
+        let client = &self.trace.apply(client);
         let basket = Basket::new(&self.user)
             .items(self.items.iter().cloned())
             .version(version)
@@ -135,6 +139,8 @@ pub struct ReturnArgs {
     #[arg(long)]
     keep_limit: bool,
     #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
     remote: ServerArgs,
 }
 
@@ -148,6 +154,7 @@ impl ReturnArgs {
         let request = self.user.iter().fold(request, Return::user);
         let fields = json!({ "id": request.key().to_string(), "order": self.order.to_string() });
         self.remote.run(async |client| {
+            let client = self.trace.apply(&client);
             let outcome = client.return_units(&request).await.map_err(CommandError::from);
             let output = outcome.and_then(|it| CommandOutput::of("return", fields, &it.report()));
             output.map_err(|error| error.naming_id(&request.key()))

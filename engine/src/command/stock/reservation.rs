@@ -19,6 +19,7 @@ use crate::command::input::arguments::{
     parse_ticket, parse_user_key, parse_version,
 };
 use crate::command::input::time::{TimeArg, now_ms, parse_duration, parse_time};
+use crate::command::input::trace::TraceArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit, product_json, user_json};
 use crate::command::server_client::ServerArgs;
 
@@ -52,6 +53,8 @@ pub struct ReserveArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     hold: Option<Duration>,
     #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
     remote: ServerArgs,
 }
 
@@ -69,6 +72,7 @@ impl ReserveArgs {
             order = order.with_ticket(ticket);
         }
         self.remote.run(async |client| {
+            let client = self.trace.apply(&client);
             self.reserve(&client, &order).await.map_err(|error| error.naming_id(&order.key()))
         })
     }
@@ -153,6 +157,8 @@ pub struct ConfirmArgs {
     #[arg(long = "order-version", value_name = "N", value_parser = parse_version::<1>)]
     version: Option<u16>,
     #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
     reservation: ReservationArgs,
 }
 
@@ -160,6 +166,7 @@ impl ConfirmArgs {
     pub(crate) fn run(&self) -> Exit {
         let ReservationArgs { id, remote } = &self.reservation;
         decide(remote, id, "confirm", async |client, id| {
+            let client = &self.trace.apply(client);
             let outcome = match self.version {
                 Some(version) => client.confirm_version(id, version).await?,
                 None => client.confirm_order(id).await?,
@@ -175,6 +182,8 @@ pub struct ExtendArgs {
     /// The new deadline, such as +20m for twenty minutes from now, or 2026-11-27T20:30Z
     #[arg(long, value_name = "WHEN", value_parser = parse_deadline)]
     until: TimeArg,
+    #[command(flatten)]
+    trace: TraceArgs,
     #[command(flatten)]
     reservation: ReservationArgs,
 }
@@ -193,6 +202,7 @@ impl ExtendArgs {
     pub(crate) fn run(&self) -> Exit {
         let ReservationArgs { id, remote } = &self.reservation;
         decide(remote, id, "extend", async |client, id| {
+            let client = &self.trace.apply(client);
             Ok(client.extend_order(id, self.until.resolve_ms(now_ms())).await?.report())
         })
     }
@@ -205,6 +215,8 @@ pub struct CancelArgs {
     #[arg(long, value_name = "REASON", default_value = "0", value_parser = parse_reason)]
     reason: u32,
     #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
     reservation: ReservationArgs,
 }
 
@@ -212,6 +224,7 @@ impl CancelArgs {
     pub(crate) fn run(&self) -> Exit {
         let ReservationArgs { id, remote } = &self.reservation;
         decide(remote, id, "cancel", async |client, id| {
+            let client = &self.trace.apply(client);
             Ok(client.cancel_order(id, self.reason).await?.report())
         })
     }

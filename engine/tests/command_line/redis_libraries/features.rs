@@ -110,7 +110,8 @@ fn redis_cli_in_a_terminal_shows_help_and_hints() {
         let screen = succeed(terminal.args(["-p", &server.port.to_string()]).args(flags));
         for text in [
             "Hold units of a product for a user",
-            "product id user quantity [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] [JSON]",
+            "product id user quantity [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
+             [TRACEPARENT traceparent] [JSON]",
             // The hint that appears while the operator types `sluice.product`.
             "SHOW|PUT|TERMS",
             "1) \"done\"",

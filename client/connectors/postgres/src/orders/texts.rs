@@ -98,7 +98,15 @@ pub(crate) fn texts_from_row(row: &Row, first: usize) -> Result<Texts, tokio_pos
         let link = OrderLink::new(id.into(), number(6)?, number(7)?, number(8)?, is_drawn);
         link.write(name(5)?, &mut order);
     }
-    Ok(TextFields { product: name(0)?, user: name(1)?, id: name(2)?, note, order: &order }.into())
+    Ok(TextFields {
+        product: name(0)?,
+        user: name(1)?,
+        id: name(2)?,
+        note,
+        order: &order,
+        trace: None,
+    }
+    .into())
 }
 
 /// Returns whether the encoding of the database has all characters.

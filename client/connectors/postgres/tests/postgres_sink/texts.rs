@@ -58,6 +58,7 @@ fn texts(user: &str, note: &str) -> Texts {
         id: b"",
         note: note.as_bytes(),
         order: &[],
+        trace: None,
     }
     .into()
 }

@@ -16,7 +16,7 @@ use sluice_protocol::response::{LedgerPosition, RefusedField};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{
-    Answer, ProductId, ReservationId, ReservationState, Status, Texts, UserId, limits,
+    Answer, ProductId, ReservationId, ReservationState, Status, Texts, TraceParent, UserId, limits,
 };
 
 use super::access::{ModelAccess, ProductOffer, tier_of};
@@ -72,6 +72,8 @@ pub struct ModelApplier<'a> {
     pub(super) format: u8,
     /// The texts of the present command.
     pub(super) texts: Texts,
+    /// The trace of the present command.
+    pub(super) trace: Option<TraceParent>,
 }
 
 /// The result of sweeping due holds for a request.
@@ -90,7 +92,15 @@ impl<'a> ModelApplier<'a> {
     pub fn new(state: &'a mut ModelState, changed: &'a mut EntryChanges, index: u64) -> Self {
         let at = LedgerPosition { index, time_ms: state.now_ms };
         let sweeps_left = COMMAND_SWEEPS_PER_ENTRY_MAX;
-        Self { state, changed, at, sweeps_left, format: FORMAT, texts: Texts::default() }
+        Self {
+            state,
+            changed,
+            at,
+            sweeps_left,
+            format: FORMAT,
+            texts: Texts::default(),
+            trace: None,
+        }
     }
 
     /// Creates an applier for a single call without a log entry, at any ledger time. Expires all
@@ -201,7 +211,8 @@ impl<'a> ModelApplier<'a> {
             None if id_and_user.0 != 0 || kind == EventType::Joined => self.texts.fields(),
             None => TextFields::NONE,
         };
-        let texts = TextFields { product: self.state.product_name(product), ..texts }.into();
+        let trace = self.trace.as_ref().filter(|_| kind.has_user() && kind != EventType::Expired);
+        let texts = TextFields { product: self.state.product_name(product), trace, ..texts }.into();
         let view = EventView {
             sequence: self.state.sequence,
             index: self.at.index,

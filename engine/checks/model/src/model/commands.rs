@@ -196,7 +196,7 @@ impl ModelApplier<'_> {
     pub(super) fn apply_all(&mut self, commands: Vec<(ModelCommand, Texts)>) -> Vec<CommandAnswer> {
         let mut answers = Vec::new();
         for (command, texts) in commands {
-            self.texts = texts.clone();
+            (self.texts, self.trace) = (texts.clone(), texts.fields().trace.copied());
             match &command {
                 ModelCommand::Baskets(items, texts) => {
                     let verdicts = items.iter().map(|item| item.reserve.ticket);
@@ -225,7 +225,7 @@ impl ModelApplier<'_> {
                 }
             }
         }
-        self.texts = Texts::default();
+        (self.texts, self.trace) = (Texts::default(), None);
         answers
     }
 
@@ -247,7 +247,7 @@ impl ModelApplier<'_> {
             let is_whole = (1..=alike.count()).contains(&lines.into());
             let len = if is_whole { lines.into() } else { rest.len() };
             let (run, texts) = (&rest[..len], &texts[answers.len()..][..len]);
-            self.texts = Texts::default();
+            (self.texts, self.trace) = (Texts::default(), texts[0].fields().trace.copied());
             let result = match is_whole {
                 true => apply(self, run, texts),
                 false => Err(Answer::invalid(self.at, RefusedField::Limit, lines.into(), 1, high)),

@@ -33,6 +33,7 @@ impl Hash for TextStore {
 
 impl TextStore {
     pub(super) fn add(&mut self, texts: Texts) -> StoredTexts {
+        let texts = Texts::from(texts.fields().without_trace());
         if texts.is_empty() {
             return StoredTexts(None);
         }

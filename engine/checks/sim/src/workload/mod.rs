@@ -183,7 +183,7 @@ impl SimWorkload {
     /// The texts with which a job sends this request.
     fn texts_of(&self, job: usize, request: &RecordedRequest) -> Texts {
         match self.uses_texts {
-            true => vocabulary::texts_of(request, self.jobs[job].is_twin),
+            true => vocabulary::texts_of(request, self.jobs[job].is_twin, self.correlation),
             false => Texts::default(),
         }
     }

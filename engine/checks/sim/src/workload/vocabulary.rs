@@ -9,7 +9,7 @@ use sluice_model::line_request::LineRequest;
 use sluice_protocol::basket::OrderLink;
 use sluice_protocol::limits::NOTE_MAX;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{ProductId, Texts};
+use sluice_protocol::{ProductId, Texts, TraceParent};
 
 /// In the request of a job, these numbers stand for the names of products.
 pub(super) const BESTSELLER: ProductId = ProductId(201);
@@ -19,8 +19,8 @@ pub(super) const PADDED_ONE: ProductId = ProductId(203);
 pub(super) const BESTSELLER_NAME: &str = "SNK-AIR-42/\"%\n";
 
 /// The texts of a request. Three in four ids and users have one. A twin has another text for the
-/// same id, as if their hashes collided.
-pub(super) fn texts_of(request: &Request, is_twin: bool) -> Texts {
+/// same id, as if their hashes collided. Each second frame has traces, so those of a repeat differ.
+pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
     let product = match request.product().map(ProductId) {
         _ if matches!(request, Request::SetCount(_) | Request::Retire(_)) => "",
         Some(BESTSELLER) => BESTSELLER_NAME,
@@ -46,7 +46,26 @@ pub(super) fn texts_of(request: &Request, is_twin: bool) -> Texts {
     }
     let note = request.buyer_item().map(|item| item.id().0 as usize).filter(|id| id % 5 == 0);
     let note = note.map(|id| vec![id as u8; id % (NOTE_MAX + 1)]);
+    let is_traced = request.buyer_item().is_some()
+        || matches!(
+            request,
+            Request::Confirm(_)
+                | Request::ConfirmVersion(_)
+                | Request::Cancel(_)
+                | Request::Extend(_)
+                | Request::Return(..)
+                | Request::Line(LineRequest::Join(_))
+        );
+    let trace = (is_traced && frame % 2 == 1).then_some(TraceParent::from_wire([frame as u8; 25]));
     let [user, id] = [user, id].map(Option::unwrap_or_default);
     let (product, user, id) = (product.as_bytes(), user.as_bytes(), id.as_bytes());
-    TextFields { product, user, id, note: &note.unwrap_or_default(), order: &order }.into()
+    TextFields {
+        product,
+        user,
+        id,
+        note: &note.unwrap_or_default(),
+        order: &order,
+        trace: trace.as_ref(),
+    }
+    .into()
 }

@@ -262,6 +262,9 @@ impl World {
             self.record_check(result);
             if matches!(replies[..], [RecordedReply::Delivery(_)]) && !texts.is_empty() {
                 self.coverage.hit(Path::TextsDelivered);
+                if texts.get(0).trace.is_some() {
+                    self.coverage.hit(Path::TraceDelivered);
+                }
             }
             self.hash_replies(&replies);
             let result = self.net.send(

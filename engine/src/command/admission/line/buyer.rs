@@ -16,6 +16,7 @@ use sluice_protocol::report::Report;
 use super::{SaleNameArgs, parse_place};
 use crate::command::input::arguments::{parse_quantity, parse_tier, parse_user_key};
 use crate::command::input::time::{HumanDuration, parse_duration};
+use crate::command::input::trace::TraceArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit, count_of, printer, user_json};
 use crate::command::stock::checkout::parse_item;
 
@@ -47,6 +48,8 @@ pub struct LineJoinArgs {
     #[arg(long, value_name = "TIER", value_parser = parse_tier)]
     tier: Option<u8>,
     #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
     line: SaleNameArgs,
 }
 
@@ -54,6 +57,7 @@ impl LineJoinArgs {
     pub(super) fn run(&self) -> Exit {
         let SaleNameArgs { name, remote } = &self.line;
         remote.run_lines(async |client| {
+            let client = self.trace.apply(&client);
             let outcome = client.join_line(name, &self.user, self.tier.unwrap_or(0)).await?;
             let fields = json!({ "sale": name, "user": user_json(&self.user) });
             let mut output = CommandOutput::of("line join", fields, &outcome.report())?;

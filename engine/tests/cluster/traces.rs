@@ -1,0 +1,186 @@
+//! A `traceparent` reaches the events of its request from every port of a leader, a follower and a
+//! front node, from the client and from the command line.
+
+use std::io::{BufRead, BufReader, Write};
+
+use serde_json::{Value, json};
+use sluice_client::{Client, NamedReserve, Reserve, TraceParent, new_reservation_id};
+use sluice_testkit::resp_client::{RespClient, resp_command};
+
+use crate::harness::command::run_sluice_text;
+use crate::harness::{ClusterHarness, run, seed};
+use crate::http_port::client::{HttpClient, connect};
+
+/// The kinds of the events of a step, and the step in HTTP, in Redis and on the command line.
+const STEPS: [[&str; 4]; 9] = [
+    [
+        "reserved",
+        r#"POST reservations $a {"product":7,"user":1,"quantity":1}"#,
+        "RESERVE 7 $a 1 1",
+        "reserve 7 --user 1 --id $a",
+    ],
+    [
+        "",
+        r#"POST reservations $a {"product":7,"user":1,"quantity":1}"#,
+        "RESERVE 7 $a 1 1",
+        "reserve 7 --user 1 --id $a",
+    ],
+    [
+        "extended",
+        r#"POST reservations/$a/extend - {"deadline_ms":$t}"#,
+        "EXTEND 7 $a $t",
+        "extend $a --until +20m",
+    ],
+    ["confirmed", "POST reservations/$a/confirm - {}", "CONFIRM 7 $a", "confirm $a"],
+    ["returned", r#"POST returns R$a {"order":"$a"}"#, "ORDER $a RETURN R$a", "return $a"],
+    [
+        "reserved reserved",
+        r#"POST baskets B$a {"user":1,"items":[{"product":7,"quantity":1},{"product":"SKU","quantity":1}]}"#,
+        "ORDER B$a RESERVE 1 ITEM 7 1 ITEM SKU 1",
+        "basket 7 SKU --user 1 --id B$a",
+    ],
+    [
+        "cancelled cancelled reserved",
+        r#"PUT reservations/B$a/items - {"user":1,"version":2,"items":[{"product":7,"quantity":2}]}"#,
+        "ORDER B$a CHANGE 1 2 ITEM 7 2",
+        "change B$a 7=2 --user 1 --order-version 2",
+    ],
+    ["cancelled", "POST reservations/B$a/cancel - {}", "CANCEL 7 B$a", "cancel B$a"],
+    [
+        "joined",
+        r#"POST sales/drop/line/join - {"user":"U$a"}"#,
+        "JOIN drop U$a",
+        "line join drop --user U$a",
+    ],
+];
+
+/// The kind and the trace that each event of a buyer must have.
+#[derive(Default)]
+struct ExpectedTraces {
+    events: Vec<Value>,
+    requests: u64,
+}
+
+impl ExpectedTraces {
+    /// Returns a new trace for a request that causes these events.
+    fn next(&mut self, kinds: &str) -> TraceParent {
+        self.requests += 1;
+        let trace = format!("00-{:032x}-00f067aa0ba902b7-01", self.requests);
+        self.events.extend(kinds.split_whitespace().map(|kind| json!([kind, trace])));
+        trace.parse().unwrap()
+    }
+
+    /// Sends one column of the steps, and then a reserve with an invalid trace.
+    fn shop(&mut self, column: usize, mut send: impl FnMut(&str, &str)) {
+        let deadline_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() + 1_200_000;
+        let id = new_reservation_id().to_string();
+        for step in STEPS {
+            let line = step[column].replace("$a", &id).replace("$t", &deadline_ms.to_string());
+            send(&line, &self.next(step[0]).to_string());
+        }
+        send(&STEPS[0][column].replace("$a", &format!("X{id}")), "00-wröng");
+        self.events.push(json!(["reserved", null]));
+    }
+
+    fn shop_on_ports(&mut self, http: &str, redis: &str) {
+        // The second form is left to hyper.
+        for connection in ["keep-alive", "close"] {
+            self.shop(1, |line, trace| {
+                send_http(http, line, &format!("Connection: {connection}\r\nTraceparent: {trace}"));
+            });
+        }
+        let twice = format!("traceparent: {}\r\ntraceparent: {}", self.next(""), self.next(""));
+        send_http(http, &STEPS[0][1].replace("$a", &new_reservation_id().to_string()), &twice);
+        self.events.push(json!(["reserved", null]));
+
+        let mut redis = RespClient::connect(redis).unwrap();
+        self.shop(2, |line, trace| {
+            let reply = redis.call(&format!("SLUICE.{line} TRACEPARENT {trace} JSON")).unwrap();
+            assert!(
+                reply.text().starts_with('{') && !reply.text().contains("conflict"),
+                "{reply:?}"
+            );
+        });
+        let pipeline = [(); 3].map(|()| {
+            let (id, trace) = (new_reservation_id(), self.next("reserved"));
+            resp_command(&format!("SLUICE.RESERVE 7 {id} 1 1 TRACEPARENT {trace}"))
+        });
+        redis.send(&pipeline.concat()).unwrap();
+        (0..3).for_each(|_| assert_eq!(redis.receive().unwrap().status(), "reserved"));
+    }
+
+    async fn shop_in_batches(&mut self, client: &Client) {
+        let orders = [1, 2].map(|user| Reserve::new(7, user, 1));
+        let ids = orders.map(|order| order.reservation_id());
+        client.traced(self.next("reserved reserved")).reserve_many(&orders).await;
+        client.traced(self.next("confirmed")).confirm_many(&ids[..1]).await;
+        client.cancel_many(&ids[1..], 0).await;
+        self.events.push(json!(["cancelled", null]));
+        let own = NamedReserve::new(7, 1, 1).traced(self.next("reserved"));
+        let traced = client.traced(self.next("reserved"));
+        traced.reserve_orders(&[own, NamedReserve::new(7, 1, 1)]).await;
+        assert!(traced.order(ids[0]).await.unwrap().unwrap().texts.is_empty());
+    }
+}
+
+fn send_http(address: &str, step: &str, headers: &str) {
+    let [method, path, key, body] = step.split(' ').collect::<Vec<_>>().try_into().unwrap();
+    let request = format!(
+        "{method} /v1/{path} HTTP/1.1\r\nHost: {address}\r\n{headers}\r\nIdempotency-Key: {key}\r\n\
+         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let mut socket = connect(address.parse().unwrap());
+    socket.write_all(request.as_bytes()).unwrap();
+    let status = BufReader::new(socket).lines().next().unwrap().unwrap();
+    assert_eq!(status, "HTTP/1.1 200 OK", "{request}");
+}
+
+fn sluice(line: &str) -> String {
+    let (code, output) = run_sluice_text(&line.split(' ').collect::<Vec<_>>());
+    assert_eq!(code, 0, "{line}: {output}");
+    output
+}
+
+#[test]
+fn each_event_has_the_trace_of_its_first_request_on_every_way_and_after_a_restart() {
+    run(async {
+        let mut harness = ClusterHarness::start(seed(), &["--adapter-deadline", "30s"]).await;
+        let (leader, url) = (harness.leader().await, harness.url.clone());
+        let port = |id, name| harness.cluster.node(id).process().unwrap().port_address(name);
+        let http = HttpClient::new(port(leader, "http").parse().unwrap());
+        for product in ["SKU", "7", "8"] {
+            http.done(&format!(r#"PUT /v1/products/{product} {{"stock":999,"hold_ms":900000}}"#));
+        }
+        for path in ["", "/products/8", "/line"] {
+            http.done(&format!("PUT /v1/sales/drop{path}"));
+        }
+        let (mut expected, follower) = (ExpectedTraces::default(), leader % 3 + 1);
+        for node in [leader, follower] {
+            expected.shop_on_ports(port(node, "http"), port(node, "redis"));
+        }
+        let front = crate::front_nodes::start(harness.dir.path(), &url, "").await.unwrap();
+        expected.shop_on_ports(front.port_address("http"), front.port_address("redis"));
+        expected.shop(3, |line, trace| {
+            let output = sluice(&format!("{line} --traceparent {trace} --server {url}"));
+            assert_eq!(output.contains("ignoring --traceparent"), trace.len() != 55, "{output}");
+        });
+        expected.shop_in_batches(&harness.client().await).await;
+
+        // After a clean stop, a node has a snapshot, and reads the events from its files.
+        harness.wait_until_caught_up().await;
+        harness.stop(follower).await;
+        harness.restart(follower).await;
+        harness.transfer_leadership(follower).await;
+        let tail = sluice(&format!("tail --from beginning --no-follow --json --server {url}"));
+        let events = tail.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let found = events.filter(|it| it.get("user").or(it.get("traceparent")).is_some());
+        let mut found: Vec<_> = found.map(|it| json!([it["kind"], it["traceparent"]])).collect();
+        // The commands of a pipeline have no order.
+        found.sort_by_key(Value::to_string);
+        expected.events.sort_by_key(Value::to_string);
+        assert_eq!(found, expected.events);
+        let nodes = [1, 2, 3].map(|id| harness.cluster.node(id).process().unwrap().ops_address());
+        sluice(&format!("digest --ops {}", nodes.join(" --ops ")));
+    });
+}
