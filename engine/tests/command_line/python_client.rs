@@ -185,6 +185,7 @@ fn the_client_sells_with_a_real_server() {
     let returned = step(&lines, "returned")[0];
     assert_eq!([&returned["kind"], &returned["user"], &returned["detail"]], [13, 7, 0x1_0002]);
     assert_eq!(returned["order"], json!(["A-2", 2, 1, 2, 0]));
+    assert_eq!(returned["traceparent"], "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
 
     // Version 1 gets `TermsChanged` (7) in the place of `Extended` (11).
     let [stand_in, event] = step(&lines, "extension")[..] else { panic!("{lines:?}") };
