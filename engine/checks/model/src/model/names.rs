@@ -32,8 +32,8 @@ impl Hash for TextStore {
 }
 
 impl TextStore {
-    pub(super) fn add(&mut self, texts: Texts) -> StoredTexts {
-        let texts = Texts::from(texts.fields().without_trace());
+    pub(super) fn add(&mut self, mut texts: Texts) -> StoredTexts {
+        texts = texts.fields().without_trace().into();
         if texts.is_empty() {
             return StoredTexts(None);
         }
