@@ -172,7 +172,7 @@ pub const KINDS: [KindRow; 105] = [
 ];
 
 /// The kinds that version 2 adds.
-pub const KINDS_OF_VERSION_2: [KindRow; 32] = [
+pub const KINDS_OF_VERSION_2: [KindRow; 38] = [
     row(0x17, 160, (1, 409), REQUEST_BODY_MAX, &[(37, 40), (44, 48)]),
     row(0x18, 24, (1, 1024), REQUEST_BODY_MAX, &[]),
     row(0x27, 56, (1, 1024), REQUEST_BODY_MAX, &[(44, 48), (52, 56)]),
@@ -185,6 +185,9 @@ pub const KINDS_OF_VERSION_2: [KindRow; 32] = [
     row(0x2a, 56, (1, 1024), REQUEST_BODY_MAX, &[(54, 56)]),
     row(0x2b, 104, (1, 1), REQUEST_BODY_MAX, &[]),
     row(0x2c, 8, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x2d, 8, (1, 256), REQUEST_BODY_MAX, &[]),
+    row(0x2e, 64, (1, 1024), REQUEST_BODY_MAX, &[]),
+    row(0x2f, 16, (1, 1), REQUEST_BODY_MAX, &[]),
     row(0x4f, 40, (1, 1), REQUEST_BODY_MAX, &[(36, 40)]),
     row(0x56, 256, (1, 256), REQUEST_BODY_MAX, &[(44, 48)]),
     row(0x57, 160, (1, 256), REQUEST_BODY_MAX, &[(44, 48)]),
@@ -198,6 +201,9 @@ pub const KINDS_OF_VERSION_2: [KindRow; 32] = [
     row(0xaa, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xab, 48, (1, 1), REPLY_BODY_MAX, &[]),
     row(0xac, 128, (0, 8), REPLY_BODY_MAX, &[]),
+    row(0xad, 120, (1, 256), REPLY_BODY_MAX, &[]),
+    row(0xae, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0xaf, 48, (1, 1), REPLY_BODY_MAX, &[]),
     row(0xcf, 48, (1, 1), REPLY_BODY_MAX, &[]),
     row(0x99, 112, (0, 1024), REPLY_BODY_MAX, &[]),
     row(0xa8, 48, (1, 1024), REPLY_BODY_MAX, &[]),
@@ -299,6 +305,8 @@ pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
         0x20 | 0x27 | 0x29 => Some((40, 255)),  // PutProduct
         0x1a | 0x1b => Some((44, 0x01ff_ffff)), // ReserveBasket, with the version and the lines
         0x2a => Some((52, 0x07ff)),             // Return, with the lines
+        0x2e => Some((60, 0x01ff_ffff)),        // TakeOver, with the lines and the state
+        0x2f => Some((12, 7)),                  // Resume
         0x30 => Some((44, 1)),                  // PutGroup
         0x3a => Some((32, 1)),                  // Nak
         0x40 => Some((72, 63)),                 // PutSale

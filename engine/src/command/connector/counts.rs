@@ -27,7 +27,7 @@ impl ConnectorCounts {
     pub(super) fn totals(self) -> [u64; TOTALS.len()] {
         match self {
             Self::Sink(it) => [it.events, it.repeated, it.gaps, it.parked, it.connection_losses],
-            Self::Relay(it) => [it.events, it.duplicates, it.gaps, 0, it.restarts],
+            Self::Relay(it) => [it.events, it.duplicates, it.gaps, it.dead_letters, it.restarts],
         }
     }
 
