@@ -1,4 +1,4 @@
-//! Finds a port for a PostgreSQL or NATS server that must keep its address after a restart.
+//! Finds a port for a server that must keep its address after a restart.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -14,7 +14,7 @@ const PORT_STEP: u16 = 521;
 static PORTS_TRIED: AtomicU16 = AtomicU16::new(0);
 
 /// Finds a free loopback address. A process never returns the same address twice.
-pub(crate) fn fixed_address() -> SocketAddr {
+pub fn fixed_address() -> SocketAddr {
     let count = PORTS.end - PORTS.start;
     let first = (std::process::id() as u16).wrapping_mul(PORT_STEP) % count;
     loop {

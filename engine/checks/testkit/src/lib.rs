@@ -3,7 +3,9 @@
 //!
 //! - [`TestServer`]: a Sluice server inside the test process
 //! - [`cluster_security`]: certificates and accounts for a cluster
-//! - [`PostgresServer`], [`NatsServer`]: other servers as processes. They end when they are dropped
+//! - [`PostgresServer`], [`MysqlServer`], [`NatsServer`], [`RabbitmqServer`], [`ForeignProcess`]:
+//!   other servers as processes. They end when they are dropped
+//! - [`WebhookReceiver`]: records webhooks; [`Forwarder`]: an address that moves in a failover
 //! - [`PgBouncer`], [`psql`]: a pooler, and the reference client of PostgreSQL
 //! - [`BackgroundTask`], [`until`]: run a program in the background, and wait for its effects
 //! - [`raw_client`]: a client that can violate the protocol; [`resp_client`]: one for Redis
@@ -19,29 +21,41 @@
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
+mod acceptor;
 mod background_task;
 pub mod cluster_security;
 mod copy_dir;
 mod drivers;
 pub mod event_reader;
 mod fixed_port;
+mod foreign_process;
+mod forwarder;
 pub mod http_request;
 mod memory_dir;
+mod mysql;
 mod nats;
 mod pgbouncer;
 mod postgres;
+mod rabbitmq;
 pub mod raw_client;
 pub mod resp_client;
 pub mod sample_checkout;
 pub mod sample_events;
 mod test_server;
 mod until;
+mod webhook;
 
 pub use background_task::{BackgroundTask, Shutdown};
 pub use copy_dir::copy_dir;
+pub use fixed_port::fixed_address;
+pub use foreign_process::{ForeignProcess, PASSWORD, installed_program};
+pub use forwarder::Forwarder;
 pub use memory_dir::memory_dir;
+pub use mysql::{MysqlFlavour, MysqlServer};
 pub use nats::NatsServer;
 pub use pgbouncer::PgBouncer;
 pub use postgres::{PostgresServer, psql};
+pub use rabbitmq::RabbitmqServer;
 pub use test_server::TestServer;
 pub use until::{TIMEOUT, until};
+pub use webhook::{WEBHOOK_SECRET, WebhookAnswer, WebhookReceiver, WebhookRequest};

@@ -256,6 +256,25 @@ impl PostgresServer {
         }
     }
 
+    /// Stops all processes of the server with SIGSTOP, until [`PostgresServer::resume`].
+    pub fn pause(&self) {
+        self.signal_all(Signal::STOP);
+    }
+
+    /// Continues a paused server.
+    pub fn resume(&self) {
+        self.signal_all(Signal::CONT);
+    }
+
+    fn signal_all(&self, signal: Signal) {
+        let Some(pid) = self.server.as_ref().map(Pid::from_child) else { return };
+        // A process may have ended already.
+        let _ = kill_process(pid, signal);
+        for child in children(pid) {
+            let _ = kill_process(child, signal);
+        }
+    }
+
     /// Starts the server again on the same data, and waits until it answers.
     ///
     /// # Panics
