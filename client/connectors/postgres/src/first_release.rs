@@ -81,7 +81,7 @@ pub(crate) mod in_root {
 
         pub fn observe(self, mut observe: impl FnMut(&News) + Send + 'static) -> Self {
             Self(self.0.observe(move |notice| {
-                News::from_notice(notice.clone()).iter().for_each(&mut observe)
+                News::from_notice(notice.clone()).iter().for_each(&mut observe);
             }))
         }
 
