@@ -165,7 +165,7 @@ impl AmqpConnection {
         // If a write fails, the read returns the server's reason, or fails too.
         let writing = async {
             let _ = writing.await;
-            std::future::pending().await
+            std::future::pending::<()>().await;
         };
         self.input.reserve(16 << 10);
         let silent_at = self.received_at + SILENCE_MAX;

@@ -199,13 +199,13 @@ impl WebhookDestination {
     fn status_failure(&mut self, answer: EndpointAnswer, request: &str) -> PushError {
         let EndpointAnswer { status, retry_after } = answer;
         let advice = match status.as_u16() {
-            300..400 => ". Redirects are not followed: set --webhook to the final URL",
+            300..=399 => ". Redirects are not followed: set --webhook to the final URL",
             410 => ". It wants no more events. They wait until the group is removed",
             408 | 429 | 501.. => "",
             500 => ". Read its log. To refuse a bad event, see --dead-letter-status",
             _ => ". Check the URL, the secret, and the clocks of both machines",
         };
-        let is_about_settings = matches!(status.as_u16(), 300..400 | 401 | 403..=405);
+        let is_about_settings = matches!(status.as_u16(), 300..=399 | 401 | 403..=405);
         let is_permanent = status == 410 || (is_about_settings && !self.has_accepted);
         let why = format!("it answers {status} to {request}{advice}");
         PushError { error: self.failure(&why, is_permanent), retry_after }
