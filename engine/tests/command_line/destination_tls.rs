@@ -1,11 +1,11 @@
-//! Runs `sluice postgres-sink`, `sluice reconcile` and `sluice relay` against a PostgreSQL and a
-//! NATS that require TLS. The tests of their libraries check each TLS setting.
+//! Runs `sluice postgres-sink` and `sluice reconcile` against a PostgreSQL that requires TLS. The
+//! tests of their library check each TLS setting.
 
 use std::path::Path;
 
 use sluice_access::test_certificates::TestCertificates;
 use sluice_client::{Client, ProductTerms, ReserveOutcome};
-use sluice_testkit::{NatsServer, PostgresServer, TestServer, until};
+use sluice_testkit::{PostgresServer, TestServer, until};
 
 use crate::command::run_sluice;
 use crate::command_process::CommandProcess;
@@ -77,25 +77,5 @@ fn the_sink_and_reconcile_use_a_database_that_requires_tls() {
     let report = reconcile(&trusted);
     assert_eq!((report.code, report.json["equal"].as_u64()), (0, Some(ORDERS)), "{}", report.json);
     assert_eq!(reconcile(&untrusted).code_and_outcome(), (2, "database_tls"));
-    process.stop();
-}
-
-#[test]
-#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-fn the_relay_uses_a_broker_that_requires_tls() {
-    let (folder, server) = (tempfile::tempdir().unwrap(), TestServer::start());
-    let [right, wrong] = two_authorities(folder.path());
-    let nats = NatsServer::start_with_tls(&right);
-    let (url, nats_url) = (server.url(), format!("tls://{}", nats.address()));
-    let [certificate, key, right_ca, wrong_ca] =
-        [&right.certificate, &right.key, &right.ca, &wrong.ca].map(|path| path.to_str().unwrap());
-    let relay = |ca| {
-        let files = ["--nats-trust", ca, "--nats-certificate", certificate, "--nats-key", key];
-        [&["relay", "--server", &url, "--nats", &nats_url], &files[..]].concat()
-    };
-    assert_eq!(refusal_of(&relay(wrong_ca), &folder.path().join("refused")), "destination");
-
-    let mut process = CommandProcess::start(&relay(right_ca), &folder.path().join("relay"));
-    run(sell_and_wait_for(sluice_relay::GROUP_DEFAULT, &server));
     process.stop();
 }

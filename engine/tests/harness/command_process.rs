@@ -36,6 +36,7 @@ impl CommandProcess {
     }
 
     /// Kills the process. Panics if it has already ended.
+    #[allow(dead_code, reason = "only some test programs kill a command")]
     pub fn kill(&mut self) {
         let mut process = self.process.take().unwrap();
         let ended = process.try_wait().unwrap();

@@ -56,9 +56,6 @@ pub struct RandomCallers {
     /// `reached` is notified when this number of answers is reached.
     notify_at: Cell<usize>,
     reached: Notify,
-    /// The callers pause at this number of answers, until `resumed` is notified.
-    pause_at: Cell<usize>,
-    resumed: Notify,
 }
 
 impl RandomCallers {
@@ -72,8 +69,6 @@ impl RandomCallers {
             stopping: Cell::new(false),
             notify_at: Cell::new(usize::MAX),
             reached: Notify::new(),
-            pause_at: Cell::new(usize::MAX),
-            resumed: Notify::new(),
         })
     }
 
@@ -82,10 +77,6 @@ impl RandomCallers {
             let callers = Rc::clone(self);
             spawn_local(async move {
                 while !callers.stopping.get() {
-                    if callers.client.log().answer_count() >= callers.pause_at.get() {
-                        callers.resumed.notified().await;
-                        continue;
-                    }
                     callers.send_random_request().await;
                     if callers.client.log().answer_count() >= callers.notify_at.get() {
                         callers.reached.notify_one();
@@ -106,16 +97,8 @@ impl RandomCallers {
         }
     }
 
-    /// Lets the callers receive `more` answers, and then pauses them until this method is called
-    /// again.
-    pub fn pause_after(&self, more: usize) {
-        self.pause_at.set(self.client.log().answer_count() + more);
-        self.resumed.notify_waiters();
-    }
-
     pub fn stop(&self) {
         self.stopping.set(true);
-        self.resumed.notify_waiters();
     }
 
     async fn send_random_request(&self) {

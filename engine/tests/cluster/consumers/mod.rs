@@ -4,13 +4,10 @@
 //! - `members`: several members of a group that join, leave and crash
 //! - `missing_events`, `damaged_events`: nodes that lack events and get them from other nodes
 //! - `event_texts`: the texts of events after a restart, and after they come from other nodes
-//! - `relay`: the relay to NATS
-//! - `kill_anywhere`: servers, the PostgreSQL sink, the relay, PostgreSQL and NATS are killed one
-//!   after the other
+//! - `relay`: a relay without a broker
 
 mod damaged_events;
 mod event_texts;
-mod kill_anywhere;
 mod leader_kills;
 mod members;
 mod missing_events;

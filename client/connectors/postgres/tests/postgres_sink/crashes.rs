@@ -1,62 +1,14 @@
-//! Crash tests: each event takes effect once, whichever process dies at whichever moment.
+//! The two moments of a crash that the random kills of the test program `connectors` seldom hit.
 
 use std::sync::atomic::Ordering;
 
 use sluice_postgres::PostgresSink;
-use sluice_testkit::until;
 
 use crate::commit_reply_dropper::CommitReplyDropper;
-use crate::fixture::{AuditedOrdersTable, GROUP, SinkFixture, sell, start};
+use crate::fixture::{AuditedOrdersTable, GROUP, SinkFixture, start};
 
 /// Events per transaction. A small number gives many transactions in which a crash can happen.
 const BATCH: usize = 50;
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn events_take_effect_once_although_postgresql_is_killed() {
-    let mut shop = SinkFixture::open().await;
-    let running_sink = start(shop.sink().batch_max(BATCH));
-    let client = shop.client.clone();
-    let selling = tokio::spawn(async move { sell(&client, 6_000).await });
-    for kill in 1..=4_usize {
-        // PostgreSQL is killed while the sink has work to do.
-        until("more events to be applied", async || shop.applied_event_count().await >= kill * 700)
-            .await;
-        shop.postgres.kill();
-        shop.postgres.restart();
-    }
-    shop.reserved.extend(selling.await.unwrap());
-    shop.assert_orders_match().await;
-    shop.assert_each_event_applied_once().await;
-    let counts = running_sink.stop().await;
-    assert!(
-        counts.connection_losses >= 4,
-        "the sink did not notice the lost connections: {counts:?}"
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-async fn events_take_effect_once_although_both_sinks_crash() {
-    let mut shop = SinkFixture::open().await;
-    let client = shop.client.clone();
-    let selling = tokio::spawn(async move { sell(&client, 6_000).await });
-    for round in 1..=6_usize {
-        let members = [(); 2].map(|()| start(shop.sink().batch_max(BATCH)));
-        until("more events to be applied", async || {
-            shop.applied_event_count().await >= round * 400
-        })
-        .await;
-        for member in members {
-            member.abort().await;
-        }
-    }
-    let running_sink = start(shop.sink());
-    shop.reserved.extend(selling.await.unwrap());
-    shop.assert_orders_match().await;
-    shop.assert_each_event_applied_once().await;
-    running_sink.stop().await;
-}
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]

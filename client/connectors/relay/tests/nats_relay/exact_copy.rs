@@ -54,31 +54,6 @@ async fn a_binary_payload_has_the_bytes_of_the_protocol() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-async fn no_event_is_missing_after_the_broker_was_killed_repeatedly() {
-    let (shop, mut nats) = (RelayFixture::open().await, NatsServer::start());
-    let relay = RunningRelay::start(Relay::new(shop.client.clone(), destination(&nats)));
-    for round in 0..6 {
-        let before = shop.last().await;
-        tokio::join!(shop.sell(300), async {
-            // Kill the broker in the middle of the sale.
-            until("the first events", async || shop.last().await > before + 60).await;
-            nats.kill();
-            if round % 2 == 0 {
-                until("more events", async || shop.last().await > before + 120).await;
-            }
-            nats.restart();
-        });
-        // The relay must notice the kill, also if it had already stored the whole sale.
-        shop.sell(1).await;
-        wait_until_stored(&nats, shop.last().await).await;
-    }
-    let counts = relay.task.stop().await;
-    assert!(counts.restarts >= 3, "{counts}");
-    assert_is_copy(&messages(&stream(&nats).await).await, &shop.events().await);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn a_relay_repeats_nothing_that_a_crashed_one_has_published() {
     let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
     for _ in 0..5 {

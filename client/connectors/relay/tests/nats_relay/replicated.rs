@@ -146,23 +146,6 @@ async fn followers_that_restart_after_a_pause_store_the_next_events() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
-async fn the_relay_continues_when_the_leader_is_killed_during_a_sale() {
-    let (shop, mut servers) = (RelayFixture::open().await, start_cluster().await);
-    let relay = RunningRelay::start(relay(&shop, &servers, LONG_WINDOW));
-    let leader = wait_for_replicas(&servers, &jetstream(&servers[0]).await).await;
-    let jetstream = jetstream(&servers[(leader + 1) % 3]).await;
-    tokio::join!(shop.sell(400), async {
-        let has_published = async || shop.cursor(sluice_relay::GROUP_DEFAULT).await > 100;
-        until("the first events to be stored", has_published).await;
-        servers[leader].kill();
-    });
-    shop.sell(50).await;
-    assert_becomes_copy(&shop, &jetstream).await;
-    relay.task.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn a_relay_waits_for_the_third_server_and_leaves_one_that_is_cut_off() {
     let (shop, mut servers) = (RelayFixture::open().await, NatsServer::stopped_cluster(2));
     servers[..2].iter_mut().for_each(NatsServer::restart);

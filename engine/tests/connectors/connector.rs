@@ -1,0 +1,113 @@
+//! The process of a connector, and what it prints.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use serde_json::Value;
+use sluice_testkit::{ForeignProcess, PASSWORD, TIMEOUT, WEBHOOK_SECRET, http_request};
+use tempfile::NamedTempFile;
+
+/// The consumer group of each connector.
+pub(crate) const GROUP: &str = "orders";
+
+pub(crate) fn binary() -> PathBuf {
+    env::var_os("SLUICE_TEST_BINARY").map_or(env!("CARGO_BIN_EXE_sluice").into(), PathBuf::from)
+}
+
+/// Dropping it kills the process. If the test fails, it also prints the end of the output.
+pub(crate) struct ConnectorProcess {
+    pub(crate) process: ForeignProcess,
+    _log: NamedTempFile,
+}
+
+impl ConnectorProcess {
+    /// Adds the flags that all connectors have.
+    pub(crate) fn start(arguments: &[String], server: &str, deadline: &str) -> Self {
+        let (log, mut command) = (NamedTempFile::new().unwrap(), ForeignProcess::command(binary()));
+        command.args(arguments).args(["--server", server, "--deadline", deadline, "--json"]);
+        command.args(["--group", GROUP, "--metrics-listen", "127.0.0.1:0"]);
+        command.args(["--progress-every", "1s"]);
+        Self { process: ForeignProcess::spawn(&mut command, log.path()), _log: log }
+    }
+
+    pub(crate) fn assert_runs(&mut self) {
+        assert_eq!(self.process.exit_code(), None, "the connector has ended");
+    }
+
+    pub(crate) fn kill(mut self) {
+        self.assert_runs();
+    }
+
+    /// The objects that the connector has printed.
+    pub(crate) fn notices(&self) -> Vec<Value> {
+        let log = self.process.log_text();
+        assert!(!log.contains(PASSWORD) && !log.contains(WEBHOOK_SECRET), "a secret is printed");
+        log.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    }
+
+    /// The last notice with this state.
+    pub(crate) fn notice(&self, state: &str) -> Option<Value> {
+        self.notices().into_iter().rfind(|notice| notice["state"] == state)
+    }
+
+    /// The value of `sluice_connector_<name>`.
+    pub(crate) fn metric(&self, name: &str) -> u64 {
+        let notice = self.notice("listening").unwrap();
+        let address = notice["metrics"].as_str().unwrap().split('/').nth(2).unwrap();
+        let text = http_request::send(address, None, "GET /metrics", []).text();
+        let start = format!("sluice_connector_{name}{{group=\"{GROUP}\"}} ");
+        let value = text.lines().find_map(|line| line.strip_prefix(&start)?.parse().ok());
+        value.unwrap_or_else(|| panic!("{name} is missing: {text}"))
+    }
+
+    pub(crate) fn wait_until(&mut self, what: &str, is_true: &dyn Fn(&Self) -> bool) {
+        wait_until(what, &mut || {
+            self.assert_runs();
+            is_true(self)
+        });
+    }
+
+    /// Waits until the process ends, which must be with this code. Returns its last notice.
+    pub(crate) fn expect_exit(mut self, code: i32) -> Value {
+        wait_until("the connector to end", &mut || self.process.exit_code().is_some());
+        assert_eq!(self.process.exit_code(), Some(code));
+        self.notices().pop().unwrap()
+    }
+
+    /// Sends SIGTERM, and returns the last notice.
+    pub(crate) fn stop(mut self) -> Value {
+        self.wait_until("the connector to start", &|connector| connector.notices().len() > 1);
+        self.process.terminate();
+        self.expect_exit(0)
+    }
+}
+
+impl Drop for ConnectorProcess {
+    fn drop(&mut self) {
+        if thread::panicking() {
+            let log = self.process.log_text();
+            let lines: Vec<_> = log.lines().collect();
+            eprintln!(
+                "a connector printed:\n{}",
+                lines[lines.len().saturating_sub(20)..].join("\n")
+            );
+        }
+    }
+}
+
+/// Whether the condition becomes true within this time.
+pub(crate) fn becomes_true(limit: Duration, is_true: &mut dyn FnMut() -> bool) -> bool {
+    let deadline = Instant::now() + limit;
+    while !is_true() {
+        if Instant::now() > deadline {
+            return false;
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+    true
+}
+
+pub(crate) fn wait_until(what: &str, is_true: &mut dyn FnMut() -> bool) {
+    assert!(becomes_true(TIMEOUT, is_true), "timed out waiting for {what}");
+}

@@ -1,0 +1,195 @@
+//! A Sluice cluster, and customers who buy, change their baskets, pay, cancel and return.
+
+use std::collections::HashSet;
+use std::process::Command;
+use std::sync::LazyLock;
+
+use serde_json::{Value, json};
+use sluice_client::{
+    Basket, CancelOutcome, Client, ExtendOutcome, GroupSettings, ProductTerms, Return, Start,
+    TraceParent,
+};
+use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
+use sluice_testkit::{TIMEOUT, http_request, memory_dir};
+use tempfile::TempDir;
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::JoinSet;
+
+use crate::connector::{GROUP, binary, wait_until};
+
+/// After this time, the group removes a connector that is dead or paused.
+pub(crate) const SESSION_MS: u32 = 1_000;
+
+/// A careless collation, subject or routing key would confuse or split some of these.
+const SKUS: [&str; 6] =
+    ["SNK-AIR-42", "snk-air-42", "SNK-AIR-42.5", "Größe M/白", "TEE #1 *NEW*", "4006381333931"];
+const USERS: [&str; 5] =
+    ["ann@example.com", "Ann@example.com", "o'brien\\shop", "张伟", "8202450611648205453"];
+
+/// Its holds expire at once.
+const ABANDONED_SKU: &str = "CAP-RED";
+
+/// The number of different visits. So many customers in a row cause each kind of event.
+pub(crate) const HABITS: u64 = 8;
+
+static RUNTIME: LazyLock<Runtime> =
+    LazyLock::new(|| Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap());
+
+pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
+    RUNTIME.block_on(future)
+}
+
+pub(crate) struct BusyShop {
+    pub(crate) client: Client,
+    pub(crate) cluster: LocalCluster,
+    customers: u64,
+    visits: JoinSet<()>,
+    _folder: TempDir,
+}
+
+impl BusyShop {
+    pub(crate) async fn open(nodes: usize) -> Self {
+        let folder = memory_dir();
+        let launch = ClusterLaunch {
+            binary: binary(),
+            dir: folder.path().into(),
+            nodes,
+            flags: ["--disk-free-min", "0"].map(String::from).into(),
+            variables: Vec::new(),
+            step_timeout: TIMEOUT,
+        };
+        let cluster = LocalCluster::start(&launch).await.unwrap();
+        let builder = Client::builder().deadline(TIMEOUT / 2).connect_deadline(TIMEOUT / 2);
+        let client = builder.connect(&cluster.url()).await.unwrap();
+        // With so few attempts, a connector that takes an outage for a refusal makes dead letters.
+        let settings = GroupSettings {
+            session_timeout_ms: SESSION_MS,
+            attempts_max: 2,
+            retry_delay_ms: 50,
+            ..GroupSettings::default()
+        };
+        assert!(client.put_group(GROUP, Start::Beginning, &settings).await.unwrap().is_done());
+        let holds = SKUS.map(|sku| (sku, 3_600_000));
+        for (sku, hold_ms) in holds.into_iter().chain([(ABANDONED_SKU, 100)]) {
+            let terms = ProductTerms { hold_ms, ..ProductTerms::default() };
+            assert!(client.put_product(sku, 1_000_000, terms).await.unwrap().is_done());
+        }
+        Self { client, cluster, customers: 0, visits: JoinSet::new(), _folder: folder }
+    }
+
+    /// Lets customers in, one after the other. It does not wait for them.
+    pub(crate) fn let_in(&mut self, customers: u64) {
+        let (client, numbers) = (self.client.clone(), self.customers..self.customers + customers);
+        self.customers = numbers.end;
+        let visits = async move {
+            for number in numbers {
+                visit(&client, number).await;
+            }
+        };
+        self.visits.spawn_on(visits, RUNTIME.handle());
+    }
+
+    /// Waits until all customers have left, and no more events can come. Returns the last sequence.
+    pub(crate) fn settle(&mut self) -> u64 {
+        while let Some(result) = block_on(self.visits.join_next()) {
+            result.unwrap();
+        }
+        let held = || block_on(self.client.product(ABANDONED_SKU)).unwrap().unwrap().held;
+        wait_until("the abandoned holds to expire", &mut || held() == 0);
+        self.last_sequence()
+    }
+
+    pub(crate) fn last_sequence(&self) -> u64 {
+        block_on(self.client.stream_bounds()).unwrap().last
+    }
+
+    /// The connector has acknowledged all events up to this sequence.
+    pub(crate) fn cursor(&self) -> u64 {
+        block_on(self.client.group(GROUP)).unwrap().unwrap().cursor
+    }
+
+    pub(crate) fn dead_letters(&self) -> Vec<u64> {
+        let letters = block_on(self.client.dead_letters(GROUP, 0)).unwrap().unwrap();
+        letters.iter().map(|letter| letter.sequence).collect()
+    }
+
+    /// Reserves a unit over HTTP, and returns the sequence of the event.
+    pub(crate) fn click(&self, user: &str, note: &str, traceparent: &str) -> u64 {
+        let address = self.cluster.node(1).process().unwrap().port_address("http");
+        let body = json!({ "product": SKUS[0], "user": user, "quantity": 1, "note": note });
+        let headers = [
+            ("Content-Type", "application/json"),
+            ("Idempotency-Key", &format!("WEB-{}", self.last_sequence())),
+            ("traceparent", traceparent),
+        ];
+        let request = format!("POST /v1/reservations {body}");
+        let text = http_request::send(address, None, &request, headers).text();
+        let answer: Value = serde_json::from_str(&text).unwrap();
+        answer["sequence"].as_str().unwrap_or_else(|| panic!("{text}")).parse().unwrap()
+    }
+
+    /// Runs `sluice …`, which must succeed, and returns the objects that it prints.
+    pub(crate) fn command(&self, line: &str) -> Vec<Value> {
+        let mut command = Command::new(binary());
+        command.args(line.split_whitespace());
+        command.args(["--server", &self.cluster.url(), "--deadline", "60s", "--json"]);
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        let text = String::from_utf8(output.stdout).unwrap();
+        text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    /// All events. They must have each order that a customer was promised.
+    pub(crate) fn events(&self) -> Vec<Value> {
+        let events = self.command("tail --from beginning --no-follow");
+        let names = events.iter().flat_map(|event| [&event["id"], &event["order"]]);
+        let names: HashSet<&str> = names.filter_map(Value::as_str).collect();
+        for number in (0..self.customers).filter(|number| number % HABITS != 0) {
+            assert!(names.contains(order_number(number).as_str()), "order {number} has no event");
+        }
+        events
+    }
+}
+
+fn order_number(customer: u64) -> String {
+    format!("2026-{customer:06}")
+}
+
+async fn visit(client: &Client, number: u64) {
+    let trace: TraceParent = format!("00-{:032x}-00f067aa0ba902b7-01", number + 1).parse().unwrap();
+    let client = if number.is_multiple_of(3) { client.traced(trace) } else { client.clone() };
+    let (habit, order) = (number % HABITS, order_number(number));
+    let (order, user) = (order.as_str(), USERS[number as usize % USERS.len()]);
+    let sku = |nth: usize| SKUS[((number + number / HABITS) as usize + nth) % SKUS.len()];
+    let empty = || Basket::new(user).with_id(order);
+    let basket = match habit {
+        0 => return assert!(client.reserve(sku(0), user, 1).await.unwrap().is_reserved()),
+        1 => empty().item(ABANDONED_SKU, 1),
+        2 => empty().item(sku(0), 1).with_note("Don't ring \"twice\"\n🎁"),
+        _ => empty().items([(sku(0), 2), (sku(1), 1)]),
+    };
+    assert!(client.reserve_basket(&basket).await.unwrap().is_reserved());
+    match habit {
+        1 => return,
+        3 => {
+            let outcome = client.cancel_order(order, 7).await.unwrap();
+            return assert!(matches!(outcome, CancelOutcome::Cancelled { .. }), "{outcome:?}");
+        }
+        4 => {
+            let changed = empty().version(2).items([(sku(1), 1), (sku(2), 3)]);
+            assert!(client.reserve_basket(&changed).await.unwrap().is_reserved());
+        }
+        5 => {
+            let deadline_ms = client.order(order).await.unwrap().unwrap().deadline_ms + 1_000;
+            let extended = client.extend_order(order, deadline_ms).await.unwrap();
+            assert!(matches!(extended, ExtendOutcome::Held { .. }), "{extended:?}");
+        }
+        _ => {}
+    }
+    assert!(client.confirm_order(order).await.unwrap().is_confirmed());
+    if habit >= 6 {
+        let parcel = Return::new(order).with_id(format!("RMA-{number}").as_str()).item(sku(0), 1);
+        let outcome = client.return_units(&parcel.user(user).write_off(habit == 7)).await.unwrap();
+        assert!(outcome.is_done(), "{outcome:?}");
+    }
+}
