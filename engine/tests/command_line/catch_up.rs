@@ -1,5 +1,5 @@
 //! Loses a whole cluster that has sold on after its backup, restores it, and catches up from the
-//! order table. Nodes, sinks, commands and PostgreSQL are processes.
+//! order table. Nodes, sinks, commands and databases are processes.
 
 use std::path::PathBuf;
 use std::thread::sleep;
@@ -7,29 +7,39 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use sluice_client::{Basket, Client, ReserveOutcome};
-use sluice_testkit::{PostgresServer, TIMEOUT, sample_checkout};
+use sluice_testkit::MysqlFlavour::Mariadb;
+use sluice_testkit::{TIMEOUT, sample_checkout};
 use tempfile::TempDir;
 
 use crate::command::run_sluice_text;
 use crate::command_process::CommandProcess;
+use crate::order_store::{OrderStore, with_each_store};
 use crate::process::ServingProcess;
 use crate::run;
+
+with_each_store! {
+    after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock,
+    a_count_covers_the_sales_of_a_sink_that_stopped_before_the_backup,
+    a_count_covers_the_sales_of_a_sink_that_stopped_after_the_backup,
+    baskets_returns_counts_and_products_from_after_the_backup_come_back two_of_mariadb,
+    half_written_baskets_are_reported_and_a_foreign_table_is_refused,
+}
 
 const SOLD: &str =
     "SELECT sum(quantity) FROM sluice_orders WHERE state = 'sold' AND product_text = 'PHONE'";
 
-struct DisasterDrill {
+struct DisasterDrill<'a> {
     sink: Option<CommandProcess>,
     node: ServingProcess,
-    postgres: PostgresServer,
+    store: &'a OrderStore,
     folder: TempDir,
 }
 
-impl DisasterDrill {
-    fn start(phones: u64) -> Self {
-        let (folder, postgres) = (tempfile::tempdir().unwrap(), PostgresServer::start());
+impl<'a> DisasterDrill<'a> {
+    fn start(store: &'a OrderStore, phones: u64) -> Self {
+        let folder = tempfile::tempdir().unwrap();
         let node = ServingProcess::start(&folder.path().join("data"));
-        let mut drill = Self { sink: None, node, postgres, folder };
+        let mut drill = Self { sink: None, node, store, folder };
         drill.ok(&format!("product put PHONE --stock {phones} --per-user-limit 1"));
         drill.start_sink();
         drill
@@ -53,19 +63,18 @@ impl DisasterDrill {
 
     /// Runs a command for the database. Returns its exit code and its text.
     fn with_database(&self, line: &str) -> (i32, String) {
-        let line = format!("{line} --postgres {} --server {}", self.postgres.url(), self.node.url);
+        let line = format!("{line} {} --server {}", self.store.flags().join(" "), self.node.url);
         run_sluice_text(&line.split_whitespace().collect::<Vec<_>>())
     }
 
     fn spawn(&self, line: &str) -> CommandProcess {
-        let line = format!("{line} --postgres {} --server {}", self.postgres.url(), self.node.url);
+        let line = format!("{line} {} --server {}", self.store.flags().join(" "), self.node.url);
         let words: Vec<_> = line.split(' ').collect();
         CommandProcess::start(&words, &self.path(words[0]))
     }
 
     fn start_sink(&mut self) {
-        self.sink = Some(self.spawn("postgres-sink"));
-        wait_for(|| self.node.run_command("group show postgres-sink").0 == 0);
+        self.sink = Some(self.store.start_sink(&self.node.url));
     }
 
     fn reconcile(&self, flags: &str) -> (i32, String) {
@@ -93,7 +102,7 @@ impl DisasterDrill {
     }
 
     fn catch_up(&self) -> Value {
-        self.ok(&format!("reconcile --catch-up --postgres {}", self.postgres.url()))
+        self.ok(&format!("reconcile --catch-up {}", self.store.flags().join(" ")))
     }
 
     /// Each of these users tries to buy a phone. Returns the number of those who get one.
@@ -176,10 +185,8 @@ fn a_shop_without_an_order_table_sells_only_after_a_count() {
     wait_for(|| status(&node).0 == 0);
 }
 
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock() {
-    let mut drill = DisasterDrill::start(100);
+fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock(store: &OrderStore) {
+    let mut drill = DisasterDrill::start(store, 100);
     drill.ok("reserve PHONE --user ada --id paid; reserve PHONE --user bob --id unpaid");
     assert_eq!(drill.buy(0..20), 20);
     drill.back_up();
@@ -188,7 +195,7 @@ fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock() {
     drill.assert_equal();
     drill.destroy_and_restore();
 
-    for (exit, text) in [drill.with_database("postgres-sink"), drill.reconcile("")] {
+    for (exit, text) in [drill.with_database(store.sink_name()), drill.reconcile("")] {
         assert!(exit != 0 && text.contains("--catch-up"), "{text}");
     }
     assert_eq!(drill.catch_up()["taken_over"], 33);
@@ -200,7 +207,7 @@ fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock() {
     let resumed = drill.ok("resume --accept-risk; confirm open")["sequence"].clone();
     assert_eq!(drill.buy(0..60), 10, "the others have reached their limit");
     drill.assert_equal();
-    assert_eq!(drill.postgres.sql("SELECT count(*) > 0 FROM sluice_gaps"), "t");
+    assert!(store.sum("SELECT count(*) FROM sluice_gaps") > 0);
     wait_for(|| drill.reconcile(&format!("--at {resumed}")).0 == 0);
 
     drill.destroy_and_restore();
@@ -209,62 +216,54 @@ fn after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock() {
     drill.ok("resume --accept-risk");
     assert_eq!(drill.buy(0..200), 38);
     drill.assert_equal();
-    assert_eq!(
-        (drill.postgres.sql(SOLD), drill.units("PHONE")),
-        ("100".into(), json!([0, 0, 100]))
-    );
-    assert_eq!(
-        drill.postgres.sql("SELECT count(*) - count(DISTINCT sequence) FROM sluice_orders"),
-        "0"
-    );
+    assert_eq!((drill.store.sum(SOLD), drill.units("PHONE")), (100, json!([0, 0, 100])));
+    assert_eq!(store.sum("SELECT count(*) - count(DISTINCT sequence) FROM sluice_orders"), 0);
 }
 
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn a_count_covers_the_sales_that_a_lagging_sink_has_not_written() {
-    // The sink stops before the backup, and then after it.
-    for stops_early in [true, false] {
-        let mut drill = DisasterDrill::start(100);
-        assert_eq!(drill.buy(0..20), 20);
-        if stops_early {
-            drill.drain_and_stop_sink();
-        } else {
-            drill.back_up();
-        }
-        assert_eq!(drill.buy(20..49), 29);
-        let kept = drill.ok("basket PHONE --user ada --confirm")["ledger_time_ms"].as_u64();
-        if stops_early {
-            drill.back_up();
-        } else {
-            drill.drain_and_stop_sink();
-        }
-        let lost = drill.ok("basket PHONE --user bob --confirm")["ledger_time_ms"].as_u64();
-        assert_eq!(drill.buy(50..59), 9);
-        drill.destroy_and_restore();
+fn a_count_covers_the_sales_of_a_sink_that_stopped_before_the_backup(store: &OrderStore) {
+    lose_sales(store, true);
+}
 
-        let report = drill.catch_up();
-        assert!((kept..=lost).contains(&report["missing_from_ms"].as_u64()), "{kept:?} {report}");
-        assert_eq!(drill.units("PHONE"), json!([50, 0, 50]));
-        drill.start_sink();
-        drill.ok("product count PHONE 40; resume");
-        assert_eq!(drill.buy(100..200), 40);
-        drill.assert_equal();
-        assert_eq!(drill.postgres.sql(SOLD), "90");
-        // The shop finds the lost orders among its payments, and enters them again.
-        drill.ok("product restock PHONE 10; basket PHONE --user bob --confirm");
-        assert_eq!(drill.buy(50..59), 9);
-        drill.assert_equal();
-        assert_eq!(
-            (drill.postgres.sql(SOLD), drill.units("PHONE")),
-            ("100".into(), json!([0, 0, 100]))
-        );
+fn a_count_covers_the_sales_of_a_sink_that_stopped_after_the_backup(store: &OrderStore) {
+    lose_sales(store, false);
+}
+
+fn lose_sales(store: &OrderStore, stops_early: bool) {
+    let mut drill = DisasterDrill::start(store, 100);
+    assert_eq!(drill.buy(0..20), 20);
+    if stops_early {
+        drill.drain_and_stop_sink();
+    } else {
+        drill.back_up();
     }
+    assert_eq!(drill.buy(20..49), 29);
+    let kept = drill.ok("basket PHONE --user ada --confirm")["ledger_time_ms"].as_u64();
+    if stops_early {
+        drill.back_up();
+    } else {
+        drill.drain_and_stop_sink();
+    }
+    let lost = drill.ok("basket PHONE --user bob --confirm")["ledger_time_ms"].as_u64();
+    assert_eq!(drill.buy(50..59), 9);
+    drill.destroy_and_restore();
+
+    let report = drill.catch_up();
+    assert!((kept..=lost).contains(&report["missing_from_ms"].as_u64()), "{kept:?} {report}");
+    assert_eq!(drill.units("PHONE"), json!([50, 0, 50]));
+    drill.start_sink();
+    drill.ok("product count PHONE 40; resume");
+    assert_eq!(drill.buy(100..200), 40);
+    drill.assert_equal();
+    assert_eq!(drill.store.sum(SOLD), 90);
+    // The shop finds the lost orders among its payments, and enters them again.
+    drill.ok("product restock PHONE 10; basket PHONE --user bob --confirm");
+    assert_eq!(drill.buy(50..59), 9);
+    drill.assert_equal();
+    assert_eq!((drill.store.sum(SOLD), drill.units("PHONE")), (100, json!([0, 0, 100])));
 }
 
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn baskets_returns_counts_and_products_from_after_the_backup_come_back() {
-    let mut drill = DisasterDrill::start(2);
+fn baskets_returns_counts_and_products_from_after_the_backup_come_back(store: &OrderStore) {
+    let mut drill = DisasterDrill::start(store, 2);
     drill.back_up();
     run(async {
         sample_checkout::sell_and_return(&Client::connect(&drill.node.url).await.unwrap()).await;
@@ -292,43 +291,91 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back() {
     drill.assert_equal();
 }
 
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn half_written_baskets_are_reported_and_a_foreign_table_is_refused() {
-    let mut drill = DisasterDrill::start(9);
+fn half_written_baskets_are_reported_and_a_foreign_table_is_refused(store: &OrderStore) {
+    let mut drill = DisasterDrill::start(store, 9);
     drill.ok("product put CASE --stock 9; basket PHONE CASE --user 1 --id old");
     drill.back_up();
     drill.ok("confirm old; basket PHONE CASE --user 2 --id sold --confirm");
     drill.ok("basket PHONE CASE --user 3 --id held");
     drill.drain_and_stop_sink();
     drill.destroy_and_restore();
-    drill.postgres.sql(
+    drill.store.sql(
         "DELETE FROM sluice_orders WHERE basket_item = 2 AND basket_text <> 'old'; \
          UPDATE sluice_orders SET state = 'held', sequence = sequence - 2 WHERE basket_item = 2",
     );
-    let cluster = drill.postgres.sql("SELECT cluster FROM sluice_groups");
-    drill.postgres.sql("UPDATE sluice_groups SET cluster = gen_random_uuid()");
+    let (last, foreign) = (store.urls.len() - 1, store.id(7_u128.into()));
+    store.sql("CREATE TABLE kept AS SELECT * FROM sluice_groups");
+    let update = format!("UPDATE sluice_groups SET cluster = {foreign}");
+    store.sql_in(last, &format!("{update} WHERE group_name LIKE '%sink%'"));
     assert_eq!((drill.reconcile("--catch-up").0, drill.units("PHONE")), (2, json!([8, 1, 0])));
-    drill.postgres.sql(&format!("UPDATE sluice_groups SET cluster = '{cluster}'"));
+    store.sql("DELETE FROM sluice_groups; INSERT INTO sluice_groups SELECT * FROM kept");
 
     let split =
         ["sold", "held"].map(|id| json!({ "finding": "split", "of": id, "detail": "incomplete" }));
     assert_eq!(drill.catch_up()["findings"], json!(split));
     println!("{}", drill.reconcile("--catch-up").1);
     assert_eq!(["PHONE", "CASE"].map(|it| drill.units(it)), [json!([7, 0, 2]), json!([8, 0, 1])]);
-    drill.postgres.sql("DELETE FROM sluice_orders WHERE reservation_text = 'old'");
+    drill.store.sql("DELETE FROM sluice_orders WHERE reservation_text = 'old'");
     drill.start_sink();
     wait_for(|| drill.reconcile("--repair").1.contains("3 written, 0 left"));
     drill.assert_equal();
+}
+
+#[test]
+#[ignore = "needs MariaDB: .ci/run only connector_servers"]
+fn a_catch_up_needs_both_databases_and_the_one_that_lags_decides_what_is_missing() {
+    let store = &OrderStore::mysql(Mariadb, 2);
+    let mut drill = DisasterDrill::start(store, 100);
+    drill.back_up();
+    assert_eq!(drill.buy(0..20), 20);
+    drill.assert_equal();
+    // The second database stores nothing more, as if it waited for a lock.
+    let fail = "FOR EACH ROW SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213";
+    store.sql_in(1, &format!("CREATE TRIGGER stuck BEFORE UPDATE ON sluice_cursors {fail}"));
+    let lost = drill.ok("basket PHONE --user 21 --confirm")["ledger_time_ms"].as_u64();
+    drill.ok("product show PHONE; basket PHONE --user 22 --confirm");
+    wait_for(|| store.sum(SOLD) == 21);
+    drill.destroy_and_restore();
+    store.sql_in(1, "DROP TRIGGER stuck");
+
+    let [first, second] = [0, 1].map(|nth| format!("--mysql {}", store.urls[nth]));
+    let refuses = |flags: &str, error: &str| {
+        let (exit, output) = drill.node.run_command(&format!("reconcile --catch-up {flags}"));
+        assert!(exit != 0 && output["error"] == error, "{flags}: {output}");
+        assert_eq!(drill.node.outcome("resume --accept-risk"), (1, "not_caught_up".into()));
+    };
+    refuses(&first, "other_shard");
+    refuses(&format!("{first} --group mysql-sink-0-of-2"), "other_shard");
+    refuses(&format!("{second} {first}"), "other_shard");
+    refuses(&format!("{first} {}", second.replace("/shop1", "/shop")), "database_unavailable");
+    assert_eq!(drill.units("PHONE"), json!([100, 0, 0]));
+    // The second database fails after the first was given to the cluster.
+    store.sql_in(1, &format!("CREATE TRIGGER stuck BEFORE UPDATE ON sluice_groups {fail}"));
+    refuses(&format!("{first} {second}"), "database_unavailable");
+    store.sql_in(1, "DROP TRIGGER stuck");
+
+    let report = drill.catch_up();
+    assert!((Some(1)..=lost).contains(&report["missing_from_ms"].as_u64()), "{lost:?} {report}");
+    assert_eq!(drill.units("PHONE"), json!([79, 0, 21]));
+    drill.start_sink();
+    drill.ok("product count PHONE 78; resume");
+    assert_eq!(drill.buy(100..200), 78);
+    drill.assert_equal();
+    assert_eq!(store.sum(SOLD), 99);
 }
 
 mod thorough {
     use super::*;
 
     #[test]
-    #[ignore = "needs PostgreSQL, and is slow"]
+    #[ignore = "needs PostgreSQL and MariaDB, and is slow"]
     fn a_catch_up_continues_after_it_and_its_node_were_killed() {
-        let mut drill = DisasterDrill::start(100_010);
+        kill_a_catch_up(&OrderStore::postgres(1));
+        kill_a_catch_up(&OrderStore::mysql(Mariadb, 2));
+    }
+
+    fn kill_a_catch_up(store: &OrderStore) {
+        let mut drill = DisasterDrill::start(store, 100_010);
         drill.back_up();
         assert_eq!(drill.buy(0..100_000), 100_000);
         drill.assert_equal();
@@ -346,6 +393,6 @@ mod thorough {
         drill.ok("resume --accept-risk");
         assert_eq!(drill.buy(99_000..101_000), 10);
         drill.assert_equal();
-        assert_eq!(drill.postgres.sql(SOLD), "100010");
+        assert_eq!(drill.store.sum(SOLD), 100_010);
     }
 }

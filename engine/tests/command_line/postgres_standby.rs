@@ -6,7 +6,9 @@ use std::time::Duration;
 use sluice_client::statement::encoding::read_statement;
 use sluice_client::{Client, GroupSettings, ProductTerms, Start};
 use sluice_postgres::orders::TABLE_DEFAULT;
-use sluice_postgres::reconcile::{ReconcileError, Reconciliation, StockStatement, TableRepair};
+use sluice_postgres::reconcile::{
+    ComparisonError, ReconcileError, Reconciliation, StockStatement, TableRepair,
+};
 use sluice_postgres::{GROUP_DEFAULT, PostgresTarget, SinkTables, TableName};
 use sluice_server::http_client::get_streaming;
 use sluice_testkit::{PgBouncer, PostgresServer, TIMEOUT, TestServer, until};
@@ -241,7 +243,8 @@ fn reconcile_ends_if_the_database_is_silent_or_ahead_but_not_by_its_statement_ti
         let mut db = sendable(target.connect()).await.unwrap();
         let compared =
             reconciliation.compare_within(&mut db, shop.statement(), short, short, |_| {});
-        assert!(matches!(sendable(compared).await, Err(ReconcileError::DatabaseSilent { .. })));
+        let error = sendable(compared).await.unwrap_err();
+        assert!(matches!(error, ReconcileError::Other(ComparisonError::DatabaseSilent { .. })));
         let mut db = sendable(target.connect()).await.unwrap();
         let written =
             TableRepair::default().write_within(&reconciliation, &mut db, &[0; 64], short);

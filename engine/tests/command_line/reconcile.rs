@@ -1,4 +1,4 @@
-//! Tests `sluice reconcile` with a real server, a real PostgreSQL and a sink between them. If the
+//! Tests `sluice reconcile` with a real server, real databases and a sink between them. If the
 //! table of orders matches the server, the command must say so. Otherwise it must list each
 //! manipulated order. Only `--repair` may change the table.
 
@@ -6,20 +6,25 @@ use std::collections::BTreeSet;
 use std::process::{Command, Output};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::Duration;
 
-use sluice_client::{
-    Client, Count, GroupSettings, NamedReserve, ProductTerms, ReservationId, ReservationKey, Start,
-};
-use sluice_postgres::orders::OrdersTable;
-use sluice_postgres::tokio_postgres::{self, NoTls};
-use sluice_postgres::{GROUP_DEFAULT, PostgresSink};
-use sluice_testkit::PostgresServer;
+use sluice_client::{Client, Count, NamedReserve, ProductTerms, ReservationId, ReservationKey};
 use sluice_testkit::TestServer;
-use tokio::sync::oneshot;
 
+use crate::order_store::{OrderStore, with_each_store};
 use crate::run;
+
+with_each_store! {
+    each_manipulated_order_is_listed_and_only_a_repair_changes_the_table two_of_mariadb,
+    the_flag_report_sends_each_kind_of_result_to_the_node,
+    deleted_orders_are_listed_after_the_sink_has_restarted_or_reconnected,
+    orders_from_before_the_sink_was_created_are_reported_as_not_compared,
+    a_lagging_sink_is_reported_and_earlier_sequences_can_be_compared,
+    a_comparison_is_correct_during_a_sale two_of_mariadb,
+    folded_orders_are_compared_by_their_sums_and_their_hash two_of_mariadb,
+    the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts two_of_mariadb,
+}
 
 const TERMS: ProductTerms = ProductTerms {
     opens_ms: 0,
@@ -38,52 +43,10 @@ pub const DROP_TEXT_COLUMNS: &str = "ALTER TABLE sluice_orders DROP product_text
     DROP reservation_text, DROP note_bytes, DROP basket_uuid, DROP basket_text, \
     DROP basket_version, DROP basket_item, DROP basket_item_count, DROP basket_drawn";
 
-/// A PostgreSQL sink that runs on its own thread.
-pub struct SinkThread {
-    stop: oneshot::Sender<()>,
-    thread: JoinHandle<()>,
-}
-
-impl SinkThread {
-    pub fn start(server: &TestServer, postgres: &PostgresServer) -> Self {
-        let (stop, stopped) = oneshot::channel();
-        let (server, postgres) = (server.url(), postgres.url());
-        let (started_sender, started) = std::sync::mpsc::channel();
-        let thread = thread::spawn(move || {
-            run(async {
-                let client = Client::connect(&server).await.unwrap();
-                let polling_client = client.clone();
-                tokio::spawn(async move {
-                    while polling_client.group(GROUP_DEFAULT).await.unwrap().is_none() {
-                        tokio::task::yield_now().await;
-                    }
-                    started_sender.send(()).unwrap();
-                });
-                let sink = PostgresSink::new(
-                    client.consume(GROUP_DEFAULT),
-                    postgres.parse().unwrap(),
-                    OrdersTable::default(),
-                );
-                sink.run(async {
-                    let _ = stopped.await;
-                })
-                .await
-                .unwrap();
-            });
-        });
-        started.recv().unwrap();
-        Self { stop, thread }
-    }
-
-    pub fn stop(self) {
-        self.stop.send(()).unwrap();
-        self.thread.join().unwrap();
-    }
-}
-
-pub fn reconcile(server: &TestServer, postgres: &PostgresServer, flags: &[&str]) -> Output {
+pub fn reconcile(server: &TestServer, store: &OrderStore, flags: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_sluice"))
-        .args(["reconcile", "--postgres", &postgres.url(), "--server", &server.url()])
+        .args(["reconcile", "--server", &server.url()])
+        .args(store.flags())
         .args(["--ops", &server.ops_address().to_string()])
         .args(flags)
         .output()
@@ -94,7 +57,8 @@ pub fn reconcile(server: &TestServer, postgres: &PostgresServer, flags: &[&str])
 pub fn lines(output: &Output) -> (Option<i32>, Vec<String>) {
     let text = String::from_utf8(output.stdout.clone()).unwrap();
     // A long line continues on the next one, which is indented.
-    let text = text.replace("\n  ", " ");
+    let text =
+        text.replace("\n  ", " ").replace(" (shard 0 of 2)", "").replace(" (shard 1 of 2)", "");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(stderr.is_empty() || output.status.code() == Some(3), "{stderr}");
     (output.status.code(), text.lines().map(str::to_owned).collect())
@@ -102,7 +66,7 @@ pub fn lines(output: &Output) -> (Option<i32>, Vec<String>) {
 
 /// Creates 64 reservations of 2 units: users 0 to 7 for each of the products 1 to 8. Users 0 and 4
 /// confirm, users 1 and 5 cancel, and the others keep their holds. Returns the ids in this order.
-async fn sell(client: &Client) -> Vec<ReservationId> {
+pub async fn sell(client: &Client) -> Vec<ReservationId> {
     let mut ids = Vec::new();
     for product in 1..=8_u64 {
         assert!(client.put_product(product, 1_000_000, TERMS).await.unwrap().is_done());
@@ -120,61 +84,43 @@ async fn sell(client: &Client) -> Vec<ReservationId> {
     ids
 }
 
-async fn database(postgres: &PostgresServer) -> tokio_postgres::Client {
-    let (db, connection) = tokio_postgres::connect(&postgres.url(), NoTls).await.unwrap();
-    tokio::spawn(connection);
-    db
-}
-
-async fn rows(db: &tokio_postgres::Client) -> String {
-    db.query_one(ROWS_HASH, &[]).await.unwrap().get(0)
-}
-
-/// Runs the SQL statement `what` on the row of one reservation.
-async fn change(db: &tokio_postgres::Client, what: &str, id: ReservationId) {
-    let changed = db.execute(&format!("{what} WHERE reservation = '{id}'"), &[]).await.unwrap();
-    assert_eq!(changed, 1, "{what}");
-}
-
 /// Manipulates orders of product 1 in every possible way. Of its users 0 to 3, one order is sold,
 /// one is cancelled and two are held. The same is true for users 4 to 7. Returns the id of an added
 /// order that the server does not have.
-async fn tamper(db: &tokio_postgres::Client, ids: &[ReservationId]) -> ReservationId {
-    change(db, "DELETE FROM sluice_orders", ids[0]).await;
-    change(db, "DELETE FROM sluice_orders", ids[1]).await;
-    change(db, "UPDATE sluice_orders SET quantity = 3", ids[2]).await;
-    change(db, "UPDATE sluice_orders SET state = 'sold'", ids[3]).await;
-    change(db, "UPDATE sluice_orders SET user_id = 18446744073709551615", ids[4]).await;
-    change(db, "UPDATE sluice_orders SET product = 2, reason = 6", ids[5]).await;
-    change(db, "UPDATE sluice_orders SET deadline = deadline + interval '1 ms'", ids[6]).await;
+fn tamper(store: &OrderStore, ids: &[ReservationId]) -> ReservationId {
+    store.change("DELETE FROM sluice_orders", ids[0]);
+    store.change("DELETE FROM sluice_orders", ids[1]);
+    store.change("UPDATE sluice_orders SET quantity = 3", ids[2]);
+    store.change("UPDATE sluice_orders SET state = 'sold'", ids[3]);
+    store.change("UPDATE sluice_orders SET user_id = 18446744073709551615", ids[4]);
+    store.change("UPDATE sluice_orders SET product = 2, reason = 6", ids[5]);
+    store.change("UPDATE sluice_orders SET deadline = deadline + interval '1' second", ids[6]);
     let extra = ReservationId(0xab);
+    let (id, rest) =
+        (store.id(extra), "product, user_id, quantity, state, deadline, sequence, updated_at");
     let copy = format!(
-        "INSERT INTO sluice_orders SELECT '{extra}', product, user_id, quantity, state, reason, deadline, sequence, \
-         reserved_at, updated_at FROM sluice_orders WHERE reservation = '{}'",
-        ids[7]
+        "INSERT INTO sluice_orders (reservation, {rest}) SELECT {id}, {rest} FROM sluice_orders"
     );
-    assert_eq!(db.execute(&copy, &[]).await.unwrap(), 1);
+    store.change(&copy, ids[7]);
     extra
 }
 
-#[test]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-fn each_manipulated_order_is_listed_and_only_a_repair_changes_the_table() {
-    let (server, postgres) = (TestServer::start(), PostgresServer::start());
-    let sink = SinkThread::start(&server, &postgres);
+fn each_manipulated_order_is_listed_and_only_a_repair_changes_the_table(store: &OrderStore) {
+    let server = TestServer::start();
+    let mut sink = store.start_sink(&server.url());
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         let ids = sell(&client).await;
-        let (exit, printed) = lines(&reconcile(&server, &postgres, &[]));
+        let (exit, printed) = lines(&reconcile(&server, store, &[]));
         assert_eq!(exit, Some(0), "{printed:?}");
         assert!(printed[0].contains(": 64 equal, 0 missing, 0 extra, 0 different"), "{printed:?}");
 
-        let db = database(&postgres).await;
-        let extra = tamper(&db, &ids).await;
-        let before = rows(&db).await;
-        let (exit, printed) = lines(&reconcile(&server, &postgres, &[]));
+        let extra = tamper(store, &ids);
+        let rows = || store.sql(store.dialect(ROWS_HASH, "CHECKSUM TABLE sluice_orders"));
+        let before = rows();
+        let (exit, printed) = lines(&reconcile(&server, store, &[]));
         assert_eq!(
-            (exit, rows(&db).await),
+            (exit, rows()),
             (Some(1), before.clone()),
             "a comparison does not change the table"
         );
@@ -186,7 +132,7 @@ fn each_manipulated_order_is_listed_and_only_a_repair_changes_the_table() {
             format!("differs {}  state: held / sold", ids[3]),
             format!("differs {}  user: 4 / 18446744073709551615", ids[4]),
             format!("differs {}  product: 1 / 2; reason: 5 / 6", ids[5]),
-            format!("differs {}  deadline: {deadline} / {}", ids[6], deadline + 1),
+            format!("differs {}  deadline: {deadline} / {}", ids[6], deadline + 1000),
             format!("extra   {extra}  2 of product 1 for user 7, held"),
         ]);
         assert_eq!(printed[..8].iter().cloned().collect::<BTreeSet<_>>(), expected);
@@ -198,32 +144,30 @@ fn each_manipulated_order_is_listed_and_only_a_repair_changes_the_table() {
         assert!(printed[9].contains(": 57 equal, 2 missing, 1 extra, 5 different"), "{printed:?}");
         assert_eq!(printed.len(), 10);
 
-        let (exit, printed) = lines(&reconcile(&server, &postgres, &["--limit", "3", "--json"]));
+        let (exit, printed) = lines(&reconcile(&server, store, &["--limit", "3", "--json"]));
         let last: serde_json::Value = serde_json::from_str(printed.last().unwrap()).unwrap();
         assert_eq!(
             (exit, printed.len(), &last["different"], &last["ok"]),
             (Some(1), 4, &5.into(), &false.into())
         );
 
-        let (exit, printed) = lines(&reconcile(&server, &postgres, &["--repair", "--limit", "0"]));
+        let (exit, printed) = lines(&reconcile(&server, store, &["--repair", "--limit", "0"]));
         assert_eq!(exit, Some(1));
         assert_eq!(printed.last().unwrap(), "repaired: 7 written, 0 left; compare again to verify");
-        let (exit, printed) = lines(&reconcile(&server, &postgres, &[]));
+        let (exit, printed) = lines(&reconcile(&server, store, &[]));
         assert_eq!(exit, Some(1), "extra rows are kept");
         assert_eq!(printed[0], format!("extra   {extra}  2 of product 1 for user 7, held"));
         assert!(printed[2].contains(": 64 equal, 0 missing, 1 extra, 0 different"), "{printed:?}");
-        change(&db, "DELETE FROM sluice_orders", extra).await;
-        assert_eq!(lines(&reconcile(&server, &postgres, &[])).0, Some(0));
+        store.change("DELETE FROM sluice_orders", extra);
+        assert_eq!(lines(&reconcile(&server, store, &[])).0, Some(0));
     });
     sink.stop();
 }
 
-#[test]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-fn the_flag_report_sends_each_kind_of_result_to_the_node() {
-    let (server, postgres) = (TestServer::start(), PostgresServer::start());
+fn the_flag_report_sends_each_kind_of_result_to_the_node(store: &OrderStore) {
+    let server = TestServer::start();
     let reported = |flags: &[&str]| {
-        let exit = reconcile(&server, &postgres, flags).status.code().unwrap();
+        let exit = reconcile(&server, store, flags).status.code().unwrap();
         let (address, timeout) = (server.ops_address().to_string(), Duration::from_secs(30));
         let (_, body) = sluice_server::http_client::get(&address, "/reports", timeout).unwrap();
         let reports: serde_json::Value = serde_json::from_str(&body).unwrap();
@@ -233,11 +177,11 @@ fn the_flag_report_sends_each_kind_of_result_to_the_node() {
     // The group of the sink does not exist yet.
     assert_eq!(reported(&[]), "1 null null");
     assert_eq!(reported(&["--report"]), "1 \"failed\" 0");
-    let sink = SinkThread::start(&server, &postgres);
+    let mut sink = store.start_sink(&server.url());
     run(async {
         let ids = sell(&Client::connect(&server.url()).await.unwrap()).await;
         assert_eq!(reported(&["--report"]), "0 \"equal\" 0");
-        tamper(&database(&postgres).await, &ids).await;
+        tamper(store, &ids);
         assert_eq!(reported(&["--report"]), "1 \"different\" 8");
     });
     sink.stop();
@@ -245,52 +189,45 @@ fn the_flag_report_sends_each_kind_of_result_to_the_node() {
 
 /// Deletes all rows. `reconcile` must list each of them as missing, and exit with 1. Then restores
 /// the rows with `--repair`.
-async fn check_all_missing(server: &TestServer, postgres: &PostgresServer, ids: &[ReservationId]) {
-    let (exit, printed) = lines(&reconcile(server, postgres, &[]));
+fn check_all_missing(server: &TestServer, store: &OrderStore, ids: &[ReservationId]) {
+    let (exit, printed) = lines(&reconcile(server, store, &[]));
     assert_eq!(exit, Some(0), "{printed:?}");
-    let db = database(postgres).await;
-    assert_eq!(db.execute("DELETE FROM sluice_orders", &[]).await.unwrap(), ids.len() as u64);
-    let (exit, printed) = lines(&reconcile(server, postgres, &[]));
+    store.sql("DELETE FROM sluice_orders");
+    let (exit, printed) = lines(&reconcile(server, store, &[]));
     let named =
         |id: &&ReservationId| printed.iter().any(|line| line.starts_with(&format!("missing {id}")));
     assert_eq!((exit, ids.iter().filter(named).count()), (Some(1), ids.len()), "{printed:?}");
-    assert_eq!(lines(&reconcile(server, postgres, &["--repair"])).0, Some(1));
+    assert_eq!(lines(&reconcile(server, store, &["--repair"])).0, Some(1));
 }
 
-#[test]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-fn deleted_orders_are_listed_after_the_sink_has_restarted_or_reconnected() {
-    let (server, mut postgres) = (TestServer::start(), PostgresServer::start());
-    let sink = SinkThread::start(&server, &postgres);
+fn deleted_orders_are_listed_after_the_sink_has_restarted_or_reconnected(store: &mut OrderStore) {
+    let server = TestServer::start();
+    let mut sink = store.start_sink(&server.url());
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         let mut ids = sell(&client).await;
-        check_all_missing(&server, &postgres, &ids).await;
+        check_all_missing(&server, store, &ids);
         sink.stop();
-        let sink = SinkThread::start(&server, &postgres);
-        check_all_missing(&server, &postgres, &ids).await;
-        postgres.kill();
-        postgres.restart();
+        let mut sink = store.start_sink(&server.url());
+        check_all_missing(&server, store, &ids);
+        store.crash_and_restart();
         // These orders are written after the sink has reconnected.
         ids.extend(sell(&client).await);
-        check_all_missing(&server, &postgres, &ids).await;
+        check_all_missing(&server, store, &ids);
         sink.stop();
     });
 }
 
-#[test]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-fn orders_from_before_the_sink_was_created_are_reported_as_not_compared() {
-    let (server, postgres) = (TestServer::start(), PostgresServer::start());
+fn orders_from_before_the_sink_was_created_are_reported_as_not_compared(store: &OrderStore) {
+    let server = TestServer::start();
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         let before = sell(&client).await.len();
         let start_sequence = client.stream_bounds().await.unwrap().last;
-        let settings = GroupSettings::default();
-        assert!(client.put_group(GROUP_DEFAULT, Start::End, &settings).await.unwrap().is_done());
-        let sink = SinkThread::start(&server, &postgres);
+        store.start_groups_at_end(&client).await;
+        let mut sink = store.start_sink(&server.url());
         let ids = sell(&client).await;
-        let (exit, printed) = lines(&reconcile(&server, &postgres, &[]));
+        let (exit, printed) = lines(&reconcile(&server, store, &[]));
         let compared =
             format!("only orders with an event after {start_sequence}: {} equal", ids.len());
         assert!(exit == Some(0) && printed[0].contains(&compared), "{printed:?}");
@@ -302,36 +239,32 @@ fn orders_from_before_the_sink_was_created_are_reported_as_not_compared() {
     });
 }
 
-#[test]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-fn a_lagging_sink_is_reported_and_earlier_sequences_can_be_compared() {
-    let (server, postgres) = (TestServer::start(), PostgresServer::start());
-    let sink = SinkThread::start(&server, &postgres);
+fn a_lagging_sink_is_reported_and_earlier_sequences_can_be_compared(store: &OrderStore) {
+    let server = TestServer::start();
+    let mut sink = store.start_sink(&server.url());
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         sell(&client).await;
-        assert_eq!(lines(&reconcile(&server, &postgres, &[])).0, Some(0));
+        assert_eq!(lines(&reconcile(&server, store, &[])).0, Some(0));
         sink.stop();
         let sink_sequence = client.stream_bounds().await.unwrap().last;
         assert!(client.reserve(1_u64, 99_u64, 1).await.unwrap().is_reserved());
-        let output = reconcile(&server, &postgres, &["--wait", "50ms"]);
+        let output = reconcile(&server, store, &["--wait", "50ms"]);
         let printed = String::from_utf8(output.stderr.clone()).unwrap();
         assert_eq!(output.status.code(), Some(3), "{printed}");
         assert!(printed.contains(&format!("the sink is at sequence {sink_sequence}")), "{printed}");
         let at = sink_sequence.to_string();
-        assert_eq!(lines(&reconcile(&server, &postgres, &["--at", &at])).0, Some(0));
+        assert_eq!(lines(&reconcile(&server, store, &["--at", &at])).0, Some(0));
         let earlier = (sink_sequence / 2).to_string();
-        assert_eq!(lines(&reconcile(&server, &postgres, &["--at", &earlier])).0, Some(0));
-        let none = reconcile(&server, &postgres, &["--group", "nobody"]);
+        assert_eq!(lines(&reconcile(&server, store, &["--at", &earlier])).0, Some(0));
+        let none = reconcile(&server, store, &["--group", "nobody"]);
         assert_eq!(none.status.code(), Some(1), "the group does not exist");
     });
 }
 
-#[test]
-#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
-fn a_comparison_is_correct_during_a_sale() {
-    let (server, postgres) = (TestServer::start(), PostgresServer::start());
-    let sink = SinkThread::start(&server, &postgres);
+fn a_comparison_is_correct_during_a_sale(store: &OrderStore) {
+    let server = TestServer::start();
+    let mut sink = store.start_sink(&server.url());
     let is_over = Arc::new(AtomicBool::new(false));
     let sale = thread::spawn({
         let (url, is_over) = (server.url(), Arc::clone(&is_over));
@@ -347,23 +280,20 @@ fn a_comparison_is_correct_during_a_sale() {
         }
     });
     for _ in 0..10 {
-        let (exit, printed) = lines(&reconcile(&server, &postgres, &[]));
+        let (exit, printed) = lines(&reconcile(&server, store, &[]));
         assert_eq!(exit, Some(0), "{printed:?}");
     }
     is_over.store(true, Ordering::Relaxed);
     let sold = sale.join().unwrap();
-    let (exit, printed) = lines(&reconcile(&server, &postgres, &[]));
+    let (exit, printed) = lines(&reconcile(&server, store, &[]));
     assert_eq!(exit, Some(0));
     assert!(printed[0].contains(&format!(": {sold} equal")), "{printed:?} of {sold}");
     sink.stop();
 }
 
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn folded_orders_are_compared_by_their_sums_and_their_hash() {
+fn folded_orders_are_compared_by_their_sums_and_their_hash(store: &OrderStore) {
     let server = TestServer::start_with_config(|args| args.with("cluster.outcome_retention", "4s"));
-    let postgres = PostgresServer::start();
-    let sink = SinkThread::start(&server, &postgres);
+    let mut sink = store.start_sink(&server.url());
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         let ids = sell(&client).await;
@@ -372,13 +302,12 @@ fn folded_orders_are_compared_by_their_sums_and_their_hash() {
             matches!(client.reservation(ids[60]).await, Err(sluice_client::Error::TooOld { .. }))
         };
         sluice_testkit::until("the last sale to be folded", is_folded).await;
-        let (exit, printed) = lines(&reconcile(&server, &postgres, &[]));
+        let (exit, printed) = lines(&reconcile(&server, store, &[]));
         assert!(exit == Some(0) && printed.concat().contains("sums and hashes: 16"), "{printed:?}");
-        let db = database(&postgres).await;
-        change(&db, "UPDATE sluice_orders SET user_id = 99", ids[0]).await;
-        change(&db, "DELETE FROM sluice_orders", ids[8]).await;
+        store.change("UPDATE sluice_orders SET user_id = 98", ids[0]);
+        store.change("DELETE FROM sluice_orders", ids[8]);
         for flags in [&[][..], &["--repair"]] {
-            let (exit, printed) = lines(&reconcile(&server, &postgres, flags));
+            let (exit, printed) = lines(&reconcile(&server, store, flags));
             assert_eq!(exit, Some(1), "{printed:?}");
             for sums in ["2 / 2; units: 4 / 4; hash: different", "2 / 1; units: 4 / 2"] {
                 assert!(printed.concat().contains(sums), "{printed:?}");
@@ -400,15 +329,13 @@ async fn hold_and_count(client: &Client) {
     }
 }
 
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts() {
-    let (server, postgres) = (TestServer::start(), PostgresServer::start());
-    let sink = SinkThread::start(&server, &postgres);
+fn the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts(store: &OrderStore) {
+    let server = TestServer::start();
+    let mut sink = store.start_sink(&server.url());
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         hold_and_count(&client).await;
-        let (exit, printed) = lines(&reconcile(&server, &postgres, &[]));
+        let (exit, printed) = lines(&reconcile(&server, store, &[]));
         assert!(exit == Some(0) && printed[2].contains(": 4 equal"), "{printed:?}");
         assert!(printed[0].starts_with("count   monday  9 of product SNK at 20"), "{printed:?}");
         assert!(printed[1].ends_with("Z, shortfall 1"), "{printed:?}");
@@ -418,21 +345,20 @@ fn the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts() {
         );
         sink.stop();
 
-        let db = database(&postgres).await;
-        let texts = "SELECT string_agg((product_text, user_text, reservation_text, note_bytes)::text, '' \
-                     ORDER BY sequence) FROM sluice_orders";
-        let texts = async || db.query_one(texts, &[]).await.unwrap().get::<_, String>(0);
-        let (before, id) = (texts().await, |text: &str| ReservationKey::from(text).id());
-        change(
-            &db,
-            "UPDATE sluice_orders SET reservation = gen_random_uuid(), reservation_text = 'x'",
+        let select = "SELECT product_text, user_text, reservation_text, note_bytes \
+                      FROM sluice_orders ORDER BY sequence";
+        let texts = || store.sql(select);
+        let (before, id) = (texts(), |text: &str| ReservationKey::from(text).id());
+        store.change(
+            &format!(
+                "UPDATE sluice_orders SET reservation = {}, reservation_text = 'x'",
+                store.id(id("x"))
+            ),
             id("a"),
-        )
-        .await;
-        change(&db, "UPDATE sluice_orders SET user_text = 'Ann', reservation_text = 'B'", id("b"))
-            .await;
-        change(&db, "UPDATE sluice_orders SET product_text = 'snk', quantity = 2", id("c")).await;
-        let (_, printed) = lines(&reconcile(&server, &postgres, &[]));
+        );
+        store.change("UPDATE sluice_orders SET user_text = 'Ann', reservation_text = 'B'", id("b"));
+        store.change("UPDATE sluice_orders SET product_text = 'snk', quantity = 2", id("c"));
+        let (_, printed) = lines(&reconcile(&server, store, &[]));
         for line in [
             r"missing a  1 of product SNK for user ann\u{1b}, held",
             r"extra   x  1 of product SNK for user ann\u{1b}, held",
@@ -442,7 +368,7 @@ fn the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts() {
         ] {
             assert!(printed.iter().any(|printed| printed == line), "{line} in {printed:?}");
         }
-        let (_, printed) = lines(&reconcile(&server, &postgres, &["--limit", "1", "--json"]));
+        let (_, printed) = lines(&reconcile(&server, store, &["--limit", "1", "--json"]));
         let last: serde_json::Value = serde_json::from_str(&printed[1]).unwrap();
         assert_eq!(
             [&last["counts"][0]["id"], &last["shortfalls"][0]["product"]],
@@ -454,12 +380,14 @@ fn the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts() {
         );
 
         // The second is the table that the sink of an earlier release writes.
-        for damage in ["DELETE FROM sluice_orders WHERE reservation_text = 'x'", DROP_TEXT_COLUMNS]
-        {
-            db.batch_execute(damage).await.unwrap();
-            assert_eq!(lines(&reconcile(&server, &postgres, &["--repair"])).0, Some(1));
+        for damage in [
+            "DELETE FROM sluice_orders WHERE reservation_text = 'x'",
+            store.dialect(DROP_TEXT_COLUMNS, "DELETE FROM sluice_orders"),
+        ] {
+            store.sql(damage);
+            assert_eq!(lines(&reconcile(&server, store, &["--repair"])).0, Some(1));
             assert_eq!(
-                (lines(&reconcile(&server, &postgres, &[])).0, texts().await),
+                (lines(&reconcile(&server, store, &[])).0, texts()),
                 (Some(0), before.clone())
             );
         }

@@ -3,12 +3,18 @@
 use std::process::Command;
 
 use serde_json::{Value, json};
-use sluice_client::{Client, Error, GroupSettings, RetireOutcome, Start};
-use sluice_postgres::GROUP_DEFAULT;
-use sluice_testkit::{PostgresServer, TestServer, sample_checkout, until};
+use sluice_client::{Client, Error, RetireOutcome};
+use sluice_testkit::{TestServer, sample_checkout, until};
 
-use crate::reconcile::{DROP_TEXT_COLUMNS, SinkThread, lines, reconcile};
+use crate::order_store::{OrderStore, with_each_store};
+use crate::reconcile::{DROP_TEXT_COLUMNS, lines, reconcile};
 use crate::run;
+
+with_each_store! {
+    missing_changed_and_invented_returns_are_found_and_repaired two_of_mariadb,
+    returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_sum,
+    a_late_sink_stores_the_return_of_an_order_that_it_has_never_seen,
+}
 
 const CONTENTS: &str =
     "SELECT i::text FROM sluice_items i UNION SELECT r::text FROM sluice_returns r ORDER BY 1";
@@ -20,12 +26,10 @@ fn assert_prints((exit, printed): (Option<i32>, Vec<String>), expected: i32, par
     assert!(exit == Some(expected) && has_parts, "{exit:?}, {parts:?} in\n{printed}");
 }
 
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn missing_changed_and_invented_returns_are_found_and_repaired() {
-    let (server, postgres) = (TestServer::start(), PostgresServer::start());
-    let compare = |flags: &[&str]| lines(&reconcile(&server, &postgres, flags));
-    let sink = SinkThread::start(&server, &postgres);
+fn missing_changed_and_invented_returns_are_found_and_repaired(store: &OrderStore) {
+    let server = TestServer::start();
+    let compare = |flags: &[&str]| lines(&reconcile(&server, store, flags));
+    let mut sink = store.start_sink(&server.url());
     run(async {
         sample_checkout::sell_and_return(&Client::connect(&server.url()).await.unwrap()).await;
     });
@@ -34,8 +38,11 @@ fn missing_changed_and_invented_returns_are_found_and_repaired() {
         assert_prints(compare(flags), 0, &[": 7 equal", "returned items: 5 equal"]);
     }
     sink.stop();
-    let before = postgres.sql(CONTENTS);
+    let contents = store.dialect(CONTENTS, "CHECKSUM TABLE sluice_orders, sluice_returns");
+    let before = store.sql(contents);
     let released = format!("DROP TABLE sluice_returns CASCADE; {DROP_TEXT_COLUMNS}");
+    let emptied = "DELETE FROM sluice_returns; \
+                   UPDATE sluice_orders SET basket_uuid = NULL, product_text = 'x'";
     let damages: [(&str, &[&str]); 5] = [
         (
             "DELETE FROM sluice_returns WHERE id_text = 'R-1'",
@@ -53,17 +60,20 @@ fn missing_changed_and_invented_returns_are_found_and_repaired() {
             "UPDATE sluice_orders SET basket_text = CASE basket_item WHEN 1 THEN 'x' END",
             &["basket_text", "1 equal, 0 missing, 0 extra, 6 different"],
         ),
-        (&released, &["7 different", "returned items: 0 equal, 5 missing"]),
+        (
+            store.dialect(released.as_str(), emptied),
+            &["7 different", "returned items: 0 equal, 5 missing"],
+        ),
     ];
     for (damage, parts) in damages {
-        postgres.sql(damage);
+        store.sql(damage);
         assert_prints(compare(&["--repair"]), 1, parts);
-        assert_eq!(postgres.sql(CONTENTS), before, "{damage}");
+        assert_eq!(store.sql(contents), before, "{damage}");
     }
     assert_prints(compare(&[]), 0, &[]);
 
     // The units are the same, but the server knows no such event.
-    postgres.sql("UPDATE sluice_returns SET sequence = 2 WHERE id_text = 'R-1'");
+    store.sql("UPDATE sluice_returns SET sequence = 2 WHERE id_text = 'R-1'");
     assert_prints(compare(&["--repair", "--limit", "1"]), 1, &["and 1 more", "1 written"]);
     let (exit, printed) = compare(&["--json"]);
     let [finding, summary] = [0, 1].map(|nth| printed[nth].parse::<Value>().unwrap());
@@ -72,13 +82,12 @@ fn missing_changed_and_invented_returns_are_found_and_repaired() {
     assert_eq!(json!([exit, summary["ok"], summary["returns"]["extra"]]), json!([1, false, 1]));
 }
 
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_sum() {
+fn returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_sum(
+    store: &OrderStore,
+) {
     let server = TestServer::start_with_config(|args| args.with("cluster.outcome_retention", "4s"));
-    let postgres = PostgresServer::start();
-    let compare = |flags: &[&str]| lines(&reconcile(&server, &postgres, flags));
-    let sink = SinkThread::start(&server, &postgres);
+    let compare = |flags: &[&str]| lines(&reconcile(&server, store, flags));
+    let mut sink = store.start_sink(&server.url());
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         sample_checkout::sell(&client).await;
@@ -88,12 +97,9 @@ fn returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_
         until("the order to be folded", is_folded).await;
         sample_checkout::return_the_rest(&client).await;
         assert_prints(compare(&[]), 0, &["sums and hashes: 4", "returned items: 5 equal"]);
-        postgres.sql("DELETE FROM sluice_returns");
+        store.sql("DELETE FROM sluice_returns");
         assert_prints(compare(&["--repair"]), 1, &["5 missing", "5 written"]);
-        assert_eq!(
-            postgres.sql("SELECT count(*) FROM sluice_items WHERE returned = quantity"),
-            "4"
-        );
+        assert_eq!(store.sum("SELECT count(*) FROM sluice_items WHERE returned = quantity"), 4);
 
         let retired = client.retire("SHOE-43").await.unwrap();
         assert!(matches!(retired, RetireOutcome::Retired { .. }), "{retired:?}");
@@ -103,37 +109,34 @@ fn returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_
             printed.concat().contains("returned items: 3 equal")
         })
         .await;
-        postgres.sql("DELETE FROM sluice_returns WHERE id_text = 'R-1'");
+        store.sql("DELETE FROM sluice_returns WHERE id_text = 'R-1'");
         assert_prints(compare(&[]), 1, &["retired product SHOE-43: 2 / 1"]);
         sink.stop();
 
         // A sink that starts after the retirement cannot have these returns.
-        postgres.sql("TRUNCATE sluice_orders, sluice_returns, sluice_groups, sluice_cursors");
-        assert!(client.remove_group(GROUP_DEFAULT).await.unwrap().is_done());
-        let settings = GroupSettings::default();
-        assert!(client.put_group(GROUP_DEFAULT, Start::End, &settings).await.unwrap().is_done());
+        for table in ["orders", "returns", "groups", "cursors"] {
+            store.sql(&format!("DELETE FROM sluice_{table}"));
+        }
+        store.start_groups_at_end(&client).await;
         assert!(client.restock("SET", 1).await.unwrap().is_done());
-        let sink = SinkThread::start(&server, &postgres);
+        let mut sink = store.start_sink(&server.url());
         assert_prints(compare(&[]), 0, &["NOT COMPARED: 3 returned items"]);
         sink.stop();
     });
 }
 
-#[test]
-#[ignore = "needs PostgreSQL"]
-fn a_late_sink_stores_the_return_of_an_order_that_it_has_never_seen() {
-    let (server, postgres) = (TestServer::start(), PostgresServer::start());
+fn a_late_sink_stores_the_return_of_an_order_that_it_has_never_seen(store: &OrderStore) {
+    let server = TestServer::start();
     run(async {
         let client = Client::connect(&server.url()).await.unwrap();
         sample_checkout::sell(&client).await;
         sample_checkout::write_one_off(&client).await;
-        let settings = GroupSettings::default();
-        assert!(client.put_group(GROUP_DEFAULT, Start::End, &settings).await.unwrap().is_done());
+        store.start_groups_at_end(&client).await;
         sample_checkout::return_the_rest(&client).await;
     });
-    let sink = SinkThread::start(&server, &postgres);
+    let mut sink = store.start_sink(&server.url());
     let parts = ["returned items: 4 equal", "NOT COMPARED: 1 returned item "];
-    assert_prints(lines(&reconcile(&server, &postgres, &[])), 0, &parts);
+    assert_prints(lines(&reconcile(&server, store, &[])), 0, &parts);
     sink.stop();
 }
 

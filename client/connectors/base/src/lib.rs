@@ -7,11 +7,9 @@
 //! - [`for_connector`], [`read_group`]: join a group and read it
 //! - [`Backoff`], [`with_jitter`]: the pauses between attempts
 //! - [`unless_stopped`]: ends a wait on request
-//! - [`catch_up`]: brings a restored cluster up to date from the tables of a sink
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
-pub mod catch_up;
 mod group;
 mod waiting;
 

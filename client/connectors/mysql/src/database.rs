@@ -254,7 +254,7 @@ impl<H: MysqlHandler> DatabaseTransaction for MysqlStatements<'_, H> {
     }
 }
 
-fn upsert_sql(table_and_key: &str, values: &str, stored: StoredRow) -> String {
+pub(crate) fn upsert_sql(table_and_key: &str, values: &str, stored: StoredRow) -> String {
     let values = format!("{values}, noted_at = utc_timestamp(3)");
     let insert = format!("INSERT INTO {table_and_key}, {values}");
     match stored {

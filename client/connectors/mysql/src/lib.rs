@@ -16,6 +16,7 @@
 //! - `handler`: the interface of event handlers
 //! - `orders`: the event handler of this crate
 //! - `database`: the sink's own tables and their statements
+//! - `reconcile`: the statements of `sluice reconcile`
 //! - `sink`: the settings
 
 mod connect;
@@ -24,6 +25,7 @@ mod database;
 mod error;
 mod handler;
 mod orders;
+mod reconcile;
 mod schema;
 mod sink;
 mod target;

@@ -12,7 +12,7 @@ use crate::values::Text;
 /// spaces.
 const EXACT_COLLATIONS: [&str; 2] = ["utf8mb4_0900_bin", "utf8mb4_nopad_bin"];
 
-const NO_SUCH_TABLE: u16 = 1146;
+pub(crate) const NO_SUCH_TABLE: u16 = 1146;
 
 pub(crate) struct TableDefinition {
     /// One line for each column: its name, its type as MySQL shows it, and perhaps `NOT NULL`.

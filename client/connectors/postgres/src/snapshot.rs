@@ -8,25 +8,28 @@
 //!
 //! Deliberately not here: what the tables should contain.
 
+use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::time::Duration;
 
+use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use sluice_client::statement::StatementReturn;
 use sluice_client::{ClusterId, ReservationId, Texts};
 use sluice_protocol::event::PARTITIONS;
+use sluice_sink::reconcile::ComparisonError;
+use sluice_sink::reconcile::database::SavedProgress;
+pub use sluice_sink::reconcile::{MissingEvents, SkippedEvent};
 use thiserror::Error;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::types::{ToSql, Type};
-use tokio_postgres::{Client, IsolationLevel, RowStream, Transaction};
+use tokio_postgres::types::Type;
+use tokio_postgres::{Client, IsolationLevel, Row, RowStream, Transaction};
 
-use crate::connection::setting_ms;
 use crate::orders::texts::{TEXT_COLUMNS, has_text_columns, stores_unicode, texts_from_row};
 use crate::orders::{COLUMNS, Order, order_from_row, returns};
 use crate::postgres_error::error_text;
 use crate::schema::{SchemaError, TableName};
-use crate::tables::{PartitionProgress, SinkTables};
-use crate::values::{UnexpectedValue, Uuid, bigint, sequence_from_bigint};
+use crate::tables::SinkTables;
+use crate::values::{UnexpectedValue, Uuid, sequence_from_bigint};
 
 /// Why the sink's tables cannot be read.
 #[derive(Debug, Error)]
@@ -47,10 +50,7 @@ pub enum DatabaseReadError {
     #[error(transparent)]
     Schema(SchemaError),
     /// No sink has ever used this group name in this database.
-    #[error(
-        "the database has no data of group {group:?}: check the database, the schema and the name of the \
-        group. If this is a standby, it may lag"
-    )]
+    #[error("{}", ComparisonError::NoData { group: group.clone() })]
     UnknownGroup {
         /// The name of the group.
         group: String,
@@ -66,34 +66,11 @@ impl From<SchemaError> for DatabaseReadError {
     }
 }
 
-/// An event that was skipped: the cursor of its partition is beyond it, but it has not taken
-/// effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SkippedEvent {
-    /// The sequence of the event.
-    pub sequence: u64,
-    /// The id of the event's reservation, restock or write-off.
-    pub reservation: ReservationId,
-    /// Why the event was skipped.
-    pub cause: String,
-}
-
-/// A range of events that the server deleted before the sink received them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MissingEvents {
-    /// The first sequence that may be missing.
-    pub from: u64,
-    /// The last sequence that may be missing.
-    pub to: u64,
-}
-
 /// The sink's tables as of one moment. Create it with [`read_snapshot`]. Its transaction ends when
 /// it is dropped.
 pub struct DatabaseSnapshot<'a> {
-    pub(crate) transaction: Transaction<'a>,
-    pub(crate) orders: TableName,
-    /// Whether the tables are a copy that can lag: on a standby, or by logical replication.
-    pub(crate) is_replica: bool,
+    transaction: Transaction<'a>,
+    orders: TableName,
     /// The cluster whose events the sink has stored.
     pub cluster: ClusterId,
     /// For each partition: the sink started after this sequence.
@@ -119,9 +96,48 @@ pub async fn read_snapshot<'a>(
     orders: &TableName,
     group: &str,
 ) -> Result<DatabaseSnapshot<'a>, DatabaseReadError> {
+    let transaction = begin_snapshot(client).await?;
+    let Some(cluster) = read_groups(&transaction, tables).await?.remove(group) else {
+        return Err(DatabaseReadError::UnknownGroup { group: group.to_owned() });
+    };
+    let SavedProgress { cursors, skipped, gaps, .. } =
+        read_progress(&transaction, tables, group).await?;
+    Ok(DatabaseSnapshot {
+        transaction,
+        orders: orders.clone(),
+        cluster,
+        began_after: cursors.began_after,
+        done_through: cursors.done_through,
+        skipped,
+        gaps,
+    })
+}
+
+pub(crate) async fn begin_snapshot(
+    client: &mut Client,
+) -> Result<Transaction<'_>, DatabaseReadError> {
     let level = IsolationLevel::RepeatableRead;
-    let transaction =
-        client.build_transaction().isolation_level(level).read_only(true).start().await?;
+    Ok(client.build_transaction().isolation_level(level).read_only(true).start().await?)
+}
+
+pub(crate) async fn read_groups(
+    transaction: &Transaction<'_>,
+    tables: &SinkTables,
+) -> Result<BTreeMap<String, ClusterId>, DatabaseReadError> {
+    let select =
+        format!("SELECT group_name, cluster FROM {} WHERE cluster IS NOT NULL", tables.groups);
+    let rows = match transaction.query_typed(&select, &[]).await {
+        Err(error) if error.code() == Some(&SqlState::UNDEFINED_TABLE) => Vec::new(),
+        rows => rows?,
+    };
+    rows.iter().map(|row| Ok((row.try_get(0)?, ClusterId(row.try_get::<_, Uuid>(1)?.0)))).collect()
+}
+
+pub(crate) async fn read_progress(
+    transaction: &Transaction<'_>,
+    tables: &SinkTables,
+    group: &str,
+) -> Result<SavedProgress, DatabaseReadError> {
     let select = "SELECT pg_is_in_recovery() \
                   OR EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid = to_regclass($1))";
     let cursors = tables.cursors.to_string();
@@ -131,16 +147,8 @@ pub async fn read_snapshot<'a>(
         let table = table.clone();
         move |why: UnexpectedValue| DatabaseReadError::Damaged { table, why: why.into() }
     };
-    let unknown_group = || DatabaseReadError::UnknownGroup { group: group.to_owned() };
-    let cluster = match tables.cluster(&transaction, group).await {
-        Ok(cluster) => cluster.ok_or_else(unknown_group)?,
-        Err(error) if error.code() == Some(&SqlState::UNDEFINED_TABLE) => {
-            return Err(unknown_group());
-        }
-        Err(error) => return Err(error.into()),
-    };
-    let progress = tables.partition_progress(&transaction, group).await?.flatten();
-    let PartitionProgress { began_after, done_through } = progress.ok_or_else(|| {
+    let progress = tables.partition_progress(transaction, group).await?.flatten();
+    let cursors = progress.ok_or_else(|| {
         damaged_row(&tables.cursors)(UnexpectedValue { found: "a group with missing rows" })
     })?;
     let columns = "SELECT sequence, reservation, cause FROM";
@@ -160,16 +168,8 @@ pub async fn read_snapshot<'a>(
         let to = sequence_from_bigint(row.try_get(1)?).map_err(damaged_row(&tables.gaps))?;
         gaps.push(MissingEvents { from, to });
     }
-    Ok(DatabaseSnapshot {
-        transaction,
-        orders: orders.clone(),
-        is_replica,
-        cluster,
-        began_after,
-        done_through,
-        skipped,
-        gaps,
-    })
+    let is_unicode = stores_unicode(transaction).await?;
+    Ok(SavedProgress { cursors, skipped, gaps, is_replica, is_unicode })
 }
 
 impl DatabaseSnapshot<'_> {
@@ -178,20 +178,8 @@ impl DatabaseSnapshot<'_> {
     /// # Errors
     /// [`DatabaseReadError::Postgres`], [`DatabaseReadError::Schema`].
     pub async fn orders(&self) -> Result<OrderStream, DatabaseReadError> {
-        self.select_orders("ORDER BY reservation").await
-    }
-
-    /// `clauses` is the end of the query.
-    pub(crate) async fn select_orders(
-        &self,
-        clauses: &str,
-    ) -> Result<OrderStream, DatabaseReadError> {
         let has_texts = has_text_columns(&self.transaction, &self.orders).await?;
-        let texts = if has_texts { format!(", {TEXT_COLUMNS}") } else { String::new() };
-        let select = format!("SELECT {COLUMNS}{texts} FROM {} {clauses}", self.orders);
-        let no_parameters: [(&(dyn ToSql + Sync), Type); 0] = [];
-        let rows = self.transaction.query_typed_raw(&select, no_parameters).await?;
-        Ok(OrderStream { rows: Box::pin(rows), table: self.orders.clone(), has_texts })
+        select_orders(&self.transaction, &self.orders, has_texts, "ORDER BY reservation").await
     }
 
     /// Returns the rows of the table of returns, sorted by sequence.
@@ -204,64 +192,60 @@ impl DatabaseSnapshot<'_> {
         impl Stream<Item = Result<StatementReturn, DatabaseReadError>> + use<>,
         DatabaseReadError,
     > {
-        let (mut rows, select) = (None, returns::select_sql(&self.orders));
-        if self.has_returns().await? {
-            let no_parameters: [(&(dyn ToSql + Sync), Type); 0] = [];
-            rows = Some(self.transaction.query_typed_raw(&select, no_parameters).await?);
-        }
-        Ok(futures_util::stream::iter(rows).flatten().map(|row| Ok(returns::from_row(&row?)?)))
+        select_returns(&self.transaction, &self.orders, "ORDER BY sequence").await
     }
+}
 
-    /// A shop's own table with this name is no error until a basket or a return arrives.
-    async fn has_returns(&self) -> Result<bool, SchemaError> {
-        match returns::exists(&self.transaction, &self.orders).await {
-            Err(SchemaError::WrongColumn { .. }) => Ok(false),
-            result => result,
-        }
-    }
+/// `clauses` is the end of the query.
+pub(crate) async fn select_orders(
+    transaction: &Transaction<'_>,
+    orders: &TableName,
+    has_texts: bool,
+    clauses: &str,
+) -> Result<OrderStream, DatabaseReadError> {
+    let texts = if has_texts { format!(", {TEXT_COLUMNS}") } else { String::new() };
+    let rows =
+        query(transaction, &format!("SELECT {COLUMNS}{texts} FROM {orders} {clauses}")).await?;
+    Ok(OrderStream { rows: Box::pin(rows), table: orders.clone(), has_texts })
+}
 
-    pub(crate) async fn stores_unicode(&self) -> Result<bool, DatabaseReadError> {
-        Ok(stores_unicode(&self.transaction).await?)
-    }
+pub(crate) async fn select_returns(
+    transaction: &Transaction<'_>,
+    orders: &TableName,
+    clauses: &str,
+) -> Result<BoxStream<'static, Result<StatementReturn, DatabaseReadError>>, DatabaseReadError> {
+    // A shop's own table with this name is no error until a basket or a return arrives.
+    let exists = match returns::exists(transaction, orders).await {
+        Err(SchemaError::WrongColumn { .. }) => false,
+        result => result?,
+    };
+    select_rows(
+        transaction,
+        exists.then(|| returns::select_sql(orders, clauses)),
+        returns::from_row,
+    )
+    .await
+}
 
-    /// Returns the sequences of the skipped events whose row is missing or has an older state.
-    pub(crate) async fn skipped_with_old_order(&self) -> Result<Vec<u64>, DatabaseReadError> {
-        let (ids, sequences): (Vec<_>, Vec<_>) = self
-            .skipped
-            .iter()
-            .map(|skipped| (Uuid(skipped.reservation.0), bigint(skipped.sequence)))
-            .unzip();
-        let mut select = format!(
-            "SELECT s.sequence FROM unnest($1, $2) AS s(id, sequence) WHERE NOT EXISTS \
-             (SELECT FROM {} AS o WHERE o.reservation = s.id AND o.sequence >= s.sequence)",
-            self.orders
-        );
-        if self.has_returns().await? {
-            let table = returns::returns_table(&self.orders);
-            select += &format!(" AND NOT EXISTS (SELECT FROM {table} WHERE sequence = s.sequence)");
-        }
-        let rows = self
-            .transaction
-            .query_typed(&select, &[(&ids, Type::UUID_ARRAY), (&sequences, Type::INT8_ARRAY)])
-            .await?;
-        Ok(rows.iter().map(|row| row.get::<_, i64>(0) as u64).collect())
-    }
+/// Without a query, there are no rows.
+pub(crate) async fn select_rows<T: 'static>(
+    transaction: &Transaction<'_>,
+    select: Option<String>,
+    read: fn(&Row) -> Result<T, tokio_postgres::Error>,
+) -> Result<BoxStream<'static, Result<T, DatabaseReadError>>, DatabaseReadError> {
+    let rows = match select {
+        Some(select) => Some(query(transaction, &select).await?),
+        None => None,
+    };
+    Ok(futures_util::stream::iter(rows).flatten().map(move |row| Ok(read(&row?)?)).boxed())
+}
 
-    /// Lifts the server's time limits for this transaction, because a large table would never be
-    /// read within them. The caller must limit its own waits. The rows then come from the index,
-    /// without a long silence in which the server sorts them.
-    pub(crate) async fn allow_long_read(
-        &self,
-        lock_timeout: Duration,
-    ) -> Result<(), DatabaseReadError> {
-        let lock_ms = setting_ms(lock_timeout);
-        let settings = format!(
-            "SET LOCAL lock_timeout = {lock_ms}; SET LOCAL enable_sort = off; \
-             SELECT set_config(name, '0', true) FROM pg_settings WHERE name IN \
-             ('statement_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout')"
-        );
-        Ok(self.transaction.batch_execute(&settings).await?)
-    }
+async fn query(
+    transaction: &Transaction<'_>,
+    select: &str,
+) -> Result<RowStream, tokio_postgres::Error> {
+    let no_parameters: [(i64, Type); 0] = [];
+    transaction.query_typed_raw(select, no_parameters).await
 }
 
 /// The rows of the table of orders, in the order of their ids. PostgreSQL sends them while they are
@@ -295,10 +279,7 @@ impl OrderStream {
         }))
     }
 
-    fn read(
-        &self,
-        row: Result<tokio_postgres::Row, tokio_postgres::Error>,
-    ) -> Result<Order, DatabaseReadError> {
+    fn read(&self, row: Result<Row, tokio_postgres::Error>) -> Result<Order, DatabaseReadError> {
         order_from_row(&row?)
             .map_err(|why| DatabaseReadError::Damaged { table: self.table.clone(), why })
     }

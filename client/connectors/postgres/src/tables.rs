@@ -4,14 +4,12 @@
 //! transactions. This is what makes each event take effect *exactly once*. Deliberately not here:
 //! when the tables change ([`crate::database`]).
 
-use sluice_protocol::ClusterId;
 use sluice_sink::cursors::CursorRow;
 pub(crate) use sluice_sink::cursors::{Cursors, PartitionProgress};
 use tokio_postgres::GenericClient;
 use tokio_postgres::types::Type;
 
 use crate::schema::{SchemaError, TableName, TableSchema};
-use crate::values::Uuid;
 
 /// The groups whose events this database stores, each with its cluster. The same sequence means
 /// different events in different clusters.
@@ -176,17 +174,5 @@ impl SinkTables {
             rows.push((partition as usize, began_after as u64, done_through as u64));
         }
         Ok(rows)
-    }
-
-    /// Returns the cluster whose events of a group are stored, or `None` if this database has no
-    /// record of the group.
-    pub(crate) async fn cluster(
-        &self,
-        db: &impl GenericClient,
-        group: &str,
-    ) -> Result<Option<ClusterId>, tokio_postgres::Error> {
-        let select = format!("SELECT cluster FROM {} WHERE group_name = $1", self.groups);
-        let row = db.query_typed_opt(&select, &[(&group, Type::TEXT)]).await?;
-        row.map(|row| row.try_get::<_, Uuid>(0).map(|id| ClusterId(id.0))).transpose()
     }
 }

@@ -16,6 +16,7 @@
 //! - `batch_limit`: how many events a transaction may have
 //! - `received`, `open_deliveries`: deliveries before and while the sink processes them
 //! - `consistency`: checks that the database has stored everything that the group has acknowledged
+//! - [`reconcile`]: compares the tables with the servers
 //! - `runner`: the main loop, which collects, retries and acknowledges events
 
 mod batch_limit;
@@ -33,6 +34,7 @@ mod open_deliveries;
 #[doc(hidden)]
 pub mod orders;
 mod received;
+pub mod reconcile;
 #[doc(hidden)]
 pub mod runner;
 #[doc(hidden)]

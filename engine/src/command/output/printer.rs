@@ -64,6 +64,12 @@ impl CommandError {
         Self { message: format!("{}. {advice}", self.message), ..self }
     }
 
+    /// Says first which of several things has failed.
+    #[must_use]
+    pub(crate) fn concerning(self, subject: impl std::fmt::Display) -> Self {
+        Self { message: format!("{subject}: {}", self.message), ..self }
+    }
+
     /// Converts the error of one item to that of a command with many items, which can be repeated.
     /// `progress` says how many items are done.
     #[must_use]

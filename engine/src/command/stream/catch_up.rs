@@ -1,15 +1,17 @@
 //! `sluice reconcile --catch-up` and `sluice resume`: what a restored cluster needs to sell.
 //!
-//! Deliberately not here: the steps of a catch-up ([`sluice_connector_base::catch_up`]).
+//! Deliberately not here: the steps of a catch-up ([`sluice_sink::reconcile::catch_up`]).
 
 use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value as Json, json};
 use sluice_client::{Client, Error, FrameKind, ReservationKey, RestoreStatus, Status};
-use sluice_connector_base::catch_up::{CatchUpError, CatchUpReport, SavedOrders, catch_up};
 use sluice_protocol::restore::ResumeItem;
+use sluice_sink::reconcile::catch_up::{CatchUpError, CatchUpReport, catch_up};
+use sluice_sink::reconcile::session::OrderDatabase;
 
+use super::reconcile_databases::in_shard;
 use crate::command::input::time::parse_duration;
 use crate::command::output::{CommandError, CommandOutput, Exit, grouped, printer, product_json};
 use crate::command::server_client::ServerArgs;
@@ -65,10 +67,9 @@ impl ResumeArgs {
 }
 
 /// Runs a catch-up, and lists at most `limit` findings.
-pub(super) async fn run<T: SavedOrders<Error: Into<CommandError>>>(
+pub(super) async fn run(
     client: &Client,
-    group: &str,
-    mut tables: T,
+    databases: &mut [OrderDatabase<'_>],
     limit: usize,
 ) -> Result<CommandOutput, CommandError> {
     let mut tenths = 0;
@@ -79,7 +80,7 @@ pub(super) async fn run<T: SavedOrders<Error: Into<CommandError>>>(
             printer::report(&format!("sent {done} of {all} orders"));
         }
     };
-    match catch_up(client, group, &mut tables, progress).await {
+    match catch_up(client, databases, progress).await {
         Ok((report, status)) => Ok(summary(&report, &status, limit)),
         Err(CatchUpError::MissingProducts(products)) => {
             let rows = products.iter().map(|key| json!({ "product": product_json(key) }));
@@ -89,12 +90,12 @@ pub(super) async fn run<T: SavedOrders<Error: Into<CommandError>>>(
             ))
         }
         Err(CatchUpError::NotRestored) => Err(not_restored()),
-        Err(CatchUpError::OtherCluster(cluster)) => {
+        Err(CatchUpError::OtherCluster(shard, cluster)) => {
             let message = format!(
                 "nothing was changed: the table belongs to cluster {cluster}, which is not \
-                 related to the backup, or was restored later. Check --postgres and --server"
+                 related to the backup, or was restored later. Check the database and --server"
             );
-            Err(CommandError::new(Exit::Usage, "clusters", message))
+            Err(in_shard(shard, CommandError::new(Exit::Usage, "clusters", message)))
         }
         Err(CatchUpError::StillWritten) => {
             let message = "a sink of the old cluster still writes to the table. Stop the old \
@@ -104,7 +105,7 @@ pub(super) async fn run<T: SavedOrders<Error: Into<CommandError>>>(
         Err(CatchUpError::Server(error)) => {
             Err(CommandError::from(error).naming_limit(FrameKind::Reserve))
         }
-        Err(CatchUpError::Database(error)) => Err(error.into()),
+        Err(CatchUpError::Database(shard, error)) => Err(in_shard(shard, error)),
     }
 }
 

@@ -13,5 +13,6 @@ pub(super) mod dead_letter;
 pub(super) mod group;
 pub(super) mod position;
 pub(super) mod reconcile;
+mod reconcile_databases;
 mod reconcile_output;
 pub(super) mod tail;

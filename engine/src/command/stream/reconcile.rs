@@ -1,8 +1,7 @@
-//! `sluice reconcile`: compares the shop's table of orders in PostgreSQL with a stock statement of
-//! the server.
+//! `sluice reconcile`: compares the shop's tables of orders with a stock statement of the server.
 //!
 //! It only reports differences, unless `--repair` or `--catch-up` is given. It never deletes rows.
-//! Deliberately not here: the comparison ([`sluice_postgres::reconcile`]).
+//! Deliberately not here: the comparison ([`sluice_sink::reconcile`]).
 
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -12,15 +11,18 @@ use indicatif::ProgressBar;
 use serde_json::json;
 use sluice_client::statement::{StatementIntegrityError, encoding};
 use sluice_client::{Client, Texts};
-use sluice_postgres::reconcile::{
-    DATABASE_TIMEOUT_DEFAULT, DetailedStatement, Finding, PostgresOrders, ReconcileError,
-    ReconcileReport, Reconciliation, ReturnsReport, StockStatement, TableRepair,
-};
-use sluice_postgres::{PostgresConnectError, PostgresTarget};
+use sluice_postgres::reconcile::DATABASE_TIMEOUT_DEFAULT;
 use sluice_server::metrics::report_types::{ReportedReconciliation, ReportedResult, cut_detail};
+use sluice_sink::Shard;
+use sluice_sink::reconcile::reconciliation::{ComparisonReports, compare, wait_for};
+use sluice_sink::reconcile::repair::RepairPlan;
+use sluice_sink::reconcile::session::OrderDatabase;
+use sluice_sink::reconcile::{
+    ComparisonError, DetailedStatement, Finding, ReconcileReport, StockStatement,
+};
 
 use super::catch_up;
-use super::database::DatabaseArgs;
+use super::reconcile_databases::{DatabaseArgs, OrderTargets, in_shard};
 use super::reconcile_output::{ReconcileSummary, ReportNames, finding_line, return_line};
 use crate::command::input::arguments::{
     OpsAddress, parse_count, parse_ops_address, parse_sequence,
@@ -30,7 +32,7 @@ use crate::command::ops_client::OpsClient;
 use crate::command::output::{CommandError, Exit, printer};
 use crate::command::server_client::ServerArgs;
 
-/// Compare the table of orders in PostgreSQL with the server, and list the differences.
+/// Compare the table of orders with the server, and list the differences.
 #[derive(Debug, Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct ReconcileArgs {
@@ -77,20 +79,20 @@ Exit codes:
    0  all orders and returns since the start of the sink are equal
    1  there are differences, or the comparison is impossible
    2  the command line is wrong, the TLS connection to the database failed, or
-      the addresses belong to different clusters
+      the addresses belong to different clusters or are not those of the sink
    3  the sink or a standby lags, or a server or the database did not answer";
 
 impl ReconcileArgs {
     pub(crate) fn run(&self) -> Exit {
-        match self.database.target() {
-            Ok(database) if self.catch_up => self.remote.run(async |client| {
-                let (sides, db) = (self.sides(client), database.connect_to_primary().await?);
-                let tables = PostgresOrders::new(&sides, db, self.database_timeout());
-                catch_up::run(&sides.client, &sides.group, tables, self.limit as usize).await
+        match self.database.targets() {
+            Ok(targets) if self.catch_up => self.remote.run(async |client| {
+                let mut databases = targets.connect(true, self.database_timeout()).await?;
+                catch_up::run(&client, &mut databases, self.limit as usize).await
             }),
-            Ok(database) => self.remote.run_lines(async |client| {
-                let outcome = self.reconcile(client, database).await;
-                let sent = if self.report { self.send_report(&outcome) } else { Ok(()) };
+            Ok(targets) => self.remote.run_lines(async |client| {
+                let outcome = self.reconcile(&client, &targets).await;
+                let sent =
+                    if self.report { self.send_report(&targets.name, &outcome) } else { Ok(()) };
                 // The error of the comparison is more important than that of the report.
                 let is_equal = outcome?.result == ReportedResult::Equal;
                 sent.map_err(|error| error.with_advice("The node has not stored the result"))?;
@@ -100,19 +102,10 @@ impl ReconcileArgs {
         }
     }
 
-    fn sides(&self, client: Client) -> Reconciliation {
-        Reconciliation {
-            client,
-            group: self.database.group.clone(),
-            tables: self.database.sink_tables(),
-            orders: self.database.orders_table(),
-        }
-    }
-
     async fn reconcile(
         &self,
-        client: Client,
-        database: PostgresTarget,
+        client: &Client,
+        targets: &OrderTargets,
     ) -> Result<ReportedReconciliation, CommandError> {
         if client.restore_status().await?.is_some_and(|it| !it.is_caught_up() && !it.is_selling()) {
             let message = "nothing was compared: the cluster was restored from a backup. Add \
@@ -121,28 +114,31 @@ impl ReconcileArgs {
         }
         let statement = self.fetch_statement()?;
         let sequence = statement.stock.header.sequence;
-        let reconcile = self.sides(client);
-        let bar = self.progress_bar();
-        let progress = |sink_sequence: u64| {
-            bar.set_message(format!(
-                "the PostgreSQL sink is at event {sink_sequence} of {sequence}"
-            ));
-        };
-        let wait_result = reconcile.wait_for(sequence, self.wait, progress).await;
-        bar.finish_and_clear();
-        wait_result?;
+        for (shard, group) in &targets.groups {
+            let bar = self.progress_bar();
+            let progress =
+                |at: u64| bar.set_message(format!("{group} is at event {at} of {sequence}"));
+            let waited = wait_for(client, group, sequence, self.wait, progress).await;
+            bar.finish_and_clear();
+            waited.map_err(|error| in_shard(*shard, error))?;
+        }
 
-        let mut db = match self.repair {
-            true => database.connect_to_primary().await?,
-            false => database.connect().await?,
-        };
-        let (report, returns, repair) = self.compare(&reconcile, &mut db, statement).await?;
+        let mut databases = targets.connect(self.repair, self.database_timeout()).await?;
+        let (ComparisonReports { orders: report, returns, cursors }, repair) =
+            self.compare(client, &mut databases, statement).await?;
         let is_equal = report.is_equal() && returns.is_equal();
         if self.repair && !is_equal {
-            let timeout = self.database_timeout();
-            let repaired =
-                repair.write_within(&reconcile, &mut db, &report.cursors, timeout).await?;
-            let (written, left) = (repaired.written, repaired.unavailable);
+            let (mut written, mut left) = (0, 0);
+            for (database, cursors) in databases.iter_mut().zip(&cursors) {
+                let counts = repair.write(client, database, cursors).await.map_err(|error| {
+                    let error = in_shard(database.shard, error);
+                    match written {
+                        0 => error,
+                        _ => error.with_advice("The repairs in the databases before it remain"),
+                    }
+                })?;
+                (written, left) = (written + counts.written, left + counts.unavailable);
+            }
             printer::try_print(&match self.remote.is_json() {
                 true => {
                     format!("{}\n", json!({ "repaired": { "written": written, "left": left } }))
@@ -158,7 +154,7 @@ impl ReconcileArgs {
         let wrong_returns = returns.findings.len() as u64;
         detail.extend((!returns.is_equal()).then_some("; the returns differ"));
         Ok(ReportedReconciliation {
-            source: self.database.group.clone(),
+            source: targets.name.clone(),
             result: if is_equal { ReportedResult::Equal } else { ReportedResult::Different },
             differences: missing + extra + different + wrong_returns,
             sequence: Some(sequence),
@@ -169,67 +165,64 @@ impl ReconcileArgs {
     /// Compares both sides, and prints the findings and the summary.
     async fn compare(
         &self,
-        reconcile: &Reconciliation,
-        db: &mut sluice_postgres::tokio_postgres::Client,
+        client: &Client,
+        databases: &mut [OrderDatabase<'_>],
         statement: DetailedStatement,
-    ) -> Result<(ReconcileReport, ReturnsReport, TableRepair), CommandError> {
-        let (sequence, timeout) = (statement.stock.header.sequence, self.database_timeout());
+    ) -> Result<(ComparisonReports, RepairPlan), CommandError> {
+        let sequence = statement.stock.header.sequence;
         let products = statement.stock.totals.products.iter().map(|it| it.product).collect();
-        let (mut findings, mut repair) = (Vec::new(), TableRepair::default());
-        let compared = reconcile.compare_detailed(db, statement, self.wait, timeout, |finding| {
+        let (mut findings, mut repair) = (Vec::new(), RepairPlan::default());
+        let compared = compare(client, databases, statement, self.wait, |shard, finding| {
             if (findings.len() as u64) < self.limit {
-                findings.push(finding.clone());
+                findings.push((shard, finding.clone()));
             }
             if self.repair {
                 repair.add(finding);
             }
         });
-        let (report, returns) = match compared.await {
+        let reports = match compared.await {
             Ok(reports) => reports,
             // The findings before an error are valid, but their texts may be out of reach.
             Err(error) => {
-                let line =
-                    |finding| finding_line(finding, &Texts::default(), self.remote.is_json());
+                let line = |(shard, finding): &_| {
+                    finding_line(*shard, finding, &Texts::default(), self.remote.is_json())
+                };
                 printer::try_print(&findings.iter().map(line).collect::<String>())?;
                 return Err(error.into());
             }
         };
-        let mut names = ReportNames::read(reconcile, &report, products).await?;
-        self.print_findings(reconcile, db, &findings, &mut names).await?;
-        let (counts, counts_total) = reconcile.counts(db, sequence, self.limit, timeout).await?;
+        let (report, returns) = (&reports.orders, &reports.returns);
+        let mut names = ReportNames::read(client, databases, report, products).await?;
+        self.print_findings(client, databases, &findings, &mut names).await?;
+        // A count has no user, so the first database has them all.
+        let (counts, counts_total) = databases[0].counts(sequence, self.limit).await?;
         let mut listed = findings.len() as u64;
         for (finding, _) in returns.findings.iter().zip(listed..self.limit) {
             printer::try_print(&return_line(finding, self.remote.is_json()))?;
             listed += 1;
         }
         if self.repair {
-            repair.add_returns(&returns);
+            repair.add_returns(returns);
         }
-        let summary = ReconcileSummary {
-            sequence,
-            report: &report,
-            returns: &returns,
-            listed,
-            names,
-            counts,
-            counts_total,
-        };
+        let summary =
+            ReconcileSummary { sequence, report, returns, listed, names, counts, counts_total };
         printer::try_print(&match self.remote.is_json() {
             true => printer::json_line(summary.json()),
             false => summary.text(),
         })?;
-        Ok((report, returns, repair))
+        Ok((reports, repair))
     }
 
     /// Sends the result of the comparison, or its error, to the ops port.
     fn send_report(
         &self,
+        source: &str,
         outcome: &Result<ReportedReconciliation, CommandError>,
     ) -> Result<(), CommandError> {
         let report = match outcome {
             Ok(report) => report.clone(),
             Err(error) => ReportedReconciliation {
-                source: self.database.group.clone(),
+                source: source.to_owned(),
                 result: ReportedResult::Failed,
                 differences: 0,
                 sequence: None,
@@ -262,7 +255,7 @@ impl ReconcileArgs {
             Err(error @ (StatementIntegrityError::Io(_) | StatementIntegrityError::Damaged(_))) => {
                 Err(ops.unavailable(error))
             }
-            Err(error) => Err(ReconcileError::from(error).into()),
+            Err(error) => Err(ComparisonError::from(error).into()),
         }
     }
 
@@ -276,15 +269,15 @@ impl ReconcileArgs {
     /// Prints findings with the texts of their orders, until the reader closes standard output.
     async fn print_findings(
         &self,
-        reconcile: &Reconciliation,
-        db: &sluice_postgres::tokio_postgres::Client,
-        findings: &[Finding],
+        client: &Client,
+        databases: &mut [OrderDatabase<'_>],
+        findings: &[(Shard, Finding)],
         names: &mut ReportNames,
     ) -> Result<(), CommandError> {
-        for finding in findings {
-            let texts = reconcile.texts_of(db, finding, self.database_timeout()).await?;
+        for (shard, finding) in findings {
+            let texts = databases[shard.index() as usize].texts_of(client, finding).await?;
             names.learn(finding, &texts);
-            if !printer::try_print(&finding_line(finding, &texts, self.remote.is_json()))? {
+            if !printer::try_print(&finding_line(*shard, finding, &texts, self.remote.is_json()))? {
                 break;
             }
         }
@@ -293,58 +286,5 @@ impl ReconcileArgs {
 
     fn database_timeout(&self) -> Duration {
         self.wait.max(DATABASE_TIMEOUT_DEFAULT)
-    }
-}
-
-impl From<PostgresConnectError> for CommandError {
-    fn from(error: PostgresConnectError) -> Self {
-        match error {
-            PostgresConnectError::Tls(error) => {
-                Self::new(Exit::Usage, "database_tls", error.to_string())
-            }
-            PostgresConnectError::Postgres(ref cause) => {
-                database_error(cause, format!("cannot connect to the database: {error}"))
-            }
-        }
-    }
-}
-
-/// A person must act if the login, the database or a permission is wrong.
-fn database_error(cause: &sluice_postgres::tokio_postgres::Error, message: String) -> CommandError {
-    let is_wrong = |code: &str| ["28", "3D", "42501"].iter().any(|start| code.starts_with(start));
-    match cause.code().is_some_and(|state| is_wrong(state.code())) {
-        true => CommandError::new(Exit::Usage, "database_refused", message),
-        false => CommandError::new(Exit::Unavailable, "database_unavailable", message),
-    }
-}
-
-impl From<ReconcileError> for CommandError {
-    fn from(error: ReconcileError) -> Self {
-        let message = error.to_string();
-        match error {
-            ReconcileError::Server(error) => error.into(),
-            ReconcileError::SinkBehind { sequence, sink_sequence, .. } => {
-                let error = Self::new(Exit::Unavailable, "behind", message);
-                error.field("sequence", sequence).field("sink_sequence", sink_sequence)
-            }
-            ReconcileError::ReplicaBehind { sequence, replica_sequence, .. } => {
-                let error = Self::new(Exit::Unavailable, "behind", message);
-                error.field("sequence", sequence).field("sink_sequence", replica_sequence)
-            }
-            ReconcileError::DatabaseAhead { .. } => Self::new(Exit::Refused, "ahead", message),
-            ReconcileError::UnknownGroup { .. } => Self::new(Exit::Refused, "no_group", message),
-            ReconcileError::Gap { .. } => Self::new(Exit::Refused, "gap", message),
-            ReconcileError::DifferentClusters { .. } => Self::new(Exit::Usage, "clusters", message),
-            ReconcileError::TableChanged => Self::new(Exit::Unavailable, "moved", message),
-            ReconcileError::Statement(_) => Self::new(Exit::Refused, "damaged", message),
-            // SQLSTATE class 23: a row violates a constraint, so another attempt would fail too.
-            ReconcileError::Postgres(error)
-                if error.code().is_some_and(|state| state.code().starts_with("23")) =>
-            {
-                Self::new(Exit::Refused, "constraint", message)
-            }
-            ReconcileError::Postgres(error) => database_error(&error, message),
-            _ => Self::new(Exit::Unavailable, "database_unavailable", message),
-        }
     }
 }

@@ -4,13 +4,14 @@
 use std::collections::{BTreeSet, HashMap};
 
 use serde_json::{Value as Json, json};
-use sluice_client::{Error, Product, ProductId, ProductKey, ReservationKey, Texts, Utc};
-use sluice_postgres::orders::RecordedCount;
-use sluice_postgres::reconcile::{
-    Difference, Finding, ReconcileReport, Reconciliation, ReturnFinding, ReturnsReport,
-};
-use sluice_postgres::snapshot::SkippedEvent;
+use sluice_client::{Client, Error, Product, ProductId, ProductKey, ReservationKey, Texts, Utc};
 use sluice_protocol::limits::ITEMS_MAX;
+use sluice_sink::Shard;
+use sluice_sink::reconcile::database::RecordedCount;
+use sluice_sink::reconcile::session::OrderDatabase;
+use sluice_sink::reconcile::{
+    Difference, Finding, ReconcileReport, ReturnFinding, ReturnsReport, SkippedEvent,
+};
 
 use crate::command::output::layout::wrap;
 use crate::command::output::{count_of, merged, printable, printer, product_json, user_json};
@@ -28,16 +29,16 @@ pub(super) struct ReportNames {
 impl ReportNames {
     /// `products` are those of the stock statement.
     pub(super) async fn read(
-        reconcile: &Reconciliation,
+        client: &Client,
+        databases: &[OrderDatabase<'_>],
         report: &ReconcileReport,
         mut products: BTreeSet<ProductId>,
     ) -> Result<Self, Error> {
-        let (client, mut names) = (&reconcile.client, Self::default());
-        if !report.skipped.is_empty() {
+        let mut names = Self::default();
+        for database in databases.iter().filter(|_| !report.skipped.is_empty()) {
             let letters =
-                client.named_dead_letters(&reconcile.group, 0).await?.into_iter().flatten();
-            names.dead_letters =
-                letters.map(|named| (named.letter.sequence, named.texts)).collect();
+                client.named_dead_letters(&database.group, 0).await?.into_iter().flatten();
+            names.dead_letters.extend(letters.map(|named| (named.letter.sequence, named.texts)));
         }
         products.extend(report.products.keys());
         let products: Vec<ProductKey> = products.into_iter().map(Into::into).collect();
@@ -322,16 +323,21 @@ impl ReconcileSummary<'_> {
     }
 }
 
-pub(super) fn finding_line(finding: &Finding, texts: &Texts, as_json: bool) -> String {
+pub(super) fn finding_line(
+    shard: Shard,
+    finding: &Finding,
+    texts: &Texts,
+    as_json: bool,
+) -> String {
     match as_json {
-        true => printer::json_line(finding_json(finding, texts)),
-        false => format!("{}\n", wrap(&printable(finding.describe(texts)))),
+        true => json_line(shard, finding_json(finding, texts)),
+        false => text_line(shard, &finding.describe(texts)),
     }
 }
 
 pub(super) fn return_line(finding: &ReturnFinding, as_json: bool) -> String {
     if !as_json {
-        return format!("{}\n", wrap(&printable(finding)));
+        return text_line(finding.shard, &finding.to_string());
     }
     let (item, texts) = (&finding.item, &finding.item.texts);
     // A released program takes each `finding` for an order.
@@ -342,7 +348,22 @@ pub(super) fn return_line(finding: &ReturnFinding, as_json: bool) -> String {
     add_differences(&mut object, &finding.differences);
     let user = user_json(&texts.user_key(item.user));
     let fields = json!({ "user": user, "quantity": item.quantity, "sequence": item.sequence });
-    printer::json_line(merged([object, with_product(&texts.product_key(item.product), fields)]))
+    json_line(
+        finding.shard,
+        merged([object, with_product(&texts.product_key(item.product), fields)]),
+    )
+}
+
+fn text_line(shard: Shard, text: &str) -> String {
+    let place = if shard == Shard::WHOLE { String::new() } else { format!(" ({shard})") };
+    format!("{}\n", wrap(&format!("{}{place}", printable(text))))
+}
+
+fn json_line(shard: Shard, mut object: Json) -> String {
+    if shard != Shard::WHOLE {
+        object["shard"] = shard.index().into();
+    }
+    printer::json_line(object)
 }
 
 fn add_differences(object: &mut Json, differences: &[Difference]) {

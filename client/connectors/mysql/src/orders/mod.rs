@@ -61,7 +61,7 @@ impl MysqlOrders {
         Ok(Self { orders: format!("`{table}`"), counts, returns, items })
     }
 
-    /// Overwrites the rows of these orders. Their traces stay, and so do the times that are `None`.
+    /// Overwrites the rows of these orders. Their traces stay.
     pub(crate) async fn replace(
         &self,
         db: &mut MysqlConnection,
@@ -70,13 +70,7 @@ impl MysqlOrders {
         let row = |(order, texts): &(Order, &Texts)| rows::order(order) + "," + &rows::texts(texts);
         let rows: Vec<_> = orders.iter().map(row).collect();
         let columns = format!("{COLUMNS}, {TEXT_COLUMNS}");
-        let mut merge = overwrite(&columns);
-        for time in ["deadline", "reserved_at"] {
-            let new = format!("excluded.{time}");
-            merge.assignments =
-                merge.assignments.replace(&new, &format!("coalesce({new}, o.{time})"));
-        }
-        upsert(db, &self.orders, &columns, &rows, merge).await
+        upsert(db, &self.orders, &columns, &rows, overwrite(&columns)).await
     }
 
     /// Writes these returns. A row with the same sequence is replaced.

@@ -4,11 +4,9 @@
 //! other. The restock or write-off that follows a count has no row.
 
 use sluice_client::{
-    Event, EventType, ProductId, ProductKey, ReservationId, ReservationKey, ReservationState, Texts,
+    Event, EventType, ProductId, ProductKey, ReservationId, ReservationKey, Texts,
 };
-use sluice_protocol::limits::NAME_MAX;
-use sluice_protocol::restore::rows::SavedRow;
-use sluice_protocol::text::TextFields;
+use sluice_sink::reconcile::database::RecordedCount;
 use tokio_postgres::types::Type;
 use tokio_postgres::{GenericClient, Row, Transaction};
 
@@ -45,40 +43,25 @@ const COUNTS_SCHEMA: TableSchema = TableSchema {
 const COUNT_COLUMNS: &str =
     "sequence, id, id_text, product, product_text, units, shortfall, taken_at, applied_at";
 
-/// A row of the table of counts.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct RecordedCount {
-    /// The sequence of its event.
-    pub sequence: u64,
-    /// The id of the count.
-    pub id: ReservationKey,
-    /// The counted product.
-    pub product: ProductKey,
-    /// The unsold units that were counted.
-    pub units: u64,
-    /// The held units that the count has not found.
-    pub shortfall: u64,
-    /// When the count was taken, in ledger milliseconds.
-    pub taken_ms: u64,
+pub(crate) fn select_sql(orders: &TableName, clauses: &str) -> String {
+    format!("SELECT {COUNT_COLUMNS} FROM {} {clauses}", counts_table(orders))
 }
 
-impl RecordedCount {
-    fn from_row(row: &Row) -> Result<Self, tokio_postgres::Error> {
-        let number = |column: &str| row.try_get::<_, Numeric>(column).map(|number| number.0);
-        let id = ReservationId(row.try_get::<_, Uuid>("id")?.0);
-        Ok(Self {
-            sequence: row.try_get::<_, i64>("sequence")? as u64,
-            id: ReservationKey::from_parts(id, row.try_get("id_text")?),
-            product: ProductKey::from_parts(
-                ProductId(number("product")?),
-                row.try_get("product_text")?,
-            ),
-            units: number("units")?,
-            shortfall: number("shortfall")?,
-            taken_ms: row.try_get::<_, TimeMs>("taken_at")?.0,
-        })
-    }
+pub(crate) fn from_row(row: &Row) -> Result<RecordedCount, tokio_postgres::Error> {
+    let number = |column: &str| row.try_get::<_, Numeric>(column).map(|number| number.0);
+    let id = ReservationId(row.try_get::<_, Uuid>("id")?.0);
+    Ok(RecordedCount {
+        sequence: row.try_get::<_, i64>("sequence")? as u64,
+        id: ReservationKey::from_parts(id, row.try_get("id_text")?),
+        product: ProductKey::from_parts(
+            ProductId(number("product")?),
+            row.try_get("product_text")?,
+        ),
+        units: number("units")?,
+        shortfall: number("shortfall")?,
+        taken_ms: row.try_get::<_, TimeMs>("taken_at")?.0,
+        applied_ms: row.try_get::<_, TimeMs>("applied_at")?.0,
+    })
 }
 
 pub(super) fn create_sql(orders: &TableName) -> String {
@@ -90,58 +73,6 @@ pub(crate) async fn exists(
     orders: &TableName,
 ) -> Result<bool, SchemaError> {
     has_columns(db, &counts_table(orders), COUNTS_SCHEMA.columns).await
-}
-
-/// Returns the last `limit` counts up to a sequence, oldest first, and the number of all of them.
-pub(crate) async fn read_last(
-    db: &impl GenericClient,
-    orders: &TableName,
-    through: u64,
-    limit: u64,
-) -> Result<(Vec<RecordedCount>, u64), tokio_postgres::Error> {
-    let rows = format!("FROM {} WHERE sequence BETWEEN 1 AND {through}", counts_table(orders));
-    let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-    let select = format!("SELECT {COUNT_COLUMNS} {rows} ORDER BY sequence DESC LIMIT {limit}");
-    let last = db.query_typed(&select, &[]).await?;
-    let total: i64 =
-        db.query_typed_one(&format!("SELECT count(*) {rows}"), &[]).await?.try_get(0)?;
-    let last = last.iter().rev().map(RecordedCount::from_row).collect::<Result<_, _>>()?;
-    Ok((last, total as u64))
-}
-
-/// Returns the last count of each product in a range of sequences, with the time of its event.
-pub(crate) async fn read_newest(
-    db: &impl GenericClient,
-    orders: &TableName,
-    after: u64,
-    through: u64,
-) -> Result<Vec<(SavedRow, u64)>, tokio_postgres::Error> {
-    let select = format!(
-        "SELECT DISTINCT ON (product, product_text) {COUNT_COLUMNS} FROM {} \
-         WHERE sequence > {after} AND sequence <= {through} \
-         ORDER BY product, product_text, sequence DESC",
-        counts_table(orders)
-    );
-    let saved = |row: &Row| {
-        let count = RecordedCount::from_row(row)?;
-        let names = [count.product.text(), count.id.text()];
-        let [product, id] =
-            names.map(|it| it.filter(|it| it.len() <= NAME_MAX).unwrap_or_default().as_bytes());
-        let time_ms = row.try_get::<_, TimeMs>("applied_at")?.0;
-        let saved = SavedRow {
-            id: row.try_get::<_, Uuid>("id")?.0.into(),
-            product: row.try_get::<_, Numeric>("product")?.0.into(),
-            user: count.taken_ms.into(),
-            quantity: count.units.try_into().unwrap_or(u32::MAX),
-            state: ReservationState::Applied,
-            sequence: count.sequence,
-            time_ms,
-            detail: 0,
-            texts: TextFields { product, id, ..TextFields::NONE }.into(),
-        };
-        Ok((saved, time_ms))
-    };
-    db.query_typed(&select, &[]).await?.iter().map(saved).collect()
 }
 
 /// Writes the counts among these events. A row from before a rebuild of the orders is replaced.

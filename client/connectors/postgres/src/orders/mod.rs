@@ -26,7 +26,6 @@ mod row;
 pub(crate) mod texts;
 pub(crate) mod upgrade;
 
-pub use counts::RecordedCount;
 use row::ORDERS_SCHEMA;
 pub(crate) use row::order_from_row;
 pub(crate) use sluice_sink::orders::COLUMNS;

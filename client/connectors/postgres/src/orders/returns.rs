@@ -77,9 +77,9 @@ pub(crate) async fn exists(
 }
 
 /// The query for [`from_row`].
-pub(crate) fn select_sql(orders: &TableName) -> String {
+pub(crate) fn select_sql(orders: &TableName, clauses: &str) -> String {
     let table = returns_table(orders);
-    format!("SELECT {BEFORE_NOTE}, NULL::bytea, {AFTER_NOTE} FROM {table} ORDER BY sequence")
+    format!("SELECT {BEFORE_NOTE}, NULL::bytea, {AFTER_NOTE} FROM {table} {clauses}")
 }
 
 pub(crate) fn from_row(row: &Row) -> Result<StatementReturn, tokio_postgres::Error> {

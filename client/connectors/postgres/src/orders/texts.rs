@@ -5,9 +5,8 @@
 
 use sluice_client::Texts;
 use sluice_protocol::basket::OrderLink;
-use sluice_protocol::limits::{NAME_MAX, NOTE_MAX};
-use sluice_protocol::text::TextFields;
-pub(crate) use sluice_sink::orders::{TEXT_COLUMNS, link_of, order_name};
+pub(crate) use sluice_sink::orders::{TEXT_COLUMNS, link_of, order_name, storable};
+use sluice_sink::reconcile::database::stored_texts;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{GenericClient, Row};
 
@@ -82,43 +81,23 @@ impl<'a> TextArrays<'a> {
     }
 }
 
-/// Reads [`TEXT_COLUMNS`], which start at this column. Another program may have written a text
-/// that is too long for Sluice. It is shortened.
+/// Reads [`TEXT_COLUMNS`], which start at this column.
 pub(crate) fn texts_from_row(row: &Row, first: usize) -> Result<Texts, tokio_postgres::Error> {
-    let name = |nth: usize| {
-        let name = row.try_get::<_, Option<&str>>(first + nth)?.unwrap_or_default();
-        Ok::<_, tokio_postgres::Error>(&name.as_bytes()[..name.floor_char_boundary(NAME_MAX)])
-    };
+    let name = |nth: usize| row.try_get(first + nth);
     let number = |nth: usize| {
         row.try_get::<_, Option<i16>>(first + nth).map(|it| it.unwrap_or(0).cast_unsigned())
     };
-    let note = row.try_get::<_, Option<&[u8]>>(first + 3)?.unwrap_or_default();
-    let (note, mut order) = (&note[..note.len().min(NOTE_MAX)], Vec::new());
+    let mut link = None;
     if let (Some(Uuid(id)), Some(is_drawn)) = (row.try_get(first + 4)?, row.try_get(first + 9)?) {
-        let link = OrderLink::new(id.into(), number(6)?, number(7)?, number(8)?, is_drawn);
-        link.write(name(5)?, &mut order);
+        link = Some(OrderLink::new(id.into(), number(6)?, number(7)?, number(8)?, is_drawn));
     }
-    Ok(TextFields {
-        product: name(0)?,
-        user: name(1)?,
-        id: name(2)?,
-        note,
-        order: &order,
-        trace: None,
-    }
-    .into())
+    Ok(stored_texts([name(0)?, name(1)?, name(2)?, name(5)?], row.try_get(first + 3)?, link))
 }
 
 /// Returns whether the encoding of the database has all characters.
 pub(crate) async fn stores_unicode(db: &impl GenericClient) -> Result<bool, tokio_postgres::Error> {
     let select = "SELECT current_setting('server_encoding') IN ('UTF8', 'SQL_ASCII')";
     db.query_typed_one(select, &[]).await?.try_get(0)
-}
-
-/// Omits a name that the database may refuse. Otherwise a buyer's name could keep the order out of
-/// the table.
-pub(crate) fn storable(name: Option<&str>, is_unicode: bool) -> Option<&str> {
-    name.filter(|name| is_unicode || name.is_ascii())
 }
 
 /// Returns whether the table has all columns for texts. A shop's own column with one of their names

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use sluice_client::ClusterId;
 use sluice_client::statement::StatementIntegrityError;
+use sluice_sink::reconcile::ComparisonError;
 use thiserror::Error;
 
 use crate::postgres_error::error_text;
@@ -16,10 +17,9 @@ use crate::snapshot::DatabaseReadError;
 #[non_exhaustive]
 pub enum ReconcileError {
     /// The sink has not yet processed all events up to the sequence of the stock statement.
-    #[error(
-        "the sink is at sequence {sink_sequence}, and did not reach {sequence} within {timeout:?}: check that \
-        it is running, then wait longer or compare as of an earlier sequence"
-    )]
+    #[error("{}", ComparisonError::SinkBehind {
+        sequence: *sequence, sink_sequence: *sink_sequence, timeout: *timeout
+    })]
     SinkBehind {
         /// The sequence of the stock statement.
         sequence: u64,
@@ -28,52 +28,16 @@ pub enum ReconcileError {
         /// How long the caller has waited for the sink.
         timeout: Duration,
     },
-    /// The table is on a standby or a logical replica that lacks events of the stock statement.
-    #[error(
-        "nothing was compared: the database is a replica that is at sequence {replica_sequence}, and did not \
-        reach {sequence} within {timeout:?}. Wait longer, or compare with the primary"
-    )]
-    ReplicaBehind {
-        /// The sequence of the stock statement.
-        sequence: u64,
-        /// The sequence up to which the replica has all events.
-        replica_sequence: u64,
-        /// How long the comparison has waited for the replica.
-        timeout: Duration,
-    },
-    /// The database contains events that the servers do not have.
-    #[error(
-        "nothing was compared: the table has events up to {stored}, but the servers only have events up to \
-        {last}. The servers were restored from an older backup. Rebuild the table, as docs/guides/postgres.md \
-        describes"
-    )]
-    DatabaseAhead {
-        /// The sequence of the last stored event.
-        stored: u64,
-        /// The sequence of the last event that the servers have.
-        last: u64,
-    },
-    /// The database did not answer in time. If this was the commit of a repair, it may have worked.
-    #[error(
-        "the database did not answer within {timeout:?}: check that it runs, and that no other session \
-        locks the tables"
-    )]
-    DatabaseSilent {
-        /// How long the caller has waited for one answer.
-        timeout: Duration,
-    },
     /// The servers have no group with this name.
-    #[error("the server has no group {group:?}: run `sluice group list` to see all groups")]
+    #[error("{}", ComparisonError::UnknownGroup { group: group.clone() })]
     UnknownGroup {
         /// The name of the group.
         group: String,
     },
     /// The stock statement, the servers and the table belong to different clusters.
-    #[error(
-        "nothing was compared: the table contains orders of cluster {table}, the stock statement comes from \
-        cluster {statement}, and the servers belong to cluster {client}. Use the ops port and the servers of \
-        cluster {table}"
-    )]
+    #[error("{}", ComparisonError::DifferentClusters {
+        table: *table, statement: *statement, client: *client
+    })]
     DifferentClusters {
         /// The cluster whose events are stored in the table.
         table: ClusterId,
@@ -84,9 +48,7 @@ pub enum ReconcileError {
     },
     /// Retention has deleted events that are needed to bring the stock statement to the state of
     /// the table.
-    #[error(
-        "events {from} to {to} were deleted, but the comparison needs them: use a later stock statement"
-    )]
+    #[error("{}", ComparisonError::Gap { from: *from, to: *to })]
     Gap {
         /// The first deleted event.
         from: u64,
@@ -94,10 +56,7 @@ pub enum ReconcileError {
         to: u64,
     },
     /// The sink has changed the table after the comparison.
-    #[error(
-        "the PostgreSQL sink has changed the table after the comparison: nothing was repaired. Stop the \
-        sink, or try again"
-    )]
+    #[error("{}", ComparisonError::TableChanged)]
     TableChanged,
     /// The stock statement contradicts itself.
     #[error(transparent)]
@@ -111,6 +70,33 @@ pub enum ReconcileError {
     /// PostgreSQL returned an error, or the connection was lost.
     #[error("cannot repair the table: {}", error_text(.0))]
     Postgres(#[from] tokio_postgres::Error),
+    /// A cause that has no variant here, such as a database that is silent or lags.
+    #[error(transparent)]
+    Other(ComparisonError),
+}
+
+impl From<ComparisonError> for ReconcileError {
+    fn from(error: ComparisonError) -> Self {
+        use ComparisonError::*;
+        match error {
+            SinkBehind { sequence, sink_sequence, timeout } => {
+                Self::SinkBehind { sequence, sink_sequence, timeout }
+            }
+            UnknownGroup { group } => Self::UnknownGroup { group },
+            DifferentClusters { table, statement, client } => {
+                Self::DifferentClusters { table, statement, client }
+            }
+            Gap { from, to } => Self::Gap { from, to },
+            TableChanged => Self::TableChanged,
+            Statement(error) => Self::Statement(error),
+            Server(error) => Self::Server(error),
+            NoData { group } => DatabaseReadError::UnknownGroup { group }.into(),
+            Database(error) => {
+                error.downcast().map_or_else(|it| Self::Other(Database(it)), |it| *it)
+            }
+            error => Self::Other(error),
+        }
+    }
 }
 
 impl From<SchemaError> for ReconcileError {

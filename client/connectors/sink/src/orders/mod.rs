@@ -9,4 +9,4 @@ mod merge;
 mod row;
 
 pub use merge::{CAUSE_REUSED_ID, REUSED_ID, RowMerge};
-pub use row::{COLUMNS, Order, OrderState, TEXT_COLUMNS, link_of, order_name};
+pub use row::{COLUMNS, Order, OrderState, TEXT_COLUMNS, link_of, order_name, storable};

@@ -88,3 +88,9 @@ pub fn link_of(texts: &Texts) -> Option<OrderLink> {
 pub fn order_name(texts: &Texts) -> Option<&str> {
     str::from_utf8(texts.fields().link()?.1).ok().filter(|name| !name.is_empty())
 }
+
+/// Omits a name that the database may refuse. Otherwise a buyer's name could keep the order out of
+/// the table.
+pub fn storable(name: Option<&str>, is_unicode: bool) -> Option<&str> {
+    name.filter(|name| is_unicode || name.is_ascii())
+}

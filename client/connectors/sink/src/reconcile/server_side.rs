@@ -12,7 +12,7 @@ use sluice_client::{Client, Event, Start, Texts};
 use sluice_protocol::event::{PARTITIONS, partition_of};
 
 use super::checkout::CheckoutComparison;
-use super::error::ReconcileError;
+use super::error::ComparisonError;
 
 /// How long one read of the stream waits for new events.
 const TAIL_WAIT: Duration = Duration::from_secs(1);
@@ -62,6 +62,13 @@ impl DetailedStatement {
     }
 }
 
+/// Baskets and returns are not compared.
+impl From<StockStatement> for DetailedStatement {
+    fn from(stock: StockStatement) -> Self {
+        Self { stock, checkout: None }
+    }
+}
+
 /// Brings the stock statement up to date: applies the later events of each partition, up to the
 /// partition's entry in `cursors`. Returns the resulting reservations, sorted by id, and the
 /// totals.
@@ -70,7 +77,7 @@ pub(super) async fn entries_as_of(
     statement: StockStatement,
     checkout: Option<&mut CheckoutComparison>,
     cursors: &[u64; PARTITIONS as usize],
-) -> Result<(Vec<StatementEntry>, StatementTotals), ReconcileError> {
+) -> Result<(Vec<StatementEntry>, StatementTotals), ComparisonError> {
     let delta = delta_since(client, statement.header.sequence, checkout, cursors).await?;
     let mut merger = StatementMerger::new(delta);
     for product in &statement.totals.products {
@@ -92,14 +99,14 @@ async fn delta_since(
     since: u64,
     mut checkout: Option<&mut CheckoutComparison>,
     cursors: &[u64; PARTITIONS as usize],
-) -> Result<StatementDelta, ReconcileError> {
+) -> Result<StatementDelta, ComparisonError> {
     let last_sequence = cursors.iter().copied().max().unwrap_or(since);
     let mut delta = StatementDelta::since(since);
     let mut tail = client.tail(Start::After(since)).await?;
     while delta.last_sequence() < last_sequence {
         let read = tail.next_true_events(TAIL_WAIT).await?;
         if let Some((from, to)) = read.gap {
-            return Err(ReconcileError::Gap { from, to });
+            return Err(ComparisonError::Gap { from, to });
         }
         for (event, texts) in read.with_texts().take_while(|(it, _)| it.sequence <= last_sequence) {
             if event.sequence <= cursors[partition_of(event.product) as usize] {
@@ -120,7 +127,7 @@ async fn delta_since(
 pub(super) async fn last_event_of(
     client: &Client,
     entry: &StatementEntry,
-) -> Result<Option<(Event, Texts)>, ReconcileError> {
+) -> Result<Option<(Event, Texts)>, ComparisonError> {
     let mut tail = client.tail(Start::After(entry.sequence - 1)).await?.batch_max(1);
     let read = tail.next_true_events(TAIL_WAIT).await?;
     let first = read.with_texts().next().filter(|(event, _)| event.id == entry.id);

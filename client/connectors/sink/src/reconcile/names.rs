@@ -1,4 +1,4 @@
-//! The texts and the counts in a reconciliation.
+//! The texts in a reconciliation.
 //!
 //! The comparison needs no request for a correct row: the name of a user or an order must have the
 //! hash that the server has, and the names of the products are read once. Reading products needs
@@ -6,81 +6,17 @@
 //! Notes are not compared.
 
 use std::collections::{BTreeSet, HashMap};
-use std::time::Duration;
 
 use sluice_client::statement::StatementEntry;
-use sluice_client::{
-    Client, Error, ProductId, ProductKey, ReservationId, ReservationKey, Texts, UserKey,
-};
+use sluice_client::{Client, Error, ProductId, ProductKey, ReservationKey, Texts, UserKey};
 use sluice_protocol::limits::ITEMS_MAX;
-use tokio_postgres::types::Type;
 
-use super::error::ReconcileError;
-use super::finding::{Difference, Finding};
-use super::reconciliation::{Reconciliation, answer_within};
+use super::error::ComparisonError;
+use super::finding::Difference;
 use super::server_side::last_event_of;
-use crate::orders::texts::{TEXT_COLUMNS, has_text_columns, texts_from_row};
-use crate::orders::{RecordedCount, counts};
-use crate::snapshot::DatabaseReadError;
-use crate::values::Uuid;
 
 /// The products that have a name.
 pub(super) type ProductNames = HashMap<ProductId, String>;
-
-impl Reconciliation {
-    /// Returns the texts of the order in a finding: those of its last event, or else those of its
-    /// row. `timeout` limits the wait for the database.
-    ///
-    /// # Errors
-    /// A request to the servers or to the database has failed.
-    pub async fn texts_of(
-        &self,
-        db: &tokio_postgres::Client,
-        finding: &Finding,
-        timeout: Duration,
-    ) -> Result<Texts, ReconcileError> {
-        if let Finding::Missing(entry) | Finding::Differs(entry, _) = finding
-            && let Some((_, texts)) = last_event_of(&self.client, entry).await?
-        {
-            return Ok(texts);
-        }
-        answer_within(timeout, self.row_texts(db, finding.reservation())).await
-    }
-
-    /// Returns the last `limit` counts that the sink has recorded up to a sequence, oldest first,
-    /// and the number of all of them. `timeout` limits the wait for the database.
-    ///
-    /// # Errors
-    /// [`ReconcileError::Database`], [`ReconcileError::DatabaseSilent`].
-    pub async fn counts(
-        &self,
-        db: &tokio_postgres::Client,
-        through: u64,
-        limit: u64,
-        timeout: Duration,
-    ) -> Result<(Vec<RecordedCount>, u64), ReconcileError> {
-        let read = async {
-            Ok::<_, DatabaseReadError>(match counts::exists(db, &self.orders).await? {
-                true => counts::read_last(db, &self.orders, through, limit).await?,
-                false => (Vec::new(), 0),
-            })
-        };
-        answer_within(timeout, read).await
-    }
-
-    async fn row_texts(
-        &self,
-        db: &tokio_postgres::Client,
-        id: ReservationId,
-    ) -> Result<Texts, DatabaseReadError> {
-        if !has_text_columns(db, &self.orders).await? {
-            return Ok(Texts::default());
-        }
-        let select = format!("SELECT {TEXT_COLUMNS} FROM {} WHERE reservation = $1", self.orders);
-        let row = db.query_typed_opt(&select, &[(&Uuid(id.0), Type::UUID)]).await?;
-        Ok(row.map(|row| texts_from_row(&row, 0)).transpose()?.unwrap_or_default())
-    }
-}
 
 /// Reads the names of the products of these reservations. `None` if the account may not.
 pub(super) async fn product_names(
@@ -107,7 +43,7 @@ pub(super) async fn text_differences(
     products: Option<&ProductNames>,
     entry: &StatementEntry,
     row: &Texts,
-) -> Result<Vec<Difference>, ReconcileError> {
+) -> Result<Vec<Difference>, ComparisonError> {
     let difference = |field, server: Option<&str>, table: Option<&str>| {
         let [server, table] = [server, table].map(|text| text.unwrap_or("none").to_owned());
         Difference { field, server, table }

@@ -12,7 +12,6 @@ use sluice_protocol::event::PARTITIONS;
 use sluice_protocol::folded::FoldedSales;
 
 use crate::orders::{Order, OrderState};
-use crate::snapshot::{MissingEvents, SkippedEvent};
 
 /// An order that is not equal on both sides.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,6 +132,40 @@ impl FoldedComparison {
     }
 }
 
+/// An event that was skipped: the cursor of its partition is beyond it, but it has not taken
+/// effect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SkippedEvent {
+    /// The sequence of the event.
+    pub sequence: u64,
+    /// The id of the event's reservation, restock or write-off.
+    pub reservation: ReservationId,
+    /// Why the event was skipped.
+    pub cause: String,
+}
+
+/// A range of events that the server deleted before the sink received them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MissingEvents {
+    /// The first sequence that may be missing.
+    pub from: u64,
+    /// The last sequence that may be missing.
+    pub to: u64,
+}
+
+/// The result of a repair.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RepairCounts {
+    /// The number of rows that were written.
+    pub written: u64,
+    /// The number of rows that were not written. There are two possible reasons:
+    ///
+    /// - Retention has deleted the last event of the reservation.
+    /// - The table has an older sold row with this id, and the id is not a UUID of version 7. Such
+    ///   an id can be used again, so the row may belong to another order and is not overwritten.
+    pub unavailable: u64,
+}
+
 /// The totals of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReconcileReport {
@@ -163,7 +196,7 @@ pub struct ReconcileReport {
     /// sink. These sums cannot be compared. The table may lack some of the later orders, so
     /// `is_equal` returns `false`.
     pub folded_not_compared: Vec<ProductId>,
-    /// The cursor of each partition of the table.
+    /// The cursor of each partition of the table. With several databases, of the last one.
     pub cursors: [u64; PARTITIONS as usize],
     /// The skipped events that have not taken effect in the table. Their orders are also among
     /// those that are missing or different.

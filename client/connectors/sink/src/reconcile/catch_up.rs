@@ -1,4 +1,4 @@
-//! Brings a restored cluster up to date from an order table, whatever its database is.
+//! Brings a restored cluster up to date from the order tables in all databases of a sink.
 //!
 //! Each step can be repeated, and the cluster counts as caught up only after the last one. So the
 //! process may be killed at any moment.
@@ -13,55 +13,19 @@ use sluice_protocol::Answer;
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::rows::{SavedRow, TakeOverRun, into_runs};
 
-/// The tables that a sink has written. [`catch_up`] calls `read` and then `adopt`.
-pub trait SavedOrders {
-    /// An error of the database.
-    type Error;
-
-    /// Reads the tables as of one moment. The rows are needed only while the cluster is paused.
-    fn read(
-        &mut self,
-        status: &RestoreStatus,
-    ) -> impl Future<Output = Result<SavedContents, Self::Error>>;
-
-    /// In one transaction, gives the tables to `cluster`, records its origin, and replaces numbers
-    /// of products in the rows that the backup lacks. Returns `false`, and changes nothing, if a
-    /// sink of the lost cluster has written since `read`.
-    fn adopt(
-        &mut self,
-        cluster: ClusterId,
-        status: &RestoreStatus,
-        numbers: &NewNumbers,
-    ) -> impl Future<Output = Result<bool, Self::Error>>;
-}
-
-/// For the old number and the name of a product that was created again, its new number.
-pub type NewNumbers = BTreeMap<(ProductId, String), ProductId>;
-
-/// The result of [`SavedOrders::read`].
-#[derive(Debug)]
-pub struct SavedContents {
-    /// The cluster to which the tables belong.
-    pub cluster: ClusterId,
-    /// The origin that an earlier catch-up has recorded.
-    pub origin: Option<ClusterId>,
-    /// The highest cursor.
-    pub last_sequence: u64,
-    /// The first and the last sequence of each range in which events may not be stored: before the
-    /// start of the sink, skipped, in a gap, or after the lowest cursor.
-    pub unstored: Vec<(u64, u64)>,
-    /// All holds, and from the events after the backup all orders, all returns and the last count
-    /// of each product. Each has the time of its last event.
-    pub rows: Vec<(SavedRow, u64)>,
-}
+use super::database::NewNumbers;
+use super::error::ComparisonError;
+use super::saved_orders::{SavedContents, adopt};
+use super::session::{OrderDatabase, assert_complete};
+use crate::shard::Shard;
 
 /// Why a catch-up has stopped.
 #[derive(Debug)]
-pub enum CatchUpError<E> {
+pub enum CatchUpError {
     /// The cluster was never restored.
     NotRestored,
     /// The tables belong to this cluster, which the restored one does not continue.
-    OtherCluster(ClusterId),
+    OtherCluster(Shard, ClusterId),
     /// The tables have orders of these products, which the cluster lacks. Nothing was changed.
     MissingProducts(Vec<ProductKey>),
     /// A sink of the lost cluster still writes.
@@ -69,10 +33,10 @@ pub enum CatchUpError<E> {
     /// A request to the servers has failed.
     Server(Error),
     /// The database has failed.
-    Database(E),
+    Database(Shard, ComparisonError),
 }
 
-impl<E> From<Error> for CatchUpError<E> {
+impl From<Error> for CatchUpError {
     fn from(error: Error) -> Self {
         Self::Server(error)
     }
@@ -95,29 +59,36 @@ pub struct CatchUpReport {
     pub added: Vec<(ProductKey, u64)>,
 }
 
-/// Takes over what the sink of `group` has stored, and gives its tables to the restored cluster. A
+/// Takes over what the sink has stored, and gives its tables to the restored cluster. A
 /// cluster that sells again only gets the tables. `progress` gets the finished and all orders.
 ///
 /// # Errors
 /// See [`CatchUpError`].
-pub async fn catch_up<T: SavedOrders>(
+pub async fn catch_up(
     client: &Client,
-    group: &str,
-    tables: &mut T,
+    databases: &mut [OrderDatabase<'_>],
     progress: impl FnMut(usize, usize),
-) -> Result<(CatchUpReport, RestoreStatus), CatchUpError<T::Error>> {
+) -> Result<(CatchUpReport, RestoreStatus), CatchUpError> {
+    assert_complete(databases);
     let status = client.restore_status().await?.ok_or(CatchUpError::NotRestored)?;
     let cluster = client.cluster_id().ok_or(Error::Unanswered)?;
-    let contents = tables.read(&status).await.map_err(CatchUpError::Database)?;
-    let is_related = [status.origin(), status.previous()].contains(&contents.cluster)
-        || contents.origin == Some(status.origin());
-    if contents.cluster != cluster && !(is_related && contents.last_sequence <= status.gap_end()) {
-        return Err(CatchUpError::OtherCluster(contents.cluster));
+    let (mut contents, mut is_filtered) = (SavedContents::default(), false);
+    for database in &mut *databases {
+        is_filtered |= client.group(&database.group).await?.is_some_and(|group| {
+            group.settings.selected_kinds() & EventType::Confirmed.bit() == 0
+                || group.settings.products.iter().any(|product| product.0 != 0)
+        });
+        let shard = database.shard;
+        let failed = |error| CatchUpError::Database(shard, error);
+        let tables = database.read().await.map_err(failed)?;
+        let is_related = [status.origin(), status.previous()].contains(&tables.cluster)
+            || tables.origin == Some(status.origin());
+        let last_sequence = tables.progress.cursors.max_done_through();
+        if tables.cluster != cluster && !(is_related && last_sequence <= status.gap_end()) {
+            return Err(CatchUpError::OtherCluster(shard, tables.cluster));
+        }
+        contents.add(tables, &status).await.map_err(failed)?;
     }
-    let is_filtered = client.group(group).await?.is_some_and(|group| {
-        group.settings.selected_kinds() & EventType::Confirmed.bit() == 0
-            || group.settings.products.iter().any(|product| product.0 != 0)
-    });
     let complete_ms = if is_filtered { 0 } else { complete_until_ms(&contents, &status) };
     let mut rows: Vec<SavedRow> = contents.rows.into_iter().map(|(row, _)| row).collect();
     let (products, numbers) = find_products(client, &mut rows).await?;
@@ -126,8 +97,11 @@ pub async fn catch_up<T: SavedOrders>(
     let added = client.read_restore(&ids).await?.into_iter().map(|row| row.answer.numbers()[0]);
     report.added = products.into_values().zip(added).filter(|(_, units)| *units > 0).collect();
     if report.refused.is_empty() {
-        if !tables.adopt(cluster, &status, &numbers).await.map_err(CatchUpError::Database)? {
-            return Err(CatchUpError::StillWritten);
+        for (database, cursors) in databases.iter_mut().zip(&contents.cursors) {
+            let adopted = adopt(database, cursors, cluster, &status, &numbers).await;
+            if !adopted.map_err(|error| CatchUpError::Database(database.shard, error))? {
+                return Err(CatchUpError::StillWritten);
+            }
         }
         client.resume_sales(ResumeItem::caught_up(complete_ms)).await?;
     }
@@ -144,10 +118,10 @@ fn complete_until_ms(contents: &SavedContents, status: &RestoreStatus) -> u64 {
 
 /// Gives each row the number that its product has now. Returns all these products, and the numbers
 /// that have changed.
-async fn find_products<E>(
+async fn find_products(
     client: &Client,
     rows: &mut [SavedRow],
-) -> Result<(BTreeMap<ProductId, ProductKey>, NewNumbers), CatchUpError<E>> {
+) -> Result<(BTreeMap<ProductId, ProductKey>, NewNumbers), CatchUpError> {
     let mut used = BTreeMap::new();
     for row in rows.iter() {
         let key = || row.texts.product_key(row.product);

@@ -10,10 +10,12 @@ use sluice_protocol::event::{PARTITIONS, partition_of};
 use sluice_protocol::folded::{FoldedSales, reservation_hash};
 
 use super::finding::{Difference, Finding, FoldedComparison, ReconcileReport, order_state};
+use crate::cursors::{Cursors, greatest};
 use crate::orders::{Order, OrderState};
+use crate::shard::Shard;
 
-/// A comparison in progress. Create it with the entries of the server, call `add_row` for each row
-/// in the order of reservation ids, and then call `finish`.
+/// A comparison in progress. For each database, call `begin`, and then `add_row` for each row in
+/// the order of reservation ids. At the end, call `finish`.
 pub(super) struct OrderComparison<F> {
     server_entries: Peekable<IntoIter<StatementEntry>>,
     /// The sequence of the stock statement. The server may have forgotten reservations that were
@@ -21,26 +23,44 @@ pub(super) struct OrderComparison<F> {
     sequence: u64,
     /// For each partition, the sequence after which the sink started. The sink never received the
     /// events up to this sequence.
-    began_after: [u64; PARTITIONS as usize],
+    began_after: Cursors,
+    /// The lowest and the highest `began_after` of all databases.
+    pub(super) earliest_start: Cursors,
+    latest_start: Cursors,
+    shard: Shard,
     on_finding: F,
-    report: ReconcileReport,
+    pub(super) report: ReconcileReport,
 }
 
-impl<F: FnMut(&Finding)> OrderComparison<F> {
-    /// Starts a comparison with the entries of the server, which are sorted by id.
-    pub(super) fn new(
-        server_entries: Vec<StatementEntry>,
-        sequence: u64,
-        began_after: [u64; PARTITIONS as usize],
-        on_finding: F,
-    ) -> Self {
+impl<F: FnMut(Shard, &Finding)> OrderComparison<F> {
+    pub(super) fn new(sequence: u64, on_finding: F) -> Self {
         Self {
-            server_entries: server_entries.into_iter().peekable(),
+            server_entries: Vec::new().into_iter().peekable(),
             sequence,
-            began_after,
+            began_after: [0; PARTITIONS as usize],
+            earliest_start: [u64::MAX; PARTITIONS as usize],
+            latest_start: [0; PARTITIONS as usize],
+            shard: Shard::WHOLE,
             on_finding,
             report: ReconcileReport::default(),
         }
+    }
+
+    /// Turns to the next database. The entries are those of all users, sorted by id.
+    pub(super) fn begin(
+        &mut self,
+        shard: Shard,
+        mut entries: Vec<StatementEntry>,
+        began_after: Cursors,
+    ) {
+        self.add_rest();
+        entries.retain(|entry| shard.has_user(entry.user));
+        entries.shrink_to_fit();
+        self.server_entries = entries.into_iter().peekable();
+        (self.shard, self.began_after) = (shard, began_after);
+        self.earliest_start =
+            std::array::from_fn(|at| self.earliest_start[at].min(began_after[at]));
+        self.latest_start = greatest(&self.latest_start, &began_after);
     }
 
     /// Adds the folded orders of a product. Call it before the first row.
@@ -71,16 +91,15 @@ impl<F: FnMut(&Finding)> OrderComparison<F> {
 
     /// Ends the comparison. Call it after the last row of the table.
     pub(super) fn finish(mut self) -> ReconcileReport {
-        while let Some(entry) = self.server_entries.next() {
-            self.add_missing(entry);
-        }
+        self.add_rest();
+        self.report.began_after = self.latest_start.into_iter().max().unwrap_or(0);
         self.report.folded.retain(|product, FoldedComparison { server, table }| {
-            let began_after = self.began_after[partition_of(*product) as usize];
+            let partition = partition_of(*product) as usize;
             // If the sink has received all folded orders of the product, the sums can be compared.
-            if server.first_sequence > began_after {
+            if server.first_sequence > self.latest_start[partition] {
                 return true;
             }
-            if server.last_sequence <= began_after && table.reservations == 0 {
+            if server.last_sequence <= self.earliest_start[partition] && table.reservations == 0 {
                 self.report.before_start += server.reservations;
             } else {
                 // The sink started after the first of these orders. So the table can have only a
@@ -90,6 +109,12 @@ impl<F: FnMut(&Finding)> OrderComparison<F> {
             false
         });
         self.report
+    }
+
+    fn add_rest(&mut self) {
+        while let Some(entry) = self.server_entries.next() {
+            self.add_missing(entry);
+        }
     }
 
     fn is_before_start(&self, entry: &StatementEntry) -> bool {
@@ -105,7 +130,7 @@ impl<F: FnMut(&Finding)> OrderComparison<F> {
         }
         self.count_entry(&entry);
         self.report.missing += 1;
-        (self.on_finding)(&Finding::Missing(entry));
+        (self.on_finding)(self.shard, &Finding::Missing(entry));
     }
 
     /// Handles a row that has no entry in the stock statement. If the server may have folded the
@@ -113,6 +138,7 @@ impl<F: FnMut(&Finding)> OrderComparison<F> {
     /// forgotten the order, the row is only counted. Otherwise it is reported as extra.
     fn add_extra(&mut self, row: &Order) {
         if let Some(folded) = self.report.folded.get_mut(&row.product)
+            && self.shard.has_user(row.user)
             && row.state == OrderState::Sold
             && row.sequence <= folded.server.last_sequence
             && let Ok(units) = u32::try_from(row.quantity)
@@ -128,12 +154,12 @@ impl<F: FnMut(&Finding)> OrderComparison<F> {
         }
         self.count_row(row);
         let has_units = matches!(row.state, OrderState::Held | OrderState::Sold);
-        if !has_units && row.sequence <= self.sequence {
+        if !has_units && row.sequence <= self.sequence && self.shard.has_user(row.user) {
             self.report.forgotten += 1;
             return;
         }
         self.report.extra += 1;
-        (self.on_finding)(&Finding::Extra(*row));
+        (self.on_finding)(self.shard, &Finding::Extra(*row));
     }
 
     fn compare_both(&mut self, entry: StatementEntry, row: &Order, in_texts: Vec<Difference>) {
@@ -149,7 +175,7 @@ impl<F: FnMut(&Finding)> OrderComparison<F> {
             return;
         }
         self.report.different += 1;
-        (self.on_finding)(&Finding::Differs(entry, differences));
+        (self.on_finding)(self.shard, &Finding::Differs(entry, differences));
     }
 
     fn count_entry(&mut self, entry: &StatementEntry) {
@@ -239,10 +265,10 @@ mod tests {
         began_after: u64,
     ) -> (ReconcileReport, Vec<String>) {
         let mut found = Vec::new();
-        let mut comparison =
-            OrderComparison::new(entries, 1_000, [began_after; PARTITIONS as usize], |finding| {
-                found.push(format!("{} {:x}", finding.name(), finding.reservation().0));
-            });
+        let mut comparison = OrderComparison::new(1_000, |_, finding| {
+            found.push(format!("{} {:x}", finding.name(), finding.reservation().0));
+        });
+        comparison.begin(Shard::WHOLE, entries, [began_after; PARTITIONS as usize]);
         rows.iter().for_each(|row| comparison.add_row(row, Vec::new()));
         let report = comparison.finish();
         (report, found)
@@ -326,16 +352,26 @@ mod tests {
         let mut server = FoldedSales::default();
         server.add(2, 1, 101);
         server.add(2, 2, 103);
-        let compare_empty_table = |began_after| {
-            let began_after = [began_after; PARTITIONS as usize];
-            let mut comparison = OrderComparison::new(vec![], 1_000, began_after, |_| {});
+        let compare_empty_table = |starts: &[u64]| {
+            let mut comparison = OrderComparison::new(1_000, |_, _| {});
+            for (index, start) in (0..).zip(starts) {
+                let shard = Shard::new(index, starts.len() as u32).unwrap();
+                comparison.begin(shard, vec![], [*start; PARTITIONS as usize]);
+            }
             comparison.add_folded(ProductId(7), server);
             let report = comparison.finish();
             (report.is_equal(), report.before_start, report.folded_not_compared)
         };
-        assert_eq!(compare_empty_table(100), (false, 0, vec![]), "both orders are lost");
-        assert_eq!(compare_empty_table(101), (false, 0, vec![ProductId(7)]), "one order is lost");
-        assert_eq!(compare_empty_table(103), (true, 2, vec![]), "the sink received neither");
+        assert_eq!(compare_empty_table(&[100]), (false, 0, vec![]), "both orders are lost");
+        assert_eq!(
+            compare_empty_table(&[101]),
+            (false, 0, vec![ProductId(7)]),
+            "one order is lost"
+        );
+        assert_eq!(compare_empty_table(&[103]), (true, 2, vec![]), "the sink received neither");
+        for starts in [[100, 103], [103, 100]] {
+            assert_eq!(compare_empty_table(&starts), (false, 0, vec![ProductId(7)]));
+        }
     }
 
     #[test]

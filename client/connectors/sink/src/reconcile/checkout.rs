@@ -12,8 +12,9 @@ use sluice_protocol::basket::OrderLink;
 use sluice_protocol::event::partition_of;
 
 use super::finding::Difference;
-use crate::orders::texts::{link_of, order_name, storable};
-use crate::tables::Cursors;
+use crate::cursors::Cursors;
+use crate::orders::{link_of, order_name, storable};
+use crate::shard::Shard;
 
 /// An item of a return that is not equal on both sides.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +26,8 @@ pub struct ReturnFinding {
     pub item: StatementReturn,
     /// The columns with different values.
     pub differences: Vec<Difference>,
+    /// The database that has the row, or lacks it.
+    pub shard: Shard,
 }
 
 /// The texts are not escaped.
@@ -67,7 +70,8 @@ impl ReturnsReport {
     }
 }
 
-/// Give it the statement, then the later events, then the rows, and call [`Self::finish`].
+/// Give it the statement, then the later events, then the rows, and call [`Self::add_rest`].
+/// Each database has its own, which takes the report of the one before.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CheckoutComparison {
     /// The link of each item of a basket, and the characters in the name of its order.
@@ -76,7 +80,7 @@ pub(super) struct CheckoutComparison {
     returns: BTreeMap<u64, StatementReturn>,
     /// See [`StatementDetails::retired`].
     retired_at: BTreeMap<ProductId, u64>,
-    report: ReturnsReport,
+    pub(super) report: ReturnsReport,
 }
 
 /// The name itself needs no memory, because it must have the id of the order as its hash.
@@ -149,11 +153,17 @@ impl CheckoutComparison {
     }
 
     /// Compares a row of the table of returns.
-    pub(super) fn add_row(&mut self, row: StatementReturn, is_unicode: bool) {
-        let Some(item) = self.returns.remove(&row.sequence) else {
-            return match self.report.retired.get_mut(&row.product) {
+    pub(super) fn add_row(&mut self, shard: Shard, row: StatementReturn, is_unicode: bool) {
+        let item = self.returns.remove(&row.sequence);
+        let Some(item) = item.filter(|item| shard.has_user(item.user)) else {
+            return match self
+                .report
+                .retired
+                .get_mut(&row.product)
+                .filter(|_| shard.has_user(row.user))
+            {
                 Some((_, units)) => *units = units.saturating_add(row.quantity),
-                None => self.add_finding("extra", row, Vec::new()),
+                None => self.add_finding(shard, "extra", row, Vec::new()),
             };
         };
         let pairs = columns(&item, is_unicode).into_iter().zip(columns(&row, true));
@@ -166,17 +176,23 @@ impl CheckoutComparison {
             .collect();
         match differences.is_empty() {
             true => self.report.equal += 1,
-            false => self.add_finding("differs", item, differences),
+            false => self.add_finding(shard, "differs", item, differences),
         }
     }
 
-    pub(super) fn finish(mut self, began_after: &Cursors) -> ReturnsReport {
-        for item in std::mem::take(&mut self.returns).into_values() {
+    pub(super) fn add_rest(&mut self, shard: Shard, began_after: &Cursors) {
+        for item in
+            std::mem::take(&mut self.returns).into_values().filter(|it| shard.has_user(it.user))
+        {
             match item.sequence <= began_after[partition_of(item.product) as usize] {
                 true => self.report.before_start += 1,
-                false => self.add_finding("missing", item, Vec::new()),
+                false => self.add_finding(shard, "missing", item, Vec::new()),
             }
         }
+    }
+
+    /// `began_after` is the earliest start of all databases.
+    pub(super) fn finish(mut self, began_after: &Cursors) -> ReturnsReport {
         self.report.retired.retain(|product, (_, table)| {
             let began_after = began_after[partition_of(*product) as usize];
             *table > 0 || self.retired_at.get(product).is_none_or(|at| *at > began_after)
@@ -187,11 +203,12 @@ impl CheckoutComparison {
 
     fn add_finding(
         &mut self,
+        shard: Shard,
         name: &'static str,
         item: StatementReturn,
         differences: Vec<Difference>,
     ) {
-        self.report.findings.push(ReturnFinding { name, item, differences });
+        self.report.findings.push(ReturnFinding { name, item, differences, shard });
     }
 }
 

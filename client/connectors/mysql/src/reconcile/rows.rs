@@ -1,0 +1,130 @@
+//! Reads orders, returns and counts. Each function takes the columns in the order of its query.
+
+use mysql_async::Row;
+use mysql_async::prelude::FromValue;
+use sluice_client::statement::StatementReturn;
+use sluice_client::{ProductId, ProductKey, ReservationId, ReservationKey, Texts, UserId};
+use sluice_protocol::basket::OrderLink;
+use sluice_sink::orders::TEXT_COLUMNS;
+use sluice_sink::reconcile::database::{RecordedCount, stored_texts};
+use sluice_sink::{Order, OrderState};
+
+use crate::error::MysqlError;
+use crate::values::TIME_MS_MAX;
+
+pub(super) struct RowReader {
+    row: Row,
+    taken: usize,
+}
+
+impl RowReader {
+    pub(super) fn new(row: Row) -> Self {
+        Self { row, taken: 0 }
+    }
+
+    fn take<T: FromValue>(&mut self) -> Result<T, MysqlError> {
+        self.taken += 1;
+        self.row.take_opt(self.taken - 1).and_then(Result::ok).ok_or_else(|| self.invalid())
+    }
+
+    fn id(&mut self) -> Result<ReservationId, MysqlError> {
+        self.take().map(u128::from_be_bytes).map(ReservationId)
+    }
+
+    fn text(&mut self) -> Result<Option<String>, MysqlError> {
+        self.take()
+    }
+
+    fn texts(&mut self) -> Result<Texts, MysqlError> {
+        let (product, user, id) = (self.text()?, self.text()?, self.text()?);
+        let (note, order): (Option<Vec<u8>>, Option<[u8; 16]>) = (self.take()?, self.take()?);
+        let names = [product, user, id, self.text()?];
+        let [version, line, lines] =
+            [self.take()?, self.take()?, self.take()?].map(Option::unwrap_or_default);
+        let link = order.zip(self.take::<Option<i8>>()?).map(|(id, drawn)| {
+            OrderLink::new(u128::from_be_bytes(id).into(), version, line, lines, drawn != 0)
+        });
+        Ok(stored_texts(names.each_ref().map(Option::as_deref), note.as_deref(), link))
+    }
+
+    fn invalid(&self) -> MysqlError {
+        let columns = self.row.columns_ref();
+        let (table, column) = (columns[0].table_str(), columns[self.taken - 1].name_str());
+        MysqlError::Invalid(format!(
+            "column {column} of table {table} has a value that the sink never writes. Correct or \
+             delete the row"
+        ))
+    }
+}
+
+pub(super) fn select_orders(table: &str, clauses: &str) -> String {
+    let times = in_ms(["deadline", "reserved_at", "updated_at"]);
+    format!(
+        "SELECT reservation, product, user_id, quantity, state, reason, sequence, {times}, \
+         {TEXT_COLUMNS} FROM {table} {clauses}"
+    )
+}
+
+pub(super) fn order(mut row: RowReader) -> Result<(Order, Texts), MysqlError> {
+    let order = Order {
+        reservation: row.id()?,
+        product: ProductId(row.take()?),
+        user: UserId(row.take()?),
+        quantity: row.take()?,
+        state: OrderState::from_text(&row.take::<String>()?).ok_or_else(|| row.invalid())?,
+        reason: row.take()?,
+        sequence: row.take()?,
+        deadline_ms: row
+            .take::<Option<u64>>()?
+            .map(|ms| if ms < TIME_MS_MAX { ms } else { u64::MAX }),
+        reserved_ms: row.take()?,
+        updated_ms: row.take()?,
+    };
+    Ok((order, row.texts()?))
+}
+
+pub(super) fn select_returns(table: &str, clauses: &str) -> String {
+    let time = in_ms(["returned_at"]);
+    format!(
+        "SELECT sequence, id, product, user_id, quantity, written_off <> 0, keeps_limit <> 0, \
+         {time}, product_text, user_text, id_text, NULL, order_id, order_text, version, item, \
+         item_count, drawn FROM {table} {clauses}"
+    )
+}
+
+pub(super) fn returned_item(mut row: RowReader) -> Result<StatementReturn, MysqlError> {
+    let mut item = StatementReturn::default();
+    (item.sequence, item.id) = (row.take()?, row.id()?);
+    (item.product, item.user) = (ProductId(row.take()?), UserId(row.take()?));
+    (item.quantity, item.is_written_off, item.keeps_limit) =
+        (row.take()?, row.take()?, row.take()?);
+    (item.time_ms, item.texts) = (row.take()?, row.texts()?);
+    Ok(item)
+}
+
+pub(super) fn select_counts(table: &str, clauses: &str) -> String {
+    let times = in_ms(["taken_at", "applied_at"]);
+    format!(
+        "SELECT sequence, id, id_text, product, product_text, units, shortfall, {times} \
+         FROM {table} {clauses}"
+    )
+}
+
+pub(super) fn count(mut row: RowReader) -> Result<RecordedCount, MysqlError> {
+    Ok(RecordedCount {
+        sequence: row.take()?,
+        id: ReservationKey::from_parts(row.id()?, row.text()?.as_deref()),
+        product: ProductKey::from_parts(ProductId(row.take()?), row.text()?.as_deref()),
+        units: row.take()?,
+        shortfall: row.take()?,
+        taken_ms: row.take()?,
+        applied_ms: row.take()?,
+    })
+}
+
+/// `unix_timestamp` would depend on the session's time zone.
+fn in_ms<const N: usize>(columns: [&str; N]) -> String {
+    columns
+        .map(|it| format!("timestampdiff(microsecond, '1970-01-01', {it}) DIV 1000 AS {it}"))
+        .join(", ")
+}

@@ -1,0 +1,125 @@
+//! What a reconciliation needs from a kind of database. An implementation only runs statements.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+use sluice_client::statement::StatementReturn;
+use sluice_client::{ClusterId, ProductId, ProductKey, ReservationId, ReservationKey, Texts};
+use sluice_protocol::basket::OrderLink;
+use sluice_protocol::limits::{NAME_MAX, NOTE_MAX};
+use sluice_protocol::text::TextFields;
+
+use super::error::ComparisonError;
+use super::finding::{MissingEvents, SkippedEvent};
+use crate::cursors::PartitionProgress;
+use crate::orders::Order;
+
+/// Statements in progress. The caller limits their time.
+pub type SqlCall<'a, T = ()> = BoxFuture<'a, Result<T, ComparisonError>>;
+
+/// Rows that the database sends while they are read.
+pub type SqlRows<'a, T> = BoxStream<'a, Result<T, ComparisonError>>;
+
+/// For the old number and the name of a product that was created again, its new number.
+pub type NewNumbers = BTreeMap<(ProductId, String), ProductId>;
+
+/// A connection to the tables that a sink has written. The caller waits at most `timeout` for each
+/// answer.
+pub trait SavedOrders: Send {
+    /// Starts a transaction that sees one moment and blocks no sink. It lifts the server's time
+    /// limits, because a large table would never be read within them.
+    fn read(&mut self, timeout: Duration) -> SqlCall<'_, Box<dyn OrderTransaction + '_>>;
+
+    /// Starts a transaction that can write, and locks all cursors of the group in ascending order.
+    /// Later statements see all that its sinks have written.
+    fn lock<'a>(
+        &'a mut self,
+        group: &'a str,
+        timeout: Duration,
+    ) -> SqlCall<'a, Box<dyn OrderTransaction + 'a>>;
+}
+
+/// An open transaction, which never commits if it is dropped. `clauses` follow the name of the
+/// table in a query, and are valid in each dialect.
+pub trait OrderTransaction: Send {
+    fn id_literal(&self, id: ReservationId) -> String;
+
+    /// Reads the table of groups. It is empty if it does not exist.
+    fn groups(&mut self) -> SqlCall<'_, BTreeMap<String, ClusterId>>;
+
+    fn progress<'a>(&'a mut self, group: &'a str) -> SqlCall<'a, SavedProgress>;
+
+    fn orders<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, (Order, Texts)>;
+
+    fn returns<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, StatementReturn>;
+
+    fn counts<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, RecordedCount>;
+
+    fn number_of_counts<'a>(&'a mut self, clauses: &'a str) -> SqlCall<'a, u64>;
+
+    /// Inserts or overwrites a row.
+    fn write_order<'a>(&'a mut self, order: Order, texts: &'a Texts) -> SqlCall<'a>;
+
+    /// Inserts or overwrites rows.
+    fn write_returns<'a>(&'a mut self, items: &'a [StatementReturn]) -> SqlCall<'a>;
+
+    /// Inserts or overwrites a row.
+    fn write_group<'a>(&'a mut self, name: &'a str, cluster: ClusterId) -> SqlCall<'a>;
+
+    /// Changes the orders, the counts and the returns with a sequence greater than `after`.
+    fn replace_numbers<'a>(&'a mut self, numbers: &'a NewNumbers, after: u64) -> SqlCall<'a>;
+
+    fn commit<'a>(self: Box<Self>) -> SqlCall<'a>
+    where
+        Self: 'a;
+}
+
+/// What a database has stored of a group.
+pub struct SavedProgress {
+    pub cursors: PartitionProgress,
+    /// Sorted by sequence.
+    pub skipped: Vec<SkippedEvent>,
+    pub gaps: Vec<MissingEvents>,
+    /// Whether the tables are a copy that can lag.
+    pub is_replica: bool,
+    /// Whether the encoding of the database has all characters.
+    pub is_unicode: bool,
+}
+
+/// A row of the table of counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordedCount {
+    /// The sequence of its event.
+    pub sequence: u64,
+    /// The id of the count.
+    pub id: ReservationKey,
+    /// The counted product.
+    pub product: ProductKey,
+    /// The unsold units that were counted.
+    pub units: u64,
+    /// The held units that the count has not found.
+    pub shortfall: u64,
+    /// When the count was taken, in ledger milliseconds.
+    pub taken_ms: u64,
+    /// The time of its event.
+    pub applied_ms: u64,
+}
+
+/// The texts in a row. `names` are those of the product, the user, the id and the basket. Another
+/// program may have written a text that is too long for Sluice. It is shortened.
+pub fn stored_texts(
+    names: [Option<&str>; 4],
+    note: Option<&[u8]>,
+    link: Option<OrderLink>,
+) -> Texts {
+    let names = names.map(Option::unwrap_or_default);
+    let [product, user, id, basket] =
+        names.map(|it| &it.as_bytes()[..it.floor_char_boundary(NAME_MAX)]);
+    let (note, mut order) = (note.map_or(&[][..], |it| &it[..it.len().min(NOTE_MAX)]), Vec::new());
+    if let Some(link) = link {
+        link.write(basket, &mut order);
+    }
+    TextFields { product, user, id, note, order: &order, ..TextFields::NONE }.into()
+}

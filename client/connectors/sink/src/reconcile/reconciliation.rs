@@ -1,0 +1,269 @@
+//! The comparison of the tables of orders with a stock statement. Call [`wait_for`] for each group,
+//! then [`compare`].
+
+use std::collections::HashSet;
+use std::time::{Duration, Instant};
+
+use futures_util::TryStreamExt;
+use sluice_client::statement::StatementEntry;
+use sluice_client::statement::encoding::StatementHeader;
+use sluice_client::{Client, ClusterId, Group, ReservationState};
+
+use super::checkout::{CheckoutComparison, ReturnsReport};
+use super::compare::OrderComparison;
+use super::database::SavedProgress;
+use super::error::ComparisonError;
+use super::finding::{Finding, ReconcileReport};
+use super::names::{product_names, text_differences};
+use super::server_side::{DetailedStatement, entries_as_of, last_event_of};
+use super::session::{OpenTables, OrderDatabase, assert_complete, each_row, find_order, within};
+use crate::consistency::{PartitionRanges, receives};
+use crate::cursors::Cursors;
+use crate::orders::Order;
+use crate::shard::Shard;
+
+/// How often the progress of the sink or of a standby is read.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The result of [`compare`].
+pub struct ComparisonReports {
+    pub orders: ReconcileReport,
+    pub returns: ReturnsReport,
+    /// The cursors of each database, for a repair.
+    pub cursors: Vec<Cursors>,
+}
+
+/// Waits until the sink has processed all events up to a sequence.
+pub async fn wait_for(
+    client: &Client,
+    group: &str,
+    sequence: u64,
+    timeout: Duration,
+    mut progress: impl FnMut(u64),
+) -> Result<(), ComparisonError> {
+    let started_at = Instant::now();
+    loop {
+        let sink_sequence = sink_group(client, group).await?.cursor;
+        progress(sink_sequence);
+        if sink_sequence >= sequence {
+            return Ok(());
+        }
+        if started_at.elapsed() >= timeout {
+            return Err(ComparisonError::SinkBehind { sequence, sink_sequence, timeout });
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Compares both sides, and changes nothing. `replica_timeout` limits the wait for each replica
+/// that lags. The findings before an error are valid.
+pub async fn compare(
+    client: &Client,
+    databases: &mut [OrderDatabase<'_>],
+    statement: DetailedStatement,
+    replica_timeout: Duration,
+    on_finding: impl FnMut(Shard, &Finding),
+) -> Result<ComparisonReports, ComparisonError> {
+    assert_complete(databases);
+    let orders = OrderComparison::new(statement.stock.header.sequence, on_finding);
+    let (mut run, mut cursors) = (ComparisonRun { client, orders, checkout: None }, Vec::new());
+    for (index, statement) in std::iter::repeat_n(statement, databases.len()).enumerate() {
+        let added = run.add_database(&mut databases[index], statement, replica_timeout).await;
+        added.map_err(|error| error.in_shard(databases[index].shard))?;
+        cursors.push(run.orders.report.cursors);
+    }
+    let returns = run.checkout.map(|it| it.finish(&run.orders.earliest_start)).unwrap_or_default();
+    let mut orders = run.orders.finish();
+    orders.skipped.sort_by_key(|event| event.sequence);
+    orders.gaps.sort_by_key(|gap| (gap.from, gap.to));
+    orders.gaps.dedup();
+    Ok(ComparisonReports { orders, returns, cursors })
+}
+
+struct ComparisonRun<'a, F> {
+    client: &'a Client,
+    orders: OrderComparison<F>,
+    /// That of the last database.
+    checkout: Option<CheckoutComparison>,
+}
+
+impl<F: FnMut(Shard, &Finding)> ComparisonRun<'_, F> {
+    async fn add_database(
+        &mut self,
+        database: &mut OrderDatabase<'_>,
+        statement: DetailedStatement,
+        replica_timeout: Duration,
+    ) -> Result<(), ComparisonError> {
+        let (client, name, started_at) = (self.client, database.group.clone(), Instant::now());
+        loop {
+            // Read the group's cursor before the table. The sink acknowledges an event only after
+            // its transaction has committed, so the primary then has all events up to the cursor.
+            let group_cursor = sink_group(client, &name).await?.cursor;
+            let mut tables = database.read().await?;
+            let (header, group) = (&statement.stock.header, sink_group(client, &name).await?);
+            check_clusters(client, header, tables.cluster)?;
+            let cursors =
+                table_cursors(&tables.progress, header.sequence, group_cursor, group.last)?;
+            let Some(missing) = replica_lag(client, &name, &mut tables, &cursors).await? else {
+                self.add_rows(&mut tables, statement, &cursors).await?;
+                let report = &mut self.orders.report;
+                report.cursors = tables.progress.cursors.done_through;
+                report.skipped.extend(tables.progress.skipped);
+                report.gaps.extend(tables.progress.gaps);
+                return within(tables.timeout, tables.sql.commit()).await;
+            };
+            if started_at.elapsed() >= replica_timeout {
+                return Err(ComparisonError::ReplicaBehind {
+                    sequence: header.sequence,
+                    replica_sequence: missing.min(header.sequence).saturating_sub(1),
+                    timeout: replica_timeout,
+                });
+            }
+            drop(tables);
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn add_rows(
+        &mut self,
+        tables: &mut OpenTables<'_>,
+        DetailedStatement { stock, mut checkout }: DetailedStatement,
+        cursors: &Cursors,
+    ) -> Result<(), ComparisonError> {
+        let (client, shard, timeout) = (self.client, tables.shard, tables.timeout);
+        let (began_after, is_unicode) =
+            (tables.progress.cursors.began_after, tables.progress.is_unicode);
+        let (entries, totals) = entries_as_of(client, stock, checkout.as_mut(), cursors).await?;
+        let names = product_names(client, &entries).await?;
+        let restored = client.restore_status().await?;
+        let taken_over = restored.map_or(0..0, |it| it.last_known() + 1..it.gap_end() + 1);
+        self.orders.begin(shard, entries, began_after);
+        if shard.index() == 0 {
+            totals.products.iter().for_each(|it| self.orders.add_folded(it.product, it.folded));
+        }
+        let mut rows = tables.sql.orders("ORDER BY reservation");
+        while let Some((mut order, texts)) = within(timeout, rows.try_next()).await? {
+            let mut in_texts = Vec::new();
+            if let Some(entry) = self.orders.advance_to(&order) {
+                if lacks_extension(client, &order, &entry).await? {
+                    order.deadline_ms = Some(entry.detail);
+                }
+                in_texts = text_differences(client, names.as_ref(), &entry, &texts).await?;
+                // A takeover stores the items of an incomplete basket without their order.
+                if let Some(checkout) = &checkout
+                    && (checkout.has_link(entry.id) || !taken_over.contains(&entry.sequence))
+                {
+                    in_texts.extend(checkout.basket_difference(entry.id, &texts, is_unicode));
+                }
+            }
+            self.orders.add_row(&order, in_texts);
+        }
+        drop(rows);
+        let Some(mut checkout) = checkout else { return Ok(()) };
+        if let Some(earlier) = self.checkout.take() {
+            checkout.report = earlier.report;
+        }
+        let rows = tables.sql.returns("ORDER BY sequence");
+        each_row(timeout, rows, |row| checkout.add_row(shard, row, is_unicode)).await?;
+        checkout.add_rest(shard, &began_after);
+        self.checkout = Some(checkout);
+        Ok(())
+    }
+}
+
+/// Returns whether an extension explains why the row has an earlier deadline than the hold.
+/// That is no difference: an older sink, a handler without `apply_true_events` and a group that
+/// does not select the kind all keep a correct table without extensions.
+async fn lacks_extension(
+    client: &Client,
+    row: &Order,
+    entry: &StatementEntry,
+) -> Result<bool, ComparisonError> {
+    let is_held = entry.state == ReservationState::Held;
+    let earlier = row.deadline_ms.filter(|deadline_ms| is_held && *deadline_ms < entry.detail);
+    let Some(deadline_ms) = earlier else { return Ok(false) };
+    // Only this event has the first deadline. If it is deleted, nothing shows an error.
+    let reserved = last_event_of(client, entry).await?;
+    Ok(reserved.is_none_or(|(reserved, _)| reserved.detail <= deadline_ms))
+}
+
+fn check_clusters(
+    client: &Client,
+    header: &StatementHeader,
+    table: ClusterId,
+) -> Result<(), ComparisonError> {
+    let (statement, client) = (header.cluster, client.cluster_id().unwrap_or(table));
+    match table == statement && client == statement {
+        true => Ok(()),
+        false => Err(ComparisonError::DifferentClusters { table, statement, client }),
+    }
+}
+
+/// Returns for each partition the sequence as of which the table is compared. It is at least
+/// that of the stock statement.
+fn table_cursors(
+    progress: &SavedProgress,
+    sequence: u64,
+    group_cursor: u64,
+    last: u64,
+) -> Result<Cursors, ComparisonError> {
+    let stored = progress.cursors.max_done_through();
+    if stored > last {
+        return Err(ComparisonError::DatabaseAhead { stored, last });
+    }
+    // For each partition, the sink has processed the events after the sequence `began_after`,
+    // up to and including the sequence `done_through`.
+    let at_least = |sequence| progress.cursors.done_through.map(|cursor| cursor.max(sequence));
+    let sink_sequence = at_least(group_cursor).into_iter().min().unwrap_or(0);
+    if sink_sequence < sequence {
+        let timeout = Duration::ZERO;
+        return Err(ComparisonError::SinkBehind { sequence, sink_sequence, timeout });
+    }
+    // The group's cursor says nothing about a replica.
+    Ok(at_least(if progress.is_replica { sequence } else { group_cursor }))
+}
+
+/// Returns the sequence of an event that a replica lacks and its primary may have. Returns
+/// `None` if the table can be compared as of `table_cursors`.
+async fn replica_lag(
+    client: &Client,
+    group: &str,
+    tables: &mut OpenTables<'_>,
+    table_cursors: &Cursors,
+) -> Result<Option<u64>, ComparisonError> {
+    let (progress, shard, timeout) = (&tables.progress, tables.shard, tables.timeout);
+    if !progress.is_replica {
+        return Ok(None);
+    }
+    // A cursor may be lower where its partition has no events.
+    let settings = sink_group(client, group).await?.settings;
+    let lag = PartitionRanges { after: progress.cursors.done_through, through: *table_cursors };
+    let missing =
+        lag.find(client, |event| receives(&settings, event) && shard.has_event(event)).await?;
+    if missing.is_some() || progress.skipped.is_empty() {
+        return Ok(missing);
+    }
+    // No cursor moves when a skipped event takes effect. Only a dead letter certainly has not.
+    let dead_letters = client.dead_letters(group, 0).await?.unwrap_or_default();
+    let dead: HashSet<u64> = dead_letters.iter().map(|letter| letter.sequence).collect();
+    for event in &progress.skipped {
+        if dead.contains(&event.sequence) {
+            continue;
+        }
+        let row = within(timeout, find_order(&mut *tables.sql, event.reservation)).await?;
+        let condition = format!("WHERE sequence = {}", event.sequence);
+        if row.is_none_or(|(order, _)| order.sequence < event.sequence)
+            && within(timeout, tables.sql.returns(&condition).try_next()).await?.is_none()
+        {
+            return Ok(Some(event.sequence));
+        }
+    }
+    Ok(None)
+}
+
+async fn sink_group(client: &Client, name: &str) -> Result<Group, ComparisonError> {
+    client
+        .group(name)
+        .await?
+        .ok_or_else(|| ComparisonError::UnknownGroup { group: name.to_owned() })
+}

@@ -1,0 +1,137 @@
+//! One database in a reconciliation. Each wait for it has a limit.
+
+use std::time::Duration;
+
+use futures_util::TryStreamExt;
+use sluice_client::{Client, ClusterId, ReservationId, Texts};
+
+use super::database::{OrderTransaction, RecordedCount, SavedOrders, SavedProgress, SqlRows};
+use super::error::ComparisonError;
+use super::finding::Finding;
+use super::server_side::last_event_of;
+use crate::orders::Order;
+use crate::shard::{SHARD_ROW, Shard};
+
+/// A database with the group whose sink writes to it. Do not use it after an error.
+pub struct OrderDatabase<'a> {
+    pub tables: Box<dyn SavedOrders + 'a>,
+    pub shard: Shard,
+    pub group: String,
+    /// The limit for each answer.
+    pub timeout: Duration,
+}
+
+/// A transaction on tables that hold the expected shard.
+pub(super) struct OpenTables<'a> {
+    pub(super) sql: Box<dyn OrderTransaction + 'a>,
+    pub(super) shard: Shard,
+    pub(super) timeout: Duration,
+    pub(super) cluster: ClusterId,
+    /// The first cluster in the series of restores, which a catch-up records. So the tables are
+    /// also recognised if the same backup is restored a second time.
+    pub(super) origin: Option<ClusterId>,
+    pub(super) progress: SavedProgress,
+}
+
+impl OrderDatabase<'_> {
+    /// Returns the texts of the order in a finding: those of its last event, or else of its row.
+    pub async fn texts_of(
+        &mut self,
+        client: &Client,
+        finding: &Finding,
+    ) -> Result<Texts, ComparisonError> {
+        if let Finding::Missing(entry) | Finding::Differs(entry, _) = finding
+            && let Some((_, texts)) = last_event_of(client, entry).await?
+        {
+            return Ok(texts);
+        }
+        let mut sql = within(self.timeout, self.tables.read(self.timeout)).await?;
+        let row = within(self.timeout, find_order(&mut *sql, finding.reservation())).await?;
+        Ok(row.map(|(_, texts)| texts).unwrap_or_default())
+    }
+
+    /// Returns the last `limit` counts up to a sequence, oldest first, and the number of all.
+    pub async fn counts(
+        &mut self,
+        through: u64,
+        limit: u64,
+    ) -> Result<(Vec<RecordedCount>, u64), ComparisonError> {
+        let all = format!("WHERE sequence BETWEEN 1 AND {through}");
+        let mut sql = within(self.timeout, self.tables.read(self.timeout)).await?;
+        let total = within(self.timeout, sql.number_of_counts(&all)).await?;
+        let last = format!("{all} ORDER BY sequence DESC LIMIT {}", limit.min(total));
+        let mut counts = Vec::new();
+        each_row(self.timeout, sql.counts(&last), |count| counts.push(count)).await?;
+        counts.reverse();
+        Ok((counts, total))
+    }
+
+    pub(super) async fn read(&mut self) -> Result<OpenTables<'_>, ComparisonError> {
+        let sql = within(self.timeout, self.tables.read(self.timeout)).await?;
+        open(sql, self.shard, &self.group, self.timeout).await
+    }
+
+    pub(super) async fn lock(&mut self) -> Result<OpenTables<'_>, ComparisonError> {
+        let sql = within(self.timeout, self.tables.lock(&self.group, self.timeout)).await?;
+        open(sql, self.shard, &self.group, self.timeout).await
+    }
+}
+
+/// Each database says which shard it holds. So with this check, none can be left out.
+pub(super) fn assert_complete(databases: &[OrderDatabase<'_>]) {
+    let count = databases.len() as u32;
+    let mut numbered = (0..).zip(databases);
+    let is_complete = numbered.all(|(index, it)| Shard::new(index, count) == Some(it.shard));
+    assert!(count > 0 && is_complete, "each shard has one database");
+}
+
+/// No group has a space in its name.
+pub(super) fn origin_row(group: &str) -> String {
+    format!("origin of {group}")
+}
+
+pub(super) async fn find_order(
+    sql: &mut (dyn OrderTransaction + '_),
+    id: ReservationId,
+) -> Result<Option<(Order, Texts)>, ComparisonError> {
+    let condition = format!("WHERE reservation = {}", sql.id_literal(id));
+    sql.orders(&condition).try_next().await
+}
+
+pub(super) async fn each_row<T>(
+    timeout: Duration,
+    mut rows: SqlRows<'_, T>,
+    mut on_row: impl FnMut(T),
+) -> Result<(), ComparisonError> {
+    while let Some(row) = within(timeout, rows.try_next()).await? {
+        on_row(row);
+    }
+    Ok(())
+}
+
+pub(super) async fn within<T>(
+    timeout: Duration,
+    request: impl Future<Output = Result<T, ComparisonError>>,
+) -> Result<T, ComparisonError> {
+    let answer = tokio::time::timeout(timeout, request).await;
+    answer.map_err(|_| ComparisonError::DatabaseSilent { timeout })?
+}
+
+async fn open<'a>(
+    mut sql: Box<dyn OrderTransaction + 'a>,
+    shard: Shard,
+    group: &str,
+    timeout: Duration,
+) -> Result<OpenTables<'a>, ComparisonError> {
+    let groups = within(timeout, sql.groups()).await?;
+    let stored = Shard::from_row(groups.get(SHARD_ROW).copied());
+    if stored != shard && !groups.is_empty() {
+        return Err(ComparisonError::OtherShard { stored, given: shard });
+    }
+    let Some(&cluster) = groups.get(group) else {
+        return Err(ComparisonError::NoData { group: group.to_owned() });
+    };
+    let origin = groups.get(&origin_row(group)).copied();
+    let progress = within(timeout, sql.progress(group)).await?;
+    Ok(OpenTables { sql, shard, timeout, cluster, origin, progress })
+}

@@ -1,0 +1,147 @@
+//! The order databases of a shop, so that one scenario runs with each kind and number of them.
+
+use sluice_client::{Client, GroupSettings, ReservationId, Start};
+use sluice_sink::Shard;
+use sluice_testkit::{MysqlFlavour, MysqlServer, PostgresServer, TIMEOUT, psql};
+use tempfile::TempDir;
+
+use crate::command_process::CommandProcess;
+
+/// Runs each of these functions with all stores. The gate runs it with PostgreSQL, and also with
+/// two databases of MariaDB if a name for that test follows.
+macro_rules! with_each_store {
+    ($($scenario:ident $($gate:ident)?,)+) => {$(
+        mod $scenario {
+            use sluice_testkit::MysqlFlavour::{Mariadb, Mysql};
+
+            use super::{$scenario as scenario, OrderStore, with_each_store};
+
+            with_each_store!(@postgres, OrderStore::postgres(1));
+            $(with_each_store!(@$gate, OrderStore::mysql(Mariadb, 2));)?
+
+            mod thorough {
+                use super::*;
+
+                with_each_store!(@two_of_postgres, OrderStore::postgres(2));
+                with_each_store!(@mariadb, OrderStore::mysql(Mariadb, 1));
+                with_each_store!(@two_of_mysql, OrderStore::mysql(Mysql, 2));
+            }
+        }
+    )+};
+    (@$name:ident, $store:expr) => {
+        #[test]
+        #[ignore = "needs a database: .ci/run only connector_servers"]
+        fn $name() {
+            let store = &mut $store;
+            scenario(store);
+        }
+    };
+}
+pub(crate) use with_each_store;
+
+pub enum StoreServer {
+    Postgres(Box<PostgresServer>),
+    Mysql(Box<MysqlServer>),
+}
+
+/// Databases on one server.
+pub struct OrderStore {
+    pub server: StoreServer,
+    pub urls: Vec<String>,
+    logs: TempDir,
+}
+
+impl OrderStore {
+    pub fn postgres(databases: usize) -> Self {
+        let server = PostgresServer::start();
+        let mut urls = vec![server.url()];
+        for nth in 1..databases {
+            server.sql(&format!("CREATE DATABASE shop{nth}"));
+            urls.push(server.url().replace("/postgres?", &format!("/shop{nth}?")));
+        }
+        Self { server: StoreServer::Postgres(server.into()), urls, logs: TempDir::new().unwrap() }
+    }
+
+    /// The server has defaults that must not matter.
+    pub fn mysql(flavour: MysqlFlavour, databases: usize) -> Self {
+        let server = MysqlServer::start_with(flavour, &["--default-time-zone=+05:30"]);
+        let urls =
+            (0..databases).map(|nth| server.create_database(&format!("shop{nth}"))).collect();
+        Self { server: StoreServer::Mysql(server.into()), urls, logs: TempDir::new().unwrap() }
+    }
+
+    pub fn dialect<T>(&self, postgres: T, mysql: T) -> T {
+        if matches!(self.server, StoreServer::Postgres(_)) { postgres } else { mysql }
+    }
+
+    pub fn id(&self, id: ReservationId) -> String {
+        format!("{}'{:032x}'", self.dialect("", "X"), id.0)
+    }
+
+    pub fn sink_name(&self) -> &'static str {
+        self.dialect("postgres-sink", "mysql-sink")
+    }
+
+    pub fn flags(&self) -> Vec<&str> {
+        self.urls
+            .iter()
+            .flat_map(|url| [self.dialect("--postgres", "--mysql"), url.as_str()])
+            .collect()
+    }
+
+    pub fn sql_in(&self, nth: usize, sql: &str) -> String {
+        match &self.server {
+            StoreServer::Postgres(_) => psql(&self.urls[nth], sql).unwrap(),
+            StoreServer::Mysql(server) => server.sql(&format!("USE shop{nth}; {sql}")),
+        }
+    }
+
+    /// Runs SQL in each database.
+    pub fn sql(&self, sql: &str) -> String {
+        (0..self.urls.len()).map(|nth| self.sql_in(nth, sql)).collect::<Vec<_>>().join("\n")
+    }
+
+    pub fn sum(&self, sql: &str) -> u64 {
+        self.sql(sql).lines().map(|line| line.parse::<u64>().unwrap()).sum()
+    }
+
+    /// Runs a statement on the row of one reservation.
+    pub fn change(&self, statement: &str, id: ReservationId) {
+        self.sql(&format!("{statement} WHERE reservation = {}", self.id(id)));
+    }
+
+    pub fn crash_and_restart(&mut self) {
+        match &mut self.server {
+            StoreServer::Postgres(server) => {
+                server.kill();
+                server.restart();
+            }
+            StoreServer::Mysql(server) => {
+                server.kill();
+                server.restart();
+            }
+        }
+    }
+
+    /// Gives the sink new groups, which start after the last event.
+    pub async fn start_groups_at_end(&self, client: &Client) {
+        for shard in (0..).map_while(|nth| Shard::new(nth, self.urls.len() as u32)) {
+            let (group, settings) = (shard.group_name(self.sink_name()), GroupSettings::default());
+            let _ = client.remove_group(&group).await.unwrap();
+            assert!(client.put_group(&group, Start::End, &settings).await.unwrap().is_done());
+        }
+    }
+
+    /// Returns when the sink has reached all databases.
+    pub fn start_sink(&self, server: &str) -> CommandProcess {
+        let log = self.logs.path().join("sink");
+        std::fs::write(&log, "").unwrap();
+        let words = [vec![self.sink_name(), "--json", "--server", server], self.flags()].concat();
+        let (sink, start) = (CommandProcess::start(&words, &log), std::time::Instant::now());
+        while sink.log_output().matches(r#""state":"connected""#).count() < self.urls.len() {
+            assert!(start.elapsed() < TIMEOUT, "{}", sink.log_output());
+            std::thread::sleep(std::time::Duration::from_millis(20));
+        }
+        sink
+    }
+}
