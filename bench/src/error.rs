@@ -83,6 +83,9 @@ pub enum BenchError {
     /// The PostgreSQL sink failed.
     #[error("the PostgreSQL sink failed: {0}")]
     PostgresSink(#[from] sluice_postgres::PostgresSinkError),
+    /// MySQL or MariaDB refused a statement, or the connection was lost.
+    #[error("MySQL failed: {0}")]
+    Mysql(#[from] sluice_mysql::mysql_async::Error),
     /// A system call failed.
     #[error("{doing}: {source}")]
     Io {

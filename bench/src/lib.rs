@@ -11,8 +11,8 @@
 //!   time and memory they use
 //! - [`measure`]: the results of a measurement; [`machine`]: the machine on which it ran;
 //!   [`chart`]: draws the results
-//! - [`load`], [`restart`], [`idle`], [`soak`], [`failover`], [`catch_up`], [`stream`], [`relay`],
-//!   [`postgres`], [`compare`], [`line`](mod@line), [`names`]: the commands of the binary;
+//! - [`load`], [`restart`], [`idle`], [`soak`], [`failover`], [`catch_up`], [`stream`],
+//!   [`connectors`], [`compare`], [`line`](mod@line), [`names`]: the commands of the binary;
 //!   [`args`]: the arguments that they share
 //!
 //! Benchmarks of single stages (codec, ticket, gate, ledger, log) are in `benches/`. Deliberately
@@ -28,6 +28,7 @@ pub mod catch_up;
 pub mod chart;
 pub mod compare;
 pub mod connection;
+pub mod connectors;
 pub mod driver;
 pub mod error;
 pub mod failover;
@@ -37,10 +38,8 @@ pub mod load;
 pub mod machine;
 pub mod measure;
 pub mod names;
-pub mod postgres;
 pub mod process;
 pub mod protocol;
-pub mod relay;
 pub mod restart;
 pub mod server;
 pub mod soak;

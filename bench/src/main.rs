@@ -6,16 +6,16 @@ use clap::{Parser, Subcommand};
 use sluice_bench::catch_up::CatchUpArgs;
 use sluice_bench::compare::CompareCommand;
 use sluice_bench::compare::goals::GoalsArgs;
+use sluice_bench::connectors::{BacklogArgs, RelayBenchArgs, SinkBenchArgs};
 use sluice_bench::failover::FailoverArgs;
 use sluice_bench::idle::IdleArgs;
 use sluice_bench::line::LineBenchCommand;
 use sluice_bench::load::LoadArgs;
 use sluice_bench::names::NamesArgs;
-use sluice_bench::postgres::PostgresArgs;
-use sluice_bench::relay::RelayBenchArgs;
 use sluice_bench::restart::RestartArgs;
 use sluice_bench::soak::SoakArgs;
 use sluice_bench::stream::StreamArgs;
+use sluice_testkit::MysqlFlavour;
 
 /// Put load on Sluice, and compare it with other systems
 #[derive(Debug, Parser)]
@@ -43,10 +43,16 @@ enum BenchCommand {
     CatchUp(CatchUpArgs),
     /// Measure how fast events reach a consumer, and the cost of a group that lags
     Stream(StreamArgs),
-    /// Measure how fast events are relayed to NATS JetStream
+    /// Measure how fast a relay is, compared with a plain producer
     Relay(RelayBenchArgs),
     /// Measure how fast the PostgreSQL sink is, compared with one insert for each event
-    Postgres(PostgresArgs),
+    Postgres(SinkBenchArgs),
+    /// Measure the sink with MySQL in the same way
+    Mysql(SinkBenchArgs),
+    /// Measure the sink with MariaDB in the same way
+    Mariadb(SinkBenchArgs),
+    /// Measure the memory of each connector while it works through a backlog
+    Backlog(BacklogArgs),
     /// Compare Sluice with Valkey and PostgreSQL, or run one detailed comparison
     #[command(args_conflicts_with_subcommands = true)]
     Compare {
@@ -71,7 +77,10 @@ fn main() -> ExitCode {
         BenchCommand::CatchUp(args) => args.run(),
         BenchCommand::Stream(args) => args.run(),
         BenchCommand::Relay(args) => args.run(),
-        BenchCommand::Postgres(args) => args.run(),
+        BenchCommand::Postgres(args) => args.run(None),
+        BenchCommand::Mysql(args) => args.run(Some(MysqlFlavour::Mysql)),
+        BenchCommand::Mariadb(args) => args.run(Some(MysqlFlavour::Mariadb)),
+        BenchCommand::Backlog(args) => args.run(),
         BenchCommand::Compare { command: Some(command), .. } => command.run(),
         BenchCommand::Compare { command: None, goals } => goals.run(),
         BenchCommand::Line(command) => command.run(),

@@ -14,7 +14,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 /// A child process that is stopped when this value is dropped.
 #[derive(Debug)]
-struct OwnedChild(Child);
+pub(crate) struct OwnedChild(pub(crate) Child);
 
 impl OwnedChild {
     /// Kills the process, and returns its output to standard error.

@@ -11,6 +11,7 @@ mod report;
 mod baskets;
 mod bots;
 mod cluster;
+mod connectors;
 mod goals;
 mod line;
 mod names;

@@ -92,6 +92,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-core",
             "sluice-client",
             "sluice-postgres",
+            "sluice-mysql",
             "sluice-relay",
             "sluice-launcher",
             "sluice-audit",

@@ -4,8 +4,7 @@
 //! transactions. This is what makes each event take effect *exactly once*. Deliberately not here:
 //! when the tables change ([`crate::database`]).
 
-use sluice_sink::cursors::CursorRow;
-pub(crate) use sluice_sink::cursors::{Cursors, PartitionProgress};
+use sluice_sink::cursors::{CursorRow, PartitionProgress};
 use tokio_postgres::GenericClient;
 use tokio_postgres::types::Type;
 

@@ -171,7 +171,7 @@ impl From<MysqlError> for CommandError {
             MysqlError::Tls(_) => (Exit::Usage, "database_tls"),
             error => match SinkFailure::from(error) {
                 SinkFailure::Transient(_) => (Exit::Unavailable, "database_unavailable"),
-                SinkFailure::Refused { .. } => (Exit::Refused, "constraint"),
+                SinkFailure::Event(_) => (Exit::Refused, "constraint"),
                 _ => (Exit::Usage, "database_refused"),
             },
         };

@@ -65,7 +65,7 @@ impl SavedContents {
             |(order, texts): (Order, _)| rows.push((saved_order(&order, texts), order.updated_ms));
         each_row(timeout, sql.orders(&newer_or_held), add).await?;
         each_row(timeout, sql.returns(&newer), |item| {
-            rows.push((saved_return(&item), item.time_ms))
+            rows.push((saved_return(&item), item.time_ms));
         })
         .await
     }

@@ -1,0 +1,182 @@
+//! Starts the server of a destination, and the command that sends the events to it.
+
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use clap::ValueEnum;
+use serde::Serialize;
+use serde_json::json;
+use sluice_client::Client;
+#[cfg(feature = "kafka")]
+use sluice_relay::kafka::rdkafka::{mocking::MockCluster, producer::DefaultProducerContext};
+use sluice_testkit::{
+    MysqlFlavour, MysqlServer, NatsServer, PostgresServer, RabbitmqServer, WEBHOOK_SECRET,
+    WebhookReceiver,
+};
+use tempfile::NamedTempFile;
+
+use crate::error::BenchError;
+use crate::process::ProcessStats;
+use crate::server::OwnedChild;
+use crate::server::sluice::binary;
+
+/// The `--source` of each relay.
+pub(super) const SOURCE: &str = "bench";
+
+/// The default exchange and topic of the relays.
+pub(super) const TOPIC: &str = "sluice";
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A connector that acknowledges nothing for this long has failed.
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(120);
+
+#[derive(Clone, Copy, Debug, Serialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum DestinationKind {
+    Postgres,
+    Mysql,
+    Mariadb,
+    Nats,
+    Rabbitmq,
+    Kafka,
+    Webhook,
+}
+
+pub(super) enum DestinationServer {
+    Postgres(PostgresServer),
+    Mysql(MysqlServer),
+    Nats(NatsServer),
+    Rabbitmq(RabbitmqServer),
+    #[cfg(feature = "kafka")]
+    Kafka(MockCluster<'static, DefaultProducerContext>),
+    Webhook(WebhookReceiver),
+}
+
+impl DestinationKind {
+    pub(super) fn check_built(self) -> Result<(), BenchError> {
+        match matches!(self, Self::Kafka) && !cfg!(feature = "kafka") {
+            true => {
+                Err(BenchError::Usage("Kafka needs a build with `--features sluice-bench/kafka`"))
+            }
+            false => Ok(()),
+        }
+    }
+
+    /// Call [`Self::check_built`] first. Panics if the server is not installed.
+    pub(super) fn start(self) -> DestinationServer {
+        use DestinationServer as Server;
+        match self {
+            Self::Postgres => Server::Postgres(PostgresServer::start()),
+            Self::Mysql => Server::Mysql(start_mysql(MysqlFlavour::Mysql)),
+            Self::Mariadb => Server::Mysql(start_mysql(MysqlFlavour::Mariadb)),
+            Self::Nats => Server::Nats(NatsServer::start()),
+            Self::Webhook => Server::Webhook(WebhookReceiver::start()),
+            Self::Rabbitmq => {
+                let server = RabbitmqServer::start();
+                // Its files are in memory, and nobody reads the queue.
+                server.declare_queue("orders", TOPIC, "#", json!({ "x-max-length": 1_000_000 }));
+                Server::Rabbitmq(server)
+            }
+            #[cfg(feature = "kafka")]
+            Self::Kafka => {
+                let cluster = MockCluster::new(1).expect("the mock cluster finds a port");
+                for (topic, partitions) in [(TOPIC, 6), ("sluice.position", 1)] {
+                    cluster.create_topic(topic, partitions, 1).expect("the topic is new");
+                }
+                Server::Kafka(cluster)
+            }
+            #[cfg(not(feature = "kafka"))]
+            Self::Kafka => unreachable!("the build was checked"),
+        }
+    }
+}
+
+impl DestinationServer {
+    pub(super) fn url(&self) -> String {
+        self.command().2
+    }
+
+    fn command(&self) -> (&'static str, &'static str, String) {
+        match self {
+            Self::Postgres(server) => ("postgres-sink", "--postgres", server.url()),
+            Self::Mysql(server) => ("mysql-sink", "--mysql", server.url() + "?ssl-mode=disabled"),
+            Self::Nats(server) => ("relay", "--nats", server.url()),
+            Self::Rabbitmq(server) => ("relay", "--rabbitmq", server.url()),
+            #[cfg(feature = "kafka")]
+            Self::Kafka(cluster) => ("relay", "--kafka", cluster.bootstrap_servers()),
+            Self::Webhook(receiver) => ("relay", "--webhook", receiver.url()),
+        }
+    }
+}
+
+/// A connector with a new group. Drop it before its destination.
+pub(super) struct MeasuredConnector {
+    child: OwnedChild,
+    log: NamedTempFile,
+    group: String,
+    /// The group's cursor, and when it last moved.
+    reached: (u64, Instant),
+}
+
+impl MeasuredConnector {
+    /// Returns when the connector has reached its destination.
+    pub(super) async fn start(
+        client: &Client,
+        url: &str,
+        destination: &DestinationServer,
+    ) -> Result<Self, BenchError> {
+        let ((name, flag, address), mut command) = (destination.command(), Command::new(binary()?));
+        let group = format!("bench-{}", fastrand::u32(..));
+        command.args([name, flag, &address, "--server", url, "--group", &group, "--json"]);
+        if name == "relay" {
+            command.args(["--source", SOURCE]).env("SLUICE_WEBHOOK_SECRET", WEBHOOK_SECRET);
+        }
+        let spawned =
+            NamedTempFile::new().and_then(|log| Ok((command.stdout(log.reopen()?).spawn()?, log)));
+        let (child, log) = spawned.map_err(BenchError::io("starting a connector"))?;
+        let mut connector =
+            Self { child: OwnedChild(child), log, group, reached: (0, Instant::now()) };
+        while !["\"connected\"", "\"started\""].iter().any(|it| connector.output().contains(it)) {
+            connector.poll(client).await?;
+        }
+        Ok(connector)
+    }
+
+    /// Waits a moment, and returns the number of acknowledged events.
+    pub(super) async fn poll(&mut self, client: &Client) -> Result<u64, BenchError> {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let cursor = client.group(&self.group).await?.map_or(0, |group| group.cursor);
+        if cursor > self.reached.0 {
+            self.reached = (cursor, Instant::now());
+        }
+        match matches!(self.child.0.try_wait(), Ok(None)) && self.reached.1.elapsed() < SILENCE_MAX
+        {
+            true => Ok(cursor),
+            false => Err(failed(format!("the connector has stopped:\n{}", self.output()))),
+        }
+    }
+
+    pub(super) fn process(&self) -> ProcessStats {
+        ProcessStats::new(self.child.0.id())
+    }
+
+    fn output(&self) -> String {
+        std::fs::read_to_string(self.log.path()).unwrap_or_default()
+    }
+}
+
+/// Each commit is synced, also in the binary log. The default buffer pool suits no shop.
+pub(super) fn start_mysql(flavour: MysqlFlavour) -> MysqlServer {
+    let flags = [
+        "--log-bin=binlog",
+        "--sync-binlog=1",
+        "--binlog-format=ROW",
+        "--innodb-buffer-pool-size=2G",
+    ];
+    MysqlServer::start_on_disk(flavour, &flags)
+}
+
+pub(super) fn failed(error: impl std::fmt::Display) -> BenchError {
+    BenchError::Protocol(error.to_string())
+}

@@ -1,0 +1,120 @@
+//! The baselines for the relays: producers that send in batches, and resume nothing after a crash.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use async_nats::jetstream::context::PublishAckFuture;
+use async_nats::jetstream::{self, stream};
+use async_nats::{Error, HeaderMap};
+use sluice_client::{Client, Start};
+use sluice_relay::{PayloadFormat, TrueMessage};
+
+use super::destination::{DestinationServer, SILENCE_MAX, SOURCE, TOPIC};
+use super::rabbitmq;
+use crate::error::BenchError;
+
+/// The messages without an answer of NATS or RabbitMQ. The relays have the same limit.
+const IN_FLIGHT_MAX: usize = 4_096;
+
+pub(super) async fn read_messages(client: &Client) -> Result<Vec<TrueMessage>, BenchError> {
+    let last = client.stream_bounds().await?.last;
+    let (mut tail, mut messages) = (client.tail(Start::Beginning).await?, Vec::new());
+    while tail.last_sequence() < last {
+        let read = tail.next_true_events(Duration::from_secs(1)).await?;
+        messages.extend(read.with_texts().map(|(it, texts)| TrueMessage::new(*it, texts.clone())));
+    }
+    match messages.len() as u64 == last {
+        true => Ok(messages),
+        false => Err(BenchError::CheckFailed("the server must retain all events")),
+    }
+}
+
+/// Returns the time until the broker has stored all messages.
+pub(super) async fn produce(
+    broker: &DestinationServer,
+    messages: &[TrueMessage],
+) -> Result<Duration, Error> {
+    match broker {
+        DestinationServer::Rabbitmq(server) => {
+            rabbitmq::publish(server.address(), messages, IN_FLIGHT_MAX)
+        }
+        #[cfg(feature = "kafka")]
+        DestinationServer::Kafka(_) => to_kafka(&broker.url(), messages),
+        _ => to_nats(&broker.url(), messages).await,
+    }
+}
+
+fn product(message: &TrueMessage) -> String {
+    message.event().map(|event| event.product.to_string()).unwrap_or_default()
+}
+
+async fn to_nats(url: &str, messages: &[TrueMessage]) -> Result<Duration, Error> {
+    let mut context = jetstream::new(async_nats::connect(url).await?);
+    context.set_timeout(SILENCE_MAX);
+    let (name, subjects) = ("PLAIN".to_owned(), vec![format!("{TOPIC}.>")]);
+    context.create_stream(stream::Config { name, subjects, ..Default::default() }).await?;
+    let prepare = |message: &TrueMessage| {
+        let mut headers = HeaderMap::new();
+        // In NATS, the subject has the kind.
+        let own = message.headers(SOURCE).into_iter().filter(|(name, _)| *name != "Sluice-Kind");
+        for (name, value) in own.chain([("Nats-Msg-Id", message.id(SOURCE))]) {
+            headers.insert(name, value);
+        }
+        let subject = format!("{TOPIC}.{}.{}", message.kind_name(), product(message));
+        (subject, headers, PayloadFormat::Json.encode_true(message))
+    };
+    let prepared: Vec<_> = messages.iter().map(prepare).collect();
+    let (began, mut in_flight) = (Instant::now(), VecDeque::<PublishAckFuture>::new());
+    for (subject, headers, payload) in prepared {
+        if in_flight.len() >= IN_FLIGHT_MAX {
+            in_flight.pop_front().expect("the queue is full").await?;
+        }
+        in_flight.push_back(context.publish_with_headers(subject, headers, payload).await?);
+    }
+    for answer in in_flight {
+        answer.await?;
+    }
+    Ok(began.elapsed())
+}
+
+/// The producer is idempotent and waits for all replicas, but has no transactions.
+#[cfg(feature = "kafka")]
+fn to_kafka(brokers: &str, messages: &[TrueMessage]) -> Result<Duration, Error> {
+    use sluice_relay::kafka::rdkafka::ClientConfig;
+    use sluice_relay::kafka::rdkafka::message::{Header, OwnedHeaders};
+    use sluice_relay::kafka::rdkafka::producer::{
+        BaseRecord, DefaultProducerContext, Producer, ThreadedProducer,
+    };
+
+    let producer: ThreadedProducer<DefaultProducerContext> = ClientConfig::new()
+        .set("bootstrap.servers", brokers)
+        .set("enable.idempotence", "true")
+        .set("queue.buffering.max.messages", "0")
+        .create()?;
+    // `flush` would look only every 100 ms. A message is given up after 5 minutes.
+    let drain = || {
+        while producer.in_flight_count() > 0 {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    };
+    // The first message waits for the metadata and for the id of the producer.
+    producer.send(BaseRecord::to(TOPIC).key("").payload("")).map_err(|(error, _)| error)?;
+    drain();
+    let prepare = |it| (product(it), it.headers(SOURCE), PayloadFormat::Json.encode_true(it));
+    let prepared: Vec<_> = messages.iter().map(prepare).collect();
+    let began = Instant::now();
+    for (key, pairs, payload) in &prepared {
+        let mut headers = OwnedHeaders::new_with_capacity(pairs.len());
+        for (key, value) in pairs {
+            headers = headers.insert(Header { key, value: Some(value) });
+        }
+        let record = BaseRecord::to(TOPIC).key(key).payload(&payload[..]).headers(headers);
+        producer.send(record).map_err(|(error, _)| error)?;
+    }
+    drain();
+    let (time, client, mut stored) = (began.elapsed(), producer.client(), 0);
+    for partition in client.fetch_metadata(Some(TOPIC), SILENCE_MAX)?.topics()[0].partitions() {
+        stored += client.fetch_watermarks(TOPIC, partition.id(), SILENCE_MAX)?.1 as usize;
+    }
+    if stored > messages.len() { Ok(time) } else { Err("Kafka has lost messages".into()) }
+}

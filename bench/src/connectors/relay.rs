@@ -1,0 +1,115 @@
+//! `sluice-bench relay`: how fast a relay is, compared with a plain producer.
+//!
+//! Both send the same messages to a new broker, and wait until it has stored them. The producer's
+//! messages are ready before its time starts. The relay also reads its events from Sluice, encodes
+//! them, and acknowledges them there. Neither time includes the connection.
+
+use std::time::Instant;
+
+use clap::Args;
+use serde::Serialize;
+use sluice_client::Client;
+
+use super::destination::{DestinationKind, MeasuredConnector, failed};
+use super::producers::{produce, read_messages};
+use crate::args::ServerBenchArgs;
+use crate::error::BenchError;
+use crate::machine::Machine;
+use crate::measure::median;
+use crate::server::sluice::SluiceServer;
+use crate::stream::fill::{fill, put_on_sale};
+use crate::stream::runtime;
+
+/// Measure a relay
+#[derive(Debug, Args)]
+pub struct RelayBenchArgs {
+    /// Use this broker: nats, rabbitmq or kafka
+    #[arg(long, default_value = "nats", hide_possible_values = true)]
+    to: DestinationKind,
+    /// Relay at least this many events in a round
+    #[arg(long, default_value_t = 200_000, value_parser = clap::value_parser!(u64).range(1..))]
+    events: u64,
+    /// Run this many rounds; the report shows the median
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
+    rounds: u32,
+    #[command(flatten)]
+    server: ServerBenchArgs,
+}
+
+#[derive(Debug, Serialize)]
+struct RelayReport {
+    machine: Machine,
+    to: DestinationKind,
+    /// Number of events in a round.
+    events: u64,
+    /// How many events a second the relay sent, in each round.
+    relayed: Vec<f64>,
+    /// How many events a second the plain publisher sent, in each round.
+    published: Vec<f64>,
+    /// Median of the relay ÷ median of the plain publisher.
+    ratio: f64,
+}
+
+impl RelayBenchArgs {
+    /// Runs all rounds and prints the report.
+    ///
+    /// # Errors
+    /// If a server cannot be started or reached, or the connection to it is lost.
+    pub fn run(self) -> Result<(), BenchError> {
+        use DestinationKind::{Kafka, Nats, Rabbitmq};
+        if !matches!(self.to, Nats | Rabbitmq | Kafka) {
+            return Err(BenchError::Usage("--to must be nats, rabbitmq or kafka"));
+        }
+        self.to.check_built()?;
+        let ServerBenchArgs { bench, settings } = &self.server;
+        let sluice = SluiceServer::start(&bench.folder, settings)?;
+        fill(&mut put_on_sale(sluice.address())?, sluice.address(), self.events)?;
+        runtime()?.block_on(async {
+            let client = Client::connect(&sluice.url()).await?;
+            let messages = read_messages(&client).await?;
+            let (events, mut relayed, mut published) = (messages.len() as u64, vec![], vec![]);
+            for _ in 0..self.rounds {
+                relayed.push(self.relay(&sluice.url(), events).await?);
+                let time = produce(&self.to.start(), &messages).await.map_err(failed)?;
+                published.push(events as f64 / time.as_secs_f64());
+            }
+            let (machine, ratio) =
+                (Machine::here(&bench.folder), median(&relayed) / median(&published));
+            let report = RelayReport { machine, to: self.to, events, relayed, published, ratio };
+            bench.print_report(&report, format_report);
+            Ok(())
+        })
+    }
+
+    /// Returns the events a second.
+    async fn relay(&self, url: &str, events: u64) -> Result<f64, BenchError> {
+        let (broker, client) = (self.to.start(), Client::connect(url).await?);
+        let mut relay = MeasuredConnector::start(&client, url, &broker).await?;
+        let began = Instant::now();
+        while relay.poll(&client).await? < events {}
+        Ok(events as f64 / began.elapsed().as_secs_f64())
+    }
+}
+
+/// The report as text.
+fn format_report(report: &RelayReport) -> String {
+    let broker = match report.to {
+        DestinationKind::Rabbitmq => "a quorum queue of one RabbitMQ node, with files in memory",
+        DestinationKind::Kafka => "the mock cluster of librdkafka, which writes no files",
+        _ => "a NATS JetStream stream with file storage",
+    };
+    let rates =
+        |rates: &[f64]| rates.iter().map(|rate| format!("{rate:>12.0}/s")).collect::<String>();
+    format!(
+        "{}\n\
+         \x20 {} events to {broker}\n\
+         \x20   relay             {}\n\
+         \x20   plain publisher   {}\n\
+         \x20   relay ÷ plain publisher (medians): {:.2}\n",
+        report.machine.summary(),
+        report.events,
+        rates(&report.relayed),
+        rates(&report.published),
+        report.ratio,
+    )
+}
