@@ -1,6 +1,11 @@
 //! What the tests of `webhook_answers` and `rabbitmq_answers` share.
 
-use crate::connector::ConnectorProcess;
+use std::process::Command;
+
+use sluice_client::Client;
+use sluice_testkit::TIMEOUT;
+
+use crate::connector::{ConnectorProcess, binary};
 use crate::shop::{BusyShop, HABITS, block_on};
 
 /// A shop that has each kind of event.
@@ -16,6 +21,23 @@ pub(crate) fn shop_with_events() -> BusyShop {
 pub(crate) fn sell(shop: &mut BusyShop) -> u64 {
     shop.let_in(HABITS);
     shop.settle()
+}
+
+/// Replaces the node by its backup. A gap follows the old events.
+pub(crate) fn restore(shop: &mut BusyShop) {
+    let node = shop.cluster.node(1);
+    let (ops, data) = (node.process().unwrap().ops_address(), node.launch().data.clone());
+    let restore = format!("restore b --data new --peer-listen {}", node.peer_address());
+    for line in [format!("backup b --ops {ops}"), restore] {
+        let mut command = Command::new(binary());
+        let output = command.args(line.split(' ')).current_dir(data.parent().unwrap()).output();
+        assert!(output.as_ref().unwrap().status.success(), "{output:?}");
+    }
+    shop.cluster.kill(1).unwrap();
+    shop.cluster.node_mut(1).launch_mut().data = data.with_file_name("new");
+    block_on(shop.cluster.restart(1)).unwrap();
+    let builder = Client::builder().deadline(TIMEOUT / 2).connect_deadline(TIMEOUT / 2);
+    shop.client = block_on(builder.connect(&shop.cluster.url())).unwrap();
 }
 
 pub(crate) fn start_relay(shop: &BusyShop, flags: &str) -> ConnectorProcess {

@@ -16,7 +16,7 @@ use tempfile::NamedTempFile;
 
 use crate::connector::{ConnectorProcess, wait_until};
 use crate::push_trial::{
-    assert_refused, catch_up, sell, sequences_of, shop_with_events, start_relay, wait_for_text,
+    assert_refused, catch_up, restore, sell, sequences_of, shop_with_events, start_relay, wait_for_text,
 };
 use crate::shop::BusyShop;
 
@@ -220,4 +220,20 @@ fn wrong_settings_and_410_end_the_relay_without_a_loss() {
     trial.finish(&mut trial.start(""), &[]);
     fs::write(&trial.secrets, PASSWORD).unwrap();
     assert_refused(trial.start(""), "24 to 64 bytes");
+}
+
+#[test]
+#[ignore = "needs setpriv: apt-get install util-linux"]
+fn after_a_restore_the_source_stays_and_the_gap_has_its_own_request() {
+    let mut trial = WebhookTrial::new();
+    let (source, last) = (trial.shop.client.cluster_id().unwrap(), trial.shop.last_sequence());
+    restore(&mut trial.shop);
+    let mut relay = trial.start("");
+    catch_up(&trial.shop, &mut relay);
+    let gap = || trial.receiver.requests().into_iter().find(|it| sequences(it).is_empty());
+    relay.wait_until("the gap", &|_| gap().is_some());
+    let body: Value = serde_json::from_slice(&gap().unwrap().body).unwrap();
+    assert!(body["type"] == "sluice.gap" && body["gap"]["from"] == last + 1, "{body}");
+    assert_eq!(body["source"], source.to_string());
+    assert_eq!(trial.accepted(), (1..=last).collect::<Vec<_>>());
 }
