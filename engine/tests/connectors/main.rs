@@ -57,3 +57,7 @@ mod nats;
 mod postgres;
 mod rabbitmq;
 mod webhook;
+
+mod push_trial;
+mod rabbitmq_answers;
+mod webhook_answers;
