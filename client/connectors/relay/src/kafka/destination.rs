@@ -1,0 +1,199 @@
+//! [`KafkaDestination`]: encodes messages for the worker, and starts a new worker after an error.
+
+use std::sync::mpsc::{Sender, channel};
+use std::{fmt, mem, thread};
+
+use rdkafka::message::{Header, OwnedHeaders};
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+
+use super::error::KafkaError;
+use super::target::{KafkaTarget, is_plain_name};
+use super::topics::TopicNames;
+use super::transactions::KafkaRecord;
+use super::worker::{KafkaJob, KafkaProgress, KafkaWorker, TRANSACTION_RECORDS_MAX};
+use crate::destination::{Destination, DestinationError};
+use crate::message::{Message, PayloadFormat, TrueMessage};
+use crate::setting::{SettingError, check_source};
+
+/// The worker gets up to this many records at once, so that it wakes less often.
+const JOB_RECORDS_MAX: usize = 256;
+
+/// A [`Destination`] that publishes to one Kafka topic. Pass it to [`crate::Relay::new`].
+pub struct KafkaDestination {
+    worker: KafkaWorker,
+    link: Option<WorkerLink>,
+    advice: Option<&'static str>,
+    has_connected: bool,
+}
+
+/// The channels of a running worker. [`Destination::outstanding_max`] limits both.
+struct WorkerLink {
+    jobs: Sender<KafkaJob>,
+    progress: UnboundedReceiver<Result<KafkaProgress, KafkaError>>,
+    stage: WorkerStage,
+    unsent: Vec<KafkaRecord>,
+    outstanding: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum WorkerStage {
+    Connected,
+    /// It has found this sequence, and has got no record yet.
+    Claimed(Option<u64>),
+    Publishing,
+}
+
+impl KafkaDestination {
+    /// Publishes to the topic `sluice`. `source` identifies the messages of this cluster. Use the
+    /// cluster id, or a name of 1 to 64 letters, digits, `-`, `_` and `.`.
+    ///
+    /// # Errors
+    /// The source is no such name.
+    pub fn new(target: KafkaTarget, source: impl Into<String>) -> Result<Self, SettingError> {
+        let names = TopicNames { source: check_source(source.into())?, events: "sluice".to_owned() };
+        let worker =
+            KafkaWorker { target, names, after: None, batch_messages_max: 4_096, suspect: None };
+        Ok(Self { worker, link: None, advice: None, has_connected: false })
+    }
+
+    /// Sets the topic. The relay creates it and `<name>.position` if they are missing.
+    ///
+    /// # Errors
+    /// Kafka would refuse one of the two names.
+    pub fn topic(mut self, name: impl Into<String>) -> Result<Self, SettingError> {
+        let name = name.into();
+        if !is_plain_name(&name) || name.len() > 240 || name.starts_with('.') {
+            let allowed = "1 to 240 letters, digits, -, _ and dots, but no dot at the start";
+            return Err(SettingError { setting: "topic", got: name, allowed });
+        }
+        self.worker.names.events = name;
+        Ok(self)
+    }
+
+    /// Runs a job on a worker that has claimed nothing. Dropping the future ends the worker.
+    async fn ask(&mut self, job: KafkaJob) -> Result<Option<u64>, DestinationError> {
+        let link = self.link.take().filter(|link| link.stage == WorkerStage::Connected);
+        let mut link = link.unwrap_or_else(|| WorkerLink::start(self.worker.clone()));
+        let _ = link.jobs.send(job);
+        let progress = link.receive().await.map_err(|error| self.disconnect(error))?;
+        self.has_connected = true;
+        let link = self.link.insert(link);
+        let KafkaProgress::Claimed { after, stored, advice } = progress else { return Ok(None) };
+        (link.stage, self.worker.after, self.advice) = (WorkerStage::Claimed(stored), after, advice);
+        Ok(stored)
+    }
+
+    fn disconnect(&mut self, error: KafkaError) -> DestinationError {
+        let outstanding = self.link.take().map_or(0, |link| link.outstanding);
+        if let KafkaError::BatchRefused { sequence, .. } = error {
+            let refused_max = self.worker.batch_messages_max.min(outstanding);
+            self.worker.batch_messages_max = (refused_max / 8).max(1);
+            self.worker.suspect = Some(sequence);
+        }
+        error.classify(self.has_connected)
+    }
+}
+
+impl Destination for KafkaDestination {
+    async fn resume(&mut self) -> Result<Option<u64>, DestinationError> {
+        // If another relay has published since the claim, Kafka refuses the next transaction.
+        match self.link {
+            Some(WorkerLink { stage: WorkerStage::Claimed(stored), .. }) => Ok(stored),
+            _ => self.ask(KafkaJob::Claim).await,
+        }
+    }
+
+    async fn stand_by(&mut self) -> Result<Option<u64>, DestinationError> {
+        self.ask(KafkaJob::StandBy).await
+    }
+
+    async fn publish(&mut self, message: &Message) -> Result<(), DestinationError> {
+        self.publish_true(&(*message).into()).await
+    }
+
+    async fn publish_true(&mut self, message: &TrueMessage) -> Result<(), DestinationError> {
+        let Some(link) = &mut self.link else {
+            return Err(self.disconnect(KafkaError::Interrupted("not connected".to_owned())));
+        };
+        link.stage = WorkerStage::Publishing;
+        link.outstanding += 1;
+        link.unsent.push(encode(message, &self.worker.names.source));
+        if link.unsent.len() == JOB_RECORDS_MAX {
+            link.flush();
+        }
+        Ok(())
+    }
+
+    async fn wait_stored(&mut self) -> Result<u64, DestinationError> {
+        let Some(link) = &mut self.link else { return std::future::pending().await };
+        link.flush();
+        match link.receive().await {
+            Ok(KafkaProgress::Committed { after, sequence, records }) => {
+                link.outstanding -= records;
+                self.worker.after = Some(after);
+                Ok(sequence)
+            }
+            Ok(other) => unreachable!("`ask` has taken the answer to its job: {other:?}"),
+            Err(error) => Err(self.disconnect(error)),
+        }
+    }
+
+    fn outstanding(&self) -> usize {
+        self.link.as_ref().map_or(0, |link| link.outstanding)
+    }
+
+    fn outstanding_max(&self) -> usize {
+        2 * TRANSACTION_RECORDS_MAX
+    }
+
+    fn advice(&self) -> Option<&'static str> {
+        self.advice
+    }
+}
+
+impl fmt::Debug for KafkaDestination {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("KafkaDestination").field(&self.worker).finish()
+    }
+}
+
+impl WorkerLink {
+    /// Nobody joins the thread, so a blocked call does not delay a stop.
+    fn start(worker: KafkaWorker) -> Self {
+        let ((jobs, received), (sender, progress)) = (channel(), unbounded_channel());
+        thread::spawn(move || {
+            if let Err(error) = worker.run(&received, &sender) {
+                let _ = sender.send(Err(error));
+            }
+        });
+        Self { jobs, progress, stage: WorkerStage::Connected, unsent: Vec::new(), outstanding: 0 }
+    }
+
+    fn flush(&mut self) {
+        if !self.unsent.is_empty() {
+            // If the worker has ended, `receive` says why.
+            let _ = self.jobs.send(KafkaJob::Records(mem::take(&mut self.unsent)));
+        }
+    }
+
+    async fn receive(&mut self) -> Result<KafkaProgress, KafkaError> {
+        let ended = || Err(KafkaError::Interrupted("the producer has ended".to_owned()));
+        self.progress.recv().await.unwrap_or_else(ended)
+    }
+}
+
+fn encode(message: &TrueMessage, source: &str) -> KafkaRecord {
+    let pairs = message.headers(source);
+    let mut headers = OwnedHeaders::new_with_capacity(pairs.len());
+    for (key, value) in &pairs {
+        headers = headers.insert(Header { key, value: Some(value) });
+    }
+    let (first_sequence, key) = match message.stand_in() {
+        Message::Event(event) => {
+            (event.sequence, Some(message.texts().product_key(event.product).to_string()))
+        }
+        Message::Gap { from, .. } => (*from, None),
+    };
+    let payload = PayloadFormat::Json.encode_true(message);
+    KafkaRecord { first_sequence, sequence: message.sequence(), key, headers, payload }
+}

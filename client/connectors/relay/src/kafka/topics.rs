@@ -1,0 +1,90 @@
+//! Creates missing topics, and checks the settings of the topic of the events.
+//!
+//! Deliberately not here: changes to an existing topic. The operator decides them.
+
+use rdkafka::ClientConfig;
+use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication};
+use rdkafka::error::{KafkaError as LibraryError, RDKafkaErrorCode as Code};
+
+use super::error::KafkaError;
+use super::reports::{ANSWER_TIMEOUT, ClientReports};
+
+/// The names that belong to one copy of the events.
+#[derive(Clone, Debug)]
+pub(super) struct TopicNames {
+    pub(super) source: String,
+    pub(super) events: String,
+}
+
+impl TopicNames {
+    pub(super) fn position(&self) -> String {
+        format!("{}.position", self.events)
+    }
+
+    pub(super) fn transactional_id(&self) -> String {
+        format!("sluice-relay-{}", self.events)
+    }
+}
+
+/// Creates the topic of the events or that of the position, with up to three replicas.
+pub(super) fn create_topic(
+    config: &ClientConfig,
+    name: &str,
+    is_position: bool,
+    brokers: usize,
+) -> Result<(), KafkaError> {
+    let replicas = TopicReplication::Fixed(brokers.clamp(1, 3) as i32);
+    let topic = if is_position {
+        // Kafka compacts only full segments. Some hosted services refuse smaller ones.
+        let topic = NewTopic::new(name, 1, replicas).set("segment.bytes", "52428800");
+        topic.set("cleanup.policy", "compact")
+    } else {
+        // -1 means the broker's num.partitions.
+        NewTopic::new(name, -1, replicas).set("cleanup.policy", "delete")
+    };
+    let topic = topic.set("min.insync.replicas", if brokers >= 3 { "2" } else { "1" });
+    let topic = topic.set("compression.type", "producer");
+    let admin: AdminClient<_> = config.create_with_context(ClientReports::default())?;
+    let code = match wait_for(admin.create_topics([&topic], &admin_options()))? {
+        Ok(results) => results.into_iter().find_map(Result::err).map(|(_, code)| code),
+        Err(LibraryError::AdminOp(code)) => Some(code),
+        Err(error) => return Err(error.into()),
+    };
+    match code {
+        None | Some(Code::TopicAlreadyExists) => Ok(()),
+        Some(
+            code @ (Code::PolicyViolation
+            | Code::InvalidConfig
+            | Code::InvalidTopic
+            | Code::UnsupportedFeature),
+        ) => Err(KafkaError::topic(name, format!("it is missing; create it yourself ({code})"))),
+        Some(code) => Err(LibraryError::Global(code).into()),
+    }
+}
+
+/// Refuses unsuitable settings. Returns `false` if the broker does not show the settings.
+pub(super) fn check_settings(config: &ClientConfig, name: &str) -> Result<bool, KafkaError> {
+    let admin: AdminClient<_> = config.create_with_context(ClientReports::default())?;
+    let describing = admin.describe_configs([&ResourceSpecifier::Topic(name)], &admin_options());
+    let settings = wait_for(describing)?.ok().and_then(|mut results| results.pop()?.ok());
+    let value = |key| settings.as_ref()?.get(key)?.value.as_deref();
+    let cause = match (value("cleanup.policy"), value("compression.type")) {
+        (Some(policy), _) if policy.contains("compact") => {
+            "compaction would keep only the last event of each product. Set cleanup.policy=delete"
+        }
+        (_, Some("gzip" | "zstd")) => {
+            "the relay cannot read gzip or zstd. Set compression.type to lz4, snappy or producer"
+        }
+        (policy, _) => return Ok(policy.is_some()),
+    };
+    Err(KafkaError::topic(name, cause))
+}
+
+fn admin_options() -> AdminOptions {
+    AdminOptions::new().request_timeout(Some(ANSWER_TIMEOUT))
+}
+
+fn wait_for<T>(call: impl Future<Output = T>) -> Result<T, KafkaError> {
+    let runtime = tokio::runtime::Builder::new_current_thread().build();
+    Ok(runtime.map_err(|error| KafkaError::Interrupted(error.to_string()))?.block_on(call))
+}

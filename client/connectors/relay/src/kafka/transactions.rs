@@ -1,0 +1,186 @@
+//! The transactional producer. All calls block. After an error, it is replaced by a new one, which
+//! also aborts its transaction.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use rdkafka::ClientConfig;
+use rdkafka::error::{KafkaError as LibraryError, RDKafkaErrorCode as Code};
+use rdkafka::message::OwnedHeaders;
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
+
+use super::error::KafkaError;
+use super::position::{TopicPosition, partition_of_key};
+use super::reports::{ANSWER_TIMEOUT, ClientReports};
+use super::topics::TopicNames;
+
+/// How long the open transaction of a dead relay blocks consumers, if no other relay starts.
+const TRANSACTION_TIMEOUT_MS: &str = "30000";
+
+/// The pause between two looks at the delivery reports. The crate's `flush` pauses for 100 ms.
+const REPORT_PAUSE: Duration = Duration::from_micros(500);
+
+/// An encoded event or gap.
+pub(super) struct KafkaRecord {
+    /// It differs from `sequence` only for a gap.
+    pub(super) first_sequence: u64,
+    pub(super) sequence: u64,
+    /// The product. A gap has none, and goes to each partition.
+    pub(super) key: Option<String>,
+    pub(super) headers: OwnedHeaders,
+    pub(super) payload: Bytes,
+}
+
+/// Call `begin`, `send` for each record, and `commit`, all with the same position.
+pub(super) struct TransactionWriter {
+    producer: BaseProducer<ClientReports>,
+    names: TopicNames,
+    /// The number of sent messages whose reports have not been taken.
+    unreported: usize,
+    /// The offset of the last position that this producer has written.
+    position_offset: i64,
+}
+
+impl TransactionWriter {
+    /// Fences all earlier relays of the topic, and waits until their transaction has ended.
+    pub(super) fn claim(
+        config: &ClientConfig,
+        names: &TopicNames,
+        batch_messages_max: usize,
+    ) -> Result<Self, KafkaError> {
+        let producer: BaseProducer<ClientReports> = (config.clone())
+            .set("transactional.id", names.transactional_id())
+            .set("transaction.timeout.ms", TRANSACTION_TIMEOUT_MS)
+            .set("batch.num.messages", batch_messages_max.to_string())
+            .set("linger.ms", "2")
+            // The worker limits the size of a transaction.
+            .set("queue.buffering.max.messages", "0")
+            .create_with_context(ClientReports::default())?;
+        // Without a connection and the leaders, librdkafka would wait for its timers.
+        for topic in [&names.events, &names.position()] {
+            producer.client().fetch_metadata(Some(topic), ANSWER_TIMEOUT)?;
+        }
+        producer.init_transactions(ANSWER_TIMEOUT).map_err(|error| claim_error(names, error))?;
+        Ok(Self { producer, names: names.clone(), unreported: 0, position_offset: -1 })
+    }
+
+    pub(super) fn begin(&self) -> Result<(), KafkaError> {
+        Ok(self.producer.begin_transaction()?)
+    }
+
+    /// Sends a record, unless its partition has it already.
+    pub(super) fn send(
+        &mut self,
+        position: &mut TopicPosition,
+        record: KafkaRecord,
+    ) -> Result<(), KafkaError> {
+        let KafkaRecord { first_sequence, sequence, key, headers, payload } = record;
+        position.after = position.after.min(first_sequence.saturating_sub(1));
+        position.sequence = sequence;
+        let count = position.ends.len();
+        let partition = key.as_ref().map(|key| partition_of_key(key.as_bytes(), count));
+        let partitions = partition.map_or(0..count, |at| at..at + 1);
+        for (headers, at) in std::iter::repeat_n(headers, partitions.len()).zip(partitions) {
+            if position.ends[at].sequence >= sequence {
+                continue;
+            }
+            position.ends[at].sequence = sequence;
+            let mut record = BaseRecord::with_opaque_to(&self.names.events, sequence as usize);
+            record.key = key.as_deref();
+            let record = record.partition(at as i32).payload(&payload[..]).headers(headers);
+            self.producer.send(record).map_err(|(error, _)| self.first_cause(error.into()))?;
+            self.unreported += 1;
+        }
+        Ok(())
+    }
+
+    /// Commits only if each message has landed after the previous end of its partition. Otherwise
+    /// it would hide a loss, and come before the events that the relay must send again.
+    pub(super) fn commit(&mut self, position: &mut TopicPosition) -> Result<(), KafkaError> {
+        let before = position.ends.clone();
+        for (partition, offset) in self.take_offsets()? {
+            if offset <= before[partition].offset {
+                return Err(KafkaError::Truncated(partition));
+            }
+            position.ends[partition].offset = position.ends[partition].offset.max(offset);
+        }
+        let (topic, value) = (self.names.position(), position.encode());
+        let record = BaseRecord::with_opaque_to(&topic, 0).partition(0);
+        let record = record.key(&self.names.events).payload(&value);
+        self.producer.send(record).map_err(|(error, _)| self.first_cause(error.into()))?;
+        self.unreported += 1;
+        let (_, offset) = self.take_offsets().map_err(|error| match error {
+            KafkaError::BatchRefused { cause, .. } => KafkaError::topic(&topic, cause),
+            other => other,
+        })?[0];
+        if offset <= std::mem::replace(&mut self.position_offset, offset) {
+            return Err(KafkaError::Interrupted(format!("{topic} has lost committed messages")));
+        }
+        Ok(self.producer.commit_transaction(ANSWER_TIMEOUT)?)
+    }
+
+    /// Runs the callbacks of all queued reports. A poll takes only one.
+    pub(super) fn poll(&self) {
+        loop {
+            let queued = self.producer.in_flight_count();
+            self.producer.poll(Duration::ZERO);
+            if self.producer.in_flight_count() >= queued {
+                return;
+            }
+        }
+    }
+
+    /// Waits until all sent messages are stored.
+    fn take_offsets(&mut self) -> Result<Vec<(usize, i64)>, KafkaError> {
+        let deadline = Instant::now() + ANSWER_TIMEOUT;
+        loop {
+            self.poll();
+            let mut reports = self.producer.context().lock();
+            if let Some(error) = reports.delivery.clone() {
+                drop(reports);
+                return Err(self.first_cause(error));
+            }
+            if reports.offsets.len() == self.unreported {
+                (self.unreported, reports.connection) = (0, None);
+                if reports.offsets.iter().any(|(_, offset)| *offset < 0) {
+                    return Err(KafkaError::Interrupted("a retry got no offset".to_owned()));
+                }
+                return Ok(std::mem::take(&mut reports.offsets));
+            }
+            if Instant::now() > deadline {
+                let cause = "no broker confirms the messages; check the replicas that are in sync";
+                return Err(reports.connection.take().unwrap_or(KafkaError::Interrupted(cause.into())));
+            }
+            drop(reports);
+            sleep(REPORT_PAUSE);
+        }
+    }
+
+    /// After a failure, librdkafka purges and refuses all other messages. This finds the failure.
+    fn first_cause(&self, error: KafkaError) -> KafkaError {
+        self.producer.poll(Duration::from_millis(50));
+        let mut reports = self.producer.context().lock();
+        match (reports.delivery.take().unwrap_or(error), reports.transaction.take()) {
+            (KafkaError::Interrupted(_), Some(cause)) if cause.contains("authorization failed") => {
+                KafkaError::Denied(cause)
+            }
+            (KafkaError::Interrupted(_), Some(cause)) => KafkaError::Interrupted(cause),
+            (error, _) => error,
+        }
+    }
+}
+
+fn claim_error(names: &TopicNames, error: LibraryError) -> KafkaError {
+    match error.rdkafka_error_code() {
+        Some(Code::InvalidTransactionTimeout | Code::UnsupportedFeature) => KafkaError::topic(
+            &names.events,
+            format!("the relay needs transactions of {TRANSACTION_TIMEOUT_MS} ms: {error}"),
+        ),
+        Some(Code::OperationTimedOut) => KafkaError::Interrupted(format!(
+            "no coordinator of transactions answers ({error}). A cluster of fewer than three \
+            brokers needs a lower transaction.state.log.replication.factor and min.isr"
+        )),
+        _ => error.into(),
+    }
+}

@@ -1,0 +1,177 @@
+//! The thread that makes the blocking calls of librdkafka. It ends at its first error, or when the
+//! destination drops its channel.
+//!
+//! Records go to the brokers as they arrive. While a transaction commits, the relay already
+//! encodes those of the next one.
+
+use std::sync::mpsc::Receiver;
+use std::time::{Duration, Instant};
+
+use tokio::sync::mpsc::UnboundedSender;
+
+use super::error::KafkaError;
+use super::position::TopicPosition;
+use super::target::KafkaTarget;
+use super::topic_reader::TopicReader;
+use super::topics::{TopicNames, check_settings};
+use super::transactions::{KafkaRecord, TransactionWriter};
+
+/// The most records in a transaction. More would spread the round trips of a commit further, and
+/// need more memory.
+pub(super) const TRANSACTION_RECORDS_MAX: usize = 32_768;
+
+/// A transaction takes no more records after this time. Consumers wait for its end.
+const TRANSACTION_TIME_MAX: Duration = Duration::from_millis(100);
+
+/// A transaction also ends if no record comes for this time.
+const LINGER: Duration = Duration::from_millis(5);
+
+/// How often the worker looks for losses in the partitions that get no messages.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+const UNUSED_PARTITIONS: &str = "the topic has got more partitions. The relay leaves them empty, so \
+    that the events of each product stay in order. To use more partitions, relay to a new topic";
+
+const UNKNOWN_SETTINGS: &str = "Kafka does not show the settings of the topic. Allow \
+    DescribeConfigs, or check yourself that its cleanup.policy is delete";
+
+pub(super) enum KafkaJob {
+    /// Checks the connection, and disturbs no other relay.
+    StandBy,
+    /// Fences other relays, and finds the position. Only records may follow.
+    Claim,
+    Records(Vec<KafkaRecord>),
+}
+
+#[derive(Debug)]
+pub(super) enum KafkaProgress {
+    Connected,
+    Claimed { after: Option<u64>, stored: Option<u64>, advice: Option<&'static str> },
+    Committed { after: u64, sequence: u64, records: usize },
+}
+
+/// What a worker needs to know, including what its predecessors have learnt.
+#[derive(Clone, Debug)]
+pub(super) struct KafkaWorker {
+    pub(super) target: KafkaTarget,
+    pub(super) names: TopicNames,
+    /// Where the copy starts, in case Kafka loses all positions.
+    pub(super) after: Option<u64>,
+    /// Kafka limits the size of a batch, and librdkafka never splits one.
+    pub(super) batch_messages_max: usize,
+    /// The first event of a refused batch. It gets a transaction of its own.
+    pub(super) suspect: Option<u64>,
+}
+
+type ProgressSender = UnboundedSender<Result<KafkaProgress, KafkaError>>;
+
+impl KafkaWorker {
+    pub(super) fn run(
+        &self,
+        jobs: &Receiver<KafkaJob>,
+        progress: &ProgressSender,
+    ) -> Result<(), KafkaError> {
+        let reader = TopicReader::new(self.target.client_config()?, &self.names)?;
+        loop {
+            match jobs.recv() {
+                Ok(KafkaJob::StandBy) => reader.metadata(&self.names.events)?,
+                Ok(KafkaJob::Claim) => break,
+                Ok(KafkaJob::Records(_)) | Err(_) => return Ok(()),
+            };
+            let _ = progress.send(Ok(KafkaProgress::Connected));
+        }
+        let (mut writer, mut position) = self.claim(&reader, progress)?;
+        let (mut queue, mut checked) = (Vec::new().into_iter(), Instant::now());
+        while !progress.is_closed() {
+            if checked.elapsed() >= CHECK_INTERVAL {
+                writer.poll();
+                reader.check_ends(&self.names.events, &position.ends)?;
+                checked = Instant::now();
+            }
+            if next_sequence(&mut queue, jobs, CHECK_INTERVAL).is_some() {
+                let records = self.write(&mut writer, &mut position, &mut queue, jobs)?;
+                let (after, sequence) = (position.after, position.sequence);
+                let _ = progress.send(Ok(KafkaProgress::Committed { after, sequence, records }));
+            }
+        }
+        Ok(())
+    }
+
+    fn claim(
+        &self,
+        reader: &TopicReader,
+        progress: &ProgressSender,
+    ) -> Result<(TransactionWriter, TopicPosition), KafkaError> {
+        let names = &self.names;
+        let partitions = reader.open_topic(&names.events, false)?;
+        let has_settings = check_settings(&reader.config, &names.events)?;
+        reader.open_topic(&names.position(), true)?;
+        let writer = TransactionWriter::claim(&reader.config, names, self.batch_messages_max)?;
+        reader.wait_stable(&names.position(), 1)?;
+        reader.wait_stable(&names.events, partitions)?;
+        let (recorded, found) = (reader.position(names)?, reader.ends(names, partitions)?);
+        let is_known = recorded.is_some() || self.after.is_some();
+        // Without a position, the group's cursor decides, and the first record sets `after`.
+        let after = self.after.unwrap_or(u64::MAX);
+        let mut position = recorded.unwrap_or_else(|| TopicPosition {
+            source: names.source.clone(),
+            after,
+            sequence: after,
+            ends: found.iter().map(|(_, end)| *end).collect(),
+        });
+        position.correct(&found);
+        if position.ends.len() > partitions {
+            let cause = "it was created again with fewer partitions, and is not empty. Add some";
+            return Err(KafkaError::topic(&names.events, cause));
+        }
+        let advice = ((position.ends.len() < partitions).then_some(UNUSED_PARTITIONS))
+            .or((!has_settings).then_some(UNKNOWN_SETTINGS));
+        let (after, stored) = is_known.then_some((position.after, position.sequence)).unzip();
+        let _ = progress.send(Ok(KafkaProgress::Claimed { after, stored, advice }));
+        Ok((writer, position))
+    }
+
+    /// Writes one transaction, and returns the number of its records.
+    fn write(
+        &self,
+        writer: &mut TransactionWriter,
+        position: &mut TopicPosition,
+        queue: &mut std::vec::IntoIter<KafkaRecord>,
+        jobs: &Receiver<KafkaJob>,
+    ) -> Result<usize, KafkaError> {
+        let (began, mut records) = (Instant::now(), 0);
+        // Small batches need many round trips, which must fit into the timeouts.
+        let records_max = TRANSACTION_RECORDS_MAX.min(64 * self.batch_messages_max);
+        writer.begin()?;
+        while let Some(record) = queue.next() {
+            let is_suspect = self.suspect == Some(record.sequence);
+            writer.send(position, record)?;
+            records += 1;
+            let is_late = queue.len() == 0 && began.elapsed() >= TRANSACTION_TIME_MAX;
+            let is_full = is_suspect || is_late || records == records_max;
+            if is_full || next_sequence(queue, jobs, LINGER) == self.suspect {
+                break;
+            }
+        }
+        match writer.commit(position) {
+            Err(KafkaError::BatchRefused { sequence, cause }) if records == 1 => {
+                Err(KafkaError::EventRefused { sequence, cause })
+            }
+            result => result.map(|()| records),
+        }
+    }
+}
+
+/// Refills an empty queue, and returns the sequence of its first record.
+fn next_sequence(
+    queue: &mut std::vec::IntoIter<KafkaRecord>,
+    jobs: &Receiver<KafkaJob>,
+    timeout: Duration,
+) -> Option<u64> {
+    if queue.len() == 0
+        && let Ok(KafkaJob::Records(records)) = jobs.recv_timeout(timeout)
+    {
+        *queue = records.into_iter();
+    }
+    queue.as_slice().first().map(|record| record.sequence)
+}
