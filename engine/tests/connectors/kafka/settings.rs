@@ -1,0 +1,83 @@
+//! Logins, client certificates, and the mistakes that end the relay with a message.
+
+use std::fs;
+
+use sluice_access::test_certificates::TestCertificates;
+use sluice_relay::kafka::KafkaTarget;
+use sluice_testkit::PASSWORD;
+
+use super::subject::model_trial;
+use crate::trial::Trial;
+
+fn arguments(flags: &str) -> Vec<String> {
+    format!("relay --kafka {flags}").split(' ').map(String::from).collect()
+}
+
+fn assert_refused(trial: &Trial, flags: &str, cause: &str) {
+    let error = trial.spawn(&arguments(flags)).expect_exit(2);
+    assert!(error["message"].as_str().unwrap().contains(cause), "{flags}: {error}");
+}
+
+fn assert_works(trial: &mut Trial, flags: &str) {
+    trial.arguments = arguments(flags);
+    trial.begin();
+    trial.take_connector().stop();
+}
+
+#[test]
+fn scram_and_client_certificates_work_and_their_mistakes_are_named() {
+    let ((mut trial, kafka), folder) = (model_trial(), tempfile::tempdir().unwrap());
+    let (gateway, dir) = (kafka.gateway.borrow(), folder.path().display());
+    let address = gateway.address;
+    gateway.rules().mechanism = Some("SCRAM-SHA-512");
+    let login = format!("sh%6Fp:{PASSWORD}@{address}");
+    assert_refused(&trial, &format!("shop:{PASSWORD}x@{address}"), "Invalid username or password");
+    assert_refused(&trial, &format!("{login} --kafka-sasl plain"), "SCRAM-SHA-512");
+    assert_refused(&trial, &format!("shop@{address}"), "needs a user and a password");
+    assert_works(&mut trial, &login);
+
+    gateway.rules().mechanism = Some("SCRAM-SHA-256");
+    gateway.require_tls(&TestCertificates::create(folder.path(), &[]).unwrap(), true);
+    let flags = format!(
+        "shop@{address} --kafka-sasl scram-sha-256 --kafka-password-file {dir}/password \
+        --kafka-trust {dir}/ca.pem"
+    );
+    assert_refused(&trial, &flags, &format!("cannot read {dir}/password"));
+    fs::write(folder.path().join("password"), format!("{PASSWORD}\r\n")).unwrap();
+    assert_refused(&trial, &flags, "certificate required");
+    let flags = format!("{flags} --kafka-certificate {dir}/node.pem --kafka-key {dir}/node.key");
+    // This is the same address, but the certificate does not have it as a name.
+    assert_refused(&trial, &flags.replace("127.0.0.1", "127.1"), "certificate verify failed");
+    assert_works(&mut trial, &flags);
+}
+
+#[test]
+fn an_unsuitable_topic_is_refused_with_its_cause() {
+    let (mut trial, kafka) = model_trial();
+    let address = kafka.gateway.borrow().address.to_string();
+    kafka.model().state().denies_writes = true;
+    assert_refused(&trial, &address, "needs Read and Write");
+    kafka.model().state().denies_writes = false;
+    assert_works(&mut trial, &address);
+    assert_eq!(kafka.model().state().topics["sluice.position"].settings["cleanup.policy"], "compact");
+    assert_refused(&trial, &format!("{address} --source other"), "belongs to the source");
+    assert_refused(&trial, &format!("{address} --topic a/b"), "1 to 240");
+    for (key, value) in [("cleanup.policy", "compact,delete"), ("compression.type", "zstd")] {
+        kafka.client().configure("sluice", key, value);
+        assert_refused(&trial, &address, key);
+    }
+}
+
+#[test]
+fn addresses_are_read_as_people_write_them_and_show_no_password() {
+    for (text, brokers) in [
+        (" a, b:9093,", "a:9092,b:9093"),
+        ("SASL_SSL://a:1,SASL_SSL://b:2", "a:1,b:2"),
+        ("tls://shop:secret/+,=@[::1],[::1]:5/", "[::1]:9092,[::1]:5"),
+    ] {
+        assert_eq!(KafkaTarget::parse(text).unwrap().to_string(), brokers);
+    }
+    for text in ["", "a:0", "::1", "a/topic", "u:secret", "u:secret@a,u:secret@b", "a,tls://b"] {
+        assert!(!KafkaTarget::parse(text).unwrap_err().to_string().contains("secret"));
+    }
+}
