@@ -19,7 +19,7 @@ jobs:
       - name: Build with the shipping profile
         run: >-
           docker run --rm --user "$(id -u)" --volume "$PWD:/source" --workdir /source rust:1.95-bookworm
-          cargo build --locked --profile dist -p sluice-engine
+          cargo build --locked --profile dist -p sluice-engine --features connectors
       - name: Compare the tag with the version
         if: github.event_name == 'push'
         run: test "$(target/dist/sluice --version)" = "sluice ${GITHUB_REF_NAME#v}"

@@ -67,6 +67,14 @@ front:
 #   - name: orders
 #     args: [postgres-sink]
 #     envFrom: [{secretRef: {name: orders-database}}]  # has SLUICE_POSTGRES
+#   - name: shop
+#     args: [mysql-sink]
+#     envFrom: [{secretRef: {name: shop-database}}]    # has SLUICE_MYSQL
+#   - name: events
+#     args: [relay]
+#     replicas: 2                                      # the second one stands by
+#     envFrom: [{secretRef: {name: events-broker}}]    # has SLUICE_KAFKA, SLUICE_RABBITMQ or SLUICE_NATS,
+#                                                      # or SLUICE_WEBHOOK and SLUICE_WEBHOOK_SECRET
 # Optional: env, volumes, volumeMounts, resources, replicas (1), and the groups of its account (["*"]).
 connectors: []
 
