@@ -45,6 +45,7 @@
 //! - `sequence_tracker`: determines which event to publish next
 //! - [`Destination`]: the interface that a broker must implement. It stores each [`TrueMessage`],
 //!   or only its [`Message`].
+//! - `kafka`: Kafka, with the feature of this name
 //! - [`nats`]: NATS JetStream
 //! - [`PushRelay`]: its loop. `push_queue` has the messages that are not confirmed.
 //! - [`webhook`], and `rabbitmq` with the feature of this name. `socket` connects to both.
@@ -56,6 +57,8 @@ mod destination;
 mod error;
 mod first_release;
 mod json;
+#[cfg(feature = "kafka")]
+pub mod kafka;
 mod lease;
 mod message;
 #[cfg(feature = "nats")]

@@ -1,8 +1,9 @@
 //! `sluice relay`: publishes the event stream to a message broker or a webhook until it receives
-//! SIGTERM or SIGINT. `nats`, `rabbitmq` and `webhook` have the flags of their destinations.
+//! SIGTERM or SIGINT. Each module has the flags of its destination.
 //!
 //! Deliberately not here: the delivery guarantees and their implementation ([`sluice_relay`]).
 
+mod kafka;
 mod nats;
 mod rabbitmq;
 mod webhook;
@@ -32,7 +33,7 @@ const COUNT_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug, Args)]
 #[command(group(
     ArgGroup::new("destination")
-        .args(["nats", "rabbitmq", "webhook"])
+        .args(["nats", "kafka", "rabbitmq", "webhook"])
         .required(true)
         .multiple(true)
 ))]
@@ -51,6 +52,8 @@ pub struct RelayArgs {
     #[command(flatten)]
     nats: nats::NatsArgs,
     #[command(flatten)]
+    kafka: kafka::KafkaArgs,
+    #[command(flatten)]
     rabbitmq: rabbitmq::RabbitmqArgs,
     #[command(flatten)]
     webhook: webhook::WebhookArgs,
@@ -61,6 +64,8 @@ pub struct RelayArgs {
 /// What is checked before the command connects to Sluice.
 enum RelayTarget {
     Nats(NatsTarget),
+    #[cfg(feature = "kafka")]
+    Kafka(sluice_relay::kafka::KafkaTarget),
     #[cfg(feature = "rabbitmq")]
     Rabbitmq(sluice_relay::rabbitmq::RabbitmqTarget),
     Webhook((WebhookTarget, WebhookSecrets)),
@@ -86,6 +91,11 @@ impl RelayArgs {
                     let rabbitmq = self.rabbitmq.destination(target, source)?;
                     self.push(client, rabbitmq.into(), monitor).await
                 }
+                #[cfg(feature = "kafka")]
+                RelayTarget::Kafka(target) => {
+                    let kafka = self.kafka.destination(target, source)?;
+                    self.copy(client, kafka, "relay-kafka", monitor).await
+                }
                 RelayTarget::Webhook(target) => {
                     let webhook = self.webhook.destination(target, source)?;
                     self.push(client, webhook.into(), monitor).await
@@ -107,6 +117,8 @@ impl RelayArgs {
             ConnectorKind::Nats => RelayTarget::Nats(self.nats.target(address)?),
             #[cfg(feature = "rabbitmq")]
             ConnectorKind::Rabbitmq => RelayTarget::Rabbitmq(self.rabbitmq.target(address)?),
+            #[cfg(feature = "kafka")]
+            ConnectorKind::Kafka => RelayTarget::Kafka(self.kafka.target(address)?),
             ConnectorKind::Webhook => RelayTarget::Webhook(self.webhook.target(address)?),
             other => return Err(other.not_built()),
         })
@@ -117,6 +129,7 @@ impl RelayArgs {
     fn address(&self) -> Result<(ConnectorKind, &str), CommandError> {
         let mut given = vec![
             (ConnectorKind::Nats, "--nats", &self.nats.nats),
+            (ConnectorKind::Kafka, "--kafka", &self.kafka.kafka),
             (ConnectorKind::Rabbitmq, "--rabbitmq", &self.rabbitmq.rabbitmq),
             (ConnectorKind::Webhook, "--webhook", &self.webhook.webhook),
         ];

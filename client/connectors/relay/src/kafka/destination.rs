@@ -50,7 +50,8 @@ impl KafkaDestination {
     /// # Errors
     /// The source is no such name.
     pub fn new(target: KafkaTarget, source: impl Into<String>) -> Result<Self, SettingError> {
-        let names = TopicNames { source: check_source(source.into())?, events: "sluice".to_owned() };
+        let names =
+            TopicNames { source: check_source(source.into())?, events: "sluice".to_owned() };
         let worker =
             KafkaWorker { target, names, after: None, batch_messages_max: 4_096, suspect: None };
         Ok(Self { worker, link: None, advice: None, has_connected: false })
@@ -79,7 +80,8 @@ impl KafkaDestination {
         self.has_connected = true;
         let link = self.link.insert(link);
         let KafkaProgress::Claimed { after, stored, advice } = progress else { return Ok(None) };
-        (link.stage, self.worker.after, self.advice) = (WorkerStage::Claimed(stored), after, advice);
+        (link.stage, self.worker.after, self.advice) =
+            (WorkerStage::Claimed(stored), after, advice);
         Ok(stored)
     }
 

@@ -105,7 +105,8 @@ impl TopicReader {
 
     /// Fails if a partition no longer reaches its recorded end.
     pub(super) fn check_ends(&self, topic: &str, ends: &[PartitionEnd]) -> Result<(), KafkaError> {
-        if self.metadata(topic)?.topics().iter().any(|topic| topic.partitions().len() < ends.len()) {
+        if self.metadata(topic)?.topics().iter().any(|topic| topic.partitions().len() < ends.len())
+        {
             return Err(KafkaError::Interrupted(format!("partitions of {topic} have disappeared")));
         }
         let found = offsets(&self.uncommitted, topic, ends.len(), Offset::End)?;
@@ -142,7 +143,8 @@ impl TopicReader {
                 return Ok(false);
             };
             check_source(names, source)?;
-            ends[message.partition() as usize] = PartitionEnd { sequence, offset: message.offset() };
+            ends[message.partition() as usize] =
+                PartitionEnd { sequence, offset: message.offset() };
             Ok(true)
         })?;
         Ok(firsts.into_iter().zip(ends).collect())

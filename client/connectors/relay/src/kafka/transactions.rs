@@ -150,7 +150,10 @@ impl TransactionWriter {
             }
             if Instant::now() > deadline {
                 let cause = "no broker confirms the messages; check the replicas that are in sync";
-                return Err(reports.connection.take().unwrap_or(KafkaError::Interrupted(cause.into())));
+                return Err(reports
+                    .connection
+                    .take()
+                    .unwrap_or(KafkaError::Interrupted(cause.into())));
             }
             drop(reports);
             sleep(REPORT_PAUSE);
