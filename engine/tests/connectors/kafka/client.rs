@@ -28,10 +28,12 @@ impl TopicClient {
     /// Reads with `read_committed`, after the open transactions have ended.
     pub(super) fn read(&self, topic: &str) -> Vec<OwnedMessage> {
         let mut config = self.0.clone();
-        let dirty: BaseConsumer = config.set("isolation.level", "read_uncommitted").create().unwrap();
+        let dirty: BaseConsumer =
+            config.set("isolation.level", "read_uncommitted").create().unwrap();
         config.set("group.id", "reader").set("enable.auto.commit", "false");
         config.set("enable.partition.eof", "true").set("fetch.wait.max.ms", "5");
-        let reader: BaseConsumer = config.set("isolation.level", "read_committed").create().unwrap();
+        let reader: BaseConsumer =
+            config.set("isolation.level", "read_committed").create().unwrap();
         let metadata = reader.fetch_metadata(Some(topic), TIMEOUT).unwrap();
         let mut unread: Vec<i32> = (0..metadata.topics()[0].partitions().len() as i32).collect();
         let mut list = TopicPartitionList::new();
@@ -39,7 +41,8 @@ impl TopicClient {
             let mut bounds = None;
             wait_until("open transactions to end", &mut || {
                 bounds = dirty.fetch_watermarks(topic, partition, TIMEOUT).ok();
-                bounds.is_some() && bounds == reader.fetch_watermarks(topic, partition, TIMEOUT).ok()
+                bounds.is_some()
+                    && bounds == reader.fetch_watermarks(topic, partition, TIMEOUT).ok()
             });
             list.add_partition_offset(topic, partition, Offset::Offset(bounds.unwrap().0)).unwrap();
         }

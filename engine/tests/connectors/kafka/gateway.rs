@@ -171,7 +171,8 @@ fn log_in(client: &mut (impl Read + Write), mechanism: &str) -> io::Result<()> {
         let (rest, proof) = last.split_once(",p=")?;
         transcript += rest;
         let key = sign(&salted, "Client Key");
-        let signature = sign(digest::digest(signing.digest_algorithm(), &key).as_ref(), &transcript);
+        let signature =
+            sign(digest::digest(signing.digest_algorithm(), &key).as_ref(), &transcript);
         let expected: Vec<u8> = key.iter().zip(signature).map(|(a, b)| a ^ b).collect();
         let verifier = BASE64.encode(sign(&sign(&salted, "Server Key"), &transcript));
         (proof == BASE64.encode(expected)).then(|| format!("v={verifier}"))

@@ -154,7 +154,9 @@ impl BrokerState {
         if producer.0 >= 0 {
             let is_known = log.accepted.keys().any(|(id, _)| *id == producer.0);
             let accepted = log.accepted.entry(producer).or_default();
-            if let Some(copy) = accepted.iter().rev().take(5).find(|old| old[..2] == [first, records]) {
+            if let Some(copy) =
+                accepted.iter().rev().take(5).find(|old| old[..2] == [first, records])
+            {
                 return Ok(copy[2]);
             }
             // Like Kafka, a partition lets an unknown producer start with any number.
@@ -283,7 +285,8 @@ impl BrokerState {
 
     fn describe_configs(&mut self, call: &mut KafkaExchange<'_>) {
         let name = answer_resource(call);
-        let settings = self.topics.get(name).map(|topic| topic.settings.clone()).unwrap_or_default();
+        let settings =
+            self.topics.get(name).map(|topic| topic.settings.clone()).unwrap_or_default();
         call.put("4", &[settings.len() as i64]);
         for (key, value) in settings {
             call.put_text(&key).put_text(&value).put("111", &[0; 3]);

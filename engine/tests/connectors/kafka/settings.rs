@@ -59,7 +59,10 @@ fn an_unsuitable_topic_is_refused_with_its_cause() {
     assert_refused(&trial, &address, "needs Read and Write");
     kafka.model().state().denies_writes = false;
     assert_works(&mut trial, &address);
-    assert_eq!(kafka.model().state().topics["sluice.position"].settings["cleanup.policy"], "compact");
+    assert_eq!(
+        kafka.model().state().topics["sluice.position"].settings["cleanup.policy"],
+        "compact"
+    );
     assert_refused(&trial, &format!("{address} --source other"), "belongs to the source");
     assert_refused(&trial, &format!("{address} --topic a/b"), "1 to 240");
     for (key, value) in [("cleanup.policy", "compact,delete"), ("compression.type", "zstd")] {

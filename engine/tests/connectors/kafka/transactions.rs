@@ -95,7 +95,8 @@ mod thorough {
             let (dead, heir) = (round % 3 + 1, (round + 1) % 3 + 1);
             trial.rush();
             mock.broker_down(dead).unwrap();
-            for (topic, at) in [("sluice", 0), ("sluice", 1), ("sluice", 2), ("sluice.position", 0)] {
+            for (topic, at) in [("sluice", 0), ("sluice", 1), ("sluice", 2), ("sluice.position", 0)]
+            {
                 mock.partition_leader(topic, at, Some(heir)).unwrap();
             }
             let id = MockCoordinator::Transaction("sluice-relay-sluice".to_owned());

@@ -17,7 +17,8 @@ pub(super) struct KafkaExchange<'a> {
 
 impl<'a> KafkaExchange<'a> {
     pub(super) fn new(mut frame: &'a [u8]) -> Self {
-        let mut call = Self { input: &frame[8..], output: frame[4..8].into(), key: frame.get_i16() };
+        let mut call =
+            Self { input: &frame[8..], output: frame[4..8].into(), key: frame.get_i16() };
         let _client = call.text();
         call
     }

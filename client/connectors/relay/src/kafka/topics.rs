@@ -65,7 +65,8 @@ pub(super) fn create_topic(
 /// Refuses unsuitable settings. Returns `false` if the broker does not show the settings.
 pub(super) fn check_settings(config: &ClientConfig, name: &str) -> Result<bool, KafkaError> {
     let admin: AdminClient<_> = config.create_with_context(ClientReports::default())?;
-    let describing = admin.describe_configs([&ResourceSpecifier::Topic(name)], &admin_options());
+    let (topic, options) = (ResourceSpecifier::Topic(name), admin_options());
+    let describing = admin.describe_configs([&topic], &options);
     let settings = wait_for(describing)?.ok().and_then(|mut results| results.pop()?.ok());
     let value = |key| settings.as_ref()?.get(key)?.value.as_deref();
     let cause = match (value("cleanup.policy"), value("compression.type")) {
