@@ -52,6 +52,8 @@ mod subject;
 mod tables;
 mod trial;
 
+#[cfg(feature = "kafka")]
+mod kafka;
 mod mysql;
 mod nats;
 mod postgres;
