@@ -279,7 +279,7 @@ impl<'a> ObservedSession<'a> {
                         body: items.bytes().to_vec(),
                         texts: texts
                             .map(|it| {
-                                let trace = it.trace.map_or(Vec::new(), |it| it.to_wire().into());
+                                let trace = it.trace.map_or(Vec::new(), |it| it.to_wire().to_vec());
                                 [it.product, it.user, it.id, it.note, it.order, &trace]
                                     .map(Vec::from)
                             })
