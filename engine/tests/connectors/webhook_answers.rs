@@ -16,7 +16,8 @@ use tempfile::NamedTempFile;
 
 use crate::connector::{ConnectorProcess, wait_until};
 use crate::push_trial::{
-    assert_refused, catch_up, restore, sell, sequences_of, shop_with_events, start_relay, wait_for_text,
+    assert_refused, catch_up, restore, sell, sequences_of, shop_with_events, start_relay,
+    wait_for_text,
 };
 use crate::shop::BusyShop;
 
@@ -213,7 +214,10 @@ fn wrong_settings_and_410_end_the_relay_without_a_loss() {
     assert_refused(trial.start("--webhook-trust ca.pem"), "need TLS");
     assert_refused(trial.start("--dead-letter-status 429"), "except");
     assert_refused(trial.start(&format!("--nats {address}")), "one destination");
-    assert_refused(start_relay(&trial.shop, &format!("--nats {address} --kinds sealed")), "--kinds");
+    assert_refused(
+        start_relay(&trial.shop, &format!("--nats {address} --kinds sealed")),
+        "--kinds",
+    );
     trial.answer(|batch| if batch == [1] { 204 } else { 410 });
     assert_refused(trial.start("--webhook-batch 1"), "410");
     trial.answer(|_| 204);

@@ -82,7 +82,7 @@ pub(super) struct BrokerState {
     /// The number of requests that came from fenced producers.
     pub(super) fenced: usize,
     /// The transactional id and the epoch of each producer id.
-    pub(super) producers: Vec<(String, i16)>,
+    producers: Vec<(String, i16)>,
     port: i64,
 }
 

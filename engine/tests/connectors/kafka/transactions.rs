@@ -62,7 +62,32 @@ fn products_keep_the_partitions_of_the_java_client_when_the_topic_grows() {
 }
 
 mod thorough {
+    use sluice_relay::kafka::rdkafka::producer::{BaseProducer, BaseRecord, Producer};
+    use sluice_testkit::TIMEOUT;
+
     use super::*;
+
+    #[test]
+    #[ignore = "takes many seconds"]
+    fn events_that_a_foreign_transaction_hides_are_not_taken_for_lost() {
+        let (mut trial, kafka) = model_trial();
+        trial.begin();
+        let other: BaseProducer =
+            kafka.client().0.set("transactional.id", "other").create().unwrap();
+        other.init_transactions(TIMEOUT).unwrap();
+        other.begin_transaction().unwrap();
+        other.send(BaseRecord::to("sluice").partition(1).key("key").payload("value")).unwrap();
+        other.flush(TIMEOUT).unwrap();
+        trial.sell();
+        trial.take_connector().stop();
+        trial.start_connector();
+        trial.connectors[0].wait_until("the cause", &|relay| {
+            relay.process.log_text().contains("an open transaction blocks")
+        });
+        other.commit_transaction(TIMEOUT).unwrap();
+        trial.shop.let_in(HABITS);
+        trial.check("a foreign transaction");
+    }
 
     #[test]
     #[ignore = "takes many seconds"]

@@ -55,10 +55,14 @@ impl TopicReader {
                 Ok(metadata) => return Ok(metadata),
                 Err(error) if reports.are_all_brokers_down || timeout > ANSWER_TIMEOUT => {
                     let brokers = self.config.get("bootstrap.servers").unwrap_or_default();
-                    let silence = format!(
-                        "no answer from {brokers}; check whether it needs TLS or a login ({error})"
-                    );
-                    return Err(reports.connection.unwrap_or(KafkaError::Interrupted(silence)));
+                    let cause = match reports.connection {
+                        Some(KafkaError::Interrupted(cause)) => cause,
+                        Some(refusal) => return Err(refusal),
+                        None => error.to_string(),
+                    };
+                    return Err(KafkaError::Interrupted(format!(
+                        "no answer from {brokers}; check the address, TLS and the login ({cause})"
+                    )));
                 }
                 Err(_) => {}
             }

@@ -5,6 +5,7 @@
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication};
 use rdkafka::error::{KafkaError as LibraryError, RDKafkaErrorCode as Code};
+use rdkafka::metadata::Metadata;
 
 use super::error::KafkaError;
 use super::reports::{ANSWER_TIMEOUT, ClientReports};
@@ -63,9 +64,16 @@ pub(super) fn create_topic(
 }
 
 /// Refuses unsuitable settings. Returns `false` if the broker does not show the settings.
-pub(super) fn check_settings(config: &ClientConfig, name: &str) -> Result<bool, KafkaError> {
+pub(super) fn check_settings(
+    config: &ClientConfig,
+    name: &str,
+    metadata: &Metadata,
+) -> Result<bool, KafkaError> {
     let admin: AdminClient<_> = config.create_with_context(ClientReports::default())?;
-    let (topic, options) = (ResourceSpecifier::Topic(name), admin_options());
+    // By default, librdkafka would wait for a controller, although each broker knows the answer.
+    let partitions = metadata.topics().iter().flat_map(|topic| topic.partitions());
+    let leader = partitions.map(|partition| partition.leader()).find(|id| *id >= 0);
+    let (topic, options) = (ResourceSpecifier::Topic(name), admin_options().broker_id(leader));
     let describing = admin.describe_configs([&topic], &options);
     let settings = wait_for(describing)?.ok().and_then(|mut results| results.pop()?.ok());
     let value = |key| settings.as_ref()?.get(key)?.value.as_deref();

@@ -104,7 +104,8 @@ impl KafkaWorker {
     ) -> Result<(TransactionWriter, TopicPosition), KafkaError> {
         let names = &self.names;
         let partitions = reader.open_topic(&names.events, false)?;
-        let has_settings = check_settings(&reader.config, &names.events)?;
+        let metadata = reader.metadata(&names.events)?;
+        let has_settings = check_settings(&reader.config, &names.events, &metadata)?;
         reader.open_topic(&names.position(), true)?;
         let writer = TransactionWriter::claim(&reader.config, names, self.batch_messages_max)?;
         reader.wait_stable(&names.position(), 1)?;
