@@ -9,7 +9,7 @@ use sluice_client::statement::encoding::read_detailed_statement;
 use sluice_client::statement::{StatementDetails, StatementReturn};
 use sluice_client::{
     Client, Count, Event, EventType, NamedReserve, ProductId, ProductPut, ProductTerms,
-    ReservationId, RetireOutcome, Start, Texts,
+    ReservationId, RetireOutcome, Start, Texts, TraceParent,
 };
 use sluice_server::node::Node;
 use sluice_server::statement::digest::product_parameter;
@@ -21,12 +21,14 @@ use crate::statements::{
 
 const SKU: &str = "-a b+&/%..\"\n\u{1b}=1+1<script>👟";
 
+/// The requests have a trace, which no statement may have.
 async fn connect(node: &Node) -> Client {
     Client::builder()
         .deadline(Duration::from_secs(60))
         .connect(&format!("sluice://{}", node.address()))
         .await
         .unwrap()
+        .traced(TraceParent::from_wire([1; 25]))
 }
 
 async fn count(client: &Client, count: Count) {
@@ -97,6 +99,7 @@ async fn check_every_sequence(node: &Node, client: &Client) -> Vec<u64> {
     let (mut names, mut reservations, mut counts) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     let (mut shortfalls, mut returns, mut returned) = (Vec::new(), Vec::new(), BTreeMap::new());
     for (event, texts) in events {
+        let texts = Texts::from(texts.fields().without_trace());
         let Event { id, product, sequence, quantity, .. } = event;
         names.extend(texts.product().map(|name| (product, name.to_owned())));
         if let Some((taken_ms, shortfall)) = event.moment_and_shortfall() {

@@ -8,7 +8,7 @@ mod counts;
 mod kind;
 mod monitor;
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
 use clap::Args;
@@ -25,13 +25,13 @@ const CONNECTOR_HELP: &str = "\
 Exit codes:
    0  stopped by SIGTERM or SIGINT
    2  an operator must change something: the message says what
-   3  Sluice has not answered at the start. Later outages of either side are outlasted";
+   3  Sluice has not answered at the start. After that, the command retries";
 
 #[derive(Debug, Args)]
 #[command(after_help = CONNECTOR_HELP)]
 pub(super) struct ConnectorArgs {
     /// Serve /metrics for Prometheus on this address, such as 127.0.0.1:7410
-    #[arg(long, value_name = "ADDRESS", value_parser = parse_listen)]
+    #[arg(long, value_name = "HOST:PORT", value_parser = parse_listen)]
     metrics_listen: Option<SocketAddr>,
     /// Print the totals this often, if they have changed
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_interval)]
@@ -64,7 +64,8 @@ impl ConnectorArgs {
 }
 
 fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
-    text.parse().or(Err("expected an IP address and a port, such as 127.0.0.1:7410"))
+    let address = text.to_socket_addrs().ok().and_then(|mut all| all.next());
+    address.ok_or("expected an address of this machine and a port, such as 127.0.0.1:7410")
 }
 
 fn parse_interval(text: &str) -> Result<Duration, String> {
