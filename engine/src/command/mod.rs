@@ -130,7 +130,7 @@ pub enum SluiceCommand {
     PostgresSink(sink::PostgresSinkArgs),
     /// Maintain a table of orders in MySQL or MariaDB
     MysqlSink(sink::MysqlSinkArgs),
-    /// Copy all events to NATS JetStream, each once and in order
+    /// Copy the events to NATS, Kafka, RabbitMQ or a webhook
     Relay(Box<relay::RelayArgs>),
     /// List, show, create, move and remove consumer groups
     #[command(subcommand)]

@@ -28,7 +28,7 @@ use crate::webhook::WebhookDestination;
 /// How often a relay without events checks its connection and its lease.
 const IDLE_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A relay that cannot connect for this long gives up its lease, because another one may be able to.
+/// A relay that cannot connect for this long gives up its lease, so that another one can try.
 const UNREACHABLE_MAX: Duration = Duration::from_secs(30);
 
 /// Sends each event at least once. Create it with [`Self::new`], and then call [`Self::run`].
@@ -73,7 +73,7 @@ impl PushRelay {
         self
     }
 
-    /// Sends until `stop` completes. Then waits up to 5 seconds for the answers to what it has sent.
+    /// Sends until `stop` completes. Then waits up to 5 seconds for the outstanding answers.
     ///
     /// # Errors
     /// As [`crate::Relay::run`].

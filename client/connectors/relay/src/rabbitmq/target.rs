@@ -1,4 +1,4 @@
-//! The addresses of the RabbitMQ servers, the virtual host and the login. No message shows the login.
+//! The RabbitMQ servers, the virtual host and the login. No message shows a login.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

@@ -63,7 +63,7 @@ impl WebhookEndpoint {
         Self { target, timeout, secrets, tls: None, idle: None, is_reachable: false }
     }
 
-    /// Tries a connection, unless the last one has succeeded. It is closed at once, because it would
+    /// Tries a connection, unless the last one has succeeded. It is closed at once, as it would
     /// occupy a server with one thread.
     pub(super) async fn check(&mut self) -> Result<(), SocketError> {
         self.idle.take_if(|(_, since)| since.elapsed() > IDLE_MAX);
