@@ -9,7 +9,8 @@ use super::scan::{code_only, without_test_modules};
 use super::{files, is_test, tidy};
 
 /// Dependencies that are needed although no source file mentions them, each with the reason.
-const USED_UNNAMED: &[(&str, &str)] = &[];
+const USED_UNNAMED: &[(&str, &str)] =
+    &[("sluice-engine", "sluice-bench switches on its connectors for the tests of the workspace")];
 
 /// Files that may contain unsafe code, and its purpose. Each block has a SAFETY comment.
 const UNSAFE_FILES: &[(&str, &str)] = &[
