@@ -58,6 +58,8 @@ mod mysql;
 mod nats;
 mod postgres;
 mod rabbitmq;
+#[cfg(feature = "mysql")]
+mod sinks;
 mod webhook;
 
 mod push_trial;
