@@ -15,9 +15,9 @@ const SESSION: [&str; 3] = [
     "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED",
 ];
 
-/// The length at which an insert is split, unless `max_allowed_packet` is lower. The server needs
-/// many times as much memory to parse it.
-const STATEMENT_BYTES_MAX: usize = 256 << 10;
+/// The length at which an insert is split, unless `max_allowed_packet` is lower. Longer
+/// statements cost the server more for each row, and shorter ones need more round trips.
+const STATEMENT_BYTES_MAX: usize = 48 << 10;
 
 /// A connection to MySQL or MariaDB, with a strict `sql_mode`, utf8mb4 and `READ COMMITTED`.
 pub struct MysqlConnection {

@@ -106,10 +106,12 @@ impl MysqlOrders {
             }
             row
         };
-        for (orders, merge) in [
+        for (mut orders, merge) in [
             (fold::fold_events(&events), RowMerge::state(true, true)),
             (fold::fold_extensions(&events), RowMerge::extension()),
         ] {
+            // InnoDB is faster in the order of the key. Two uses of one id keep their order.
+            orders.sort_by_key(|order| order.reservation);
             let rows: Vec<_> = orders.iter().map(row).collect();
             upsert(db, &self.orders, &columns.join(", "), &rows, merge).await?;
         }
