@@ -170,7 +170,10 @@ impl MysqlHandler for InPlaceOf<'_> {
 fn a_trace_does_not_change_a_postgres_table_without_its_column() {
     let (postgres, shop) = (PostgresServer::start(), block_on(crate::shop::BusyShop::open(1)));
     let trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
-    let (client, table) = (shop.client.traced(trace.parse().unwrap()), OrdersTable::default());
+    let (client, table) = (
+        shop.client.traced(trace.parse::<sluice_client::TraceParent>().unwrap()),
+        OrdersTable::default(),
+    );
     assert!(block_on(client.put_product(7, 9, ProductTerms::default())).unwrap().is_done());
     let sell = || {
         assert!(block_on(client.reserve(7, 1, 1)).unwrap().is_reserved());
