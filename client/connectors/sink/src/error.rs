@@ -85,7 +85,8 @@ pub enum SinkError {
         "group {group} was moved back to event {cursor}, but the sink for this database started after event \
         {began_after}. To include the earlier orders, rebuild the table: stop all members, then empty \
         the table of orders and the tables of the sink, as docs/guides/postgres.md describes. Otherwise run \
-        `sluice group seek {group} --to {began_after} --yes`"
+        `sluice group seek {group} --to {} --yes`",
+        began_after + 1
     )]
     MovedBeforeStart {
         /// The name of the group.

@@ -33,10 +33,7 @@ pub(super) fn tables_that_could_lose_orders_are_refused(it: &mut MysqlFixture) {
 pub(super) fn a_login_needs_only_to_read_and_write(it: &mut MysqlFixture) {
     it.db.sql(match it.flavour {
         MysqlFlavour::Mysql => "CREATE USER clerk IDENTIFIED WITH caching_sha2_password BY 'p@s?'",
-        MysqlFlavour::Mariadb => {
-            "INSTALL SONAME 'auth_ed25519'; \
-             CREATE USER clerk IDENTIFIED VIA ed25519 USING PASSWORD('p@s?')"
-        }
+        MysqlFlavour::Mariadb => "CREATE USER clerk IDENTIFIED BY 'p@s?'",
     });
     it.db.sql("GRANT SELECT, INSERT, UPDATE, DELETE ON shop.* TO clerk");
     let (file, host) = (tempfile::NamedTempFile::new().unwrap(), it.db.address());
@@ -85,7 +82,7 @@ pub(super) fn skipped_events_are_an_error_or_a_gap(it: &mut MysqlFixture) {
     it.drain(it.sink_at(&url));
     it.shop.let_in(2);
     let to = it.shop.settle();
-    it.shop.command(&format!("group seek {} --to {to} --yes", it.group));
+    it.shop.command(&format!("group seek {} --to end --yes", it.group));
     assert_ends_with(it.sink_at(&url), &format!("--to {} --yes", from - 1));
     it.shop.let_in(1);
     it.shop.settle();
