@@ -1,7 +1,7 @@
 //! Collects the messages that the consumer has returned and the sink has not started to process.
 //!
-//! The sink collects messages while the database works on the current transaction. So the events for
-//! the next transaction are ready when the current one ends.
+//! The sink collects messages while the database works on the current transaction. So the events
+//! for the next transaction are ready when the current one ends.
 
 use sluice_client::{ConsumeError, ConsumerMessage, Delivery, EventView};
 use sluice_connector_base::GroupRead;
