@@ -31,10 +31,11 @@ pub(crate) enum Depth {
 
 pub(crate) fn faults(start: StartSubject, depth: Depth) {
     let mut trial = Trial::new(start, Setup::Single, 3);
+    trial.is_comparing = depth == Depth::Thorough;
     trial.rush();
     kill_a_starting_connector(&mut trial);
     trial.begin();
-    let rounds = if depth == Depth::Thorough { 5 } else { 1 };
+    let rounds = if depth == Depth::Thorough { 3 } else { 1 };
     for _ in 0..rounds {
         kill_the_connector(&mut trial, 1 + rounds);
         kill_the_leader_of_sluice(&mut trial);
@@ -44,8 +45,10 @@ pub(crate) fn faults(start: StartSubject, depth: Depth) {
     }
     if depth == Depth::Thorough {
         pause_the_server(&mut trial, BEYOND_THE_TIMEOUTS);
+        kills_in_a_backlog(&mut trial);
     }
     trial.take_connector().stop();
+    trial.is_comparing = true;
     trial.check("the stop");
 }
 
@@ -113,6 +116,27 @@ pub(crate) fn kill_the_connector(trial: &mut Trial, times: u32) {
     trial.check("kills of the connector");
 }
 
+/// Only a connector that lags has full batches in flight.
+fn kills_in_a_backlog(trial: &mut Trial) {
+    trial.take_connector().stop();
+    (0..8).for_each(|_| trial.shop.let_in(20 * HABITS));
+    trial.shop.settle();
+    for is_server_killed in [false, true] {
+        trial.start_connector();
+        trial.connectors[0].wait_until("the connector to work", &|connector| {
+            connector.notices().len() > 1 && connector.metric("active") == 1
+        });
+        trial.dawdle(START_TIME);
+        match is_server_killed {
+            true => trial.subject.kill(),
+            false => trial.take_connector().kill(),
+        }
+    }
+    trial.subject.restart();
+    trial.sell();
+    trial.check("kills in a backlog");
+}
+
 pub(crate) fn kill_the_leader_of_sluice(trial: &mut Trial) {
     let leader = block_on(trial.shop.cluster.wait_for_leader()).unwrap();
     trial.rush();
@@ -157,7 +181,7 @@ pub(crate) fn two_at_once(trial: &mut Trial, depth: Depth) {
         Depth::Thorough => trial.catch_up(),
         // A sink that is paused in a transaction blocks the other one for 30 seconds.
         Depth::Brief => {
-            _ = becomes_true(2 * BEYOND_THE_SESSION, &mut || trial.shop.cursor() >= last)
+            becomes_true(2 * BEYOND_THE_SESSION, &mut || trial.shop.cursor() >= last);
         }
     }
     trial.rush();

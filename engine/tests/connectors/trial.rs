@@ -17,6 +17,8 @@ pub(crate) struct Trial {
     pub(crate) arguments: Vec<String>,
     /// The events that the operator has sent again, so that they follow newer ones.
     pub(crate) late: Vec<u64>,
+    /// Whether [`Self::check`] compares. This is slow, and a later check finds the same damage.
+    pub(crate) is_comparing: bool,
     rng: fastrand::Rng,
     began: Instant,
 }
@@ -32,7 +34,16 @@ impl Trial {
             Setup::Single | Setup::Replicated => None,
         });
         let shop = block_on(BusyShop::open(nodes));
-        Self { connectors: Vec::new(), subject, shop, arguments, late: Vec::new(), rng, began }
+        Self {
+            connectors: Vec::new(),
+            subject,
+            shop,
+            arguments,
+            late: Vec::new(),
+            is_comparing: true,
+            rng,
+            began,
+        }
     }
 
     /// Starts a connector, and lets it deliver each kind of event.
@@ -90,6 +101,9 @@ impl Trial {
     pub(crate) fn check(&mut self, after: &str) {
         self.catch_up();
         assert_eq!(self.shop.dead_letters(), [0; 0], "dead letters after {after}");
+        if !self.is_comparing {
+            return eprintln!("{:5.1?}: {after}", self.began.elapsed());
+        }
         let (arrivals, events) = (self.subject.arrivals(), self.shop.events());
         compare(&arrivals, &events, &self.late)
             .unwrap_or_else(|why| panic!("after {after}: {why}"));
