@@ -200,7 +200,7 @@ impl RabbitmqServer {
             ("RABBITMQ_NODENAME", &self.name()),
             ("RABBITMQ_DIST_PORT", &self.peer_port.to_string()),
             ("RABBITMQ_LOGS", "-"),
-            // The script then becomes the server instead of its parent, so signals reach the server.
+            // The script then replaces itself with the server, so signals reach the server.
             ("RABBITMQ_ALLOW_INPUT", "1"),
             ("RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", "-noinput +P 65536 +stbt u"),
         ]);
