@@ -9,7 +9,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use sluice_client::{Client, Count, NamedReserve, ProductTerms, ReservationId, ReservationKey};
+use sluice_client::{
+    Client, Count, NamedReserve, ProductTerms, ReservationId, ReservationKey, UserKey,
+};
 use sluice_testkit::TestServer;
 
 use crate::order_store::{OrderStore, with_each_store};
@@ -22,7 +24,7 @@ with_each_store! {
     orders_from_before_the_sink_was_created_are_reported_as_not_compared,
     a_lagging_sink_is_reported_and_earlier_sequences_can_be_compared,
     a_comparison_is_correct_during_a_sale two_of_mariadb,
-    folded_orders_are_compared_by_their_sums_and_their_hash two_of_mariadb,
+    folded_orders_are_compared_by_their_sums_and_their_hash,
     the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts two_of_mariadb,
 }
 
@@ -347,7 +349,8 @@ fn the_report_has_texts_counts_and_shortfalls_and_a_repair_writes_the_texts(stor
 
         let select = "SELECT product_text, user_text, reservation_text, note_bytes \
                       FROM sluice_orders ORDER BY sequence";
-        let texts = || store.sql(select);
+        let shard = UserKey::from("ann\x1b").id().0 as usize % store.urls.len();
+        let texts = || store.sql_in(shard, select);
         let (before, id) = (texts(), |text: &str| ReservationKey::from(text).id());
         store.change(
             &format!(
