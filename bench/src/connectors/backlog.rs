@@ -7,11 +7,12 @@ use serde::Serialize;
 use sluice_client::Client;
 
 use super::destination::{DestinationKind, DestinationServer, MeasuredConnector};
+use super::events::make_events;
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::server::sluice::SluiceServer;
-use crate::stream::fill::{fill, progress_bar, put_on_sale};
+use crate::stream::fill::progress_bar;
 use crate::stream::runtime;
 
 /// Measure the memory of the connectors
@@ -55,7 +56,7 @@ impl BacklogArgs {
         self.to.iter().try_for_each(|kind| kind.check_built())?;
         let ServerBenchArgs { bench, settings } = &self.server;
         let sluice = SluiceServer::start(&bench.folder, settings)?;
-        fill(&mut put_on_sale(sluice.address())?, sluice.address(), self.events)?;
+        make_events(&sluice, self.events)?;
         runtime()?.block_on(async {
             let (client, mut connectors) = (Client::connect(&sluice.url()).await?, Vec::new());
             let events = client.stream_bounds().await?.last;

@@ -56,9 +56,7 @@ pub(super) enum DestinationServer {
 impl DestinationKind {
     pub(super) fn check_built(self) -> Result<(), BenchError> {
         match matches!(self, Self::Kafka) && !cfg!(feature = "kafka") {
-            true => {
-                Err(BenchError::Usage("Kafka needs a build with `--features sluice-bench/kafka`"))
-            }
+            true => Err(BenchError::Usage("Kafka needs a build with `--features kafka`")),
             false => Ok(()),
         }
     }

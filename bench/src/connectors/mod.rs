@@ -2,12 +2,14 @@
 //! once and in order. Tests check that.
 //!
 //! - `destination`: starts a server, and its connector as a process
+//! - `events`: makes the events
 //! - `sink`, `row_inserts`: the speed of the sinks, and their baseline
 //! - `relay`, `producers`, `rabbitmq`: the speed of the relays, and their baselines
 //! - `backlog`: the memory of all connectors
 
 mod backlog;
 mod destination;
+mod events;
 mod producers;
 mod rabbitmq;
 mod relay;

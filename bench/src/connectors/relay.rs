@@ -11,13 +11,13 @@ use serde::Serialize;
 use sluice_client::Client;
 
 use super::destination::{DestinationKind, MeasuredConnector, failed};
+use super::events::make_events;
 use super::producers::{produce, read_messages};
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
 use crate::server::sluice::SluiceServer;
-use crate::stream::fill::{fill, put_on_sale};
 use crate::stream::runtime;
 
 /// Measure a relay
@@ -63,7 +63,7 @@ impl RelayBenchArgs {
         self.to.check_built()?;
         let ServerBenchArgs { bench, settings } = &self.server;
         let sluice = SluiceServer::start(&bench.folder, settings)?;
-        fill(&mut put_on_sale(sluice.address())?, sluice.address(), self.events)?;
+        make_events(&sluice, self.events)?;
         runtime()?.block_on(async {
             let client = Client::connect(&sluice.url()).await?;
             let messages = read_messages(&client).await?;

@@ -17,13 +17,13 @@ use sluice_testkit::{MysqlFlavour, PostgresServer};
 use tokio::sync::Notify;
 
 use super::destination::{DestinationServer, failed, start_mysql};
+use super::events::make_events;
 use super::row_inserts::measure_row_inserts;
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
 use crate::server::sluice::SluiceServer;
-use crate::stream::fill::{fill, put_on_sale};
 use crate::stream::runtime;
 
 /// Measure how fast events reach a database
@@ -78,7 +78,7 @@ impl SinkBenchArgs {
     pub fn run(self, mysql: Option<MysqlFlavour>) -> Result<(), BenchError> {
         let ServerBenchArgs { bench, settings } = &self.server;
         let server = SluiceServer::start(&bench.folder, settings)?;
-        fill(&mut put_on_sale(server.address())?, server.address(), self.events)?;
+        make_events(&server, self.events)?;
         let (version, database) = match mysql.map(start_mysql) {
             Some(it) => (it.sql("SELECT version()"), DestinationServer::Mysql(it)),
             None => {

@@ -6,7 +6,7 @@ mod thorough {
     use crate::report::report;
 
     fn measure(line: &str) -> Value {
-        let report = report(&line.split(' ').chain(["--events", "1"]).collect::<Vec<_>>());
+        let report = report(&line.split(' ').chain(["--events", "3000"]).collect::<Vec<_>>());
         println!("{line}: {report}");
         report
     }
