@@ -58,7 +58,7 @@ impl KafkaGateway {
             };
             let mut secured = StreamOwned::new(ServerConnection::new(tls).unwrap(), stream);
             let _ = forward(&mut secured, &rules, port);
-            // Closing with unread bytes would reset the connection before the client reads an alert.
+            // Closing with unread bytes would reset the connection and lose the TLS alert.
             stream.shutdown(std::net::Shutdown::Write)?;
             io::copy(&mut stream, &mut io::sink()).map(drop)
         };

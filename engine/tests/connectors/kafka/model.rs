@@ -249,7 +249,7 @@ impl BrokerState {
     }
 
     fn write_markers(&mut self, (id, epoch): (i64, i16), is_commit: bool) {
-        // The length, the format 2, and the attributes of a control batch. No reader checks the CRC.
+        // The length, the format 2, and the attributes of a control batch. Nobody checks the CRC.
         let mut marker = vec![0; 43];
         (marker[11], marker[16], marker[22]) = (66, 2, 0x30);
         marker.put_i64(id);
