@@ -14,10 +14,12 @@ mod rows;
 mod servers;
 mod shards;
 
-#[test]
-#[ignore = "needs MySQL and PostgreSQL: .ci/run only connector_servers"]
-fn the_sink_keeps_its_guarantees_in_mysql() {
-    run_scenarios(MysqlFlavour::Mysql);
+mod thorough {
+    #[test]
+    #[ignore = "needs MySQL and PostgreSQL: .ci/run only connector_servers"]
+    fn the_sink_keeps_its_guarantees_in_mysql() {
+        super::run_scenarios(super::MysqlFlavour::Mysql);
+    }
 }
 
 #[test]
