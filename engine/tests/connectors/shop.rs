@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 use sluice_client::{
-    Basket, CancelOutcome, Client, ExtendOutcome, GroupSettings, ProductTerms, Return, Start,
-    TraceParent,
+    Basket, CancelOutcome, Client, ExtendOutcome, GroupSettings, ProductTerms, ReserveOutcome,
+    Return, Start, TraceParent,
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_testkit::{TIMEOUT, http_request, memory_dir};
@@ -168,7 +168,10 @@ async fn visit(client: &Client, number: u64) {
         2 => empty().item(sku(0), 1).with_note("Don't ring \"twice\"\n🎁"),
         _ => empty().items([(sku(0), 2), (sku(1), 1)]),
     };
-    assert!(client.reserve_basket(&basket).await.unwrap().is_reserved());
+    let outcome = client.reserve_basket(&basket).await.unwrap().outcome;
+    // A short hold can expire before the client has repeated its request to a new leader.
+    let has_expired = habit == 1 && matches!(outcome, ReserveOutcome::HoldEnded { .. });
+    assert!(outcome.is_reserved() || has_expired, "{order}: {outcome:?}");
     match habit {
         1 => return,
         3 => {

@@ -40,7 +40,8 @@ impl ForeignProcess {
 
     /// Waits until the condition is true. Panics with the log if the process ends before.
     pub fn wait_until(&mut self, what: &str, mut is_true: impl FnMut() -> bool) {
-        let deadline = Instant::now() + 2 * TIMEOUT;
+        // RabbitMQ needs minutes to start on an overloaded machine.
+        let deadline = Instant::now() + 5 * TIMEOUT;
         while !is_true() {
             let may_wait = self.exit_code().is_none() && Instant::now() < deadline;
             assert!(may_wait, "waited in vain for {what}: {}", self.log_text());
