@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use sluice_client::{Client, Reserve};
 
+use crate::connection::connect;
 use crate::error::BenchError;
+use crate::protocol::ProtocolAdapter;
+use crate::protocol::sluice::SluiceAdapter;
 use crate::server::sluice::SluiceServer;
-use crate::stream::fill::{progress_bar, put_on_sale};
+use crate::stream::fill::progress_bar;
 use crate::stream::runtime;
 use crate::workload::{Workload, WorkloadKind};
 
@@ -14,10 +17,10 @@ const RESERVATIONS_AT_ONCE: usize = 4_096;
 
 /// Creates a thousand products, and makes `count` reservations.
 pub(super) fn make_events(server: &SluiceServer, count: u64) -> Result<(), BenchError> {
-    put_on_sale(server.address())?;
     let (workload, bar) = (Workload::new(WorkloadKind::Zipf), progress_bar(count, "reserving"));
-    let mut orders =
-        (0..count).map(|nth| Reserve::new(workload.reservation(nth).product, nth + 1, 1));
+    SluiceAdapter::new(workload.clone()).prepare(&mut connect(server.address())?)?;
+    let planned = (0..count).map(|nth| workload.reservation(nth));
+    let mut orders = planned.map(|it| Reserve::new(it.product, it.user, 1).with_new_id(it.id));
     runtime()?.block_on(async {
         let builder = Client::builder().deadline(Duration::from_secs(60));
         let client = builder.connect(&server.url()).await?;
