@@ -6,7 +6,6 @@ use sluice_client::{Client, Reserve};
 
 use crate::connection::connect;
 use crate::error::BenchError;
-use crate::protocol::ProtocolAdapter;
 use crate::protocol::sluice::SluiceAdapter;
 use crate::server::sluice::SluiceServer;
 use crate::stream::fill::progress_bar;
