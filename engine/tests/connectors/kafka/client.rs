@@ -78,7 +78,9 @@ impl TopicClient {
     pub(super) fn renew(&self, topic: &str, partitions: i32) {
         let (admin, options) = (self.admin(), AdminOptions::new());
         block_on(admin.delete_topics(&[topic], &options)).unwrap();
-        let new = NewTopic::new(topic, partitions, TopicReplication::Fixed(1));
+        let policy = if topic.ends_with(".position") { "compact" } else { "delete" };
+        let new = NewTopic::new(topic, partitions, TopicReplication::Fixed(1))
+            .set("cleanup.policy", policy);
         wait_until("a new topic", &mut || {
             block_on(admin.create_topics([&new], &options)).unwrap()[0].is_ok()
         });

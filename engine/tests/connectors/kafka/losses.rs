@@ -9,6 +9,10 @@ use crate::comparison::compare;
 use crate::connector::{GROUP, wait_until};
 use crate::trial::Trial;
 
+fn foreign(key: u8) -> OwnedMessage {
+    OwnedMessage::new(None, Some(vec![key]), String::new(), Timestamp::now(), 0, 0, None)
+}
+
 /// The events are acknowledged already, so the cursor does not show when they are back.
 fn wait_until_complete(trial: &mut Trial) {
     trial.catch_up();
@@ -46,9 +50,7 @@ fn a_lost_position_foreign_messages_and_retention_cause_no_copies() {
     };
     trial.begin();
     rewind(&mut trial);
-    let foreign = |key: u8| {
-        OwnedMessage::new(None, Some(vec![key]), String::new(), Timestamp::now(), 0, 0, None)
-    };
+
     kafka.client().write("sluice", &(0..200).map(foreign).collect::<Vec<_>>());
     kafka.model().state().topics.remove("sluice.position");
     trial.begin();
@@ -64,6 +66,22 @@ fn a_lost_position_foreign_messages_and_retention_cause_no_copies() {
 
 mod thorough {
     use super::*;
+    #[test]
+    #[ignore = "takes many seconds"]
+    fn a_loss_after_the_last_event_aborts_the_next_transaction() {
+        let (mut trial, kafka) = model_trial();
+        trial.begin();
+        trial.take_connector().stop();
+        let replica = kafka.model().state().topics["sluice"].clone();
+        kafka.client().write("sluice", &(0..200).map(foreign).collect::<Vec<_>>());
+        trial.start_connector();
+        trial.connectors[0]
+            .wait_until("the claim", &|it| it.process.log_text().contains("started"));
+        kafka.model().state().topics.insert("sluice".to_owned(), replica);
+        trial.sell();
+        wait_until_complete(&mut trial);
+        assert!(trial.connectors[0].process.log_text().contains("has lost"));
+    }
 
     #[test]
     #[ignore = "takes many seconds"]

@@ -69,6 +69,10 @@ fn an_unsuitable_topic_is_refused_with_its_cause() {
     );
     assert_refused(&trial, &format!("{address} --source other"), "belongs to the source");
     assert_refused(&trial, &format!("{address} --topic a/b"), "1 to 240");
+    let settings = kafka.model().state().topics["sluice"].settings.clone();
+    assert!(!settings.contains_key("min.insync.replicas"), "other brokers may be starting");
+    kafka.client().configure("sluice.position", "cleanup.policy", "compact,delete");
+    assert_refused(&trial, &address, "cleanup.policy=compact");
     for (key, value) in [("cleanup.policy", "compact,delete"), ("compression.type", "zstd")] {
         kafka.client().configure("sluice", key, value);
         assert_refused(&trial, &address, key);

@@ -91,13 +91,18 @@ impl TopicReader {
     }
 
     /// Waits until the transactions have ended that are open now. They hide all later messages.
-    pub(super) fn wait_stable(&self, topic: &str, partitions: usize) -> Result<(), KafkaError> {
+    /// Returns the end of each partition.
+    pub(super) fn wait_stable(
+        &self,
+        topic: &str,
+        partitions: usize,
+    ) -> Result<Vec<i64>, KafkaError> {
         let deadline = Instant::now() + ANSWER_TIMEOUT;
         let ends = offsets(&self.uncommitted, topic, partitions, Offset::End)?;
         while Instant::now() < deadline {
             let stable = offsets(&self.committed, topic, partitions, Offset::End)?;
             if stable.iter().zip(&ends).all(|(stable, end)| stable >= end) {
-                return Ok(());
+                return Ok(stable);
             }
             sleep(ASK_AGAIN);
         }

@@ -1,4 +1,4 @@
-//! Creates missing topics, and checks the settings of the topic of the events.
+//! Creates missing topics, and checks their settings.
 //!
 //! Deliberately not here: changes to an existing topic. The operator decides them.
 
@@ -27,24 +27,25 @@ impl TopicNames {
     }
 }
 
-/// Creates the topic of the events or that of the position, with up to three replicas.
+/// Creates the topic of the events or that of the position, with three replicas. If fewer brokers
+/// are alive, others may be starting, so the defaults of the cluster decide.
 pub(super) fn create_topic(
     config: &ClientConfig,
     name: &str,
     is_position: bool,
     brokers: usize,
 ) -> Result<(), KafkaError> {
-    let replicas = TopicReplication::Fixed(brokers.clamp(1, 3) as i32);
+    let replicas = TopicReplication::Fixed(if brokers >= 3 { 3 } else { -1 });
+    let policy = if is_position { "compact" } else { "delete" };
     let topic = if is_position {
         // Kafka compacts only full segments. Some hosted services refuse smaller ones.
-        let topic = NewTopic::new(name, 1, replicas).set("segment.bytes", "52428800");
-        topic.set("cleanup.policy", "compact")
+        NewTopic::new(name, 1, replicas).set("segment.bytes", "52428800")
     } else {
         // -1 means the broker's num.partitions.
-        NewTopic::new(name, -1, replicas).set("cleanup.policy", "delete")
+        NewTopic::new(name, -1, replicas)
     };
-    let topic = topic.set("min.insync.replicas", if brokers >= 3 { "2" } else { "1" });
-    let topic = topic.set("compression.type", "producer");
+    let topic = if brokers >= 3 { topic.set("min.insync.replicas", "2") } else { topic };
+    let topic = topic.set("cleanup.policy", policy).set("compression.type", "producer");
     let admin: AdminClient<_> = config.create_with_context(ClientReports::default())?;
     let code = match wait_for(admin.create_topics([&topic], &admin_options()))? {
         Ok(results) => results.into_iter().find_map(Result::err).map(|(_, code)| code),
@@ -58,7 +59,10 @@ pub(super) fn create_topic(
             | Code::InvalidConfig
             | Code::InvalidTopic
             | Code::UnsupportedFeature),
-        ) => Err(KafkaError::topic(name, format!("it is missing; create it yourself ({code})"))),
+        ) => Err(KafkaError::topic(
+            name,
+            format!("it is missing; create it yourself with cleanup.policy={policy} ({code})"),
+        )),
         Some(code) => Err(LibraryError::Global(code).into()),
     }
 }
@@ -67,6 +71,7 @@ pub(super) fn create_topic(
 pub(super) fn check_settings(
     config: &ClientConfig,
     name: &str,
+    is_position: bool,
     metadata: &Metadata,
 ) -> Result<bool, KafkaError> {
     let admin: AdminClient<_> = config.create_with_context(ClientReports::default())?;
@@ -78,7 +83,10 @@ pub(super) fn check_settings(
     let settings = wait_for(describing)?.ok().and_then(|mut results| results.pop()?.ok());
     let value = |key| settings.as_ref()?.get(key)?.value.as_deref();
     let cause = match (value("cleanup.policy"), value("compression.type")) {
-        (Some(policy), _) if policy.contains("compact") => {
+        (Some(policy), _) if is_position && policy != "compact" => {
+            "retention would delete the position of the relay. Set cleanup.policy=compact"
+        }
+        (Some(policy), _) if !is_position && policy.contains("compact") => {
             "compaction would keep only the last event of each product. Set cleanup.policy=delete"
         }
         (_, Some("gzip" | "zstd")) => {

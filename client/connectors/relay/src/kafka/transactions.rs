@@ -40,6 +40,9 @@ pub(super) struct TransactionWriter {
     unreported: usize,
     /// The offset of the last position that this producer has written.
     position_offset: i64,
+    /// The end of each partition after the claim. One that becomes shorter may have lost the marker
+    /// of an abort, and the next commit would then include the aborted messages.
+    pub(super) claimed_ends: Vec<i64>,
 }
 
 impl TransactionWriter {
@@ -62,7 +65,13 @@ impl TransactionWriter {
             producer.client().fetch_metadata(Some(topic), ANSWER_TIMEOUT)?;
         }
         producer.init_transactions(ANSWER_TIMEOUT).map_err(|error| claim_error(names, error))?;
-        Ok(Self { producer, names: names.clone(), unreported: 0, position_offset: -1 })
+        Ok(Self {
+            producer,
+            names: names.clone(),
+            unreported: 0,
+            position_offset: -1,
+            claimed_ends: Vec::new(),
+        })
     }
 
     pub(super) fn begin(&self) -> Result<(), KafkaError> {
@@ -100,7 +109,7 @@ impl TransactionWriter {
     pub(super) fn commit(&mut self, position: &mut TopicPosition) -> Result<(), KafkaError> {
         let before = position.ends.clone();
         for (partition, offset) in self.take_offsets()? {
-            if offset <= before[partition].offset {
+            if offset <= before[partition].offset || offset < self.claimed_ends[partition] {
                 return Err(KafkaError::Truncated(partition));
             }
             position.ends[partition].offset = position.ends[partition].offset.max(offset);

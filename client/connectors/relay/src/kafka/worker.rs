@@ -32,8 +32,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const UNUSED_PARTITIONS: &str = "the topic has got more partitions. The relay leaves them empty, so \
     that the events of each product stay in order. To use more partitions, relay to a new topic";
 
-const UNKNOWN_SETTINGS: &str = "Kafka does not show the settings of the topic. Allow \
-    DescribeConfigs, or check yourself that its cleanup.policy is delete";
+const UNKNOWN_SETTINGS: &str = "Kafka does not show the settings of the topics. Allow \
+    DescribeConfigs, or check yourself that cleanup.policy is delete, and compact for the position";
 
 pub(super) enum KafkaJob {
     /// Checks the connection, and disturbs no other relay.
@@ -104,12 +104,14 @@ impl KafkaWorker {
     ) -> Result<(TransactionWriter, TopicPosition), KafkaError> {
         let names = &self.names;
         let partitions = reader.open_topic(&names.events, false)?;
-        let metadata = reader.metadata(&names.events)?;
-        let has_settings = check_settings(&reader.config, &names.events, &metadata)?;
         reader.open_topic(&names.position(), true)?;
-        let writer = TransactionWriter::claim(&reader.config, names, self.batch_messages_max)?;
+        let check = |topic: &str, is_position| {
+            check_settings(&reader.config, topic, is_position, &reader.metadata(topic)?)
+        };
+        let has_settings = check(&names.events, false)? && check(&names.position(), true)?;
+        let mut writer = TransactionWriter::claim(&reader.config, names, self.batch_messages_max)?;
         reader.wait_stable(&names.position(), 1)?;
-        reader.wait_stable(&names.events, partitions)?;
+        writer.claimed_ends = reader.wait_stable(&names.events, partitions)?;
         let (recorded, found) = (reader.position(names)?, reader.ends(names, partitions)?);
         let is_known = recorded.is_some() || self.after.is_some();
         // Without a position, the group's cursor decides, and the first record sets `after`.
