@@ -84,7 +84,7 @@ pub enum SluiceCommand {
     Limits(cluster::limits::LimitsArgs),
     /// Show the exact stock as of one event, and compare nodes
     Digest(cluster::digest::DigestArgs),
-    /// Compare the table of orders in PostgreSQL with the server, and list the differences
+    /// Compare the table of orders with the server, and list the differences
     Reconcile(Box<stream::reconcile::ReconcileArgs>),
     /// Let a cluster that was restored from a backup sell again
     Resume(stream::catch_up::ResumeArgs),

@@ -93,7 +93,12 @@ impl MysqlTarget {
         let text = read_text_file(file).map_err(|error| {
             MysqlError::Invalid(format!("cannot read password-file {}: {error}", file.display()))
         })?;
-        Ok(Some(read_secret(&text).to_owned()))
+        let password = read_secret(&text);
+        if password.lines().count() != 1 {
+            let why = "must have the password as its only line";
+            return Err(MysqlError::Invalid(format!("password-file {} {why}", file.display())));
+        }
+        Ok(Some(password.to_owned()))
     }
 }
 

@@ -38,6 +38,10 @@ pub(super) fn a_login_needs_only_to_read_and_write(it: &mut MysqlFixture) {
     it.db.sql("GRANT SELECT, INSERT, UPDATE, DELETE ON shop.* TO clerk");
     let (file, host) = (tempfile::NamedTempFile::new().unwrap(), it.db.address());
     let url = format!("mysql://clerk@{host}/shop?password-file={}", file.path().display());
+    for text in ["", "[client]\npassword=p@s?\n"] {
+        fs::write(&file, text).unwrap();
+        assert_ends_with(it.sink_at(&url), "its only line");
+    }
     fs::write(&file, "wrong\n").unwrap();
     assert_ends_with(it.sink_at(&url), "error 1045");
     fs::write(&file, "p@s?\n").unwrap();

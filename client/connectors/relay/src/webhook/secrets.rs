@@ -52,6 +52,9 @@ impl WebhookSecrets {
     /// # Errors
     /// The file cannot be read, or as [`Self::parse`].
     pub fn read(path: &Path) -> Result<Self, TargetSyntaxError> {
+        if path.to_string_lossy().starts_with("whsec_") && !path.exists() {
+            return Err(TargetSyntaxError("expected a file, and got the secret itself".to_owned()));
+        }
         let invalid = |why| TargetSyntaxError(format!("cannot use {}: {why}", path.display()));
         let text =
             sluice_input::read_text_file(path).map_err(|error| invalid(error.to_string()))?;
@@ -72,5 +75,16 @@ impl WebhookSecrets {
         let signed = [format!("{id}.{timestamp}.").as_bytes(), body].concat();
         let signature = |key| format!("v1,{}", BASE64_STANDARD.encode(hmac::sign(key, &signed)));
         Ok(self.keys.iter().map(signature).collect::<Vec<_>>().join(" "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_in_place_of_its_file_is_not_shown() {
+        let error = WebhookSecrets::read(Path::new("whsec_c2VjcmV0")).unwrap_err();
+        assert!(!error.0.contains("c2VjcmV0"), "{error}");
     }
 }
