@@ -9,7 +9,7 @@ use sluice_access::accounts_file::{AccountEntry, AccountsFile};
 use sluice_access::role::Role;
 use sluice_access::token::AccessToken;
 use sluice_launcher::free_address;
-use sluice_testkit::{NatsServer, PostgresServer, until};
+use sluice_testkit::{MysqlFlavour, MysqlServer, NatsServer, PostgresServer, until};
 
 use crate::command::run_sluice_text;
 use crate::command_process::CommandProcess;
@@ -107,7 +107,7 @@ const EXAMPLES: &str = "
     ? node remove 9";
 
 /// The commands that need another server. Tests of their own run them.
-const CONNECTORS: [&str; 4] = ["front", "postgres-sink", "reconcile", "relay"];
+const CONNECTORS: [&str; 5] = ["front", "mysql-sink", "postgres-sink", "reconcile", "relay"];
 
 /// Returns the grants that each allow a command line. The set is empty if it needs no account.
 fn documented_grants(line: &str) -> u8 {
@@ -239,15 +239,17 @@ fn each_command_that_needs_an_account_has_an_example() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and NATS: apt-get install --no-install-recommends postgresql nats-server"]
+#[ignore = "needs PostgreSQL, MariaDB and NATS: .ci/run only tools"]
 fn the_sink_the_relay_and_reconcile_work_with_their_documented_roles() {
     let (node, postgres, nats) =
         (NodeWithAccounts::start(), PostgresServer::start(), NatsServer::start());
     assert_eq!(node.run_as(OPERATE, "product put 1 --stock 9").0, 0);
+    let mariadb = MysqlServer::start(MysqlFlavour::Mariadb);
     let [token_file, log] = ["token", "log"].map(|name| node.directory.path().join(name));
     for (line, group) in [
         (format!("relay --group orders --nats {}", nats.url()), "orders"),
         (format!("postgres-sink --postgres {}", postgres.url()), "postgres-sink"),
+        (format!("mysql-sink --mysql {}", mariadb.url()), "mysql-sink"),
     ] {
         let grants = documented_grants(&line);
         node.assert_needs(grants, &line);

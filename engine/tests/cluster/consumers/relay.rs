@@ -14,7 +14,7 @@ fn an_unsupported_destination_is_reported_without_its_password() {
     assert_eq!(result.code_and_outcome(), (2, "usage"));
     assert_eq!(
         result.message(),
-        "cannot relay to kafka://: supported are nats:// and tls:// (NATS JetStream)"
+        "--nats has an address of Kafka: use `sluice relay --kafka HOST:9092`"
     );
     let result = run_sluice(&["relay", "--nats", "nats://me:s3cret@host:port"]);
     assert_eq!(result.code_and_outcome(), (2, "usage"));
