@@ -186,7 +186,9 @@ fn the_help_the_manual_and_the_completions_have_no_old_names() {
     let shown = lines.map(|line| run_sluice_text(&line.split(' ').collect::<Vec<_>>()).1);
     let text = shown.concat() + &manual.replace("\\-", "-");
     assert!(text.contains("--max-lag") && text.contains("--deferred-requests-max"));
-    for old_name in ["hand-off", "--parked-max", "--required-lag", "--kinds", "--change"] {
+    // In `sluice relay`, this is a current name.
+    assert!(!shown[2].contains("--kinds"));
+    for old_name in ["hand-off", "--parked-max", "--required-lag", "--change"] {
         assert!(!text.contains(old_name), "{old_name}");
     }
 }
