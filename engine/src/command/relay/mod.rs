@@ -37,6 +37,9 @@ const COUNT_INTERVAL: Duration = Duration::from_millis(100);
         .required(true)
         .multiple(true)
 ))]
+#[command(
+    override_usage = "sluice relay <--nats|--kafka|--rabbitmq|--webhook> <ADDRESS> [OPTIONS]"
+)]
 pub struct RelayArgs {
     /// Consumer group of this command. No other consumer may use it. It is created if it does not
     /// exist [default: relay-nats, relay-kafka, relay-rabbitmq or relay-webhook]
