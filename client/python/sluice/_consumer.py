@@ -1,0 +1,129 @@
+"""The loop of one member of a consumer group."""
+
+import logging
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Protocol
+
+from ._cluster import RANDOM, Cluster, Invoke, Reply, Sleep, Steps
+from ._errors import Gap, OutcomeUnknown, Rejected, Unavailable
+from ._outcome import ERRORS, repeat
+from ._record import Json
+from ._request import Request, Route
+from ._types import Event
+
+POLL = Route("POST", "/v1/groups/{group}/members/{member}/poll?wait_ms=1000", wait=1)
+LEAVE = Route("DELETE", "/v1/groups/{group}/members/{member}")
+ACK = Route("POST", "/v1/groups/{group}/ack")
+NAK = Route("POST", "/v1/groups/{group}/nak")
+LOG = logging.getLogger("sluice")
+
+
+class Stop(Protocol):
+    """Such as a `threading.Event` or an `asyncio.Event`."""
+
+    def is_set(self) -> bool: ...
+
+
+@dataclass
+class Batch:
+    receipt: str
+    handled_upto: int = 0
+    is_open: bool = True
+
+
+@dataclass
+class Consumer:
+    cluster: Cluster
+    group: str
+    handler: Callable[[Event], object]
+    stop: Stop | None
+    on_gap: Callable[[int, int], object] | None
+    _batch: Batch | None = None
+    _has_ended: bool = False
+
+    def run(self, member: int | None) -> Steps[None]:
+        member = RANDOM.randrange(1, 2**53) if member is None else member
+        leave = self.cluster.once(LEAVE.request(group=self.group, member=member))
+        self.cluster.spawn(self._keep_session())
+        try:
+            yield from self._poll(POLL.request(group=self.group, member=member))
+        except GeneratorExit:
+            self.cluster.spawn(leave)
+            raise
+        except Exception:
+            yield from leave
+            raise
+        finally:
+            self._has_ended = True
+        yield from leave
+
+    def _stops(self) -> bool:
+        return self.cluster.is_closed or (self.stop is not None and self.stop.is_set())
+
+    def _poll(self, poll: Request) -> Steps[None]:
+        last_idle = None
+        while not self._stops():
+            reply = yield from self._insist(poll)
+            # An idle group need not write the same acknowledgement each second.
+            if reply and reply.answer.ok and reply.document != last_idle:
+                yield from self._process(reply.document)
+                is_idle = reply.answer.status == "done" and not reply.document["events"]
+                last_idle = reply.document if is_idle else None
+
+    def _process(self, document: Json) -> Steps[None]:
+        if document["status"] == "gap":
+            lost = int(document["gap_from"]), int(document["gap_to"])
+            error = (yield Invoke(self.on_gap, lost)) if self.on_gap else Gap(*lost)
+            if error is not None:
+                raise error
+        self._batch = batch = Batch(document["receipt"])
+        upto, error = None, None
+        for event in map(Event.from_json, document["events"]):
+            goes_on = batch.is_open and not self._stops()
+            if not goes_on or (error := (yield Invoke(self.handler, (event,)))) is not None:
+                upto = batch.handled_upto
+                break
+            batch.handled_upto = event.sequence
+        self._batch = None
+        yield from self._insist(ACK.request(group=self.group, receipt=batch.receipt, upto=upto))
+        if error is not None:
+            LOG.error("group %s: event %d has failed", self.group, event.sequence, exc_info=error)
+            # Each copy would count as a failed delivery.
+            nak = NAK.request(group=self.group, receipt=batch.receipt, sequence=event.sequence)
+            answer = yield from self.cluster.once(nak)
+            yield from self._pause((answer.retry_after_ms or 0) / 1000 if answer else 0.2)
+
+    def _keep_session(self) -> Steps[None]:
+        """Acknowledges the progress of a slow handler. A silent member would lose its events."""
+        while not self._has_ended:
+            yield Sleep(0.5)
+            if batch := self._batch:
+                ack = ACK.request(group=self.group, receipt=batch.receipt, upto=batch.handled_upto)
+                answer = yield from self.cluster.once(ack)
+                if answer is not None and answer.status == "not_member":
+                    batch.is_open = False
+
+    def _insist(self, request: Request) -> Steps[Reply | None]:
+        """Sends a request until it has a reply, or until the loop stops."""
+        next_warning = time.monotonic()
+        while True:
+            try:
+                reply = yield from repeat(self.cluster, request)
+                break
+            except (Unavailable, OutcomeUnknown) as error:
+                if time.monotonic() >= next_warning:
+                    LOG.warning("group %s waits for the cluster: %s", self.group, error)
+                    next_warning = time.monotonic() + 10
+            yield from self._pause(0.2)
+            if self._stops():
+                return None
+        if reply.answer.status in {"unknown_group", *ERRORS}:
+            raise Rejected(reply.answer)
+        return reply
+
+    def _pause(self, seconds: float) -> Steps[None]:
+        end = time.monotonic() + seconds
+        while not self._stops() and (left := end - time.monotonic()) > 0:
+            yield Sleep(min(left, 0.2))

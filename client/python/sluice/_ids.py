@@ -1,0 +1,32 @@
+"""The ids that the caller does not choose."""
+
+import base64
+import secrets
+import time
+
+
+class Ids:
+    """Makes UUIDs of version 7. It has no random state that a fork could copy."""
+
+    def __init__(self) -> None:
+        self._server_ms_at_zero: int | None = None
+
+    def new(self) -> str:
+        if self._server_ms_at_zero is None:
+            now_ms = time.time_ns() // 10**6
+        else:
+            now_ms = self._server_ms_at_zero + time.monotonic_ns() // 10**6
+        return f"{now_ms:012x}7{secrets.randbits(12):03x}{1 << 63 | secrets.randbits(62):016x}"
+
+    def set_time(self, server_ms: int) -> None:
+        self._server_ms_at_zero = server_ms - time.monotonic_ns() // 10**6
+
+
+def id_of_ticket(ticket: object) -> str | None:
+    """The only id that a single-use ticket allows. The server judges a malformed ticket."""
+    try:
+        signed = base64.urlsafe_b64decode(f"{ticket}==")
+    except ValueError:
+        return None
+    is_single_use = len(signed) == 112 and signed[0] == 1 and any(signed[64:80])
+    return signed[64:80][::-1].hex() if is_single_use else None

@@ -1,0 +1,59 @@
+"""The constructor of both clients."""
+
+import math
+import os
+import re
+import ssl
+from collections.abc import Iterable
+from typing import Any, Generic, TypeVar
+
+from ._http import Node
+from ._ids import Ids
+
+State = TypeVar("State")
+
+
+class Settings(Generic[State]):
+    def __init__(
+        self,
+        nodes: str | Iterable[str],
+        *,
+        token: str | None = None,
+        ca_file: str | os.PathLike[str] | None = None,
+        timeout: float = 5,
+        attempt_timeout: float = 2.5,
+        resolve_timeout: float = 5,
+    ) -> None:
+        """Creates a client, which connects with its first call.
+
+        :param nodes: The URLs of the HTTP ports, as a list or with commas.
+        :param token: The token of an account.
+        :param ca_file: The authorities to trust, in PEM. Default: those of the system.
+        :param timeout: The seconds for all attempts of a call.
+        :param attempt_timeout: The seconds after which a call moves to the next node.
+        :param resolve_timeout: The further seconds to find out what a lost request has done.
+        """
+        self._nodes = [Node(url) for url in (nodes.split(",") if isinstance(nodes, str) else nodes)]
+        if not self._nodes:
+            raise ValueError("nodes is empty")
+        self._token = None if token is None else token.strip()
+        if self._token is not None and not re.fullmatch("[!-~]+", self._token):
+            raise ValueError("token is not a token from `sluice account add`")
+        if not all(0 < time < math.inf for time in (timeout, attempt_timeout, resolve_timeout)):
+            raise ValueError("a timeout must be a positive number of seconds")
+        has_tls = any(node.has_tls for node in self._nodes)
+        if (has_tls or ca_file) and not all(node.has_tls for node in self._nodes):
+            raise ValueError("with ca_file or an https:// node, all nodes need https://")
+        try:
+            self._tls = ssl.create_default_context(cafile=ca_file) if has_tls else None
+        except OSError as error:
+            raise ValueError(f"cannot load ca_file {ca_file}: {error}") from error
+        self._timeout, self._attempt_timeout = timeout, attempt_timeout
+        self._resolve_timeout = resolve_timeout
+        self._ids = Ids()
+        # What belongs to one process, or to one event loop.
+        self._states: dict[Any, State] = {}
+
+    def new_id(self) -> str:
+        """Makes an id that you can store before you reserve with it. Use it within seconds."""
+        return self._ids.new()

@@ -1,0 +1,85 @@
+"""Lets the suite in client/packages/tests use the plain client, or with --async the other one."""
+
+import asyncio
+import dataclasses
+import json
+import os
+import re
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import sluice
+
+IS_ASYNC = "--async" in sys.argv
+OUTPUT = threading.Lock()
+clients = {}
+
+
+def say(n: int, **fields: object) -> None:
+    with OUTPUT:
+        print(json.dumps({"n": n, **fields}), flush=True)
+
+
+def handler_of(n: int, fail_id: str = "", fail_times: int = 0, handler_ms: int = 0) -> object:
+    def finish(event: sluice.Event) -> None:
+        nonlocal fail_times
+        if event.id == fail_id and fail_times:
+            fail_times -= 1
+            raise RuntimeError("the handler fails")
+        say(n, event=vars(event))
+
+    def block(event: sluice.Event) -> None:
+        time.sleep(handler_ms / 1000)
+        finish(event)
+
+    async def wait(event: sluice.Event) -> None:
+        await asyncio.sleep(handler_ms / 1000)
+        finish(event)
+
+    return wait if IS_ASYNC else block
+
+
+async def execute(n: int, client: str, call: str, **fields: object) -> dict:
+    if call == "open":
+        for name in ("timeout", "attempt_timeout", "resolve_timeout"):
+            fields[name] = fields.pop(f"{name}_ms") / 1000
+        opened = (sluice.AsyncClient if IS_ASYNC else sluice.Client)(**fields)
+        clients[client] = opened, threading.Event()
+        return {}
+    opened, stop = clients[client]
+    if call == "stop":
+        stop.set()
+        return {}
+    if call == "new_id":
+        return {"id": opened.new_id()}
+    if call == "consume":
+        fields = {"group": fields.pop("group"), "handler": handler_of(n, **fields), "stop": stop}
+    if "items" in fields:
+        fields["items"] = ((item["product"], item["quantity"]) for item in fields["items"])
+    method = getattr(opened, call)
+    answer = await (method(**fields) if IS_ASYNC else asyncio.to_thread(method, **fields))
+    return {} if answer is None else dataclasses.asdict(answer)
+
+
+async def reply(command: dict) -> None:
+    try:
+        say(command["n"], **await execute(**command))
+    except sluice.SluiceError as error:
+        kind = re.sub(r"\B(?=[A-Z])", "_", type(error).__name__).lower()
+        status = error.answer.status if isinstance(error, sluice.Rejected) else None
+        say(command["n"], error=kind, id=error.id, status=status, message=str(error))
+    except Exception as error:  # noqa: BLE001
+        say(command["n"], error="other", message=repr(error))
+
+
+async def main() -> None:
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(200))
+    async with asyncio.TaskGroup() as tasks:
+        while line := await asyncio.to_thread(sys.stdin.readline):
+            tasks.create_task(reply(json.loads(line)))
+        os._exit(0)
+
+
+asyncio.run(main())
