@@ -22,7 +22,8 @@ from ._settings import Settings
 from ._types import Answer, Status
 
 STATUSES = frozenset(get_args(Status))
-PROBE = Route("GET", "/v1/products?limit=1").request()
+# Any read needs a leader.
+PROBE = Route("GET", "/v1/reservations/probe").request()
 # The shared generator may have the same seed in all processes of a shop.
 RANDOM = random.SystemRandom()
 

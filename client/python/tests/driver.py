@@ -3,6 +3,7 @@
 import asyncio
 import dataclasses
 import json
+import logging
 import os
 import re
 import sys
@@ -15,6 +16,7 @@ import sluice
 IS_ASYNC = "--async" in sys.argv
 OUTPUT = threading.Lock()
 clients = {}
+logging.disable()
 
 
 def say(n: int, **fields: object) -> None:

@@ -1,0 +1,48 @@
+"""Talks to a driver: a program that makes the calls of a scenario with one client library.
+
+It reads one JSON object from each line, executes all of them concurrently, and ends with its input.
+A command has a number `n`, the name of a `client`, a `call`, and the arguments of this call. The
+reply has `n`, and the fields of the answer or an `error`. Numbers may be strings.
+
+`open` creates a client. `consume` writes a line with `event` for each handled event, and replies
+after a `stop`. Its handler takes `handler_ms`, and fails `fail_times` for the event with `fail_id`.
+"""
+
+import asyncio
+import itertools
+import json
+from collections import defaultdict
+
+from servers import start
+
+
+class Driver:
+    def __init__(self, name: str, command: list[str], environment: dict | None = None) -> None:
+        self.name, self.command, self.environment = name, command, environment or {}
+        self.is_native = name == "rust"
+        self.events = defaultdict(list)
+        self._numbers, self._waiting = itertools.count(1), {}
+
+    async def start(self) -> "Driver":
+        self.process = await start(self.command, self.environment)
+        self._reader = asyncio.create_task(self._read())
+        return self
+
+    async def call(self, client: str, call: str, **arguments: object) -> dict:
+        n, reply = next(self._numbers), asyncio.Future()
+        self._waiting[n] = client, reply
+        line = json.dumps({"n": n, "client": client, "call": call, **arguments})
+        self.process.stdin.write(f"{line}\n".encode())
+        await asyncio.wait([reply, self._reader], return_when=asyncio.FIRST_COMPLETED)
+        if not reply.done():
+            raise RuntimeError(f"the driver has ended: {self._reader.exception()}")
+        return {name: value for name, value in reply.result().items() if value is not None}
+
+    async def _read(self) -> None:
+        async for line in self.process.stdout:
+            message = json.loads(line)
+            client, reply = self._waiting[message.pop("n")]
+            if "event" in message:
+                self.events[client].append(message["event"])
+            else:
+                reply.set_result(message)

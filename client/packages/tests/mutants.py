@@ -1,0 +1,40 @@
+"""Copies of the Python package with a known mistake. The stock on the server must show each."""
+
+import shutil
+import sys
+from pathlib import Path
+
+from driver import Driver
+
+PACKAGE = Path(__file__).resolve().parents[2] / "python"
+# The scenario that must fail, the file, the right code, and the wrong code.
+MUTANTS = {
+    "retries with a new id": (
+        "each_call_takes_effect_once",
+        "_cluster.py",
+        "in_doubt |= result.was_sent",
+        "request = Request(request.route, request.path, request.body, self.ids.new())",
+    ),
+    "skips resolve": (
+        "resolve_stops_late_requests",
+        "_outcome.py",
+        "return (yield from _resolve(cluster, request, is_own, None))",
+        "raise Aborted('', request.id)",
+    ),
+    "trusts a refusal in doubt": (
+        "a_refusal_outlasts_its_leader",
+        "_outcome.py",
+        "return (yield from _resolve(cluster, request, is_own, reply.answer))",
+        "pass",
+    ),
+}
+
+
+def driver_of(name: str, folder: Path) -> Driver:
+    _, file, right, wrong = MUTANTS[name]
+    copy = shutil.copytree(PACKAGE / "sluice", folder / name / "sluice")
+    text = (copy / file).read_text()
+    assert text.count(right) == 1, f"{file} has changed: update the mutant that {name}"
+    (copy / file).write_text(text.replace(right, wrong))
+    command = [sys.executable, str(PACKAGE / "tests/driver.py")]
+    return Driver(name, command, {"PYTHONPATH": str(copy.parent)})

@@ -1,0 +1,140 @@
+"""Runs the scenarios for each client library, against real nodes and through a faulty proxy."""
+
+import argparse
+import asyncio
+import importlib
+import resource
+import signal
+import sys
+import tempfile
+import time
+import traceback
+from collections.abc import Callable
+from contextlib import closing, nullcontext
+from pathlib import Path
+
+import mutants
+import servers
+from driver import Driver
+from stage import SCENARIOS, Crash, Stage, TooSlow
+
+ROOT = Path(__file__).resolve().parents[3]
+SECONDS_MAX = 180
+AT_ONCE = 20
+
+
+async def play(scenario: Callable, driver: Driver, nodes: list, crash: Crash) -> None:
+    for short_ms in (700, 4000, 20_000):
+        stage = Stage(driver, nodes, crash, short_ms)
+        try:
+            with closing(stage.proxy):
+                await stage.start()
+                await scenario(stage)
+                for client in stage.clients:
+                    await client.close("")
+                return
+        except TooSlow:
+            print(f"{driver.name}: {scenario.__name__} needs more than {short_ms} ms to send")
+        finally:
+            if scenario.nodes == "cluster":
+                await stage.crash_leader()
+    raise TooSlow
+
+
+async def passes(case: tuple, nodes: dict, crash: Crash, slots: asyncio.Semaphore) -> bool:
+    (scenario, driver), failure = case, ""
+    # Those on the cluster wait for each other.
+    async with nullcontext() if scenario.nodes == "cluster" else slots:
+        began = time.monotonic()
+        try:
+            async with asyncio.timeout(SECONDS_MAX):
+                await play(scenario, driver, nodes[scenario.nodes], crash)
+        except Exception:  # noqa: BLE001
+            failure = traceback.format_exc()
+        finally:
+            if (seconds := time.monotonic() - began) > 15:
+                print(f"{driver.name}: {scenario.__name__} took {seconds:.0f} s")
+    if driver.name in mutants.MUTANTS:
+        if "AssertionError: wrong stock" in failure:
+            print(f"found the client that {driver.name}: {failure.splitlines()[-1]}")
+            return True
+        failure += "the stock has not shown this mistake"
+    if failure:
+        print(f"FAILED {driver.name}: {scenario.__name__}\n{failure}")
+    return not failure
+
+
+async def check_checkouts(node: servers.Node, checkouts: list[str]) -> None:
+    """Each documented checkout buys the last unit, and is then refused."""
+    await node.ask("PUT", "products/SNK-AIR-42", stock=0)
+    for sold, checkout in enumerate(checkouts, 1):
+        language, program = checkout.split("=", 1)
+        [source] = (ROOT / "client" / language / "examples").glob("[cC]heckout.*")
+        assert len(source.read_text().splitlines()) <= 15, f"{source} is too long"
+        page = ROOT / "docs/start/packages.md"
+        assert source.read_text() in page.read_text(), f"{page} does not show {source}"
+        await node.command("product", "restock", "SNK-AIR-42", "1")
+        for status in ("confirmed", "insufficient"):
+            printed = await servers.output([program], {"SLUICE_NODES": f"{node.http},{node.http}"})
+            assert status in printed, f"{source} has printed {printed}"
+        assert (await node.ask("GET", "products/SNK-AIR-42"))["sold"] == str(sold)
+        print(f"{language}: the checkout has bought a unit")
+
+
+async def run(options: argparse.Namespace, folder: Path) -> bool:
+    drivers = [Driver(name, [path]) for name, path in (it.split("=", 1) for it in options.driver)]
+    wrong = [mutants.driver_of(name, folder) for name in mutants.MUTANTS if options.mutants]
+    cases = [
+        (scenario, driver)
+        for name, scenario in SCENARIOS.items()
+        for driver in drivers
+        if options.only in name and not (scenario.http_only and driver.is_native)
+    ] + [(SCENARIOS[mutants.MUTANTS[driver.name][0]], driver) for driver in wrong]
+    assert cases, "no scenario is selected"
+    async with asyncio.timeout(SECONDS_MAX):
+        single, secure, cluster, *_ = await asyncio.gather(
+            servers.Node().start(options.sluice, folder / "single"),
+            servers.start_secure(options.sluice, folder),
+            servers.start_cluster(options.sluice, folder),
+            *(driver.start() for driver in drivers + wrong),
+        )
+    nodes = {"single": [single], "secure": [secure], "cluster": cluster}
+    crash = Crash(cluster, sum(scenario.nodes == "cluster" for scenario, _ in cases))
+    slots = asyncio.Semaphore(AT_ONCE)
+    results = await asyncio.gather(*(passes(case, nodes, crash, slots) for case in cases))
+    for driver in drivers:
+        own = [result for case, result in zip(cases, results) if case[1] is driver]
+        print(f"{driver.name}: {sum(own)} of {len(own)} scenarios have passed")
+    async with asyncio.timeout(SECONDS_MAX):
+        await check_checkouts(single, options.checkout)
+        for program in options.program:
+            print(await servers.output([program], {"SLUICE_NODES": single.http}), end="")
+    return all(results)
+
+
+async def main() -> bool:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("sluice", help="the path of the binary")
+    many = {"action": "append", "default": []}
+    parser.add_argument("--driver", metavar="NAME=PROGRAM", help="`rust` is native", **many)
+    parser.add_argument("--checkout", metavar="LANGUAGE=PROGRAM", **many)
+    parser.add_argument("--program", help="a further test, which gets SLUICE_NODES", **many)
+    parser.add_argument("--only", default="", metavar="WORD", help="a part of a scenario's name")
+    parser.add_argument("--mutants", action="store_true", help="also find the known mistakes")
+    options, began = parser.parse_args(), time.monotonic()
+    for file in sorted(Path(__file__).parent.glob("scenarios_*.py")):
+        importlib.import_module(file.stem)
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, asyncio.current_task().cancel)
+    with tempfile.TemporaryDirectory() as folder:
+        try:
+            return await run(options, Path(folder))
+        finally:
+            await asyncio.gather(*map(servers.kill, servers.started))
+            print(f"the suite took {time.monotonic() - began:.0f} s")
+
+
+if __name__ == "__main__":
+    sys.stdout.reconfigure(line_buffering=True)
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    sys.exit(not asyncio.run(main()))

@@ -1,0 +1,110 @@
+"""The consumer loop. It may deliver an event again, and never skips one."""
+
+import asyncio
+
+import wire
+from proxy import Passage, deliver, lose_reply, lose_request, repeat
+from servers import until
+from stage import Client, Stage, scenario
+
+
+async def prepare(stage: Stage, orders: int, *flags: str) -> list[str]:
+    """Creates a group that has an event for each of the returned ids."""
+    selection = ["--from=end", f"--product={stage.name}", "--kind=reserved", "--retry-delay=10ms"]
+    await stage.nodes[0].command("group", "create", stage.name, *selection, *flags)
+    shop = await stage.client()
+    return [(await shop.reserve("reserved", note="für"))["id"] for _ in range(orders)]
+
+
+def consume(stage: Stage, worker: Client, **handler: object) -> asyncio.Task:
+    return asyncio.create_task(worker.consume("", group=stage.name, **handler))
+
+
+def handled(*workers: Client) -> list[str]:
+    return list(dict.fromkeys(event["id"] for worker in workers for event in worker.events))
+
+
+async def finish(stage: Stage, worker: Client, loop: asyncio.Task, last: str) -> dict:
+    """Stops the loop when the server has the acknowledgement of the last order."""
+    await until(lambda: last in handled(worker) or loop.done())
+    assert not loop.done(), loop.result()
+    group, sequence = f"groups/{stage.name}", max(int(it["sequence"]) for it in worker.events)
+    while int((await stage.ask("GET", group))["cursor"]) < sequence:
+        await asyncio.sleep(0.1)
+    await worker.stop()
+    await loop
+    return await stage.ask("GET", group)
+
+
+@scenario()
+async def a_failed_event_comes_again(stage: Stage) -> None:
+    orders, worker = await prepare(stage, 4), await stage.client()
+    stage.proxy.plan("poll", [lose_reply, lose_request])
+    stage.proxy.plan("ack", [lose_request, lose_reply, repeat])
+    loop = consume(stage, worker, fail_id=orders[1], fail_times=2)
+    group = await finish(stage, worker, loop, orders[-1])
+    assert (handled(worker), group["dead_letters"], group["members"]) == (orders, 0, 0)
+    first = [str(worker.events[0][it]) for it in ("kind", "product", "user", "quantity", "note")]
+    assert first == ["reserved", stage.name, "ada", "1", "für"]
+
+
+@scenario()
+async def a_dead_letter_is_redriven(stage: Stage) -> None:
+    orders, worker = await prepare(stage, 3, "--max-attempts=2"), await stage.client()
+    loop = consume(stage, worker, fail_id=orders[0], fail_times=1000)
+    group = await finish(stage, worker, loop, orders[-1])
+    assert (handled(worker), group["dead_letters"]) == (orders[1:], 1)
+    await stage.nodes[0].command("dead", "redrive", stage.name, "--all")
+    worker = await stage.client()
+    assert (await finish(stage, worker, consume(stage, worker), orders[0]))["dead_letters"] == 0
+
+
+@scenario()
+async def a_stopped_worker_leaves_the_rest(stage: Stage) -> None:
+    orders, first, second = await prepare(stage, 8), await stage.client(), await stage.client()
+    loop = consume(stage, first, handler_ms=300)
+    await until(lambda: first.events or loop.done())
+    await first.stop()
+    await loop
+    orders.append((await second.reserve("reserved"))["id"])
+    await finish(stage, second, consume(stage, second), orders[-1])
+    assert handled(first, second) == orders
+
+
+@scenario()
+async def a_handler_outlasts_the_session_timeout(stage: Stage) -> None:
+    [order], worker = await prepare(stage, 1, "--session-timeout=2s"), await stage.client()
+    await finish(stage, worker, consume(stage, worker, handler_ms=4000), order)
+
+
+@scenario()
+async def a_worker_outlasts_an_outage(stage: Stage) -> None:
+    orders, worker = await prepare(stage, 1), await stage.client(timeout_ms=3000)
+    loop = consume(stage, worker)
+    await until(lambda: worker.events or loop.done())
+    for kind in ("poll", "ack", "read", "cancel", "hello"):
+        stage.proxy.always(kind, lose_request)
+    stage.proxy.cut()
+    while (await worker.cancel(id=stage.name)).get("error") != "unavailable":
+        pass
+    await asyncio.sleep(1.5)
+    stage.proxy.heal()
+    orders.append((await (await stage.client()).reserve("reserved"))["id"])
+    await finish(stage, worker, loop, orders[-1])
+    assert handled(worker) == orders
+
+
+@scenario(http_only=True)
+async def a_gap_or_a_missing_group_ends_the_loop(stage: Stage) -> None:
+    # A real gap needs a million events.
+    async def gap(passage: Passage) -> bytes:
+        batch = wire.document(await deliver(passage))
+        lost = {"status": "gap", "events": [], "gap_from": "1", "gap_to": "2"}
+        return wire.response(200, batch | lost)
+
+    worker = await stage.client()
+    await worker.consume("rejected:unknown_group", group=stage.name)
+    await prepare(stage, 1)
+    stage.proxy.plan("poll", [gap])
+    await worker.consume("gap", group=stage.name)
+    assert not stage.proxy.seen["ack"]

@@ -1,0 +1,109 @@
+"""Starts real nodes on loopback, and asks them directly."""
+
+import asyncio
+import json
+import os
+import random
+import socket
+import subprocess
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+import wire
+
+started = []
+
+
+async def start(command: list, environment: dict | None = None) -> asyncio.subprocess.Process:
+    inherited = {name: it for name, it in os.environ.items() if not name.startswith("SLUICE_")}
+    process = await asyncio.create_subprocess_exec(
+        *command, env=inherited | (environment or {}), stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    )
+    started.append(process)
+    return process
+
+
+async def kill(process: asyncio.subprocess.Process) -> None:
+    if process.returncode is None:
+        with suppress(ProcessLookupError):
+            os.kill(process.pid, 9)
+    await process.wait()
+
+
+async def output(command: list, environment: dict | None = None) -> str:
+    process = await start(command, environment)
+    text = (await process.communicate())[0].decode()
+    assert process.returncode == 0, f"{command} has failed: {text}"
+    return text
+
+
+async def until(condition: Callable[[], object]) -> None:
+    while not condition():
+        await asyncio.sleep(0.05)
+
+
+class Node:
+    async def start(self, sluice: str, data: Path, *flags: str) -> "Node":
+        ports = [f"--{port}listen=127.0.0.1:0" for port in ("", "http-", "redis-", "ops-")]
+        small = ["--net-threads=1", "--adapter-threads=1", "--records-expected=1000"]
+        patient = ["--adapter-deadline=30s", "--disk-free-min=0", "--clock-sync-wait=0s"]
+        self.sluice = sluice
+        serve = [sluice, "serve", "--json", "--log-filter=error", f"--data={data}"]
+        self.process = await start([*serve, *ports, *small, *patient, *flags])
+        ready = json.loads(await self.process.stdout.readline())
+        self.http, self.native = ready["http"], ready["url"].split("://")[1]
+        return self
+
+    async def ask(self, method: str, path: str, **body: object) -> dict:
+        while True:
+            response = await wire.Http(self.http).exchange(wire.request(method, path, body))
+            if not response.startswith(b"HTTP/1.1 503"):
+                assert response.startswith(b"HTTP/1.1 200"), response
+                return wire.document(response)
+            await asyncio.sleep(0.05)
+
+    async def command(self, *words: str) -> dict:
+        server = [f"--server={self.native}", "--deadline=60s", "--json"]
+        return json.loads(await output([self.sluice, *words, *server]))
+
+
+async def start_cluster(sluice: str, folder: Path) -> list[Node]:
+    # Nodes must know their peer ports before they start. No other program uses such an address.
+    network, peers = f"127.{random.randrange(1, 255)}.{random.randrange(256)}", []
+    for host in (1, 2, 3):
+        with socket.create_server((f"{network}.{host}", 0)) as free:
+            peers.append("{}:{}".format(*free.getsockname()))
+    secret = folder / "secret"
+    secret.touch(0o600)
+    secret.write_text(os.urandom(32).hex())
+    flags = [f"--peer-list={','.join(peers)}", f"--peer-secret-file={secret}"]
+    return await asyncio.gather(
+        *(Node().start(sluice, folder / peer, f"--peer-listen={peer}", *flags) for peer in peers)
+    )
+
+
+async def kill_leader(nodes: list[Node]) -> None:
+    while True:
+        for node in nodes:
+            if await wire.Native(node.native).is_leader():
+                nodes.remove(node)
+                return await kill(node.process)
+        await asyncio.sleep(0.05)
+
+
+async def start_secure(sluice: str, folder: Path) -> Node:
+    """A node with TLS, and with an account for each of two roles."""
+    node, accounts = Node(), folder / "accounts.toml"
+    node.tokens = {}
+    for role in ("buy", "operate"):
+        add = [sluice, "account", "add", role, f"--role={role}", f"--file={accounts}", "--json"]
+        node.tokens[role] = json.loads(await output(add))["token"]
+    for name in ("tls", "stranger"):
+        await output([sluice, "certificates", folder / name, "--host=127.0.0.1", "--json"])
+    node.ca_file, node.wrong_ca_file = f"{folder}/tls/ca.pem", f"{folder}/stranger/ca.pem"
+    (folder / "token").touch(0o600)
+    (folder / "token").write_text(node.tokens["operate"])
+    node.login = [f"--trust={node.ca_file}", f"--token-file={folder}/token"]
+    tls = [f"--tls-certificate={folder}/tls/node.pem", f"--tls-key={folder}/tls/node.key"]
+    return await node.start(sluice, folder / "secure", f"--accounts={accounts}", *tls)

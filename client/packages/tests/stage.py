@@ -1,0 +1,124 @@
+"""What one scenario has for one client: nodes, a proxy, and a product with 10 units."""
+
+import asyncio
+import itertools
+from collections.abc import Callable
+from functools import partial
+from urllib.parse import quote
+
+import wire
+from driver import Driver
+from proxy import Proxy
+from servers import Node, kill_leader
+
+SCENARIOS = {}
+NUMBERS = itertools.count()
+PATIENT_MS = 60_000
+
+
+def scenario(http_only: bool = False, nodes: str = "single") -> Callable:
+    """`http_only` is for faults that the native protocol cannot have."""
+
+    def register(function: Callable) -> Callable:
+        function.http_only, function.nodes = http_only, nodes
+        SCENARIOS[function.__name__] = function
+        return function
+
+    return register
+
+
+class TooSlow(Exception):
+    """A short timeout ended before its fault happened. The scenario runs again with a longer one."""
+
+
+class Crash:
+    """Kills the leader once, when all scenarios on the cluster are ready for it or have ended."""
+
+    def __init__(self, nodes: list[Node], scenarios: int) -> None:
+        self._nodes, self._scenarios = nodes, scenarios
+        self._ready, self._done = set(), asyncio.Event()
+
+    async def __call__(self, stage: "Stage") -> None:
+        if stage not in self._ready:
+            self._ready.add(stage)
+            if len(self._ready) == self._scenarios:
+                await kill_leader(self._nodes)
+                self._done.set()
+        await self._done.wait()
+
+
+def outcome(reply: dict) -> str:
+    """The status, or the error, or both as in `rejected:invalid`."""
+    return ":".join(reply[name] for name in ("error", "status") if name in reply)
+
+
+def expect(reply: dict, *outcomes: str) -> dict:
+    assert outcome(reply) in outcomes, f"expected {' or '.join(outcomes)}, got {reply}"
+    return reply
+
+
+class Client:
+    """Each attribute is a call. Its positional arguments are the outcomes that it may have."""
+
+    def __init__(self, driver: Driver, product: str) -> None:
+        self.driver, self.name = driver, f"client-{next(NUMBERS)}"
+        self.events = driver.events[self.name]
+        self.reserve = partial(self.call, "reserve", product=product, user="ada")
+
+    def __getattr__(self, call: str) -> Callable:
+        return partial(self.call, call)
+
+    async def call(self, call: str, *outcomes: str, ok: bool | None = None, **fields: object) -> dict:
+        reply = await self.driver.call(self.name, call, **fields)
+        # Rust has an enum for each call instead.
+        assert ok is None or self.driver.is_native or reply.get("ok") == ok, reply
+        return expect(reply, *outcomes) if outcomes else reply
+
+
+class Stage:
+    def __init__(self, driver: Driver, nodes: list[Node], crash: Crash, short_ms: int) -> None:
+        self.driver, self.nodes, self.short_ms = driver, nodes, short_ms
+        self.crash_leader = partial(crash, self)
+        # Also the name of its sale, its group and its order.
+        self.name = f"case-{next(NUMBERS)}"
+        self.clients, self.proxy = [], Proxy()
+
+    async def start(self) -> None:
+        is_native = self.driver.is_native
+        ports = [wire.Native(it.native) if is_native else wire.Http(it.http) for it in self.nodes]
+        await self.proxy.start((ports * 3)[:3])
+        if self.nodes[0].http.startswith("http:"):
+            await self.put(self.name)
+
+    async def client(self, **settings: object) -> Client:
+        times = dict.fromkeys(["timeout_ms", "attempt_timeout_ms", "resolve_timeout_ms"], PATIENT_MS)
+        client = Client(self.driver, self.name)
+        await client.open("", **{"nodes": self.proxy.urls, **times, **settings})
+        self.clients.append(client)
+        return client
+
+    async def hasty_client(self, **settings: object) -> Client:
+        return await self.client(timeout_ms=self.short_ms, **settings)
+
+    def must_have_seen(self, kind: str) -> None:
+        if not self.proxy.seen[kind]:
+            raise TooSlow
+
+    def items(self, quantity: int, product: str | None = None) -> list[dict]:
+        return [{"product": product or self.name, "quantity": quantity}]
+
+    async def ask(self, method: str, path: str, **body: object) -> dict:
+        return await self.nodes[0].ask(method, path, **body)
+
+    async def put(self, product: str, stock: int = 10) -> str:
+        await self.ask("PUT", f"products/{quote(product, safe='')}", stock=stock)
+        return product
+
+    async def stock(self, held: int = 0, sold: int = 0, product: str | None = None) -> dict:
+        """Lets all delayed requests arrive, and then checks the units on the server."""
+        await self.proxy.release()
+        async with self.proxy.losing:
+            found = await self.ask("GET", f"products/{quote(product or self.name, safe='')}")
+        has = int(found["held"]), int(found["sold"])
+        assert has == (held, sold), f"wrong stock: held and sold are {has}, not {held, sold}"
+        return found

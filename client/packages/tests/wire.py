@@ -1,0 +1,85 @@
+"""Enough of HTTP and of the native protocol to tell requests apart, and to pass them on."""
+
+import asyncio
+import json
+import re
+import struct
+import zlib
+from contextlib import closing
+
+# A `take` is a reserve, a basket, a change or a return.
+TAKES = dict.fromkeys([0x10, 0x16, 0x17, 0x1A, 0x1B, 0x2A], "take")
+KINDS = {0x01: "hello", 0x11: "confirm", 0x12: "cancel", 0x13: "resolve", 0x39: "ack"} | TAKES
+
+
+class Port:
+    def __init__(self, address: str) -> None:
+        self.address = address.removeprefix("http://").split(":")
+
+    async def send(self, *messages: bytes) -> bytes:
+        """Uses a new connection, so that a message can outlive that of its client."""
+        reader, writer = await asyncio.open_connection(*self.address)
+        with closing(writer):
+            for message in messages:
+                writer.write(message)
+                reply = await self.read(reader)
+            return reply
+
+
+class Http(Port):
+    exchange = Port.send
+
+    async def read(self, reader: asyncio.StreamReader) -> bytes:
+        head = await reader.readuntil(b"\r\n\r\n")
+        length = re.search(rb"(?i)\ncontent-length: *(\d+)", head)
+        return head + await reader.readexactly(int(length[1]) if length else 0)
+
+    def kind(self, message: bytes) -> str:
+        if message.startswith(b"GET"):
+            return "read"
+        word = message.split()[1].decode().split("?")[0].split("/")[-1]
+        return "take" if word in ("reservations", "baskets", "items", "returns") else word
+
+
+class Native(Port):
+    async def read(self, reader: asyncio.StreamReader) -> bytes:
+        header = await reader.readexactly(32)
+        return header + await reader.readexactly(int.from_bytes(header[4:8], "little"))
+
+    def kind(self, message: bytes) -> str:
+        return KINDS.get(message[8], "other")
+
+    async def exchange(self, message: bytes) -> bytes:
+        if self.kind(message) != "hello":
+            return await self.send(self.hello, message)
+        self.hello = message
+        welcome = (await self.send(message))[32:88]
+        # With the address of the leader, the client would go around the proxies.
+        return frame(0x81, welcome[:1] + b"\0" + welcome[2:])
+
+    async def is_leader(self) -> bool:
+        welcome = (await self.send(frame(0x01, bytes([1, 1]) + bytes(6))))[32:]
+        return welcome[32:40] == welcome[40:48]
+
+
+def frame(kind: int, body: bytes) -> bytes:
+    header = struct.pack("<4sIB19x", b"SLC1", len(body), kind)
+    return header + struct.pack("<I", zlib.crc32(header + body)) + body
+
+
+def message(start: str, body: str) -> bytes:
+    head = f"{start}\r\nContent-Type: application/json\r\nContent-Length: {len(body)}"
+    return f"{head}\r\n\r\n{body}".encode()
+
+
+def request(method: str, path: str, body: dict) -> bytes:
+    start = f"{method} /v1/{path} HTTP/1.1\r\nHost: localhost"
+    return message(start, "" if method == "GET" else json.dumps(body))
+
+
+def response(status: int, body: dict | str) -> bytes:
+    return message(f"HTTP/1.1 {status} Proxy", body if isinstance(body, str) else json.dumps(body))
+
+
+def document(response: bytes) -> dict:
+    return json.loads(response.split(b"\r\n\r\n", 1)[1])

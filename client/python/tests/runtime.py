@@ -1,0 +1,137 @@
+"""What only Python has: forks, event loops, cancelled tasks and pickles. It needs SLUICE_NODES."""
+
+import asyncio
+import http.client
+import json
+import os
+import pickle
+import random
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from importlib import resources
+
+import sluice
+
+URL = os.environ["SLUICE_NODES"]
+ADDRESS = URL.removeprefix("http://")
+PATIENT = {"timeout": 60, "attempt_timeout": 60}
+
+
+def ask(method: str, path: str, **body: object) -> dict:
+    with closing(http.client.HTTPConnection(ADDRESS)) as connection:
+        headers = {"Content-Type": "application/json"}
+        connection.request(method, f"/v1/{path}", json.dumps(body) if body else None, headers)
+        return json.load(connection.getresponse())
+
+
+class Runtime(unittest.TestCase):
+    def setUp(self) -> None:
+        self.product = self.id()
+        self.created = ask("PUT", f"products/{self.product}", stock=10_000)["sequence"]
+        self.client = self.enterContext(sluice.Client(URL, **PATIENT))
+
+    def held(self) -> int:
+        return int(ask("GET", f"products/{self.product}")["held"])
+
+    def test_forks_and_threads_share_no_id_and_no_connection(self) -> None:
+        def buy(_: int) -> None:
+            random.seed(1)
+            hold = self.client.reserve(self.product, "ada")
+            self.assertEqual(self.client.resolve(hold.id).sequence, hold.sequence)
+
+        def buy_in_threads() -> None:
+            with ThreadPoolExecutor(5) as threads:
+                list(threads.map(buy, range(50)))
+
+        buy_in_threads()
+        children = []
+        for _ in range(3):
+            children.append(os.fork())
+            if children[-1] == 0:
+                try:
+                    buy_in_threads()
+                    self.client.close()
+                    os._exit(0)
+                finally:
+                    os._exit(1)
+        buy_in_threads()
+        self.assertEqual([os.waitpid(child, 0)[1] for child in children], [0, 0, 0])
+        self.assertEqual(self.held(), 250)
+
+    def test_one_client_serves_several_loops_with_few_connections(self) -> None:
+        client = sluice.AsyncClient(URL, **PATIENT)
+
+        async def rush() -> None:
+            async with client:
+                await asyncio.gather(*(client.reserve(self.product, user) for user in range(400)))
+                self.assertLess(len(os.listdir("/proc/self/fd")), 300)
+
+        with ThreadPoolExecutor(2) as threads:
+            list(threads.map(asyncio.run, [rush(), rush()]))
+        self.assertEqual(self.held(), 800)
+
+    def test_a_cancelled_task_leaves_no_hold(self) -> None:
+        async def swallow_reply(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            replies, node = await asyncio.open_connection(*ADDRESS.split(":"))
+            with closing(node), closing(writer):
+                node.write(await reader.readuntil(b"}"))
+                if b"cancelled" in (reply := await replies.readuntil(b"}")):
+                    writer.write(reply)
+                else:
+                    await reader.read()
+
+        async def cancel() -> None:
+            async with await asyncio.start_server(swallow_reply, "127.0.0.1", 0) as proxy:
+                url = f"http://127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
+                async with sluice.AsyncClient(url, **PATIENT) as client:
+                    task = asyncio.create_task(client.reserve(self.product, "ada"))
+                    while not self.held():
+                        await asyncio.sleep(0.02)
+                    task.cancel()
+                    while self.held():
+                        await asyncio.sleep(0.02)
+
+        asyncio.run(cancel())
+
+    def test_an_async_handler_of_the_plain_client_loses_no_event(self) -> None:
+        class Awaitable:
+            def __await__(self) -> object:
+                yield
+
+        ask("PUT", "groups/runtime", start_after=self.created, kinds=["reserved"])
+        hold, stop, events = self.client.reserve(self.product, 2**64 - 1), threading.Event(), []
+        with self.assertRaisesRegex(TypeError, "AsyncClient"):
+            self.client.consume("runtime", lambda _: Awaitable())
+        self.client.consume("runtime", lambda event: (events.append(event), stop.set()), stop=stop)
+        found = [(event.id, event.user, event.quantity) for event in events]
+        self.assertEqual(found, [(hold.id, str(2**64 - 1), 1)])
+
+    def test_a_refusal_is_false_and_typed(self) -> None:
+        refusal = self.client.basket("ada", {self.product: 10_001})
+        self.assertFalse(refusal)
+        self.assertEqual(refusal.failed_items[0].free, 10_000)
+        self.assertTrue((resources.files(sluice) / "py.typed").is_file())
+
+    def test_errors_survive_a_pickle(self) -> None:
+        with self.assertRaisesRegex(sluice.Rejected, "quantity") as rejected:
+            self.client.reserve(self.product, "ada", -1)
+        for error in (rejected.exception, sluice.OutcomeUnknown("lost", "A-1"), sluice.Gap(1, 2)):
+            self.assertEqual(vars(pickle.loads(pickle.dumps(error))), vars(error))
+
+    def test_bad_settings_name_their_cause(self) -> None:
+        for cause, settings in {
+            "empty": {"nodes": []},
+            "HTTP port": {"nodes": f"sluice://{ADDRESS}"},
+            "password": {"nodes": f"http://shop:secret@{ADDRESS}"},
+            "token": {"token": "a\r\nb"},
+            "timeout": {"timeout": 0},
+            "https": {"ca_file": "ca.pem"},
+            "none.pem": {"nodes": f"https://{ADDRESS}", "ca_file": "none.pem"},
+        }.items():
+            with self.assertRaisesRegex(ValueError, cause):
+                sluice.Client(**{"nodes": URL, **settings})
+
+
+unittest.main()
