@@ -29,7 +29,7 @@ const POLL: Duration = Duration::from_millis(20);
 struct Hosts {
     dir: tempfile::TempDir,
     /// The first three bytes of the loopback addresses. They replace `10.0.0.` on the page. They
-    /// depend on the process id, so that tests can run at the same time.
+    /// are random, so that tests can run at the same time.
     network: String,
     serving: [Option<Child>; HOSTS],
 }
@@ -38,8 +38,8 @@ impl Hosts {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         (1..=HOSTS).for_each(|host| fs::create_dir(dir.path().join(host.to_string())).unwrap());
-        let process = std::process::id();
-        let network = format!("127.{}.{}.", 1 + process / 256 % 254, process % 256);
+        let [second, third, ..] = getrandom::u32().unwrap().to_le_bytes();
+        let network = format!("127.{}.{third}.", second.max(1));
         Self { dir, network, serving: [const { None }; HOSTS] }
     }
 
