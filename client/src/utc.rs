@@ -15,8 +15,26 @@ impl fmt::Display for Utc {
         let time = seconds.and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok());
         let Some(time) = time else { return write!(f, "{} ms after 1970", self.0) };
         let (hour, minute, second) = time.to_hms();
-        let (date, ms) = (time.date(), self.0 % 1000);
-        write!(f, "{date}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z")
+        let (year, month, day) = time.to_calendar_date();
+        // Each event has a time, and `write!` is slow with padded numbers.
+        let mut text = *b"0000-00-00T00:00:00.000Z";
+        let (year, ms) = (year as u16, (self.0 % 1000) as u16);
+        let pairs = [
+            (year / 100) as u8,
+            (year % 100) as u8,
+            month.into(),
+            day,
+            hour,
+            minute,
+            second,
+            (ms / 10) as u8,
+        ];
+        for (at, pair) in [0, 2, 5, 8, 11, 14, 17, 20].into_iter().zip(pairs) {
+            text[at] += pair / 10;
+            text[at + 1] += pair % 10;
+        }
+        text[22] += (ms % 10) as u8;
+        f.write_str(str::from_utf8(&text).expect("digits are UTF-8"))
     }
 }
 
