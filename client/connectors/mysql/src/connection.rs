@@ -19,6 +19,9 @@ const SESSION: [&str; 3] = [
 /// statements cost the server more for each row, and shorter ones need more round trips.
 const STATEMENT_BYTES_MAX: usize = 48 << 10;
 
+/// Rows, and the function that writes the values of one as a list of literals.
+pub(crate) type RowSource<'a, T> = (&'a [T], &'a (dyn Fn(&T) -> String + Sync));
+
 /// A connection to MySQL or MariaDB, with a strict `sql_mode`, utf8mb4 and `READ COMMITTED`.
 pub struct MysqlConnection {
     driver: Conn,
@@ -53,21 +56,31 @@ impl MysqlConnection {
     }
 
     /// Runs `{start} VALUES (row), (row) {end}` in as many statements as their length requires.
-    pub(crate) async fn insert(
+    pub(crate) async fn insert<T: Sync>(
         &mut self,
         start: &str,
-        rows: &[String],
+        (rows, literals): RowSource<'_, T>,
         end: &str,
     ) -> Result<(), MysqlError> {
-        let mut rows = rows.iter().peekable();
-        while let Some(first) = rows.next() {
-            let mut sql = format!("{start} VALUES ({first})");
-            let room = self.statement_bytes_max.saturating_sub(end.len());
-            while let Some(row) = rows.next_if(|row| sql.len() + row.len() < room) {
-                sql.extend([",(", row, ")"]);
+        let room = self.statement_bytes_max.saturating_sub(end.len());
+        let mut taken = 0;
+        let mut next_statement = || {
+            let mut rest = rows[taken..].iter().map(literals);
+            let mut sql = format!("{start} VALUES ({})", rest.next()?);
+            taken += 1;
+            while let Some(row) = rest.next().filter(|row| sql.len() + row.len() < room) {
+                sql.extend([",(", &row, ")"]);
+                taken += 1;
             }
-            sql.extend([" ", end]);
-            self.execute(&sql).await?;
+            Some(sql + " " + end)
+        };
+        let mut statement = next_statement();
+        while let Some(sql) = statement {
+            // The next statement is made while the server runs this one.
+            let (result, next) =
+                tokio::join!(biased; self.execute(&sql), async { next_statement() });
+            result?;
+            statement = next;
         }
         Ok(())
     }

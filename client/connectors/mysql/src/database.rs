@@ -157,7 +157,7 @@ impl<H: MysqlHandler> DatabaseTransaction for MysqlStatements<'_, H> {
         let rows: Vec<_> = after.iter().enumerate().map(row).collect();
         let insert =
             "INSERT INTO sluice_cursors (group_name, `partition`, began_after, done_through)";
-        Box::pin(async move { Ok(self.db.insert(insert, &rows, KEEP).await?) })
+        Box::pin(async move { Ok(self.db.insert(insert, (&rows, &String::clone), KEEP).await?) })
     }
 
     fn lock_cursors<'a>(&'a mut self, partitions: &'a [usize]) -> Statements<'a, Vec<CursorRow>> {

@@ -70,7 +70,7 @@ impl MysqlOrders {
         let row = |(order, texts): &(Order, &Texts)| rows::order(order) + "," + &rows::texts(texts);
         let rows: Vec<_> = orders.iter().map(row).collect();
         let columns = format!("{COLUMNS}, {TEXT_COLUMNS}");
-        upsert(db, &self.orders, &columns, &rows, overwrite(&columns)).await
+        upsert(db, &self.orders, &columns, (&rows, &String::clone), overwrite(&columns)).await
     }
 
     /// Writes these returns. A row with the same sequence is replaced.
@@ -79,9 +79,9 @@ impl MysqlOrders {
         db: &mut MysqlConnection,
         lines: &[StatementReturn],
     ) -> Result<(), MysqlError> {
-        let rows: Vec<_> = lines.iter().map(rows::returned_item).collect();
         let columns = tables::RETURNS.column_names();
-        upsert(db, &self.returns, &columns, &rows, overwrite(&columns)).await
+        upsert(db, &self.returns, &columns, (lines, &rows::returned_item), overwrite(&columns))
+            .await
     }
 
     async fn write(
@@ -112,12 +112,11 @@ impl MysqlOrders {
         ] {
             // InnoDB is faster in the order of the key. Two uses of one id keep their order.
             orders.sort_by_key(|order| order.reservation);
-            let rows: Vec<_> = orders.iter().map(row).collect();
-            upsert(db, &self.orders, &columns.join(", "), &rows, merge).await?;
+            upsert(db, &self.orders, &columns.join(", "), (&orders, &row), merge).await?;
         }
         let counts: Vec<_> = named.iter().filter_map(rows::count).collect();
         let columns = tables::COUNTS.column_names();
-        upsert(db, &self.counts, &columns, &counts, overwrite(&columns)).await?;
+        upsert(db, &self.counts, &columns, (&counts, &String::clone), overwrite(&columns)).await?;
         self.write_returns(db, &fold::returned_items(named)).await
     }
 }

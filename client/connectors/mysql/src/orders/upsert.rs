@@ -6,7 +6,7 @@
 
 use sluice_sink::orders::{CAUSE_REUSED_ID, REUSED_ID, RowMerge};
 
-use crate::connection::MysqlConnection;
+use crate::connection::{MysqlConnection, RowSource};
 use crate::error::MysqlError;
 
 const CANNOT_BE_NULL: u16 = 1048;
@@ -15,11 +15,11 @@ const TOO_LONG: u16 = 1406;
 
 /// Inserts rows, or changes the stored ones as `merge` says. The first column is the primary key.
 /// Only the table of orders can have a condition other than `TRUE`.
-pub(super) async fn upsert(
+pub(super) async fn upsert<T: Sync>(
     db: &mut MysqlConnection,
     table: &str,
     columns: &str,
-    rows: &[String],
+    rows: RowSource<'_, T>,
     RowMerge { assignments, condition }: RowMerge,
 ) -> Result<(), MysqlError> {
     let key = columns.split(',').next().unwrap_or_default();
