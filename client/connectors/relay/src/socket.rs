@@ -71,11 +71,15 @@ impl DestinationTls {
     }
 
     pub(crate) fn read(&self) -> Result<Arc<ClientConfig>, SocketError> {
+        Ok(Arc::new(self.config()?))
+    }
+
+    pub(crate) fn config(&self) -> Result<ClientConfig, CertificateFileError> {
         let authorities = match &self.authorities {
             Some(path) => read_authorities(path)?,
             None => system_authorities(),
         };
-        Ok(Arc::new(client_config(authorities, self.client_certificate.as_ref())?))
+        client_config(authorities, self.client_certificate.as_ref())
     }
 }
 

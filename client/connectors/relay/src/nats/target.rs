@@ -9,10 +9,10 @@ use std::path::PathBuf;
 use async_nats::ServerAddr;
 use async_nats::rustls::ClientConfig;
 use percent_encoding::percent_decode_str;
-use sluice_client::certificates::{
-    CertificateFileError, ClientCertificate, client_config, read_authorities, system_authorities,
-};
+use sluice_client::certificates::CertificateFileError;
 use thiserror::Error;
+
+use crate::socket::DestinationTls;
 
 /// The servers to connect to. Create it with [`Self::parse`], and add a credentials file with
 /// [`Self::credentials`].
@@ -24,9 +24,7 @@ use thiserror::Error;
 pub struct NatsTarget {
     pub(super) servers: Vec<ServerAddr>,
     pub(super) credentials: Option<PathBuf>,
-    /// The file of the trusted authorities. `None` trusts those of the operating system.
-    authorities: Option<PathBuf>,
-    client_certificate: Option<ClientCertificate>,
+    tls: DestinationTls,
 }
 
 /// Why a text is not a valid target.
@@ -58,7 +56,7 @@ impl NatsTarget {
             let default_scheme = servers.first().map_or("nats", ServerAddr::scheme);
             servers.push(parse_address(part, default_scheme)?);
         }
-        Ok(Self { servers, credentials: None, authorities: None, client_certificate: None })
+        Ok(Self { servers, credentials: None, tls: DestinationTls::default() })
     }
 
     /// Logs in with this credentials file, as `nsc` generates it.
@@ -72,7 +70,7 @@ impl NatsTarget {
     /// to trust those of the operating system.
     #[must_use]
     pub fn trust(mut self, path: impl Into<PathBuf>) -> Self {
-        self.authorities = Some(path.into());
+        self.tls = self.tls.trust(path);
         self
     }
 
@@ -83,23 +81,18 @@ impl NatsTarget {
         certificate: impl Into<PathBuf>,
         key: impl Into<PathBuf>,
     ) -> Self {
-        let (certificate, key) = (certificate.into(), key.into());
-        self.client_certificate = Some(ClientCertificate { certificate, key });
+        self.tls = self.tls.client_certificate(certificate, key);
         self
     }
 
     pub(super) fn has_certificate_files(&self) -> bool {
-        self.authorities.is_some() || self.client_certificate.is_some()
+        self.tls != DestinationTls::default()
     }
 
     /// Reads the certificate files. `async-nats` could read them too, but it panics if the program
     /// contains two crypto providers and has not chosen one.
     pub(super) fn tls_config(&self) -> Result<ClientConfig, CertificateFileError> {
-        let authorities = match &self.authorities {
-            Some(path) => read_authorities(path)?,
-            None => system_authorities(),
-        };
-        client_config(authorities, self.client_certificate.as_ref())
+        self.tls.config()
     }
 
     /// Returns the user and password of this server, or else those of the first address that has
