@@ -19,7 +19,14 @@ pub fn event_json(event: &EventView) -> Json {
 
 /// The JSON text of an event of any kind.
 pub(crate) fn event_json_text(event: &Event, texts: &Texts) -> String {
-    serde_json::to_string(&EventJson::new(event, texts)).expect("an event has a JSON form")
+    let mut json = Vec::with_capacity(512);
+    write_event_json(event, texts, &mut json);
+    String::from_utf8(json).expect("JSON is UTF-8")
+}
+
+/// Appends the same text to a buffer.
+pub(crate) fn write_event_json(event: &Event, texts: &Texts, buffer: &mut Vec<u8>) {
+    serde_json::to_writer(buffer, &EventJson::new(event, texts)).expect("an event has a JSON form");
 }
 
 #[cfg(test)]

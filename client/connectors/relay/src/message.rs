@@ -83,15 +83,23 @@ impl TrueMessage {
     /// The names and values of the headers that the message has in RabbitMQ and Kafka.
     pub fn headers(&self, source: &str) -> Vec<(&'static str, String)> {
         let mut headers = Vec::with_capacity(6);
-        headers.push(("Sluice-Source", source.to_owned()));
-        headers.push(("Sluice-Sequence", self.sequence().to_string()));
-        headers.push(("Sluice-Kind", self.kind_name().to_owned()));
-        if let Some(event) = &self.event {
-            headers.push(("Sluice-Index", event.index.to_string()));
-            headers.push(("Sluice-Time", event.time_ms.to_string()));
-        }
-        headers.extend(self.texts.traceparent().map(|trace| ("traceparent", trace.to_string())));
+        self.visit_headers(source, |name, value| headers.push((name, value.to_owned())));
         headers
+    }
+
+    /// The same without an allocation for each value.
+    pub(crate) fn visit_headers(&self, source: &str, mut visit: impl FnMut(&'static str, &str)) {
+        let mut digits = itoa::Buffer::new();
+        visit("Sluice-Source", source);
+        visit("Sluice-Sequence", digits.format(self.sequence()));
+        visit("Sluice-Kind", self.kind_name());
+        if let Some(event) = &self.event {
+            visit("Sluice-Index", digits.format(event.index));
+            visit("Sluice-Time", digits.format(event.time_ms));
+        }
+        if let Some(trace) = self.texts.traceparent() {
+            visit("traceparent", &trace.to_string());
+        }
     }
 }
 

@@ -1,22 +1,18 @@
 //! [`KafkaDestination`]: encodes messages for the worker, and starts a new worker after an error.
 
 use std::sync::mpsc::{Sender, channel};
-use std::{fmt, mem, thread};
+use std::{fmt, thread};
 
-use rdkafka::message::{Header, OwnedHeaders};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::error::KafkaError;
+use super::records::{JOB_RECORDS_MAX, KafkaRecords};
 use super::target::{KafkaTarget, is_plain_name};
 use super::topics::TopicNames;
-use super::transactions::KafkaRecord;
 use super::worker::{KafkaJob, KafkaProgress, KafkaWorker, TRANSACTION_RECORDS_MAX};
 use crate::destination::{Destination, DestinationError};
-use crate::message::{Message, PayloadFormat, TrueMessage};
+use crate::message::{Message, TrueMessage};
 use crate::setting::{SettingError, check_source};
-
-/// The worker gets up to this many records at once, so that it wakes less often.
-const JOB_RECORDS_MAX: usize = 256;
 
 /// A [`Destination`] that publishes to one Kafka topic. Pass it to [`crate::Relay::new`].
 pub struct KafkaDestination {
@@ -31,7 +27,7 @@ struct WorkerLink {
     jobs: Sender<KafkaJob>,
     progress: UnboundedReceiver<Result<KafkaProgress, KafkaError>>,
     stage: WorkerStage,
-    unsent: Vec<KafkaRecord>,
+    unsent: KafkaRecords,
     outstanding: usize,
 }
 
@@ -119,7 +115,7 @@ impl Destination for KafkaDestination {
         };
         link.stage = WorkerStage::Publishing;
         link.outstanding += 1;
-        link.unsent.push(encode(message, &self.worker.names.source));
+        link.unsent.push(message);
         if link.unsent.len() == JOB_RECORDS_MAX {
             link.flush();
         }
@@ -168,13 +164,19 @@ impl WorkerLink {
                 let _ = sender.send(Err(error));
             }
         });
-        Self { jobs, progress, stage: WorkerStage::Connected, unsent: Vec::new(), outstanding: 0 }
+        Self {
+            jobs,
+            progress,
+            stage: WorkerStage::Connected,
+            unsent: KafkaRecords::default(),
+            outstanding: 0,
+        }
     }
 
     fn flush(&mut self) {
-        if !self.unsent.is_empty() {
+        if self.unsent.len() > 0 {
             // If the worker has ended, `receive` says why.
-            let _ = self.jobs.send(KafkaJob::Records(mem::take(&mut self.unsent)));
+            let _ = self.jobs.send(KafkaJob::Records(self.unsent.take()));
         }
     }
 
@@ -182,20 +184,4 @@ impl WorkerLink {
         let ended = || Err(KafkaError::Interrupted("the producer has ended".to_owned()));
         self.progress.recv().await.unwrap_or_else(ended)
     }
-}
-
-fn encode(message: &TrueMessage, source: &str) -> KafkaRecord {
-    let pairs = message.headers(source);
-    let mut headers = OwnedHeaders::new_with_capacity(pairs.len());
-    for (key, value) in &pairs {
-        headers = headers.insert(Header { key, value: Some(value) });
-    }
-    let (first_sequence, key) = match message.stand_in() {
-        Message::Event(event) => {
-            (event.sequence, Some(message.texts().product_key(event.product).to_string()))
-        }
-        Message::Gap { from, .. } => (*from, None),
-    };
-    let payload = PayloadFormat::Json.encode_true(message);
-    KafkaRecord { first_sequence, sequence: message.sequence(), key, headers, payload }
 }

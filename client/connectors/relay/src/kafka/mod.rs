@@ -24,6 +24,7 @@
 mod destination;
 mod error;
 mod position;
+mod records;
 mod reports;
 mod target;
 mod topic_reader;

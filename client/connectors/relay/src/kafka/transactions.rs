@@ -4,33 +4,22 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use rdkafka::ClientConfig;
 use rdkafka::error::{KafkaError as LibraryError, RDKafkaErrorCode as Code};
-use rdkafka::message::OwnedHeaders;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 
 use super::error::KafkaError;
 use super::position::{TopicPosition, partition_of_key};
+use super::records::KafkaRecord;
 use super::reports::{ANSWER_TIMEOUT, ClientReports};
 use super::topics::TopicNames;
+use crate::message::Message;
 
 /// How long the open transaction of a dead relay blocks consumers, if no other relay starts.
 const TRANSACTION_TIMEOUT_MS: &str = "30000";
 
 /// The pause between two looks at the delivery reports. The crate's `flush` pauses for 100 ms.
 const REPORT_PAUSE: Duration = Duration::from_micros(500);
-
-/// An encoded event or gap.
-pub(super) struct KafkaRecord {
-    /// It differs from `sequence` only for a gap.
-    pub(super) first_sequence: u64,
-    pub(super) sequence: u64,
-    /// The product. A gap has none, and goes to each partition.
-    pub(super) key: Option<String>,
-    pub(super) headers: OwnedHeaders,
-    pub(super) payload: Bytes,
-}
 
 /// Call `begin`, `send` for each record, and `commit`, all with the same position.
 pub(super) struct TransactionWriter {
@@ -82,23 +71,25 @@ impl TransactionWriter {
     pub(super) fn send(
         &mut self,
         position: &mut TopicPosition,
-        record: KafkaRecord,
+        record: &KafkaRecord<'_>,
     ) -> Result<(), KafkaError> {
-        let KafkaRecord { first_sequence, sequence, key, headers, payload } = record;
+        let (first_sequence, sequence) = match *record.message.stand_in() {
+            Message::Event(event) => (event.sequence, event.sequence),
+            Message::Gap { from, to } => (from, to),
+        };
         position.after = position.after.min(first_sequence.saturating_sub(1));
         position.sequence = sequence;
         let count = position.ends.len();
-        let partition = key.as_ref().map(|key| partition_of_key(key.as_bytes(), count));
-        let partitions = partition.map_or(0..count, |at| at..at + 1);
-        for (headers, at) in std::iter::repeat_n(headers, partitions.len()).zip(partitions) {
+        let partition = record.key.map(|key| partition_of_key(key, count));
+        for at in partition.map_or(0..count, |at| at..at + 1) {
             if position.ends[at].sequence >= sequence {
                 continue;
             }
             position.ends[at].sequence = sequence;
-            let mut record = BaseRecord::with_opaque_to(&self.names.events, sequence as usize);
-            record.key = key.as_deref();
-            let record = record.partition(at as i32).payload(&payload[..]).headers(headers);
-            self.producer.send(record).map_err(|(error, _)| self.first_cause(error.into()))?;
+            let mut sent = BaseRecord::with_opaque_to(&self.names.events, sequence as usize);
+            (sent.key, sent.headers) = (record.key, record.headers(&self.names.source));
+            let sent = sent.partition(at as i32).payload(record.payload);
+            self.producer.send(sent).map_err(|(error, _)| self.first_cause(error.into()))?;
             self.unreported += 1;
         }
         Ok(())

@@ -11,10 +11,11 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use super::error::KafkaError;
 use super::position::TopicPosition;
+use super::records::KafkaRecords;
 use super::target::KafkaTarget;
 use super::topic_reader::TopicReader;
 use super::topics::{TopicNames, check_settings};
-use super::transactions::{KafkaRecord, TransactionWriter};
+use super::transactions::TransactionWriter;
 
 /// The most records in a transaction. More would spread the round trips of a commit further, and
 /// need more memory.
@@ -40,7 +41,7 @@ pub(super) enum KafkaJob {
     StandBy,
     /// Fences other relays, and finds the position. Only records may follow.
     Claim,
-    Records(Vec<KafkaRecord>),
+    Records(KafkaRecords),
 }
 
 #[derive(Debug)]
@@ -81,7 +82,7 @@ impl KafkaWorker {
             let _ = progress.send(Ok(KafkaProgress::Connected));
         }
         let (mut writer, mut position) = self.claim(&reader, progress)?;
-        let (mut queue, mut checked) = (Vec::new().into_iter(), Instant::now());
+        let (mut queue, mut checked) = (KafkaRecords::default(), Instant::now());
         while !progress.is_closed() {
             if checked.elapsed() >= CHECK_INTERVAL {
                 writer.poll();
@@ -139,17 +140,21 @@ impl KafkaWorker {
         &self,
         writer: &mut TransactionWriter,
         position: &mut TopicPosition,
-        queue: &mut std::vec::IntoIter<KafkaRecord>,
+        queue: &mut KafkaRecords,
         jobs: &Receiver<KafkaJob>,
     ) -> Result<usize, KafkaError> {
         let (began, mut records) = (Instant::now(), 0);
         // Small batches need many round trips, which must fit into the timeouts.
         let records_max = TRANSACTION_RECORDS_MAX.min(64 * self.batch_messages_max);
         writer.begin()?;
-        while let Some(record) = queue.next() {
-            let is_suspect = self.suspect == Some(record.sequence);
-            writer.send(position, record)?;
+        while let Some(record) = queue.pop() {
+            let is_suspect = self.suspect == Some(record.message.sequence());
+            writer.send(position, &record)?;
             records += 1;
+            if queue.len() == 0 {
+                // This frees the stored messages while they are still in the cache.
+                writer.poll();
+            }
             let is_late = queue.len() == 0 && began.elapsed() >= TRANSACTION_TIME_MAX;
             let is_full = is_suspect || is_late || records == records_max;
             if is_full || next_sequence(queue, jobs, LINGER) == self.suspect {
@@ -167,14 +172,14 @@ impl KafkaWorker {
 
 /// Refills an empty queue, and returns the sequence of its first record.
 fn next_sequence(
-    queue: &mut std::vec::IntoIter<KafkaRecord>,
+    queue: &mut KafkaRecords,
     jobs: &Receiver<KafkaJob>,
     timeout: Duration,
 ) -> Option<u64> {
     if queue.len() == 0
         && let Ok(KafkaJob::Records(records)) = jobs.recv_timeout(timeout)
     {
-        *queue = records.into_iter();
+        *queue = records;
     }
-    queue.as_slice().first().map(|record| record.sequence)
+    queue.first_sequence()
 }
