@@ -24,6 +24,11 @@ jobs:
         if: github.event_name == 'push'
         run: test "$(target/dist/sluice --version)" = "sluice ${GITHUB_REF_NAME#v}"
       - run: sudo engine/deploy/checks/packages target/dist/sluice
+      - name: Build the packages for Python, Node and Java
+        run: |
+          python3 -m pip wheel --no-deps --wheel-dir "$RUNNER_TEMP/packages" ./client/python
+          client/node/build "$RUNNER_TEMP/packages"
+          client/java/build "$RUNNER_TEMP/packages"
       - run: IMAGE="ghcr.io/${GITHUB_REPOSITORY,,}" engine/deploy/package all target/dist/sluice "$RUNNER_TEMP/packages"
       - uses: actions/upload-artifact@v4
         with:

@@ -8,10 +8,12 @@ import sys
 import tempfile
 from pathlib import Path
 
+import java
 import model
+import node
 import python
 
-BACK_ENDS = [python.files]
+BACK_ENDS = [python.files, node.files, java.files]
 CLIENT = Path(__file__).resolve().parents[2]
 
 
@@ -19,16 +21,16 @@ def describe(sluice: str) -> model.Schema:
     ports = [f"--{port}listen=127.0.0.1:0" for port in ("", "http-", "redis-", "ops-")]
     with tempfile.TemporaryDirectory() as data:
         command = [sluice, "serve", "--json", "--log-filter=error", f"--data={data}", *ports]
-        with subprocess.Popen(command, stdout=subprocess.PIPE) as node:
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as server:
             try:
-                assert node.stdout
-                address = json.loads(node.stdout.readline())["http"].removeprefix("http://")
+                assert server.stdout
+                address = json.loads(server.stdout.readline())["http"].removeprefix("http://")
                 connection = http.client.HTTPConnection(address, timeout=60)
                 connection.request("GET", "/openapi.json")
                 description: model.Schema = json.load(connection.getresponse())
                 return description
             finally:
-                node.kill()
+                server.kill()
 
 
 def main() -> None:

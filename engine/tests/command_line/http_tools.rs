@@ -109,7 +109,7 @@ fn the_java_example_buys_once_although_a_response_is_lost() {
     let (server, http, token) = start(directory.path());
     let output = output_of(
         limited("java")
-            .arg(format!("{PACKAGE}/../client/examples/java/Reserve.java"))
+            .arg(format!("{PACKAGE}/tests/releases/data/71fa258f/examples/Reserve.java"))
             .args([&format!("http://{}", start_lossy_proxy(server.http_address())), "1", "42"])
             .env("SLUICE_TOKEN", token.reveal()),
     );

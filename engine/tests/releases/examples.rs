@@ -35,6 +35,7 @@ const COPIES: &[(&str, u32)] = &[
     ("cfa2960/examples/orders.rs", 0xc8e9_6551),
     ("cfa2960/examples/python_client.py", 0x970a_b286),
     ("cfa2960/examples/quickstart.rs", 0xcace_16b7),
+    ("71fa258f/examples/Reserve.java", 0xfa70_42a3),
     ("71fa258f/examples/consumer.rs", 0x9e18_ce01),
     ("71fa258f/examples/orders.rs", 0x9a4e_7f80),
     ("71fa258f/examples/python_client.py", 0x37af_ddf0),
@@ -48,7 +49,6 @@ const COPIES: &[(&str, u32)] = &[
 const ORIGINALS: &[(&str, u32)] = &[
     ("client/examples/c/buy.c", 0x8157_fb79),
     ("client/examples/go/buy.go", 0xe64c_5ea5),
-    ("client/examples/java/Reserve.java", 0xfa70_42a3),
     ("client/examples/node/buy-ioredis.cjs", 0x7e58_db3d),
     ("client/examples/node/buy-node-redis.cjs", 0x3f86_3c01),
     ("client/examples/php/buy-phpredis.php", 0x155f_4100),

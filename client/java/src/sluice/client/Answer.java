@@ -1,0 +1,251 @@
+// Do not edit: client/packages/generate/main.py writes this file from /openapi.json.
+package sluice.client;
+
+import java.util.List;
+import java.util.Map;
+
+/** A yes or a no. An absent field is null, or an empty list. */
+public final class Answer extends View {
+    Answer(Map<?, ?> fields) {
+        super(fields);
+    }
+
+    /** The outcome. */
+    public Status status() { return constant("status", Status.UNKNOWN); }
+
+    /** Whether the call has got what it asked for. */
+    public boolean ok() { return flag("ok"); }
+
+    /** The id of the reservation or the return, or empty. */
+    public String id() { return text("id"); }
+
+    /** The sequence of the event. 0 = nothing had to change. */
+    public Long sequence() { return number("sequence"); }
+
+    /** When the hold expires. */
+    public Long deadlineMs() { return number("deadline_ms"); }
+
+    /** The stock with which the product was created. */
+    public Long stockAtCreation() { return number("stock_at_creation"); }
+
+    /** Whether an earlier request has got this outcome. */
+    public Boolean repeated() { return flag("repeated"); }
+
+    /** The status of the earlier refusal. */
+    public String refusal() { return text("refusal"); }
+
+    /** Whether anything had to change. */
+    public Boolean changed() { return flag("changed"); }
+
+    /** When the ban ends. 0 = never. */
+    public Long untilMs() { return number("until_ms"); }
+
+    /** A code that your application defines. */
+    public Long reason() { return number("reason"); }
+
+    /** The name or the number of the product. */
+    public String product() { return text("product"); }
+
+    /** The name or the number of the user. */
+    public String user() { return text("user"); }
+
+    /** A number of units. */
+    public Long quantity() { return number("quantity"); }
+
+    /**
+     * Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund.
+     */
+    public Boolean isFinal() { return flag("final"); }
+
+    /** The units that the user may take. */
+    public Long free() { return number("free"); }
+
+    /** The units in holds. In a refusal, also those set aside for other tiers. */
+    public Long held() { return number("held"); }
+
+    /** When the first held unit can return. 0 = never. */
+    public Long earliestReturnMs() { return number("earliest_return_ms"); }
+
+    /** The most units for one user. */
+    public Long limit() { return number("limit"); }
+
+    /** The units that the user has. */
+    public Long userUnits() { return number("user_units"); }
+
+    /** When selling starts. */
+    public Long opensMs() { return number("opens_ms"); }
+
+    /** The time until selling starts, if it is scheduled. */
+    public Long opensInMs() { return number("opens_in_ms"); }
+
+    /** Whether the sale has an opening time. */
+    public Boolean scheduled() { return flag("scheduled"); }
+
+    /** When selling has ended. */
+    public Long closesMs() { return number("closes_ms"); }
+
+    /** All units of the product: free, held and sold. */
+    public Long stock() { return number("stock"); }
+
+    /** Whether the stock has no limit. */
+    public Boolean unlimited() { return flag("unlimited"); }
+
+    /** False if the product existed, and so has kept its stock. */
+    public Boolean stockSet() { return flag("stock_set"); }
+
+    /** The name of the consumer group. */
+    public String group() { return text("group"); }
+
+    /** The signed proof of a join. */
+    public String place() { return text("place"); }
+
+    /** Whether the user has joined after the early list closed. */
+    public Boolean late() { return flag("late"); }
+
+    /** The position of a late user. */
+    public Long position() { return number("position"); }
+
+    /** The id of the line. */
+    public Long lineId() { return number("line_id"); }
+
+    /** The tier of the place. */
+    public Long tier() { return number("tier"); }
+
+    /** The ledger time of the join. */
+    public Long joinedMs() { return number("joined_ms"); }
+
+    /** An admission ticket. */
+    public String ticket() { return text("ticket"); }
+
+    /** The most units that the ticket can reserve. */
+    public Long units() { return number("units"); }
+
+    /** The earliest moment that a count can name. */
+    public Long earliestMs() { return number("earliest_ms"); }
+
+    /** The latest use of the ticket, deadline of the hold, or moment of a count. */
+    public Long latestMs() { return number("latest_ms"); }
+
+    /**
+     * Why the user waits: {@code before_draw}, {@code not_called}, {@code applicant}, or the
+     * obstacle of a wish.
+     */
+    public String stage() { return text("stage"); }
+
+    /** The rate limit that is reached: {@code user} or {@code sale}. */
+    public String scope() { return text("scope"); }
+
+    /** The failed deliveries of the event. */
+    public Long attempts() { return number("attempts"); }
+
+    /** When to try again, from now. */
+    public Long retryAfterMs() { return number("retry_after_ms"); }
+
+    /** What has happened and what to do, for people. */
+    public String detail() { return text("detail"); }
+
+    /** What is wrong with the ticket or the place. */
+    public String fault() { return text("fault"); }
+
+    /** The field that is invalid. */
+    public String field() { return text("field"); }
+
+    /** What the line is doing, such as {@code gathering}, {@code admitting} or {@code closed}. */
+    public String phase() { return text("phase"); }
+
+    /** The places ahead. An estimate while early places remain. */
+    public Long ahead() { return number("ahead"); }
+
+    /** The lowest likely number of places ahead. */
+    public Long aheadMin() { return number("ahead_min"); }
+
+    /** The highest likely number of places ahead. */
+    public Long aheadMax() { return number("ahead_max"); }
+
+    /** The shortest wait for a ticket. */
+    public Long waitMsMin() { return number("wait_ms_min"); }
+
+    /** The estimated wait, if the units last at the recent turnout. */
+    public Long waitMsLikely() { return number("wait_ms_likely"); }
+
+    /** The estimated wait, if the units last although all users come. */
+    public Long waitMsMax() { return number("wait_ms_max"); }
+
+    /** The time that a new id should contain. */
+    public Long serverTimeMs() { return number("server_time_ms"); }
+
+    /** The value of the invalid field. */
+    public Long value() { return number("value"); }
+
+    /** The smallest value that the field allows. */
+    public Long min() { return number("min"); }
+
+    /** The largest value that the field allows. */
+    public Long max() { return number("max"); }
+
+    /** The sequence of the product's last event. */
+    public Long lastSequence() { return number("last_sequence"); }
+
+    /** The id of the consumer group that has not acknowledged this event. */
+    public Long groupId() { return number("group_id"); }
+
+    /** The products of the sale that are not retired. */
+    public Long products() { return number("products"); }
+
+    /** The number of records in the ledger. */
+    public Long records() { return number("records"); }
+
+    /** The most records that the ledger can have. */
+    public Long recordsMax() { return number("records_max"); }
+
+    /** How long the ledger remembers an outcome. */
+    public Long retentionMs() { return number("retention_ms"); }
+
+    /** The note of the reservation, if it is UTF-8. */
+    public String note() { return text("note"); }
+
+    /** The note of the reservation in base64, if it is not UTF-8. */
+    public String noteBase64() { return text("note_base64"); }
+
+    /**
+     * Why it was cancelled: a count has found a {@code shortfall}, or the order has {@code
+     * changed}.
+     */
+    public String cause() { return text("cause"); }
+
+    /** The held units that the last count has not found. */
+    public Long shortfall() { return number("shortfall"); }
+
+    /** The id of the order to which this item or this return belongs. */
+    public String order() { return text("order"); }
+
+    /** The number of this item in its order, from 1. */
+    public Long item() { return number("item"); }
+
+    /** The items of the order, with the drawn ones. */
+    public Long itemCount() { return number("item_count"); }
+
+    /** Whether other items of the order draw on these units. */
+    public Boolean drawn() { return flag("drawn"); }
+
+    /** The version of the reservation: 1, or that of its last change. */
+    public Long version() { return number("version"); }
+
+    /** The sold units that can still come back. */
+    public Long returnable() { return number("returnable"); }
+
+    /** The units that have come back. */
+    public Long returned() { return number("returned"); }
+
+    /** Whether the ledger has forgotten the order, and so could not check its items. */
+    public Boolean folded() { return flag("folded"); }
+
+    /** The items for which the basket or the return was refused. */
+    public List<FailedItem> failedItems() { return list("failed_items", FailedItem::new); }
+
+    /** After {@code limit_reached}, the path that lists what the user has. */
+    public String lookup() { return text("lookup"); }
+
+    /** The id of the key that has signed it. */
+    public Long key() { return number("key"); }
+}

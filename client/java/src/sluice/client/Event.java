@@ -1,0 +1,101 @@
+// Do not edit: client/packages/generate/main.py writes this file from /openapi.json.
+package sluice.client;
+
+import java.util.Map;
+
+/** A committed change. An absent field is null, or an empty list. */
+public final class Event extends View {
+    Event(Map<?, ?> fields) {
+        super(fields);
+    }
+
+    /** The sequence of the event. */
+    public long sequence() { return number("sequence"); }
+
+    /** The log index. */
+    public long index() { return number("index"); }
+
+    /** The ledger time in UTC. */
+    public String time() { return text("time"); }
+
+    /** The ledger time. */
+    public long timeMs() { return number("time_ms"); }
+
+    /** What has happened. */
+    public EventKind kind() { return constant("kind", EventKind.UNKNOWN); }
+
+    /** The name of the product, or its number if it has none. */
+    public String product() { return text("product"); }
+
+    /** The name or the number of the user. */
+    public String user() { return text("user"); }
+
+    /** The id of a reservation or of a stock change. The first stock of a product has none. */
+    public String id() { return text("id"); }
+
+    /** A number of units. */
+    public Long quantity() { return number("quantity"); }
+
+    /** When the hold expires. */
+    public Long deadlineMs() { return number("deadline_ms"); }
+
+    /** The code with which the reservation was cancelled. */
+    public Long reason() { return number("reason"); }
+
+    /** The id of the line that the user has joined. */
+    public Long lineId() { return number("line_id"); }
+
+    /** The note of the reservation, if it is UTF-8. */
+    public String note() { return text("note"); }
+
+    /** The note of the reservation in base64, if it is not UTF-8. */
+    public String noteBase64() { return text("note_base64"); }
+
+    /**
+     * {@code shortfall} if a count has not found the units of the cancelled hold, or {@code
+     * changed} if the next version of its order follows.
+     */
+    public String cause() { return text("cause"); }
+
+    /** When the count was taken. */
+    public Long takenMs() { return number("taken_ms"); }
+
+    /** The held units that the count has not found. */
+    public Long shortfall() { return number("shortfall"); }
+
+    /** The number that the ledger has given to a product with a name. */
+    public Long productNumber() { return number("product_number"); }
+
+    /** The id of the basket, or of the order whose units come back. */
+    public String order() { return text("order"); }
+
+    /** The version of this order, unless it is folded. */
+    public Long version() { return number("version"); }
+
+    /** The number of this item in its basket or return, from 1. */
+    public Long item() { return number("item"); }
+
+    /** The items of the basket or the return, with the drawn ones. */
+    public Long itemCount() { return number("item_count"); }
+
+    /** The sequence of the same event of item 1. Exactly {@code item_count} events share it. */
+    public Long firstSequence() { return number("first_sequence"); }
+
+    /** Whether this item has the units on which other items draw. */
+    public Boolean drawn() { return flag("drawn"); }
+
+    /** Whether the returned units are not sold again. */
+    public Boolean writtenOff() { return flag("written_off"); }
+
+    /** Whether the returned units still count towards the limits of their user. */
+    public Boolean keepsLimit() { return flag("keeps_limit"); }
+
+    /** The W3C {@code traceparent} of the request that has caused the event. */
+    public String traceparent() { return text("traceparent"); }
+
+    /** The failed deliveries of the event. */
+    public long attempts() { return number("attempts"); }
+
+    /** Whether this is a dead letter that is delivered again. */
+    public boolean redriven() { return flag("redriven"); }
+}

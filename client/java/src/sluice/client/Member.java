@@ -1,0 +1,158 @@
+package sluice.client;
+
+import java.lang.System.Logger.Level;
+import java.util.List;
+import java.util.Objects;
+import sluice.client.SluiceException.OutcomeUnknown;
+import sluice.client.SluiceException.Rejected;
+import sluice.client.SluiceException.Unavailable;
+
+/** The loop of one member of a consumer group. */
+final class Member {
+    /** The batch in work. */
+    private static final class Progress {
+        final String receipt;
+        volatile long handledUpto;
+        volatile boolean isLost;
+
+        Progress(String receipt) {
+            this.receipt = receipt;
+        }
+    }
+
+    private static final Route LEAVE = new Route("DELETE", "/v1/groups/{group}/members/{member}", false);
+    private static final Route POLL = new Route("POST", LEAVE.path() + "/poll?wait_ms=1000", false, 1000);
+    private static final Route ACK = new Route("POST", "/v1/groups/{group}/ack", false);
+    private static final Route NAK = new Route("POST", "/v1/groups/{group}/nak", false);
+    /** Must be well below the session timeout of the group. */
+    private static final long HEARTBEAT_MS = 500;
+    private static final long PAUSE_MS = 200;
+    private static final long WARNING_INTERVAL_MS = 10_000;
+    private static final System.Logger LOG = System.getLogger("sluice");
+
+    private final Cluster cluster;
+    private final String group;
+    private final EventHandler handler;
+    private final ConsumeOptions options;
+    private volatile Progress progress;
+    private volatile boolean hasEnded;
+    private boolean wasInterrupted;
+
+    Member(Cluster cluster, String group, EventHandler handler, ConsumeOptions options) {
+        this.cluster = cluster;
+        this.group = group;
+        this.handler = Objects.requireNonNull(handler, "handler");
+        this.options = options;
+    }
+
+    void run() {
+        var member = new Fields().put("group", group).put("member", options.member);
+        Cluster.startDaemon("sluice-heartbeat", this::keepSession);
+        try {
+            Answer lastIdle = null;
+            while (!stops()) {
+                var batch = insist(POLL, member);
+                // An idle group need not write the same acknowledgement each second.
+                if (batch != null && batch.ok() && !batch.equals(lastIdle)) {
+                    var events = batch.list("events", Event::new);
+                    process(batch, events);
+                    lastIdle = batch.status() == Status.DONE && events.isEmpty() ? batch : null;
+                }
+            }
+        } finally {
+            hasEnded = true;
+            cluster.once(LEAVE, member);
+            if (wasInterrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    private void process(Answer batch, List<Event> events) {
+        var work = new Progress(batch.text("receipt"));
+        progress = work;
+        if (batch.status() == Status.GAP) {
+            options.onGap.accept(batch.number("gap_from"), batch.number("gap_to"));
+        }
+        for (var event : events) {
+            if (stops() || work.isLost || !handle(event)) {
+                finish(receipt(work).put("upto", work.handledUpto));
+                if (!stops() && !work.isLost) {
+                    // Each copy would count as a failed delivery.
+                    var answer = cluster.once(NAK, receipt(work).put("sequence", event.sequence()));
+                    pause(answer.map(Answer::retryAfterMs).orElse(PAUSE_MS));
+                }
+                return;
+            }
+            work.handledUpto = event.sequence();
+        }
+        finish(receipt(work));
+    }
+
+    private boolean handle(Event event) {
+        try {
+            handler.handle(event);
+            return true;
+        } catch (InterruptedException interrupt) {
+            wasInterrupted = true;
+        } catch (Exception error) {
+            LOG.log(Level.ERROR, "group " + group + ": event " + event.sequence() + " has failed", error);
+        }
+        return false;
+    }
+
+    private void finish(Fields acknowledgement) {
+        progress = null;
+        wasInterrupted |= Thread.interrupted();
+        insist(ACK, acknowledgement);
+    }
+
+    /** Acknowledges the progress of a slow handler. A silent member would lose its partitions. */
+    private void keepSession() {
+        while (!hasEnded && !Thread.interrupted()) {
+            var work = progress;
+            if (work != null) {
+                cluster.once(ACK, receipt(work).put("upto", work.handledUpto))
+                    .ifPresent(answer -> work.isLost |= answer.status() == Status.NOT_MEMBER);
+            }
+            Clock.sleep(HEARTBEAT_MS);
+        }
+    }
+
+    /** Sends a request until it has an answer. Returns null if the loop stops before that. */
+    private Answer insist(Route route, Fields fields) {
+        long nextWarning = Clock.nowMs();
+        do {
+            try {
+                var answer = new Outcomes(cluster).call(route, fields);
+                if (answer.status() == Status.UNKNOWN_GROUP) {
+                    throw new Rejected(answer);
+                }
+                return answer;
+            } catch (Unavailable | OutcomeUnknown error) {
+                if (Clock.nowMs() >= nextWarning && !stops()) {
+                    LOG.log(Level.WARNING, "group " + group + " waits for the cluster: " + error.getMessage());
+                    nextWarning = Clock.nowMs() + WARNING_INTERVAL_MS;
+                }
+            }
+            pause(PAUSE_MS);
+        } while (!stops());
+        return null;
+    }
+
+    private Fields receipt(Progress work) {
+        return new Fields().put("group", group).put("receipt", work.receipt);
+    }
+
+    private void pause(long ms) {
+        for (long left = ms; left > 0 && !stops(); left -= PAUSE_MS) {
+            Clock.sleep(Math.min(left, PAUSE_MS));
+        }
+    }
+
+    /** Holds an interrupt back until the end, so that the member can still acknowledge and leave. */
+    private boolean stops() {
+        wasInterrupted |= Thread.interrupted();
+        return wasInterrupted || cluster.isClosed || options.stop.getAsBoolean();
+    }
+}

@@ -1,0 +1,84 @@
+package sluice.client;
+
+/** A call has neither a yes nor a no. The nested classes say what to do. */
+public abstract class SluiceException extends RuntimeException {
+    private static final long serialVersionUID = 1;
+    private final String id;
+
+    SluiceException(String message, String id) {
+        super(message);
+        this.id = id;
+    }
+
+    /** The id of the reservation or the return. Empty if there is none. */
+    public String id() {
+        return id;
+    }
+
+    /** No node has answered, and this call has done nothing. */
+    public static class Unavailable extends SluiceException {
+        private static final long serialVersionUID = 1;
+
+        Unavailable(String cause, String id) {
+            super("nothing was done: " + cause, id);
+        }
+    }
+
+    /** The client has given up. The id has no units and can never take any, so use a new one. */
+    public static final class Aborted extends Unavailable {
+        private static final long serialVersionUID = 1;
+
+        Aborted(String id) {
+            super("no answer came in time, and " + id + " is used up: use a new id", id);
+        }
+    }
+
+    /** The call may have taken effect. Repeat it with its id, or cancel this id. */
+    public static final class OutcomeUnknown extends SluiceException {
+        private static final long serialVersionUID = 1;
+
+        OutcomeUnknown(String cause, String id) {
+            super(cause + "; the call may have taken effect: repeat it"
+                + (id.isEmpty() ? "" : " with the id " + id), id);
+        }
+    }
+
+    /** The server has not accepted the request, such as an invalid or a forbidden one. */
+    public static final class Rejected extends SluiceException {
+        private static final long serialVersionUID = 1;
+        private final transient Answer answer;
+
+        Rejected(Answer answer) {
+            super(answer.status() + ": " + answer.detail(), answer.id());
+            this.answer = answer;
+        }
+
+        /** The status and its fields. */
+        public Answer answer() {
+            return answer;
+        }
+    }
+
+    /** Events were deleted before the group has read them. */
+    public static final class Gap extends SluiceException {
+        private static final long serialVersionUID = 1;
+        private final long from;
+        private final long to;
+
+        Gap(long from, long to) {
+            super("the events " + from + " to " + to + " were deleted: reconcile, and set onGap", "");
+            this.from = from;
+            this.to = to;
+        }
+
+        /** The first lost sequence. */
+        public long from() {
+            return from;
+        }
+
+        /** The last lost sequence. */
+        public long to() {
+            return to;
+        }
+    }
+}

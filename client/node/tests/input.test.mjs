@@ -1,0 +1,52 @@
+// Mistakes that only JavaScript allows, and its forms of numbers. The scenarios test all the rest.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { inspect } from "node:util";
+import { Client } from "sluice-client";
+
+const LARGEST = 2n ** 64n - 1n;
+/** @type {string[]} */
+const bodies = [];
+const server = createServer(async (request, response) => {
+  bodies.push(await text(request));
+  response.setHeader("connection", "close");
+  response.end(`{"status":"reserved","sequence":"${LARGEST}","deadline_ms":"7","new":[1.5]}`);
+});
+await once(server.listen(0, "127.0.0.1").unref(), "listening");
+const address = `127.0.0.1:${Object(server.address()).port}`;
+const options = { token: "secret", timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
+const client = new Client(`http://${address}`, options);
+
+test("a value that would change its meaning is not sent", async () => {
+  await assert.rejects(client.confirm("A-1", { version: NaN }), /version/);
+  await assert.rejects(client.reserve("shoe", 2 ** 53), /user/);
+  await assert.rejects(client.reserve("shoe", "ada", 1, { id: "" }), /id/);
+  await assert.rejects(client.cancel("\ud83d"), /id/);
+  // @ts-expect-error: it would cancel the order "undefined".
+  await assert.rejects(client.cancel(undefined), /id/);
+  // @ts-expect-error: it would confirm any version.
+  await assert.rejects(client.confirm("A-1", 2), /options/);
+  // @ts-expect-error: it would return all units.
+  await assert.rejects(client.returnUnits("A-1", { items: null }), /items/);
+  // @ts-expect-error: it would make all events dead letters.
+  await assert.rejects(client.consume("orders", {}), /handler/);
+  assert.deepEqual(bodies, []);
+});
+
+test("numbers of 64 bits stay exact, also in JSON", async () => {
+  const answer = await client.reserve("shoe", LARGEST);
+  assert.equal(JSON.parse(bodies[0]).user, `${LARGEST}`);
+  assert.deepEqual([answer.sequence, answer.deadlineMs], [LARGEST, 7]);
+  assert.equal(JSON.parse(JSON.stringify(answer)).sequence, `${LARGEST}`);
+});
+
+test("bad settings are named, and secrets are not", () => {
+  for (const nodes of ["", [], address, `sluice://${address}`, `http://a:secret@${address}`]) {
+    assert.throws(() => new Client(nodes), /^(?!.*secret).*URL/);
+  }
+  assert.throws(() => new Client(`http://${address}`, { timeoutMs: 0 }), /timeoutMs/);
+  assert.doesNotMatch(inspect(client, { depth: null }), /secret/);
+});
