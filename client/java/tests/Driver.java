@@ -18,6 +18,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.logging.LogManager;
 import java.util.stream.Stream;
 import sluice.client.SluiceException.Rejected;
 
@@ -32,6 +33,8 @@ final class Driver extends View {
     }
 
     public static void main(String[] args) {
+        // The scenarios cause failures on purpose.
+        LogManager.getLogManager().reset();
         var threads = Executors.newCachedThreadPool();
         new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines()
             .forEach(line -> threads.execute(new Driver(Json.read(line))::reply));
@@ -42,9 +45,12 @@ final class Driver extends View {
         try {
             print(run(CLIENTS.get(text("client"))));
         } catch (SluiceException error) {
-            print(Map.of("error", snake(error.getClass().getSimpleName()), "id", error.id(),
-                "status", error instanceof Rejected rejected ? rejected.answer().status().toString() : "",
-                "message", error.getMessage()));
+            var fields = new LinkedHashMap<>(Map.of("id", error.id(), "message", error.getMessage()));
+            fields.put("error", snake(error.getClass().getSimpleName()));
+            if (error instanceof Rejected rejected) {
+                fields.put("status", rejected.answer().status().toString());
+            }
+            print(fields);
         } catch (RuntimeException error) {
             print(Map.of("error", "other", "message", error.toString()));
         }

@@ -25,8 +25,9 @@ final class InputTest {
             expect(NullPointerException.class, () -> client.returnUnits("A-1", it -> it.items(null)));
             expect(IllegalArgumentException.class, () -> client.reserve("shoe", "\ud83d", 1));
             expect(IllegalArgumentException.class, () -> new Client(url.replace("http", "sluice")));
+            expect(IllegalArgumentException.class, () -> new Client(url + ",https" + url.substring(4)));
             anInterruptedCallNamesItsId(server, client);
-            anInterruptedConsumerAcknowledgesOnlyWhatItHasHandled(server, client);
+            anInterruptedConsumerLeavesTheRest(server, client);
         } finally {
             server.stop(0);
         }
@@ -62,7 +63,7 @@ final class InputTest {
         equal(true, Thread.interrupted());
     }
 
-    private static void anInterruptedConsumerAcknowledgesOnlyWhatItHasHandled(HttpServer server, Client client) {
+    private static void anInterruptedConsumerLeavesTheRest(HttpServer server, Client client) {
         Set<String> seen = ConcurrentHashMap.newKeySet();
         server.createContext("/v1/groups", exchange -> {
             String body = new String(exchange.getRequestBody().readAllBytes(), StandardCharsets.UTF_8);

@@ -14,7 +14,7 @@ const PAUSE_MS_MAX = 500;
 /** Calls still fail for this long after the nodes are back. */
 const PROBE_PAUSE_MS = 200;
 /** A cheap request that needs a leader. */
-const PROBE: Request = { method: "GET", path: "/v1/products?limit=1", id: "", body: "" };
+const PROBE: Request = { method: "GET", path: "/v1/reservations/probe", id: "", body: "" };
 
 export interface ClientOptions {
   /** The token of an account. */
@@ -49,6 +49,10 @@ export class Cluster {
       throw new TypeError(`${options.caFile} contains no PEM certificate`);
     }
     this.#endpoints = nodes.map((node) => new Endpoint(node.trim(), token, ca));
+    const secure = nodes.filter((node) => node.includes("https://")).length;
+    if ((ca || secure > 0) && secure < nodes.length) {
+      throw new TypeError("with caFile or an https:// node, each URL needs https://");
+    }
     this.#current = Math.floor(Math.random() * nodes.length);
     this.timeoutMs = duration("timeoutMs", options.timeoutMs ?? 5000);
     this.#attemptTimeoutMs = duration("attemptTimeoutMs", options.attemptTimeoutMs ?? 2500);
@@ -67,7 +71,8 @@ export class Cluster {
     for (let attempts = 1, pauseMs = PAUSE_MS; left() > 0; attempts++) {
       const result = await this.once(request, left());
       if ("cause" in result) {
-        cause = result.cause;
+        // An attempt that the deadline has cut short says less than the one before it.
+        if (attempts === 1 || left() > PAUSE_MS) cause = result.cause;
         inDoubt ||= result.wasSent;
         if (attempts % this.#endpoints.length !== 0) continue;
       } else if (!STATUSES.includes(result.answer.status)) {

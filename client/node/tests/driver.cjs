@@ -34,7 +34,7 @@ function consume(n, client, { group, failId, failTimes = 0, handlerMs }) {
     if (event.id === failId && failTimes-- > 0) throw new Error("the scenario fails this event");
     print(n, { event });
   };
-  return client.consume(group, handler, { signal: stops.get(client).signal });
+  return client.consume(group, handler, { signal: stops.get(client).signal, onError() {} });
 }
 
 function run({ n, client: name, call, ...fields }) {

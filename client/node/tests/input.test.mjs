@@ -48,5 +48,6 @@ test("bad settings are named, and secrets are not", () => {
     assert.throws(() => new Client(nodes), /^(?!.*secret).*URL/);
   }
   assert.throws(() => new Client(`http://${address}`, { timeoutMs: 0 }), /timeoutMs/);
+  assert.throws(() => new Client(`http://${address},https://${address}`), /needs https/);
   assert.doesNotMatch(inspect(client, { depth: null }), /secret/);
 });

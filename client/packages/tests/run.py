@@ -81,6 +81,22 @@ async def check_checkouts(node: servers.Node, checkouts: list[str]) -> None:
         print(f"{language}: the checkout has bought a unit")
 
 
+async def check_consumer(node: servers.Node, checkout: str) -> None:
+    """The documented consumer, beside the checkout, acknowledges and leaves at SIGTERM."""
+    language, program = checkout.split("=", 1)
+    [source] = (ROOT / "client" / language / "examples").glob("[cC]onsumer.*")
+    assert source.read_text() in (ROOT / "docs/start/packages.md").read_text(), source
+    await node.ask("PUT", f"products/{language}", stock=1)
+    await node.command("basket", language, "--user=ada", f"--id={language}", "--confirm")
+    worker = await servers.start([Path(program).with_name("consumer")], {"SLUICE_NODES": node.http})
+    assert await worker.stdout.readline() == f"confirmed {language}\n".encode()
+    worker.terminate()
+    await worker.wait()
+    group = await node.ask("GET", "groups/orders")
+    assert (group["members"], group["cursor"]) == (0, group["last"]), group
+    print(f"{language}: the consumer has got its order")
+
+
 async def run(options: argparse.Namespace, folder: Path) -> bool:
     drivers = [Driver(name, [path]) for name, path in (it.split("=", 1) for it in options.driver)]
     wrong = [mutants.driver_of(name, folder) for name in mutants.MUTANTS if options.mutants]
@@ -107,6 +123,10 @@ async def run(options: argparse.Namespace, folder: Path) -> bool:
         print(f"{driver.name}: {sum(own)} of {len(own)} scenarios have passed")
     async with asyncio.timeout(SECONDS_MAX):
         await check_checkouts(single, options.checkout)
+        last = (await single.ask("PUT", "groups/end"))["last"]
+        await single.ask("PUT", "groups/orders", kinds=["confirmed"], start_after=last)
+        for checkout in options.checkout:
+            await check_consumer(single, checkout)
         for program in options.program:
             print(await servers.output([program], {"SLUICE_NODES": single.http}), end="")
     return all(results)

@@ -26,7 +26,7 @@ final class Cluster {
     /** Calls still fail for this long after the nodes are back. */
     private static final long PROBE_PAUSE_MS = 200;
     /** A cheap request that needs a leader. */
-    private static final Route PROBE = new Route("GET", "/v1/products?limit=1", false);
+    private static final Route PROBE = new Route("GET", "/v1/reservations/probe", false);
 
     final Ids ids = new Ids();
     final ClientOptions options;
@@ -41,7 +41,11 @@ final class Cluster {
             .version(HttpClient.Version.HTTP_1_1)
             .proxy(HttpClient.Builder.NO_PROXY);
         var http = (options.tls == null ? builder : builder.sslContext(options.tls)).build();
-        endpoints = Stream.of(nodes.split(",", -1)).map(url -> new Endpoint(http, url, options.token)).toList();
+        endpoints = Stream.of(nodes.split(",", -1))
+            .map(url -> new Endpoint(http, url, options.token)).toList();
+        if ((options.tls != null || nodes.contains("https://")) && nodes.contains("http://")) {
+            throw new IllegalArgumentException("with caFile or an https:// node, each URL needs https://");
+        }
         current = new AtomicInteger(ThreadLocalRandom.current().nextInt(endpoints.size()));
     }
 
@@ -67,7 +71,10 @@ final class Cluster {
         for (int attempts = 1; Clock.nowMs() < deadline && !thread.isInterrupted(); attempts++) {
             var attempt = attempt(request, deadline - Clock.nowMs(), current.get());
             var answer = attempt.answer();
-            cause = attempt.cause();
+            // An attempt that the deadline has cut short says less than the one before it.
+            if (attempts == 1 || deadline - Clock.nowMs() > PAUSE_MS) {
+                cause = attempt.cause();
+            }
             if (answer == null) {
                 inDoubt |= attempt.wasSent();
                 if (attempts % endpoints.size() != 0) {
@@ -96,7 +103,8 @@ final class Cluster {
     }
 
     Optional<Answer> once(Route route, Fields fields) {
-        return Optional.ofNullable(attempt(Request.of(route, fields), Long.MAX_VALUE, current.get()).answer());
+        var request = Request.of(route, fields);
+        return Optional.ofNullable(attempt(request, Long.MAX_VALUE, current.get()).answer());
     }
 
     private Endpoint.Attempt attempt(Request request, long leftMs, int node) {

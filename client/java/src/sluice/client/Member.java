@@ -131,7 +131,7 @@ final class Member {
                 return answer;
             } catch (Unavailable | OutcomeUnknown error) {
                 if (Clock.nowMs() >= nextWarning && !stops()) {
-                    LOG.log(Level.WARNING, "group " + group + " waits for the cluster: " + error.getMessage());
+                    LOG.log(Level.WARNING, "group {0} waits for the cluster: {1}", group, error.getMessage());
                     nextWarning = Clock.nowMs() + WARNING_INTERVAL_MS;
                 }
             }
