@@ -121,10 +121,21 @@ impl Client {
 
     /// Returns a client with the same settings, and with one connection of its own.
     pub(crate) fn with_own_connection(&self) -> Self {
+        self.with_read_router(None)
+    }
+
+    /// Returns a client whose reads go to the leader only if no other server answers. Front nodes
+    /// use it.
+    #[doc(hidden)]
+    pub fn reading_from_followers(&self) -> Self {
+        self.with_read_router(Some(ReadRouter::open_followers(&self.shared.context)))
+    }
+
+    fn with_read_router(&self, read_router: Option<ReadRouter>) -> Self {
         let shared = ClientShared {
             context: Arc::clone(&self.shared.context),
             connections: vec![self.open_connection(Route::Leader)],
-            read_router: None,
+            read_router,
             next_connection: AtomicUsize::new(0),
             resolve_budget: self.shared.resolve_budget,
         };

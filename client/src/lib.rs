@@ -94,7 +94,7 @@
 //! 4. The rest of the public client
 //!    - `batch`, `products`, `tail`, `watch`: calls that consist of several requests
 //!    - `catalogue`, `order`, `lookup`: products and reservations by name, counts, and lookups
-//!    - `checkout`: baskets, changes, returns and draws
+//!    - `checkout`: baskets, changes, returns and draws; `available`: figures for display
 //!    - `restore`: the requests of a restored cluster
 //!    - `sales`, `bans`, `ticket_issuer`: the rules on who may buy
 //!    - `lines`, `line_cache`, `beacon_schedule`, [`line_audit`]: the waiting room
@@ -104,6 +104,7 @@
 //!    - `builder`: the settings of a client, and its creation
 //!    - `first_release`: deprecated aliases for the names of the first release
 
+mod available;
 mod bans;
 mod batch;
 mod beacon_schedule;

@@ -42,11 +42,14 @@ const BACKOFF_DOUBLINGS_MAX: u32 = 4;
 pub(crate) struct ReadRouter {
     servers: Vec<ReadServer>,
     next_server: AtomicUsize,
+    /// If it is set, the server that its router knows as the leader is left out.
+    spares_leader_of: Option<Arc<ConnectionContext>>,
 }
 
 /// One server of the URL: its connection and its recent failures.
 #[derive(Debug)]
 struct ReadServer {
+    address: ServerAddress,
     connection: ConnectionHandle,
     backoff: Mutex<ServerBackoff>,
 }
@@ -82,14 +85,22 @@ impl ReadRouter {
     /// # Panics
     /// Outside of a tokio runtime.
     pub(crate) fn open(context: &Arc<ConnectionContext>, addresses: Vec<ServerAddress>) -> Self {
-        let new_server = |address| ReadServer {
+        let new_server = |address: ServerAddress| ReadServer {
+            address: address.clone(),
             connection: ConnectionHandle::open(Arc::clone(context), Route::Address(address)),
             backoff: Mutex::default(),
         };
         Self {
             servers: addresses.into_iter().map(new_server).collect(),
             next_server: AtomicUsize::new(0),
+            spares_leader_of: None,
         }
+    }
+
+    /// Like [`Self::open`], for all servers of the URL that do not lead.
+    pub(crate) fn open_followers(context: &Arc<ConnectionContext>) -> Self {
+        let all = Self::open(context, context.router.addresses());
+        Self { spares_leader_of: Some(Arc::clone(context)), ..all }
     }
 
     /// Asks the servers one after the other. Returns `None` if none of them answered in its share
@@ -97,10 +108,11 @@ impl ReadRouter {
     pub(crate) async fn read(&self, request: &CallRequest, deadline: Instant) -> Option<CallReply> {
         let start = self.next_server.fetch_add(1, Ordering::Relaxed);
         let count = self.servers.len();
+        let spared = self.spares_leader_of.as_ref().and_then(|it| it.router.leader(None));
         for offset in 0..count {
             let server = &self.servers[start.wrapping_add(offset) % count];
             let now = Instant::now();
-            if server.backoff().is_avoided_at(now) {
+            if server.backoff().is_avoided_at(now) || spared.as_ref() == Some(&server.address) {
                 continue;
             }
             // The remaining time is divided equally among the remaining servers and the leader.

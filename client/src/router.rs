@@ -97,6 +97,11 @@ impl Router {
         addresses
     }
 
+    /// The addresses of the URL.
+    pub(crate) fn addresses(&self) -> Vec<ServerAddress> {
+        self.lock().addresses.clone()
+    }
+
     /// Returns whether the URL contains a server other than this one.
     pub(crate) fn has_other_than(&self, server: &ServerAddress) -> bool {
         self.lock().addresses.iter().any(|address| address != server)

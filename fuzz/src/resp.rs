@@ -72,6 +72,7 @@ fn run(bytes: &[u8], piece_len: usize) -> RespTranscript {
 }
 
 fn check_batch(batch: &[AdapterCommand]) {
+    let reads = batch.iter().filter(|it| matches!(it, AdapterCommand::ShowAvailable(_))).count();
     let ids = batch.iter().filter_map(|command| match command {
         AdapterCommand::Reserve(input) => Some(input.id()),
         AdapterCommand::Extend(input) => Some(input.id.0.id()),
@@ -90,7 +91,7 @@ fn check_batch(batch: &[AdapterCommand]) {
         _ => None,
     });
     let counts = [1, ids.collect::<BTreeSet<_>>().len(), users.collect::<BTreeSet<_>>().len()];
-    assert!(counts.contains(&batch.len()));
+    assert!(counts.contains(&batch.len()) || reads == batch.len());
     assert!(batch.len() <= BATCH_COMMANDS_MAX);
 }
 

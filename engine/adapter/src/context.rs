@@ -14,6 +14,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::drain::PortDrain;
 use crate::node_connector::{LocalConnect, NodeConnector, THIS_NODE};
+use crate::sentinel_state::SentinelState;
+use crate::stock_figures::StockFigures;
 use crate::wish_cache::WishCache;
 
 /// The most polls and event streams of one consumer group that one thread serves at once. This is
@@ -85,6 +87,12 @@ pub struct AdapterNode {
     pub upstream: AdapterUpstream,
     /// Finds a ticket key in the state of this node.
     pub ticket_key: TicketKeyLookup,
+    /// The units for display.
+    pub stock: Arc<StockFigures>,
+    /// The texts before and after the product, for each form of the keys of `GET`.
+    pub stock_keys: Vec<(String, String)>,
+    /// The Redis ports of the cluster.
+    pub sentinel: Arc<SentinelState>,
     /// The limits.
     pub limits: AdapterLimits,
     /// The metrics.

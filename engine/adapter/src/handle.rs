@@ -39,9 +39,7 @@ impl AdapterHandle {
 
     /// A log index that includes all answers before this call. `None` without a majority.
     pub async fn current_index(&self) -> Option<u64> {
-        // The first read needs a ReadIndex, and only the second always has a position.
-        self.0.client().groups().await.ok()?;
-        Some(self.0.client().stream_bounds().await.ok()?.at.index)
+        self.0.client().current_index().await.ok()
     }
 
     /// Answers a request as the HTTP port does, with all its checks.

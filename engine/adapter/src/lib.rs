@@ -13,6 +13,7 @@
 //! - `session`: what both protocols provide; `link`: the queues between the threads
 //! - [`command`]: the commands of both ports, and their replies
 //! - `context`: what the connections of one thread share; `drain`: the steps of a stop
+//! - `stock_figures`: the units for display; `sentinel_state`: the Redis ports of the cluster
 //! - `node_connector`: connections to this node and to the leader
 //!
 //! Deliberately not here: the native protocol, and the configuration (`sluice-server`).
@@ -28,7 +29,9 @@ mod link;
 mod node_connector;
 pub mod ports;
 pub mod redis;
+mod sentinel_state;
 mod session;
+mod stock_figures;
 mod threads;
 mod wish_cache;
 
@@ -37,4 +40,6 @@ pub use drain::PortDrain;
 pub use handle::AdapterHandle;
 pub use link::{ConnectionSlot, PortLink};
 pub use node_connector::LocalConnect;
+pub use sentinel_state::{RedisAddress, RedisMember, RedisTopology, SentinelState};
+pub use stock_figures::{ReplicaStock, StockFigures};
 pub use threads::{AdapterListeners, AdapterThreads};

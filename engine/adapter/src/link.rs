@@ -49,7 +49,7 @@ pub(crate) enum PortMessage {
     Accepted(PortSocket),
     /// Connections, and the replies to their batches.
     Replies(Vec<(u64, Vec<BatchReply>)>),
-    /// hyper has read or written bytes of this connection, or has ended.
+    /// hyper has read or written bytes of this connection, or has ended. Or Sentinel has events.
     Ready(u64),
     /// The ports are closing.
     Closing,

@@ -18,17 +18,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::line::LineView;
 pub use sluice_protocol::operation::WriteLevel;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
 use sluice_protocol::ticket::TicketKey;
-use sluice_protocol::{Answer, NodeId, ProductId, ReservationId};
+use sluice_protocol::{Answer, NodeId, ProductId, ProductKey, ReservationId};
 
 use crate::fault::{self, Mutant};
 use crate::gate::{
-    AppliedCell, AppliedPosition, BannedUsers, Gate, PublishedLines, PublishedSale, UserBucket,
-    UserBuckets,
+    AppliedCell, AppliedPosition, BannedUsers, Gate, ProductStateCell, PublishedLines,
+    PublishedSale, UserBucket, UserBuckets,
 };
 use crate::hash_key::HashKey;
 use crate::ledger::key_reader::{KeyReader, LedgerKeys};
@@ -81,6 +82,8 @@ pub struct PublishedState {
     pub stream: EventStream,
     /// The newest product with each name.
     pub(crate) product_names: papaya::HashMap<Box<[u8]>, ProductId, HashKey>,
+    /// The states of all products. Unlike the gate, a follower has them too.
+    pub(crate) products: papaya::HashMap<ProductId, Arc<ProductStateCell>, HashKey>,
     pub(crate) bans: BannedUsers,
     pub(crate) refusals: RefusalMemory,
     /// All sales. The HTTP port signs tickets with their keys.
@@ -126,6 +129,7 @@ impl PublishedState {
             read_indexes: ReadIndexes::default(),
             stream: EventStream::new(recent_events, hash_key),
             product_names: papaya::HashMap::with_hasher(hash_key),
+            products: papaya::HashMap::with_hasher(hash_key),
             bans: BannedUsers::new(hash_key),
             refusals: RefusalMemory::new(RefusalLimits::default(), hash_key),
             sales: ArcSwap::default(),
@@ -281,6 +285,25 @@ impl PublishedState {
             self.voters_offset_ms.store(offset_ms, Ordering::Relaxed);
             self.refusals.set_lead(offset_ms.min(0).unsigned_abs());
         }
+    }
+
+    /// The units that the stock and the draws of a product allow, as of the applied index of this
+    /// node. They are only for display.
+    pub fn available(&self, key: &ProductKey) -> Option<u64> {
+        let (products, name) = (self.products.pin(), key.text().map(str::as_bytes));
+        let id = name.map_or(Some(key.id()), |name| self.product_names.pin().get(name).copied());
+        let cell = match id {
+            Some(id) => products.get(&id)?,
+            None => {
+                products.get(&ProductKey::padded_number(name?)?).filter(|it| it.predates_names)?
+            }
+        };
+        let mut rules = None;
+        let own = (cell.read_with_rules(&mut rules), 1);
+        let draws = rules.iter().flat_map(|rules| &rules.draws);
+        let sources = draws.filter_map(|(id, each)| Some((products.get(id)?.read(), *each)));
+        let limited = sources.chain([own]).filter(|(state, _)| !state.unlimited);
+        Some(limited.map(|(state, each)| state.free / u64::from(each)).fold(STOCK_MAX, u64::min))
     }
 
     /// Whether a sale exists, as of the applied index of this node.

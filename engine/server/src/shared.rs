@@ -17,6 +17,7 @@ use bytes::Bytes;
 use crossbeam_queue::{ArrayQueue, SegQueue};
 use rustls::ServerConnection;
 use sluice_access::Access;
+use sluice_adapter::SentinelState;
 use sluice_core::frontend::EventFileReadResult;
 use sluice_core::ledger::{Image, Ledger};
 use sluice_core::published::PublishedState;
@@ -123,6 +124,7 @@ pub(crate) struct NodeShared {
     pub(crate) clock: NodeClock,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) health: Arc<NodeHealth>,
+    pub(crate) sentinel: Arc<SentinelState>,
     /// Queue from the net threads to the replica thread.
     pub(crate) replica_requests: ArrayQueue<Box<ReplicaRequest>>,
     /// The number of items that the net threads have sent to the replica and not received back.

@@ -42,6 +42,7 @@ fn an_order_shows_its_items_and_what_has_come_back() {
         ("show A-1", "product quantity returned drawn size=42 3 1 no POOL 6 2 yes"),
         ("reservations --user ada", "A-1 confirmed (drawn, 2 returned) POOL ada 6"),
         ("reservations --product POOL --csv", ",A-1,1,1,2"),
+        ("product show size=42", "These products allow 1 unit."),
         ("product show size=42", "Each unit also takes 2 units of POOL (free: 3)."),
     ] {
         let text = shop.run(&format!("sluice {command}"));

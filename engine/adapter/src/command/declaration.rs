@@ -77,6 +77,8 @@ impl CommandBasis {
 pub(crate) enum CommandSubject {
     Reservation(ReservationId),
     WaitingUser(UserId),
+    /// Units for display. Such reads run together too.
+    Figures,
     /// A whole product or a whole line.
     Whole,
 }
@@ -150,7 +152,11 @@ macro_rules! commands {
 
             #[inline]
             pub(crate) fn subject(&self) -> CommandSubject {
-                match self { $($($(Self::$name($it) => $subject,)?)?)* _ => CommandSubject::Whole }
+                match self {
+                    $($($(Self::$name($it) => $subject,)?)?)*
+                    Self::ShowAvailable(_) => CommandSubject::Figures,
+                    _ => CommandSubject::Whole,
+                }
             }
 
             /// The caller must have checked the permission. Each call has a box of its own, so the

@@ -8,7 +8,7 @@
 //! - `execute`: checks the permission, makes the call, and writes the audit log
 //! - `table`: all commands; `declaration`: its columns
 //! - `reserve`, `reservations`, `checkout`, `lookups`, `products`, `sales`, `lines`, `groups`: the
-//!   inputs, and the longer calls
+//!   inputs, and the longer calls; `available`: the same for reads for display
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `values`: the types of the fields in inputs; `rules`: the forms that they accept
 //! - `number_pattern`: a range of numbers as a regular expression
@@ -16,6 +16,7 @@
 //! - `reply`: a reply, and the replies to errors of the client
 
 mod arguments;
+mod available;
 mod checkout;
 mod declaration;
 mod direct;
@@ -37,6 +38,7 @@ mod table;
 pub mod values;
 
 pub(crate) use self::arguments::{Argument, ArgumentError, check_names};
+pub(crate) use self::available::AvailableInput;
 pub(crate) use self::declaration::{
     CommandDeclaration, CommandSubject, ReplyDelivery, ReplyShape, SchemaSource,
 };

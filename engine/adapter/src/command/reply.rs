@@ -5,8 +5,8 @@ use std::fmt::Display;
 use serde::Serialize;
 use sluice_client::{Error, ReserveOutcome, Utc, last_server_time_ms};
 use sluice_json::port::{
-    BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson, ProductPageJson,
-    SaleListJson,
+    AvailableJson, BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson,
+    ProductPageJson, SaleListJson,
 };
 use sluice_json::views::{
     DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, SaleJson,
@@ -39,6 +39,9 @@ pub enum BatchReply {
 #[serde(untagged)]
 pub(super) enum ReplyView {
     Product(ProductJson),
+    Available(AvailableJson),
+    /// Only the Redis port has it, and writes it without serde.
+    Figures(Vec<Option<u64>>),
     Products(ProductPageJson),
     ProductNumber(ProductNumberJson),
     Reservations(ReservationPageJson),
@@ -64,6 +67,14 @@ impl AdapterReply {
 
     pub(super) fn with_view(report: Report, view: ReplyView) -> Self {
         Self { report: Box::new(report), view: Some(Box::new(view)) }
+    }
+
+    /// What a `GET` or an `MGET` has read.
+    pub(crate) fn figures(&self) -> Option<&[Option<u64>]> {
+        match self.view.as_deref()? {
+            ReplyView::Figures(figures) => Some(figures),
+            _ => None,
+        }
     }
 
     /// The page that a lookup has found.

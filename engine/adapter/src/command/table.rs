@@ -4,8 +4,8 @@
 use futures_util::future::BoxFuture;
 use sluice_access::role::ALL_GROUPS;
 use sluice_json::port::{
-    BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson, ProductPageJson,
-    SaleListJson,
+    AvailableJson, BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson,
+    ProductPageJson, SaleListJson,
 };
 use sluice_json::views::{
     DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, SaleJson,
@@ -14,6 +14,7 @@ use sluice_protocol::operation::Operation as Op;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus::{Invalid, UnknownLine, UnknownProduct, UnknownSale};
 
+use super::available::AvailableInput;
 use super::checkout::*;
 use super::declaration::CommandBasis::{self, IssuesTicket, Sends};
 use super::declaration::CommandSubject::{self, Reservation, WaitingUser};
@@ -151,6 +152,10 @@ commands! { |context, client, it|
         call ReplyView::Product(
             (&client.product(&it.product.0).await?.ok_or(UnknownProduct)?).into()
         );
+    /// Read the available units for display, at most 1 s old
+    ShowAvailable(AvailableInput): Sends(Op::QueryProduct);
+        http "GET /v1/products/{product}/available" => view::<AvailableJson>();
+        call it.read(context).await?;
     /// Create a product, or change its terms
     PutProduct(TermsInput<StockValue>): Sends(Op::PutProduct);
         http "PUT /v1/products/{product}" => PUT;

@@ -234,9 +234,11 @@ impl<'a> PortConnection<'a> {
         self.need == SessionNeed::Step && self.may_step(context) || !self.outgoing().is_empty()
     }
 
-    /// Records that an adapter thread has something for the session.
+    /// Records that another thread has something for the session.
     pub(super) fn wake(&mut self) {
-        if self.need == SessionNeed::Worker {
+        let may_be_subscriber =
+            matches!((self.port, self.need), (AdapterPort::Redis, SessionNeed::NextRequest));
+        if self.need == SessionNeed::Worker || may_be_subscriber {
             self.need = SessionNeed::Step;
         }
     }

@@ -134,11 +134,11 @@ impl<'a> PortLoop<'a> {
         for message in link.inbox.try_iter() {
             match message {
                 PortMessage::Accepted(PortSocket { port, stream, tls, slots: [open, slot] }) => {
-                    let (id, node) = (self.next_id, &link.node);
+                    let id = self.next_id;
                     self.next_id += 2;
                     let session: Box<dyn PortSession + 'a> = match port {
                         AdapterPort::Redis => {
-                            Box::new(RedisSession::new(&node.access.accounts, &node.metrics))
+                            Box::new(RedisSession::on_link(link, id, stream.local_addr().ok()))
                         }
                         AdapterPort::Http => Box::new(HttpSession::new(link, id)),
                     };

@@ -11,6 +11,16 @@ use crate::command::COMMANDS;
 pub(super) enum RedisVerb {
     /// Any command `SLUICE.*`. Its first argument is a product, an order, a sale or a user.
     ForEngine,
+    Get,
+    Mget,
+    Sentinel,
+    Role,
+    Subscribe {
+        by_pattern: bool,
+    },
+    Unsubscribe {
+        by_pattern: bool,
+    },
     Hello,
     Auth,
     Client,
@@ -35,9 +45,11 @@ pub(super) struct CatalogEntry {
 }
 
 /// The name, the arguments and the summary of each command that the port answers itself.
-const CONNECTION_COMMANDS: [(RedisVerb, &str, &str, &str); 10] = {
+const CONNECTION_COMMANDS: [(RedisVerb, &str, &str, &str); 18] = {
     use RedisVerb::*;
     [
+        (Get, "get", "key", "Read the available units of a product, at most 1 s old"),
+        (Mget, "mget", "key [keys]", "Read those of several products"),
         (Ping, "ping", "[message]", "Check the connection"),
         (Hello, "hello", "[version] [AUTH account token] [SETNAME name]", "Choose RESP2 or RESP3"),
         (Auth, "auth", "token", "Log in with the token of an account"),
@@ -47,6 +59,17 @@ const CONNECTION_COMMANDS: [(RedisVerb, &str, &str, &str); 10] = {
         (Echo, "echo", "message", "Return the message"),
         (Select, "select", "index", "Select database 0, which is the only one"),
         (Reset, "reset", "", "Log out, and return to RESP2"),
+        (
+            Sentinel,
+            "sentinel",
+            "GET-MASTER-ADDR-BY-NAME|MASTER|MASTERS|REPLICAS|SLAVES|SENTINELS|CKQUORUM [name]",
+            "Find the nodes",
+        ),
+        (Role, "role", "", "Say whether Sentinel names this node as the master"),
+        (Subscribe { by_pattern: false }, "subscribe", "channels", "Get events of Sentinel"),
+        (Subscribe { by_pattern: true }, "psubscribe", "patterns", "Get events of Sentinel"),
+        (Unsubscribe { by_pattern: false }, "unsubscribe", "[channels]", "End subscriptions"),
+        (Unsubscribe { by_pattern: true }, "punsubscribe", "[patterns]", "End subscriptions"),
         (Quit, "quit", "", "Close the connection"),
     ]
 };
@@ -119,7 +142,7 @@ impl CatalogEntry {
     }
 
     pub(super) fn is_for_engine(&self) -> bool {
-        self.verb == RedisVerb::ForEngine
+        matches!(self.verb, RedisVerb::ForEngine | RedisVerb::Get | RedisVerb::Mget)
     }
 
     /// The name and the arguments, for an error.
@@ -146,7 +169,9 @@ impl CatalogEntry {
             true => "write",
             false => "fast",
         });
-        (0..3).for_each(|_| out.integer(self.is_for_engine().into()));
+        let first = i64::from(self.is_for_engine());
+        let last = if self.verb == RedisVerb::Mget { -1 } else { first };
+        [first, last, first].into_iter().for_each(|position| out.integer(position));
         out.set(0);
         (0..3).for_each(|_| out.array(0));
     }

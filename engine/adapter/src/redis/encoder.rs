@@ -24,6 +24,8 @@ pub(super) enum ReplyForm {
     Array,
     /// One string with a JSON object.
     Json,
+    /// The one figure of a `GET`.
+    Value,
 }
 
 /// The replies of one connection that were not sent yet.
@@ -45,8 +47,9 @@ impl RespEncoder {
             _ if status == ReportStatus::LimitReached && reply.report.detail.is_none() => {
                 self.reply(&reply.report.clone().detail(LOOKUP_ADVICE).into(), form);
             }
+            _ if let Some(figures) = reply.figures() => self.figures(figures, form),
             (_, ReplyForm::Json) => self.bulk(sluice_json::port::to_string(reply)),
-            (_, ReplyForm::Array) => write_array(self, reply),
+            (_, ReplyForm::Array | ReplyForm::Value) => write_array(self, reply),
         }
     }
 
@@ -87,6 +90,18 @@ impl RespEncoder {
         }
     }
 
+    pub(super) fn figures(&mut self, figures: &[Option<u64>], form: ReplyForm) {
+        if form == ReplyForm::Array {
+            self.array(figures.len());
+        }
+        for figure in figures {
+            match figure {
+                Some(units) => self.bulk(itoa::Buffer::new().format(*units)),
+                None => self.null(),
+            }
+        }
+    }
+
     /// Writes an error. A line break would end it early, so control characters become spaces.
     pub(super) fn error(&mut self, code: &str, text: impl Display) {
         let line = format!("-{code} {text}").replace(char::is_control, " ");
@@ -114,6 +129,11 @@ impl RespEncoder {
     /// Starts an array of `len` values.
     pub(super) fn array(&mut self, len: usize) {
         self.header(b'*', len);
+    }
+
+    /// Starts a message of `len` values to a subscriber. RESP2 has an array instead.
+    pub(super) fn push(&mut self, len: usize) {
+        self.header(if self.is_resp3 { b'>' } else { b'*' }, len);
     }
 
     /// Starts a set of `len` values. RESP2 has an array instead.

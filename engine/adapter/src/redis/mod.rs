@@ -2,19 +2,25 @@
 //!
 //! - [`session`]: the state of one connection, without its socket
 //! - `connection_commands`: `HELLO`, `AUTH`, and what else clients send first
+//! - `stock_keys`: `GET` and `MGET`; `refusals`: what to use instead of other commands
+//! - `sentinel`: how libraries find a node; `subscriptions`: who gets its events
 //! - `catalog`: the list of commands, and the replies to `COMMAND`
 //! - `syntax`: the arguments of the commands `SLUICE.*`
 //! - [`parser`]: splits bytes into commands; `encoder`: writes replies; `array`: their fields
 //!
-//! Deliberately not here: keys, scripts and transactions. A command without an id, such as `DECR`,
-//! would take stock twice when a client repeats it.
+//! Deliberately not here: counters, scripts and transactions. A command without an id, such as
+//! `DECR`, would take stock twice when a client repeats it.
 
 mod array;
 mod catalog;
 mod connection_commands;
 mod encoder;
 pub mod parser;
+mod refusals;
+mod sentinel;
 pub mod session;
+mod stock_keys;
+mod subscriptions;
 mod syntax;
 
 /// The reply to a connection beyond the maximum. Clients recognise the words of Redis.

@@ -10,7 +10,9 @@
 //! - It or the batch concerns a return, or a whole product, sale or line.
 //! - It is a join or a claim, and the batch has one of the same user.
 //! - It is a join or a claim and the batch has reservations, or the reverse.
+//! - It is a `GET` or an `MGET` and the batch has other commands, or the reverse.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Buf;
@@ -21,9 +23,12 @@ use super::catalog::{self, CatalogEntry, RedisVerb};
 use super::connection_commands::RedisClientState;
 use super::encoder::{ReplyForm, RespEncoder, quote};
 use super::parser::{COMMAND_BYTES_MAX, RespEvent, RespParser, WORDS_MAX};
-use super::syntax;
+use super::refusals::advice;
+use super::sentinel::SentinelConnection;
+use super::{stock_keys, syntax};
 use crate::command::{AdapterCommand, AdapterReply, BatchReply, CommandSubject};
-use crate::context::AdapterMetrics;
+use crate::context::{AdapterMetrics, AdapterNode};
+use crate::link::PortLink;
 use crate::session::{PortSession, SessionInput, SessionNeed};
 
 /// The most commands in a batch.
@@ -33,10 +38,16 @@ pub const BATCH_COMMANDS_MAX: usize = 256;
 /// cause much work or output between two checks of its limits.
 const OWN_REPLIES_MAX: usize = 16;
 
+/// This many figures count as one such reply.
+const FIGURES_PER_REPLY: usize = 32;
+
 /// The state of one connection. Call [`Self::receive`]. If [`Self::batch`] then has commands,
 /// execute them and call [`Self::complete_batch`]. Send the bytes of [`Self::output`], and repeat.
 pub struct RedisSession<'a> {
     client: RedisClientState<'a>,
+    /// Only the fuzzer has a session without these two.
+    node: Option<&'a AdapterNode>,
+    sentinel: Option<SentinelConnection<'a>>,
     parser: RespParser,
     out: RespEncoder,
     commands: Vec<AdapterCommand>,
@@ -53,6 +64,8 @@ impl<'a> RedisSession<'a> {
     pub fn new(accounts: &'a Accounts, metrics: &'a AdapterMetrics) -> Self {
         Self {
             client: RedisClientState::new(accounts, metrics),
+            node: None,
+            sentinel: None,
             parser: RespParser::default(),
             out: RespEncoder::default(),
             commands: Vec::new(),
@@ -63,13 +76,26 @@ impl<'a> RedisSession<'a> {
         }
     }
 
+    /// Creates the session of the connection with this id and this local address.
+    pub(crate) fn on_link(link: &'a PortLink, id: u64, address: Option<SocketAddr>) -> Self {
+        let node = &link.node;
+        Self {
+            node: Some(node),
+            sentinel: Some(SentinelConnection::new(&node.sentinel, address, link.waker(id))),
+            ..Self::new(&node.access.accounts, &node.metrics)
+        }
+    }
+
     /// Removes commands from the start of `input`, and answers them or adds them to the batch.
     /// Returns `true` if it needs more bytes. Otherwise the caller must call it again.
     pub fn receive(&mut self, input: &mut &[u8]) -> bool {
         assert!(self.commands.is_empty(), "the previous batch is not complete");
         self.client.refresh_login();
-        let (mut words, mut own_replies) = (Vec::with_capacity(8), 0);
-        while !self.is_closed() && own_replies < OWN_REPLIES_MAX {
+        if let (Some(sentinel), Ok(_)) = (&mut self.sentinel, &self.client.login) {
+            sentinel.announce(&mut self.out);
+        }
+        let (mut words, mut own_replies, mut figures) = (Vec::with_capacity(8), 0, 0);
+        while !self.is_closed() && own_replies + figures / FIGURES_PER_REPLY < OWN_REPLIES_MAX {
             let before = (*input, self.parser);
             let event = self.parser.next(input, &mut words);
             if event == Ok(RespEvent::NeedsInput) {
@@ -78,15 +104,13 @@ impl<'a> RedisSession<'a> {
             let entry = words.first().and_then(|name| catalog::find(name));
             let parsed = entry
                 .filter(|entry| event == Ok(RespEvent::Command) && self.may_call_engine(entry))
-                .map(|entry| syntax::parse(&entry.rows, &words[1..]));
+                .map(|entry| match entry.verb {
+                    RedisVerb::ForEngine => syntax::parse(&entry.rows, &words[1..]),
+                    _ => stock_keys::parse(entry, &words[1..], self.node),
+                });
             match (parsed, event) {
                 (Some(Ok((command, form))), _) if self.may_add(&command) => {
-                    self.frees_units |= matches!(
-                        command,
-                        AdapterCommand::Cancel(_) | AdapterCommand::ChangeItems(_)
-                    );
-                    self.batch_entries.push((command.subject(), form));
-                    self.commands.push(command);
+                    figures += self.add(command, form);
                     continue;
                 }
                 (_, Ok(RespEvent::Empty)) => {}
@@ -141,7 +165,26 @@ impl<'a> RedisSession<'a> {
 
     /// Whether the caller must send the output and then close the connection.
     pub fn is_closed(&self) -> bool {
-        self.has_failed || self.client.has_quit
+        self.has_failed
+            || self.client.has_quit
+            || self.sentinel.as_ref().is_some_and(SentinelConnection::is_dismissed)
+    }
+
+    /// Adds a command to the batch, or answers it with known figures and returns their number.
+    #[inline]
+    fn add(&mut self, command: AdapterCommand, form: ReplyForm) -> usize {
+        if self.commands.is_empty()
+            && let Some(figures) =
+                stock_keys::known_figures(&command, self.node, self.client.login.as_ref().ok())
+        {
+            self.out.figures(&figures, form);
+            return figures.len();
+        }
+        self.frees_units |=
+            matches!(command, AdapterCommand::Cancel(_) | AdapterCommand::ChangeItems(_));
+        self.batch_entries.push((command.subject(), form));
+        self.commands.push(command);
+        0
     }
 
     fn is_logged_in(&self) -> bool {
@@ -155,7 +198,7 @@ impl<'a> RedisSession<'a> {
     /// Whether the batch has space for a command, and none on which it may depend.
     fn may_add(&self, command: &AdapterCommand) -> bool {
         use AdapterCommand::{ChangeItems, Reserve, ReserveBasket};
-        use CommandSubject::{Reservation, WaitingUser};
+        use CommandSubject::{Figures, Reservation, WaitingUser};
         if self.frees_units && matches!(command, Reserve(_) | ReserveBasket(_) | ChangeItems(_)) {
             return false;
         }
@@ -163,6 +206,7 @@ impl<'a> RedisSession<'a> {
         let conflicts = |(other, _): &(CommandSubject, _)| match (subject, *other) {
             (Reservation(id), Reservation(other)) => id == other,
             (WaitingUser(user), WaitingUser(other)) => user == other,
+            (Figures, Figures) => false,
             _ => true,
         };
         self.commands.len() < BATCH_COMMANDS_MAX && !self.batch_entries.iter().any(conflicts)
@@ -200,7 +244,12 @@ impl<'a> RedisSession<'a> {
             _ if self.is_in_transaction && verb != Some(Quit) => {
                 out.error("EXECABORT", no_transactions);
             }
-            (_, Some(entry)) => self.client.execute(entry, &words[1..], out),
+            (_, Some(entry)) => {
+                if !self.sentinel.as_mut().is_some_and(|it| it.answer(entry.verb, &words[1..], out))
+                {
+                    self.client.execute(entry, &words[1..], out);
+                }
+            }
             (_, None) => {
                 out.error(
                     "ERR",
@@ -260,22 +309,5 @@ impl PortSession for RedisSession<'_> {
 
     fn idle_max(&self) -> Option<Duration> {
         None
-    }
-}
-
-/// What to use instead of a command of Redis.
-fn advice(name: &[u8]) -> &'static str {
-    match name {
-        b"DECR" | b"DECRBY" | b"INCR" | b"INCRBY" | b"HINCRBY" | b"LPOP" | b"RPOP" => {
-            "it has no id, so a retry would change the stock twice; use SLUICE.RESERVE, \
-             SLUICE.CANCEL or SLUICE.PRODUCT"
-        }
-        b"EVAL" | b"EVALSHA" | b"SCRIPT" | b"FCALL" => {
-            "Sluice runs no scripts; SLUICE.RESERVE replaces the script that deducts stock"
-        }
-        b"CLUSTER" | b"SENTINEL" | b"READONLY" => {
-            "every node forwards commands to the leader; connect as to a single server"
-        }
-        _ => "this is Sluice, which has no keys; COMMAND DOCS lists its commands",
     }
 }

@@ -20,7 +20,7 @@ pub enum RespValue {
     Integer(i64),
     /// No value.
     Null,
-    /// An array.
+    /// An array, or a message to a subscriber.
     Array(Vec<Self>),
     /// A set.
     Set(Vec<Self>),
@@ -139,6 +139,7 @@ impl RespClient {
             "-" => RespValue::Error(rest.to_owned()),
             ":" => RespValue::Integer(number()),
             "*" => RespValue::Array(values(number())?),
+            ">" => RespValue::Array(values(number())?),
             "~" => RespValue::Set(values(number())?),
             "%" => RespValue::Map(values(2 * number())?),
             "$" if number() >= 0 => {

@@ -10,8 +10,8 @@
 //! If there is no response in time, the node sends a new request with another id to the current
 //! leader. Ids are never reused, and responses to an earlier process of the node are ignored.
 //!
-//! Deliberately not here: reads on the leader (`answer_reads`). A node that does not lead never
-//! answers from its published product states, its filters or a gate.
+//! Deliberately not here: reads on the leader (`answer_reads`). A node that does not lead uses
+//! its published product states only for display.
 
 use std::collections::VecDeque;
 

@@ -268,6 +268,9 @@ impl Publisher {
         if let Some(gate) = gate.filter(|_| is_new) {
             gate.add(state.product, Arc::clone(cell), initial_tokens(&state));
         }
+        if is_new {
+            self.published.products.pin().insert(state.product, Arc::clone(cell));
+        }
         let name = if is_new { ledger.product_name(state.product) } else { &[] };
         if !name.is_empty() && ledger.find_name(name) == Some(state.product) {
             self.published.product_names.pin().insert(name.into(), state.product);

@@ -132,6 +132,13 @@ sections! {
         /// Address of the Redis port, or `off`. `auto` is port 7379 on loopback, or a free port if
         /// the client port is not 7400.
         redis_listen: AdapterAddress = "redis-listen", "auto", SettingKind::AdapterAddress;
+        /// Address of the Redis port that Sentinel gives to clients. `auto` is the listen address,
+        /// with the host of `node.advertise` if the ports share it.
+        redis_advertise: String = "redis-advertise", "auto", SettingKind::Advertised;
+        /// Forms of the keys in `GET` and `MGET`. Any other key is itself the product.
+        redis_stock_keys: Vec<String> = "redis-stock-keys", "stock:{product}", SettingKind::KeyPatterns;
+        /// Names of the master for libraries that use Sentinel, or `off`.
+        sentinel_names: Vec<String> = "sentinel-names", "mymaster", SettingKind::HostNames;
         /// Address of the HTTP port, or `off`. `auto` is port 7380 on loopback, or a free port if
         /// the client port is not 7400.
         http_listen: AdapterAddress = "http-listen", "auto", SettingKind::AdapterAddress;

@@ -197,6 +197,7 @@ fn clap_arg(setting: &'static SettingDeclaration) -> Arg {
         SettingKind::Path => arg.value_name("DIR").value_hint(ValueHint::DirPath),
         SettingKind::FileOrOff => arg.value_name("FILE").value_hint(ValueHint::FilePath),
         SettingKind::HostNames => arg.value_name("NAME,…"),
+        SettingKind::KeyPatterns => arg.value_name("PATTERN,…"),
         SettingKind::PeerList => arg.value_name("HOST:PORT,…"),
         SettingKind::Count { .. } | SettingKind::Threads => arg.value_name("N"),
         SettingKind::Size { .. } | SettingKind::Memory => arg.value_name("SIZE"),
@@ -305,7 +306,10 @@ impl ConfigFile<'_> {
                     errors.push(ConfigError::new(&key, &self.plain_text(value), origin, problem));
                 }
                 (Some(setting), DeValue::Array(names))
-                    if matches!(setting.kind, SettingKind::HostNames | SettingKind::PeerList) =>
+                    if matches!(
+                        setting.kind,
+                        SettingKind::HostNames | SettingKind::PeerList | SettingKind::KeyPatterns
+                    ) =>
                 {
                     let names: Vec<_> = names.iter().map(|name| self.plain_text(name)).collect();
                     let text = if names.is_empty() { OFF.to_owned() } else { names.join(",") };

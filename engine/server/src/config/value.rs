@@ -55,6 +55,8 @@ pub(super) enum SettingKind {
     HostNames,
     /// `host:port` of each node, with commas between them, or `off`.
     PeerList,
+    /// Keys of Redis with a place for the product, with commas between them, or `off`.
+    KeyPatterns,
     /// `true` or `false`.
     Bool,
     /// A number without a unit.
@@ -171,6 +173,7 @@ impl SettingKind {
             Self::AdapterAddress | Self::Advertised | Self::Memory if word == AUTO => {
                 Ok(SettingValue::Text(AUTO.to_owned()))
             }
+            Self::KeyPatterns => parse_key_patterns(text).ok_or_else(unreadable),
             Self::PeerList => parse_list(text).map(SettingValue::Text).ok_or_else(unreadable),
             Self::HostNames => {
                 let names: Vec<&str> = text.split(',').map(trim).collect();
@@ -235,6 +238,9 @@ impl SettingKind {
                 "off, or up to {CLUSTER_MEMBERS_MAX} different addresses at which the nodes reach \
                  each other, such as db1:7401,db2:7401,db3:7401"
             ),
+            Self::KeyPatterns => {
+                "off, or keys with one {product} each, such as stock:{product}".to_owned()
+            }
             Self::Bool => "true or false".to_owned(),
             Self::Count { low, high } => format!("a whole number from {low} to {high}"),
             Self::Memory => format!("auto, or a size of at least {}MiB", MEMORY_BYTES_MIN >> 20),
@@ -274,6 +280,22 @@ impl SettingKind {
             Err(SettingProblem::OutOfRange { allowed: self.expected() })
         }
     }
+}
+
+/// Returns the texts before and after the product.
+pub(crate) fn split_key_pattern(pattern: &str) -> Option<(String, String)> {
+    let pattern = pattern.replace("{product}", "*");
+    let (before, after) = pattern.split_once('*').filter(|(_, after)| !after.contains('*'))?;
+    Some((before.to_owned(), after.to_owned()))
+}
+
+fn parse_key_patterns(text: &str) -> Option<SettingValue> {
+    if trim(text).eq_ignore_ascii_case(OFF) {
+        return Some(SettingValue::Off);
+    }
+    let patterns: Vec<_> = text.split(',').map(trim).collect();
+    let is_valid = patterns.iter().all(|pattern| split_key_pattern(pattern).is_some());
+    is_valid.then(|| SettingValue::Text(patterns.join(",")))
 }
 
 /// Returns half of the number of processors. The other half is for the replica thread, the log

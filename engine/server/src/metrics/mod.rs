@@ -128,6 +128,8 @@ metrics! {
     port_requests: Family<[(&'static str, &'static str); 1], Counter> = "sluice_port_requests",
     /// Requests of the Redis port and the HTTP port that ended without an answer of the leader.
     port_requests_unanswered: Counter = "sluice_port_requests_unanswered",
+    /// Products that this node was asked for by `GET`, `MGET` and `/available`, by `result`.
+    display_reads: Family<[(&'static str, &'static str); 1], Counter> = "sluice_display_reads",
     /// Logins with a missing or unknown token, on all ports.
     logins_refused: Counter = "sluice_logins_refused",
     /// Requests that the roles of their account do not allow, on all ports.
@@ -388,6 +390,7 @@ impl Collector for FrontMetrics {
             "sluice_http_connections",
             "sluice_port_requests",
             "sluice_port_requests_unanswered",
+            "sluice_display_reads",
             "sluice_logins_refused",
             "sluice_requests_forbidden",
             "sluice_tls_handshakes_failed",

@@ -12,11 +12,15 @@ use std::time::Duration;
 use sluice_access::Access;
 use sluice_adapter::{
     AdapterHandle, AdapterLimits, AdapterListeners, AdapterMetrics, AdapterNode, AdapterThreads,
-    AdapterUpstream, LocalConnect, PortLink,
+    AdapterUpstream, LocalConnect, PortLink, RedisTopology, ReplicaStock, SentinelState,
+    StockFigures,
 };
+use sluice_core::published::PublishedState;
+use sluice_protocol::ProductKey;
 
 use super::NodeError;
-use crate::config::{AdapterAddress, Config, LimitsConfig};
+use super::redis_topology::own_address;
+use crate::config::{AdapterAddress, Config, LimitsConfig, split_key_pattern};
 use crate::listener;
 use crate::metrics::Metrics;
 use crate::ops::server::OpsServer;
@@ -29,6 +33,18 @@ pub(super) struct AdapterPorts {
     pub(super) http_address: Option<SocketAddr>,
     pub(super) threads: AdapterThreads,
     pub(super) drain_delay: Duration,
+}
+
+struct PublishedStock(Arc<PublishedState>);
+
+impl ReplicaStock for PublishedStock {
+    fn applied_index(&self) -> u64 {
+        self.0.applied().index
+    }
+
+    fn available(&self, product: &ProductKey) -> Option<u64> {
+        self.0.available(product)
+    }
 }
 
 /// Opens both ports, unless they are off.
@@ -64,6 +80,8 @@ pub(super) fn start(
     let published = Arc::clone(&shared.published);
     let upstream = AdapterUpstream::Member(local_connect(Arc::clone(shared)));
     let node = AdapterNode {
+        stock: new_figures(Some(Box::new(PublishedStock(Arc::clone(&published)))), metrics),
+        sentinel: Arc::clone(&shared.sentinel),
         ticket_key: Arc::new(move |sale, id| published.ticket_key(sale, id)),
         ..adapter_node(config, limits, &shared.access, metrics, upstream)
     };
@@ -72,6 +90,14 @@ pub(super) fn start(
         socket.as_ref().map(TcpListener::local_addr).transpose().map_err(NodeError::Thread)
     };
     let (redis_address, http_address) = (address(&listeners.redis)?, address(&listeners.http)?);
+    if let Some(address) = redis_address {
+        let own = shared.sentinel.own_address.get_or_init(|| own_address(config, address, true));
+        if shared.peer_inbox.is_none() {
+            shared
+                .sentinel
+                .update(Some(RedisTopology::alone(shared.published.node().0, own.clone())));
+        }
+    }
     let wakers = shared.nets.iter().map(|net| net.waker.to_waker());
     let (running, links) =
         AdapterThreads::start(&listeners, &node, threads, wakers).map_err(NodeError::Thread)?;
@@ -79,7 +105,7 @@ pub(super) fn start(
     Ok((AdapterPorts { redis_address, http_address, threads: running, drain_delay }, links))
 }
 
-/// Describes a node that has no ticket keys.
+/// Describes a node that has no replica.
 pub(super) fn adapter_node(
     config: &Config,
     limits: &LimitsConfig,
@@ -93,6 +119,14 @@ pub(super) fn adapter_node(
         access: Arc::clone(access),
         upstream,
         ticket_key: Arc::new(|_, _| None),
+        stock: new_figures(None, metrics),
+        stock_keys: config
+            .adapters
+            .redis_stock_keys
+            .iter()
+            .filter_map(|it| split_key_pattern(it))
+            .collect(),
+        sentinel: new_sentinel(config),
         limits: AdapterLimits {
             connections_max: limits.connections_max,
             deadline: config.adapters.deadline,
@@ -113,6 +147,15 @@ pub(super) fn adapter_node(
             handshakes_failed: metrics.handshakes_failed.clone(),
         },
     }
+}
+
+pub(super) fn new_sentinel(config: &Config) -> Arc<SentinelState> {
+    Arc::new(SentinelState::new(config.adapters.sentinel_names.clone()))
+}
+
+fn new_figures(replica: Option<Box<dyn ReplicaStock>>, metrics: &Metrics) -> Arc<StockFigures> {
+    let counter = |result| metrics.display_reads.get_or_create(&[("result", result)]).clone();
+    Arc::new(StockFigures::new(replica, ["found", "unknown"].map(counter)))
 }
 
 /// Returns a function that connects to the net threads in rotation. Such a connection is accepted

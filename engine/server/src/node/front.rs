@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sluice_access::FileWatcher;
-use sluice_adapter::AdapterUpstream;
+use sluice_adapter::{AdapterUpstream, RedisTopology, SentinelState};
 use sluice_client::connector::Connector;
 use sluice_client::{Builder, Client, Error};
 
+use super::redis_topology::own_address;
 use super::services::NodeServices;
 use super::{NodeError, adapters, drain, effective_limits};
 use crate::config::Config;
@@ -58,6 +59,9 @@ pub struct FrontNode {
     drain_delay: Duration,
     ops: OpsServer,
     health: Arc<NodeHealth>,
+    sentinel: Arc<SentinelState>,
+    /// A front node knows no other Redis port, so it names itself as the master.
+    topology: RedisTopology,
     probe: Client,
     _file_watcher: Option<FileWatcher>,
 }
@@ -82,8 +86,14 @@ impl FrontNode {
         let address = |socket: &Option<TcpListener>| {
             socket.as_ref().map(TcpListener::local_addr).transpose().map_err(NodeError::Thread)
         };
+        let redis_address = address(&listeners.redis)?;
+        let advertised = redis_address.and_then(|address| own_address(config, address, false));
+        let topology = RedisTopology::alone(0, advertised);
+        node.sentinel.update(Some(topology.clone()));
         Ok(Self {
-            redis_address: address(&listeners.redis)?,
+            redis_address,
+            sentinel: Arc::clone(&node.sentinel),
+            topology,
             http_address: address(&listeners.http)?,
             ports: FrontPorts::start(listeners, &node, config, &metrics)
                 .map_err(NodeError::Thread)?,
@@ -107,6 +117,7 @@ impl FrontNode {
         loop {
             // Unlike a ping, a read proves that the leader has a majority.
             let result = self.probe.product(1).await;
+            self.sentinel.update(result.is_ok().then(|| self.topology.clone()));
             let has_changed = was_ready.replace(result.is_ok()) != Some(result.is_ok());
             match &result {
                 Ok(_) => {

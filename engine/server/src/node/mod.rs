@@ -13,7 +13,7 @@
 //! - `log_writer`: the writes of the log
 //! - `snapshot_worker`: the thread for snapshot files
 //! - `event_threads`: the threads for the files of the event stream
-//! - `adapters`: the Redis port and the HTTP port
+//! - `adapters`: the Redis port and the HTTP port; `redis_topology`: what Sentinel answers
 //! - `front`: a node with only these two ports
 //! - `drain`: how a stopping node gives up its clients
 //! - `error`: why a node did not start
@@ -47,6 +47,7 @@ mod peer_port;
 mod product_check;
 mod readiness;
 mod recovery;
+mod redis_topology;
 mod replica_loop;
 mod resources;
 mod scheduler;
@@ -435,6 +436,7 @@ fn new_shared(
         clock,
         metrics,
         health,
+        sentinel: adapters::new_sentinel(config),
         // The queue holds the requests of all frontends, so a push never fails.
         replica_requests: ArrayQueue::new(requests_max * config.node.net_threads),
         replica_items: AtomicU64::new(0),

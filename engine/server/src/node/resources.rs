@@ -13,6 +13,7 @@ use sluice_core::replica::{PeerStatus, Replica};
 use super::disk_space::DiskSpace;
 use super::memory::MemoryMeter;
 use super::peer_driver::PeerDriver;
+use super::redis_topology::RedisPorts;
 use super::warnings;
 use crate::config::Config;
 use crate::peers::NodeReport;
@@ -57,6 +58,7 @@ impl ResourceLevels {
 pub(super) struct ResourceMonitor {
     pub(super) disk: DiskSpace,
     pub(super) memory: MemoryMeter,
+    redis_ports: RedisPorts,
     expiry_warning: Duration,
     next_check_ms: u64,
     /// Since when a majority has had more space than this leader.
@@ -71,6 +73,7 @@ impl ResourceMonitor {
             disk,
             memory: MemoryMeter::new(config),
             expiry_warning: config.tls.expiry_warning,
+            redis_ports: RedisPorts::default(),
             next_check_ms: 0,
             short_since_ms: None,
             transferred_at: None,
@@ -120,9 +123,10 @@ impl ResourceMonitor {
         metrics.stopped_by_disks.set((leads && disk < WriteLevel::AllRequests).into());
         let texts = warnings::own_warnings(shared, own.disk, self.expiry_warning);
         warnings::publish(shared, replica.membership(), &texts, of_peers);
+        let redis = self.redis_ports.update(shared, replica, peers);
         if let Some(inbox) = &shared.peer_inbox {
             let (disk_level, memory_level) = (own.disk as u8, own.memory as u8);
-            inbox.set_report(NodeReport { disk_level, memory_level, warnings: texts });
+            inbox.set_report(NodeReport { disk_level, memory_level, warnings: texts, redis });
         }
         if self.must_transfer(own, majority, now_ms) {
             let mut fit = present.iter().rev().filter(|(_, levels)| levels.covers(allowed));

@@ -78,7 +78,7 @@ pub(crate) use self::keyring::{Keyring, SecretSource};
 use self::operator::PendingOperatorRequest;
 pub(crate) use self::queue::PeerQueue;
 pub(crate) use self::rate_limiter::RateLimiter;
-pub(crate) use self::report::NodeReport;
+pub(crate) use self::report::{NodeReport, RedisReport};
 pub(crate) use self::secret::ClusterSecret;
 pub(crate) use self::transport::node_tls_config;
 use crate::metrics::Metrics;

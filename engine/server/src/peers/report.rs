@@ -4,6 +4,7 @@
 //! change. The handshake must have asked for it, because 71fa258f does not know this frame.
 
 use serde::{Deserialize, Serialize};
+use sluice_adapter::RedisAddress;
 
 /// The resources of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,4 +15,15 @@ pub(crate) struct NodeReport {
     pub(crate) memory_level: u8,
     /// Sentences for operators, which name the node.
     pub(crate) warnings: Vec<String>,
+    /// `None` while its Redis port is closed.
+    pub(crate) redis: Option<RedisReport>,
+}
+
+/// The Redis port of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RedisReport {
+    pub(crate) address: RedisAddress,
+    /// Whether the node is neither cut off nor stopping.
+    pub(crate) is_up: bool,
+    pub(crate) has_sentinel_clients: bool,
 }

@@ -328,6 +328,11 @@ async fn show(client: &Client, key: &ProductKey) -> Result<CommandOutput, Comman
         let free = if source.terms.unlimited { "unlimited".into() } else { grouped(source.free) };
         output = output.note(format!("Each unit also takes {units} of {name} (free: {free})."));
     }
+    let available = product.available_with(&draws);
+    if available < product.available() {
+        output = output.note(format!("These products allow {}.", count_of(available, "unit")));
+    }
+    output = output.json_only(json!({ "available": available }));
     Ok(with_tiers(output, &client.tiers(product.id).await?.unwrap_or_default()))
 }
 

@@ -45,7 +45,7 @@ fn roles_of(operation: &str) -> &'static [&'static str] {
             &["buy"]
         }
         "listUserReservations" | "listProductReservations" => &["buy"],
-        "reserveBasket" | "changeItems" | "showOrder" | "listDraws" => &["buy"],
+        "reserveBasket" | "changeItems" | "showOrder" | "listDraws" | "showAvailable" => &["buy"],
         "showGroup" => &["consume", "observe", "buy"],
         "join" | "leave" | "poll" | "streamEvents" | "ack" | "nak" => &["consume"],
         // To read a line, a consumer needs all groups.

@@ -1,0 +1,56 @@
+//! The input and the call of a read for display.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use sluice_client::{Error, ProductKey};
+use sluice_json::port::AvailableJson;
+use sluice_protocol::report::ReportStatus::{Unavailable, UnknownProduct};
+use tokio::time::timeout;
+
+use super::products::ProductInput;
+use super::reply::{AdapterReply, AdapterResult, ReplyView};
+use crate::context::AdapterContext;
+
+/// A product.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(from = "ProductInput")]
+#[schemars(with = "ProductInput")]
+pub enum AvailableInput {
+    /// The product of an HTTP request.
+    Product(ProductKey),
+    /// The products of a `GET` or an `MGET`. `None` if no product can have this key.
+    Keys(Vec<Option<ProductKey>>),
+}
+
+impl From<ProductInput> for AvailableInput {
+    fn from(input: ProductInput) -> Self {
+        Self::Product(input.product.0)
+    }
+}
+
+impl AvailableInput {
+    pub(super) async fn read(&self, context: &AdapterContext) -> AdapterResult<ReplyView> {
+        Ok(match self {
+            Self::Keys(products) => ReplyView::Figures(read_figures(context, products).await?),
+            Self::Product(product) => {
+                let figures = read_figures(context, &[Some(product.clone())]).await?;
+                ReplyView::Available(AvailableJson { available: figures[0].ok_or(UnknownProduct)? })
+            }
+        })
+    }
+}
+
+async fn read_figures(
+    context: &AdapterContext,
+    products: &[Option<ProductKey>],
+) -> AdapterResult<Vec<Option<u64>>> {
+    let read = context.node.stock.read(context.client(), products);
+    match timeout(context.node.limits.deadline, read).await {
+        Err(_) | Ok(Err(Error::Unanswered)) => Err(AdapterReply::error(
+            Unavailable,
+            "this node has no recent figure, because it lags or cannot reach a leader: ask another \
+             node, or send the same request again",
+        )),
+        Ok(result) => Ok(result?),
+    }
+}

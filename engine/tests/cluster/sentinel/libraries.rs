@@ -1,0 +1,127 @@
+//! Real libraries buy through Sentinel while the master is paused, killed or isolated.
+//!
+//! Each program in `programs/` gets the Sentinels as arguments. It sends each line of its input as
+//! a command, `GET` to a replica, and prints the status, the value or the error.
+
+use std::io::{BufRead, BufReader, Lines, Write};
+use std::path::Path;
+use std::process::{Child, ChildStdout, Stdio};
+
+use sluice_access::role::Role;
+use sluice_testkit::cluster_security::ClusterSecurity;
+use sluice_testkit::until;
+
+use super::library::LibraryProgram;
+use crate::display_reads::port;
+use crate::harness::{ClusterHarness, run, seed};
+
+const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/sentinel/programs");
+
+/// A running program. It ends with its input.
+struct SentinelBuyer {
+    name: &'static str,
+    process: Child,
+    replies: Lines<BufReader<ChildStdout>>,
+    free: u32,
+}
+
+impl SentinelBuyer {
+    async fn start(
+        name: &'static str,
+        harness: &ClusterHarness,
+        security: Option<&ClusterSecurity>,
+    ) -> Self {
+        let terms = Default::default();
+        assert!(harness.client().await.put_product(7, 9, terms).await.unwrap().is_done());
+        let program = LibraryProgram::prepare(&Path::new(PROGRAMS).join(name), harness.dir.path());
+        let (mut command, leader) = (program.command(), harness.leader().await);
+        // In the worst case, the first Sentinel fails together with the master.
+        command.args((0..3).map(|nth| port(harness, (leader - 1 + nth) % 3 + 1, "redis")));
+        command.env_remove("SLUICE_TRUST");
+        if let Some(security) = security {
+            command.env("SLUICE_TOKEN", security.token(Role::Buy));
+            command.env("SLUICE_TRUST", &security.certificates.ca);
+        }
+        let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let replies = BufReader::new(process.stdout.take().unwrap()).lines();
+        Self { name, process, replies, free: 9 }
+    }
+
+    /// Buys one unit, and waits until a page would show this.
+    async fn buy(&mut self) {
+        self.free -= 1;
+        let (name, free) = (self.name, self.free.to_string());
+        for (line, expected) in [
+            (format!("SLUICE.RESERVE 7 A-{free} ada 1"), "reserved"),
+            (format!("SLUICE.CONFIRM 7 A-{free}"), "confirmed"),
+            ("GET stock:7".to_owned(), &free),
+        ] {
+            until(&line, async || {
+                writeln!(self.process.stdin.as_ref().unwrap(), "{line}").unwrap();
+                let reply = self.replies.next().expect("the program still runs").unwrap();
+                println!("{name}: {line}: {reply}");
+                reply == expected
+            })
+            .await;
+        }
+    }
+}
+
+fn buy_through_a_pause_and_a_kill(name: &'static str) {
+    run(async {
+        let (mut harness, security) = ClusterHarness::start_secured(seed(), &[]).await;
+        let mut buyer = SentinelBuyer::start(name, &harness, Some(&security)).await;
+        buyer.buy().await;
+        let paused = harness.cluster.node(harness.leader().await).process().unwrap();
+        paused.pause().unwrap();
+        buyer.buy().await;
+        paused.resume().unwrap();
+        harness.wait_until_caught_up().await;
+        let leader = harness.leader().await;
+        harness.kill(leader);
+        buyer.buy().await;
+        assert!(buyer.process.wait().unwrap().success());
+    });
+}
+
+#[test]
+#[ignore = "needs redis-py"]
+fn redis_py_follows_the_master() {
+    buy_through_a_pause_and_a_kill("redis-py.py");
+}
+
+#[test]
+#[ignore = "needs ioredis"]
+fn ioredis_follows_the_master() {
+    buy_through_a_pause_and_a_kill("ioredis.cjs");
+}
+
+mod thorough {
+    use super::*;
+    use crate::harness::network_faults::PeerNetwork;
+    use crate::harness::proxies::PeerProxies;
+
+    const OTHERS: [&str; 4] = ["node-redis.cjs", "predis.php", "phpredis.php", "redis-rb.rb"];
+
+    #[test]
+    #[ignore = "needs the Redis libraries"]
+    fn the_other_libraries_follow_the_master() {
+        OTHERS.into_iter().for_each(buy_through_a_pause_and_a_kill);
+    }
+
+    #[test]
+    #[ignore = "needs the Redis libraries"]
+    fn each_library_leaves_an_isolated_master() {
+        for name in OTHERS.into_iter().chain(["redis-py.py", "ioredis.cjs"]) {
+            run(async {
+                let proxies = PeerProxies::start(3);
+                let harness = proxies.cluster(seed()).await;
+                let mut buyer = SentinelBuyer::start(name, &harness, None).await;
+                buyer.buy().await;
+                proxies.isolate(harness.leader().await);
+                buyer.buy().await;
+                assert!(buyer.process.wait().unwrap().success());
+            });
+        }
+    }
+}
