@@ -179,7 +179,7 @@ impl Client {
 
     /// Sends items that can be repeated, until each has a final answer. They may need several
     /// frames.
-    async fn answer_each(
+    pub(crate) async fn answer_each(
         &self,
         items: RequestItems<'_>,
         time: Duration,

@@ -3,6 +3,7 @@
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::ProductIdItem;
 use sluice_protocol::response::ProductReply;
+use sluice_protocol::stock::BuyerItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, ProductKey};
 use zerocopy::IntoBytes;
@@ -72,6 +73,12 @@ impl Client {
             None => results.next().expect("each sent count has a result"),
         };
         requests.iter().map(result).collect()
+    }
+
+    /// Sends the items of `sluice product import-redis`.
+    #[doc(hidden)]
+    pub async fn import_buyers(&self, items: &[BuyerItem]) -> Vec<Result<Answer, Error>> {
+        self.answer_each(RequestItems::ImportBuyers(items), self.deadline()).await
     }
 
     pub(crate) async fn change_stock(

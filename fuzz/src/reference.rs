@@ -172,7 +172,7 @@ pub const KINDS: [KindRow; 105] = [
 ];
 
 /// The kinds that version 2 adds.
-pub const KINDS_OF_VERSION_2: [KindRow; 38] = [
+pub const KINDS_OF_VERSION_2: [KindRow; 40] = [
     row(0x17, 160, (1, 409), REQUEST_BODY_MAX, &[(37, 40), (44, 48)]),
     row(0x18, 24, (1, 1024), REQUEST_BODY_MAX, &[]),
     row(0x27, 56, (1, 1024), REQUEST_BODY_MAX, &[(44, 48), (52, 56)]),
@@ -192,6 +192,8 @@ pub const KINDS_OF_VERSION_2: [KindRow; 38] = [
     row(0x56, 256, (1, 256), REQUEST_BODY_MAX, &[(44, 48)]),
     row(0x57, 160, (1, 256), REQUEST_BODY_MAX, &[(44, 48)]),
     row(0x58, 80, (1, 256), REQUEST_BODY_MAX, &[(77, 80)]),
+    row(0x59, 32, (1, 1024), REQUEST_BODY_MAX, &[(28, 32)]),
+    row(0xd9, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xd8, 160, (1, 256), REPLY_BODY_MAX, &[]),
     row(0xd6, 160, (1, 256), REPLY_BODY_MAX, &[]),
     row(0xd7, 48, (1, 256), REPLY_BODY_MAX, &[]),

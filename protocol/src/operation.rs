@@ -41,7 +41,7 @@ use crate::request::{
 use crate::response::{Answer, ProductReply, ReservationReply};
 use crate::restore::{RestoreReply, ResumeItem, TakeOverItem};
 use crate::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply};
-use crate::stock::{CountItem, ListReservationsItem};
+use crate::stock::{BuyerItem, CountItem, ListReservationsItem};
 use crate::ticket::{SignTicketItem, TicketReserveItem};
 use crate::tier::{PutTierItem, TierReply};
 
@@ -238,4 +238,7 @@ operations! {
     /// Signs a ticket with a key of a sale that has no line.
     SignTicket = 0x58, since 2: [SignTicketItem], LINE_ITEMS_MAX => SignedReply, Each;
         [Operate], ReadStream;
+    /// Lets purchases in another system count towards the limits of their users.
+    ImportBuyers = 0x59, since 2: [BuyerItem], ITEMS_MAX => Answer, Each;
+        [Operate], Write(AllRequests);
 }

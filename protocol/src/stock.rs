@@ -1,5 +1,5 @@
-//! The requests that set the count of a product, and that list reservations. They need version 2 of
-//! the protocol.
+//! The requests that set the count of a product, import its buyers, and list reservations. They
+//! need version 2 of the protocol.
 
 use zerocopy::little_endian::{U32, U64, U128};
 
@@ -21,6 +21,19 @@ layouts! {
         /// When the units were counted, in ledger time. 0 = now.
         taken_ms: U64 => u64,
         /// The free and the held units: 0 to `QUANTITY_MAX`.
+        units: U32 => u32,
+        reserved: [u8; 4] as WireForm::Reserved,
+    }
+
+    /// Says how many units of a product a user has bought in another system.
+    pub struct BuyerItem: Debug, RequestItem {
+        /// A product without unsold units.
+        product: U64 => ProductId,
+        /// The buyer.
+        user: U64 => UserId,
+        /// The ledger time at which the import has started. It is the same in all its items.
+        started_ms: U64 => u64,
+        /// Up to `QUANTITY_MAX`. 0 ignores the user, and removes what earlier imports have left.
         units: U32 => u32,
         reserved: [u8; 4] as WireForm::Reserved,
     }
@@ -49,6 +62,14 @@ impl CountItem {
     pub fn new(id: ReservationId, product: ProductId, units: u32, taken_ms: u64) -> Self {
         let (id, product) = (id.0.into(), product.0.into());
         Self { id, product, taken_ms: taken_ms.into(), units: units.into(), reserved: [0; 4] }
+    }
+}
+
+impl BuyerItem {
+    /// Creates the item.
+    pub fn new(product: ProductId, user: UserId, units: u32, started_ms: u64) -> Self {
+        let (product, user) = (product.0.into(), user.0.into());
+        Self { product, user, started_ms: started_ms.into(), units: units.into(), reserved: [0; 4] }
     }
 }
 
@@ -82,6 +103,11 @@ impl Answer {
     /// The moment of a count is not from `earliest_ms` to `latest_ms`.
     pub fn bad_moment(at: LedgerPosition, earliest_ms: u64, latest_ms: u64) -> Self {
         Self::new(Status::WrongPhase, at).with_numbers(earliest_ms, 0, latest_ms)
+    }
+
+    /// The answer to a [`BuyerItem`] without units. With `has_more`, the client must repeat it.
+    pub fn import_swept(at: LedgerPosition, has_more: bool) -> Self {
+        Self::new(Status::Done, at).with_numbers(0, 0, has_more.into())
     }
 
     /// The answer beside a product: its shortfall, and the moment of its last count or 0.

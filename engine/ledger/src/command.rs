@@ -29,7 +29,7 @@ use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::line::JoinLineItem;
 use sluice_protocol::request::{PUT_FORBID_LATE_CONFIRMS, PUT_UNLIMITED, PutProductItem};
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
-use sluice_protocol::stock::CountItem;
+use sluice_protocol::stock::{BuyerItem, CountItem};
 use sluice_protocol::tier::PutTierItem;
 use thiserror::Error;
 
@@ -147,6 +147,8 @@ pub enum CommandBatch {
     TakeOver(#[rkyv(with = Map<WireBytes<64>>)] Vec<TakeOverItem>),
     /// End the takeover or the pause of a restored ledger.
     Resume(#[rkyv(with = Map<WireBytes<16>>)] Vec<ResumeItem>),
+    /// Count purchases in another system towards limits.
+    ImportBuyers(#[rkyv(with = Map<WireBytes<32>>)] Vec<BuyerItem>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.
@@ -386,6 +388,7 @@ command_lists! {
     ReserveFor: Archived<(ReserveCommand, u32)>,
     PutProductWithHoldAge: Archived<(PutProductCommand, u32)>,
     SetCount: CountItem,
+    ImportBuyers: BuyerItem,
     Basket: ArchivedBasketLine,
     ConfirmVersion: Archived<(u128, u16)>,
     Return: ReturnItem,
@@ -428,7 +431,7 @@ impl CommandBatch {
             }
             Self::Texts(_) | Self::SetCount(_) | Self::ReuseName(_) => Formats::TEXTS_FROM,
             Self::TakeOver(_) | Self::Resume(_) => Formats::RESTORES_FROM,
-            Self::Wish(_) | Self::LeaveLine(_) => Formats::ORDERS_FROM,
+            Self::Wish(_) | Self::LeaveLine(_) | Self::ImportBuyers(_) => Formats::ORDERS_FROM,
             Self::Basket(_) | Self::ConfirmVersion(_) | Self::Return(_) | Self::SetDraws(_) => {
                 Formats::ORDERS_FROM
             }

@@ -121,6 +121,11 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 |_, _| (),
                 |applier, item| applier.set_count(&read_item(item)),
             ),
+            ArchivedCommandBatch::ImportBuyers(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, item| applier.import_buyer(&read_item(item)).unwrap_or_else(|it| it),
+            ),
             ArchivedCommandBatch::Basket(items) => self.apply_baskets(items),
             ArchivedCommandBatch::Return(items) => self.apply_returns(items),
             ArchivedCommandBatch::ConfirmVersion(items) => self.apply_each(

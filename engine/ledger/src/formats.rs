@@ -14,6 +14,7 @@
 //! | 2 | A hold can have its own deadline, and a product a maximum age of holds. |
 //! | 2 | Commands, products, records, bans and dead letters can have texts. Stock can be counted. |
 //! | 2 | Orders have lines, versions and returns. Products can draw, and sales have limits. |
+//! | 2 | A buyer total can have imported units. |
 //! | 2 | A claim can name products. In a large sale, a plain claim relies on the last step. |
 //! | 2 | A ledger can be restored: it skips sequences, pauses, and takes orders over. |
 //!

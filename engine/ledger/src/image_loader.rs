@@ -286,11 +286,14 @@ impl Ledger {
         }
         if record.is_buyer_total() {
             let mut expected = OutcomeRecord::buyer_total(record.product, record.user);
+            let imported = record.imported_units();
+            expected.set_imported(imported, record.time_ms);
             (expected.sequence, expected.quantity, expected.next, expected.prev) =
                 (record.sequence, record.quantity, record.next, record.prev);
             return *record == expected
-                && record.sequence >= record.quantity.max(1).into()
-                && record.product < self.products.len();
+                && record.sequence >= (u64::from(record.quantity) + u64::from(imported)).max(1)
+                && record.product < self.products.len()
+                && (imported == 0 || self.products.get(record.product).has_buyers());
         }
         let (state, kind) = (record.state(), record.kind());
         let has_event = (1..=self.sequence).contains(&record.sequence);

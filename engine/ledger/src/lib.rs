@@ -31,6 +31,7 @@
 //! - [`groups`]: consumer groups and their cursors
 //! - `product`: terms and counters; `product_holds`: its queues of holds; `product_table`
 //! - `user_units`: what counts towards the limits of a user; `quota`: its table
+//! - `imported_buyers`: units that users have bought in another system
 //! - `expiry`: deadlines; `grace`: delays them after an outage
 //! - `retention`: frees old records; `id_horizon`: recognises forgotten ids
 //! - `restore`: the pause and the takeover after a restore; `restore_state`: what they store
@@ -85,6 +86,7 @@ mod image_loader;
 mod image_parts;
 pub mod image_reader;
 mod image_section;
+mod imported_buyers;
 pub mod join;
 pub mod key_reader;
 mod lines;

@@ -26,6 +26,7 @@ const UNLIMITED: u8 = 1;
 const NO_LATE_CONFIRMS: u8 = 2;
 const HAS_HOLD_AGE: u8 = 4;
 const POSTDATES_NAMES: u8 = 8;
+const HAS_IMPORTED_BUYERS: u8 = 16;
 
 /// What only some products have. An image has it in the appendix of their section.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -206,9 +207,13 @@ impl LedgerProduct {
         self.folded.units - self.extras.as_ref().map_or(0, |extras| extras.returned_folded)
     }
 
-    /// Whether any unit is held or was ever sold.
+    /// Whether any unit is held or was ever sold, also in another system.
     pub(super) fn has_buyers(&self) -> bool {
-        self.held > 0 || self.ever_sold() > 0
+        self.held > 0 || self.ever_sold() > 0 || self.flags & HAS_IMPORTED_BUYERS != 0
+    }
+
+    pub(super) fn mark_imported_buyers(&mut self) {
+        self.flags |= HAS_IMPORTED_BUYERS;
     }
 
     #[inline]
@@ -275,7 +280,8 @@ impl LedgerProduct {
 
     pub(super) fn has_valid_flags(&self) -> bool {
         let hold_age = if self.hold_age_setting_ms == 0 { 0 } else { HAS_HOLD_AGE };
-        self.flags & !(UNLIMITED | NO_LATE_CONFIRMS | POSTDATES_NAMES) == hold_age
+        self.flags & !(UNLIMITED | NO_LATE_CONFIRMS | POSTDATES_NAMES | HAS_IMPORTED_BUYERS)
+            == hold_age
     }
 
     /// Whether a user of this tier can take this many units at this ledger time.

@@ -81,7 +81,7 @@ pub(super) struct OutcomeRecord {
     pub(super) sequence: u64,
     /// The deadline of a held or expired reservation. For a pinned refusal, the time at which it
     /// was pinned. For other records, the time at which they reached their state. Ledger time, in
-    /// milliseconds.
+    /// milliseconds. For a buyer total, the start of its last import, or 0.
     pub(super) time_ms: u64,
     /// The product's slot: the number of its row in the table of products. [`NO_ROW`] for refusals,
     /// tombstones and free rows.
@@ -94,7 +94,7 @@ pub(super) struct OutcomeRecord {
     pub(super) prev: u32,
     /// For a cancellation, its reason code, which the shop defines. For a hold, how many of its
     /// units were set aside for its tier. For a sale, how many have come back. For a return, the
-    /// detail of its event. Otherwise 0.
+    /// detail of its event. For a buyer total, its imported units. Otherwise 0.
     detail: u32,
     state: u8,
     /// For a refusal, its status. For a reservation, the tier of its ticket. Otherwise 0.
@@ -301,6 +301,16 @@ impl OutcomeRecord {
     #[inline]
     pub(super) fn is_buyer_total(&self) -> bool {
         self.kind == IdUse::BuyerTotal as u8
+    }
+
+    /// The units of a buyer total that were bought in another system.
+    pub(super) fn imported_units(&self) -> u32 {
+        self.detail
+    }
+
+    pub(super) fn set_imported(&mut self, units: u32, started_ms: u64) {
+        self.sequence = self.sequence - u64::from(self.detail) + u64::from(units);
+        (self.detail, self.time_ms) = (units, started_ms);
     }
 
     /// The units that count towards the limit of the user.

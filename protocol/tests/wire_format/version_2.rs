@@ -11,7 +11,7 @@ use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem, Rese
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::restore::rows::{SavedRow, into_runs};
 use sluice_protocol::restore::{RestoreStatus, ResumeItem};
-use sluice_protocol::stock::{CountItem, ListReservationsItem};
+use sluice_protocol::stock::{BuyerItem, CountItem, ListReservationsItem};
 use sluice_protocol::ticket::{SignTicketItem, Ticket, TicketClaims};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId};
 use zerocopy::{FromBytes, IntoBytes};
@@ -145,6 +145,12 @@ fn unnamed_flags_must_be_zero() {
 }
 
 #[test]
+fn an_imported_buyer_has_its_bytes() {
+    let item = BuyerItem::new(ProductId(42), UserId(7), 2, 9);
+    assert_bytes(RequestItems::ImportBuyers(&[item]), 0x59, &[(42, 8), (7, 8), (9, 8), (2, 8)]);
+}
+
+#[test]
 fn the_requests_of_a_restored_cluster_have_their_bytes() {
     let (id, product, user) = (ReservationId(0xa1), ProductId(42), UserId(7));
     assert_bytes(RequestItems::QueryRestore(&[ProductIdItem::new(product)]), 0x2d, &[(42, 8)]);
@@ -183,6 +189,7 @@ fn their_reserved_bytes_must_be_zero() {
         (Operation::ClaimItems, vec![44, 45, 46, 47]),
         (Operation::LeaveLine, vec![44, 45, 46, 47]),
         (Operation::SignTicket, vec![77, 78, 79]),
+        (Operation::ImportBuyers, vec![28, 29, 30, 31]),
         (Operation::SetDraws, vec![]),
         (Operation::SetSaleLimit, vec![36, 37, 38, 39]),
         (Operation::SetCount, vec![36, 37, 38, 39]),

@@ -15,6 +15,7 @@ impl Frontend {
             | R::ReserveFor(_)
             | R::ReserveBasket(_)
             | R::ReserveBasketWithTicket(_)
+            | R::ImportBuyers(_)
             | R::JoinLine(_)
             | R::ClaimTicket(_)
             | R::ClaimItems(_) => true,

@@ -44,8 +44,7 @@ impl Frontend {
             R::PutProduct(items) => Commands(Batch::PutProduct(each(items, From::from))),
             R::PutProductWithHoldAge(items) => puts(items, Batch::PutProductWithHoldAge),
             R::ReuseName(items) => puts(items, Batch::ReuseName),
-            R::SetCount(items) => Commands(Batch::SetCount(items.to_vec())),
-            R::SetDraws(item) => Commands(Batch::SetDraws(vec![*item])),
+            R::SetCount(_) | R::SetDraws(_) | R::ImportBuyers(_) => Commands(stock_batch(request)),
             R::Restock(items) => Commands(Batch::Restock(each(items, stock_change))),
             R::WriteOff(items) => Commands(Batch::WriteOff(each(items, stock_change))),
             R::Seal(items) => Commands(Batch::Seal(each(items, |item| item.product().0))),
@@ -143,6 +142,15 @@ fn puts(
 
 fn stock_change(item: &StockChangeItem) -> StockChangeCommand {
     StockChangeCommand { id: item.id().0, product: item.product().0, quantity: item.quantity() }
+}
+
+fn stock_batch(request: R<'_>) -> Batch {
+    match request {
+        R::SetCount(items) => Batch::SetCount(items.to_vec()),
+        R::SetDraws(item) => Batch::SetDraws(vec![*item]),
+        R::ImportBuyers(items) => Batch::ImportBuyers(items.to_vec()),
+        _ => unreachable!("the request changes a product"),
+    }
 }
 
 fn after_restore(request: R<'_>) -> ReplicaOperation {

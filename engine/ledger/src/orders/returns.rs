@@ -338,10 +338,10 @@ impl Ledger {
         })
     }
 
-    /// The units in the buyer total of a user that have not come back.
+    /// The units in the buyer total of a user that were sold here, and have not come back.
     fn folded_units(&self, product: u32, user: u64) -> u64 {
         let slot = self.records.find_key(OutcomeRecord::buyer_total(product, user).id, true);
         let total = slot.map(|slot| self.records.get(slot));
-        total.map_or(0, |total| total.sequence - u64::from(total.quantity))
+        total.map_or(0, |it| it.sequence - u64::from(it.quantity) - u64::from(it.imported_units()))
     }
 }

@@ -35,6 +35,7 @@ impl ChangeAudit {
         // A takeover has millions of orders, with the names and notes of their buyers.
         let (items, listed): (&dyn std::fmt::Debug, _) = match items {
             RequestItems::TakeOver(rows) => (&rows.len(), 0),
+            RequestItems::ImportBuyers(rows) => (&rows.len(), 0),
             _ => (&items, items.len()),
         };
         let texts: Vec<_> = (0..listed).map(|nth| texts.get(nth)).collect();

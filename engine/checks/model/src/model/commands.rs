@@ -171,6 +171,7 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
         Batch::Basket(_) | Batch::Return(_) => {
             unreachable!("runs of items are decoded with their texts")
         }
+        Batch::ImportBuyers(_) => unreachable!("a checked run has no import"),
         Batch::TakeOver(_) | Batch::Resume(_) => unreachable!("a checked run has no restore"),
         Batch::Texts(_) | Batch::PauseLines | Batch::HandOver(_) => Vec::new(),
         Batch::ConsumerGroups(items) => each(items, |item| Group(GroupOperation::from(item))),
