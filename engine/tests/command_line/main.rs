@@ -42,6 +42,7 @@ mod reconcile;
 mod reconcile_checkout;
 mod reconcile_databases;
 mod redis_libraries;
+mod redis_move;
 mod reference;
 mod roles;
 mod sale_check;

@@ -209,6 +209,14 @@ fn each_command_needs_exactly_its_documented_roles() {
 }
 
 #[test]
+fn only_an_operator_imports_from_redis() {
+    let (node, redis) = (NodeWithAccounts::start(), free_address().unwrap());
+    let line = format!("product import-redis {redis} --stock-key {{product}} --no-buyers");
+    node.assert_needs(documented_grants(&line), &line);
+    assert_eq!(node.run_as(OPERATE, &line).1["error"], "redis_unavailable");
+}
+
+#[test]
 fn only_an_operator_resumes_sales() {
     let node = NodeWithAccounts::start();
     node.assert_needs(documented_grants("resume"), "resume");
@@ -225,7 +233,7 @@ fn each_command_that_needs_an_account_has_an_example() {
     let examples = EXAMPLES.lines().map(|line| line.trim_start_matches([' ', '?']));
     let examples: Vec<String> = examples
         .chain(CONNECTORS)
-        .chain(["resume"])
+        .chain(["resume", "product import-redis"])
         .map(|line| format!("{}-", line.replace(' ', "-")))
         .collect();
     let is_command = |page: &&String| pages.iter().filter(|p| p.starts_with(*page)).count() == 1;

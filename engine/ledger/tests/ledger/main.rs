@@ -21,6 +21,7 @@ mod group_scripts;
 mod honest_buyers;
 mod image;
 mod image_reader;
+mod imported_buyers;
 mod known_bugs;
 mod late_confirms;
 mod limits;

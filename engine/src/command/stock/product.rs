@@ -17,6 +17,7 @@ use super::change::{ProductCountArgs, ProductStockArgs};
 use super::checkout::ProductDrawArgs;
 use super::export::ProductExportArgs;
 use super::import::ProductImportArgs;
+use super::import::redis::RedisImportArgs;
 use super::tier::{TierSubcommand, with_tiers};
 use crate::command::input::arguments::{
     parse_count, parse_product_key, parse_stock, parse_user_limit,
@@ -67,6 +68,8 @@ pub enum ProductCommand {
     Draw(ProductDrawArgs),
     /// Create the products of a stock file, and set their counts
     Import(ProductImportArgs),
+    /// Take over the stock and the buyers of a sale that runs in Redis
+    ImportRedis(Box<RedisImportArgs>),
     /// Write the stock of all products as CSV
     Export(ProductExportArgs),
     /// Promise that no stock will ever be added, so that "sold out" is final
@@ -87,6 +90,7 @@ impl ProductCommand {
             Self::Show(args) => args.remote.run(async |client| show(&client, &args.product).await),
             Self::Draw(args) => args.run(),
             Self::Import(args) => args.run(),
+            Self::ImportRedis(args) => args.run(),
             Self::Export(args) => args.run(),
             Self::Tier(command) => command.run(),
             Self::List(args) => args.remote.run(async |client| args.list(&client).await),

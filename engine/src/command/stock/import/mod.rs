@@ -5,37 +5,34 @@
 //! - `steps`: creates the products, sets their terms and their sale, and then their counts
 //! - `progress`: how far a long import is
 //! - `summary`: what the command prints
+//! - `redis`: `sluice product import-redis`; `flags`: those of both imports
 //!
 //! Deliberately not here: the formats of the files (`sluice-stock-file`).
 
 mod attempt;
+mod flags;
 mod plan;
 mod progress;
+pub(super) mod redis;
 mod steps;
 mod summary;
 
 use std::io;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::Args;
-use sluice_client::{Client, Name, TermsChange};
-use sluice_protocol::limits::HOLD_MS_MAX;
+use sluice_client::Client;
 use sluice_stock_file::{
     StockFile, StockFileError, StockOptions, open_stock_file, read_stock_file,
 };
 
 use self::attempt::ImportAttempt;
-use self::plan::ImportTarget;
+use self::flags::{ImportTargetArgs, parse_import_id};
 use super::change::parse_moment;
-use crate::command::input::arguments::{parse_sale, parse_user_limit};
 use crate::command::input::file::{input_name, is_standard_input, usage_error};
-use crate::command::input::time::{TimeArg, millis_saturating, parse_duration, parse_time};
+use crate::command::input::time::TimeArg;
 use crate::command::output::{CommandError, CommandOutput, Exit, printable, printer};
 use crate::command::server_client::ServerArgs;
-
-/// The longest id of an import. The id of each count adds up to 28 bytes.
-const ID_LEN_MAX: usize = 100;
 
 /// The end of `sluice product import --help`.
 const EXAMPLES: &str = "\
@@ -82,21 +79,8 @@ pub struct ProductImportArgs {
     /// Id of this import, to repeat it on another machine. It needs --taken-at [default: a new id]
     #[arg(long, value_parser = parse_import_id)]
     id: Option<String>,
-    /// Put the products into this sale, which must exist
-    #[arg(long, value_name = "SALE", value_parser = parse_sale)]
-    sale: Option<String>,
-    /// Set the maximum units for each user of each product. 0 = no limit
-    #[arg(long, value_name = "UNITS", value_parser = parse_user_limit)]
-    per_user_limit: Option<u32>,
-    /// Set how long units are held for the payment, such as 10m
-    #[arg(long, value_name = "TIME", value_parser = parse_hold)]
-    hold: Option<Duration>,
-    /// Set when the products open, such as +10m, 2026-11-27T20:00Z or never
-    #[arg(long, value_name = "WHEN", value_parser = parse_time)]
-    opens: Option<TimeArg>,
-    /// Set when the products close, such as +2h, 2026-11-28T20:00Z or never
-    #[arg(long, value_name = "WHEN", value_parser = parse_time)]
-    closes: Option<TimeArg>,
+    #[command(flatten)]
+    target: ImportTargetArgs,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -130,7 +114,7 @@ impl ProductImportArgs {
         let (file, name) = (self.read_file().await?, printable(input_name(&self.file)));
         let attempt =
             ImportAttempt::find(client, &file, start_ms, self.id.as_deref(), self.taken_at)?;
-        let target = ImportTarget { sale: self.sale.as_deref(), terms: self.terms(&attempt)? };
+        let target = self.target.resolve(attempt.started_ms)?;
         let plan = plan::check(client, &file, &attempt, target).await?;
         let plan = plan.map_err(|rows| summary::refusal(&name, &rows, Some(&attempt)))?;
         if self.dry_run {
@@ -169,16 +153,6 @@ impl ProductImportArgs {
             StockFileError::Rows(rows) => summary::refusal(&name, &rows, None),
         })
     }
-
-    fn terms(&self, attempt: &ImportAttempt) -> Result<TermsChange, CommandError> {
-        let resolve = |when: Option<TimeArg>| when.map(|when| when.resolve_ms(attempt.started_ms));
-        let (opens_ms, closes_ms) = (resolve(self.opens), resolve(self.closes));
-        if closes_ms.is_some_and(|closes_ms| (1..=opens_ms.unwrap_or(0)).contains(&closes_ms)) {
-            return Err(usage_error("--closes must be after --opens; nothing was done"));
-        }
-        let (per_user_limit, hold_ms) = (self.per_user_limit, self.hold.map(millis_saturating));
-        Ok(TermsChange { opens_ms, closes_ms, per_user_limit, hold_ms })
-    }
 }
 
 fn parse_decimal_mark(text: &str) -> Result<char, String> {
@@ -186,18 +160,5 @@ fn parse_decimal_mark(text: &str) -> Result<char, String> {
         "point" | "." => Ok('.'),
         "comma" | "," => Ok(','),
         _ => Err("the decimal mark is `point` or `comma`".to_owned()),
-    }
-}
-
-fn parse_hold(text: &str) -> Result<Duration, String> {
-    let is_allowed = |hold: &Duration| (1..=HOLD_MS_MAX).contains(&millis_saturating(*hold));
-    let hold = Some(parse_duration(text)?).filter(is_allowed);
-    hold.ok_or_else(|| format!("a hold lasts from 1ms to {}d", HOLD_MS_MAX / 86_400_000))
-}
-
-fn parse_import_id(text: &str) -> Result<String, String> {
-    match text.len() <= ID_LEN_MAX && Name::from_bytes(text.as_bytes()).is_some() {
-        true => Ok(text.to_owned()),
-        false => Err(format!("an import has an id of 1 to {ID_LEN_MAX} bytes, such as stock-1127")),
     }
 }

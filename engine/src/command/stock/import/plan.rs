@@ -260,7 +260,7 @@ async fn find_all(
 }
 
 /// Returns the sale of each product that has one. It is empty if the import names no sale.
-async fn read_sales(
+pub(super) async fn read_sales(
     client: &Client,
     target: Option<&str>,
 ) -> Result<HashMap<ProductId, String>, CommandError> {

@@ -17,6 +17,7 @@ const SPINNER_PERIOD: Duration = Duration::from_millis(100);
 pub(super) struct ImportProgress {
     bar: ProgressBar,
     verb: &'static str,
+    noun: &'static str,
     total: usize,
     done: usize,
 }
@@ -27,24 +28,28 @@ impl ImportProgress {
         if io::stderr().is_terminal() {
             bar.enable_steady_tick(SPINNER_PERIOD);
         }
-        Self { bar, verb: "read", total: 0, done: 0 }
+        Self { bar, verb: "read", noun: "", total: 0, done: 0 }
     }
 
     /// `verb` says what has happened to a product, such as `checked`.
     pub(super) fn new(verb: &'static str, total: usize) -> Self {
-        let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}");
-        let bar = ProgressBar::new(total as u64).with_style(style.expect("the template is valid"));
-        Self { bar: bar.with_message(verb), verb, total, done: 0 }
+        Self::counting(verb, total, "products")
     }
 
-    pub(super) fn advance(&mut self, products: usize) {
-        let tenths_before = self.done * 10 / self.total;
-        self.done += products;
+    pub(super) fn counting(verb: &'static str, total: usize, noun: &'static str) -> Self {
+        let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}");
+        let bar = ProgressBar::new(total as u64).with_style(style.expect("the template is valid"));
+        Self { bar: bar.with_message(verb), verb, noun, total, done: 0 }
+    }
+
+    pub(super) fn advance(&mut self, items: usize) {
+        let tenths_before = self.done * 10 / self.total.max(1);
+        self.done = self.total.min(self.done + items);
         self.bar.set_position(self.done as u64);
         let is_due = self.total > CHUNK_LEN && self.done * 10 / self.total > tenths_before;
         if is_due && self.bar.is_hidden() {
             let [done, total] = [self.done, self.total].map(|count| grouped(count as u64));
-            printer::report(&format!("{} {done} of {total} products", self.verb));
+            printer::report(&format!("{} {done} of {total} {}", self.verb, self.noun));
         }
     }
 }

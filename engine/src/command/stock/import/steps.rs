@@ -154,7 +154,7 @@ fn select<'a, 'b>(
 }
 
 /// The usual messages concern one request, and their advice does not fit an import.
-fn at_limit(request: FrameKind) -> impl Fn(Error) -> CommandError {
+pub(super) fn at_limit(request: FrameKind) -> impl Fn(Error) -> CommandError {
     move |error| match error {
         Error::Unresolved { .. } => Error::Unanswered.into(),
         error => CommandError::from(error).reworded("full", Error::full_explanation(request)),

@@ -1,0 +1,108 @@
+//! Where a shop has its stock and its buyers in Redis.
+
+use clap::Args;
+use sluice_client::ProductKey;
+
+use crate::command::input::arguments::{parse_product_key, parse_quantity};
+use crate::command::input::file::usage_error;
+use crate::command::output::CommandError;
+
+#[derive(Debug, Args)]
+pub(super) struct RedisLayoutArgs {
+    /// Read the unsold units from these keys, such as 'stock:{product}'
+    #[arg(long, value_name = "PATTERN", value_parser = parse_product_pattern)]
+    pub(super) stock_key: NamePattern,
+    /// Read this field of these keys, which are hashes, such as stock or '{product}'
+    #[arg(long, value_name = "PATTERN", value_parser = parse_product_pattern)]
+    pub(super) stock_field: Option<NamePattern>,
+    /// Subtract this field, if --stock-field includes the sold units
+    #[arg(long, value_name = "PATTERN", value_parser = parse_product_pattern)]
+    #[arg(requires = "stock_field")]
+    pub(super) sold_field: Option<NamePattern>,
+    /// Read the buyers from these sets, or hashes of their units, such as 'buyers:{product}'
+    #[arg(long, value_name = "PATTERN", value_parser = parse_product_pattern)]
+    #[arg(required_unless_present = "no_buyers")]
+    pub(super) buyers_key: Option<NamePattern>,
+    /// Import only the stock, so that earlier buyers can buy again
+    #[arg(long, conflicts_with_all = ["buyers_key", "buyer", "buyer_units"])]
+    no_buyers: bool,
+    /// Take the user from this part of a member, such as 'user:{user}' [default: all of it]
+    #[arg(long, value_name = "PATTERN", value_parser = parse_user_pattern)]
+    pub(super) buyer: Option<NamePattern>,
+    /// Count this many units for a member of a set. It is needed if the limit is above 1
+    #[arg(long, value_name = "UNITS", value_parser = parse_quantity)]
+    pub(super) buyer_units: Option<u32>,
+    /// Import only this product, and search no keys. Repeat the flag for several
+    #[arg(long, value_parser = parse_product_key)]
+    pub(super) product: Vec<ProductKey>,
+}
+
+impl RedisLayoutArgs {
+    pub(super) fn check(&self) -> Result<(), CommandError> {
+        let is_shared = |field: &NamePattern| self.stock_key.is_fixed() && field.is_fixed();
+        let stock = self.stock_field.as_ref().unwrap_or(&self.stock_key);
+        if self.product.len() != 1 && self.sold_field.iter().chain([stock]).any(is_shared) {
+            Err(usage_error("write {product} in --stock-key or its fields, or name one --product"))
+        } else if self.buyers_key.as_ref() == Some(&self.stock_key) {
+            Err(usage_error("--stock-key and --buyers-key must differ"))
+        } else if self.buyer_units == Some(0) {
+            Err(usage_error("--buyer-units is at least 1"))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// A key, a field or a member, with at most one placeholder.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct NamePattern {
+    start: String,
+    /// The text after the placeholder, if there is one.
+    end: Option<String>,
+}
+
+impl NamePattern {
+    pub(super) fn is_fixed(&self) -> bool {
+        self.end.is_none()
+    }
+
+    pub(super) fn fill(&self, name: &[u8]) -> Vec<u8> {
+        match &self.end {
+            Some(end) => [self.start.as_bytes(), name, end.as_bytes()].concat(),
+            None => self.start.clone().into(),
+        }
+    }
+
+    /// What the placeholder stands for in this text.
+    pub(super) fn find<'a>(&self, text: &'a [u8]) -> Option<&'a [u8]> {
+        let rest = text.strip_prefix(self.start.as_bytes())?;
+        match &self.end {
+            Some(end) => rest.strip_suffix(end.as_bytes()),
+            None => rest.is_empty().then_some(rest),
+        }
+    }
+
+    /// The argument of `MATCH`.
+    pub(super) fn glob(&self) -> String {
+        let escape = |text: String, c: char| text.replace(c, &format!("\\{c}"));
+        let parts = [&self.start].into_iter().chain(&self.end);
+        Vec::from_iter(parts.map(|part| "\\*?[".chars().fold(part.clone(), escape))).join("*")
+    }
+}
+
+fn parse_pattern(text: &str, placeholder: &str) -> Result<NamePattern, String> {
+    let mut parts = text.split(placeholder).map(str::to_owned);
+    match [parts.next(), parts.next(), parts.next()] {
+        [Some(start), end, None] => Ok(NamePattern { start, end }),
+        _ => Err(format!("write {placeholder} only once")),
+    }
+}
+
+fn parse_product_pattern(text: &str) -> Result<NamePattern, String> {
+    parse_pattern(text, "{product}")
+}
+
+fn parse_user_pattern(text: &str) -> Result<NamePattern, String> {
+    let pattern = Some(parse_pattern(text, "{user}")?).filter(|it| !it.is_fixed());
+    pattern.ok_or_else(|| "write {user} in the place of the user".to_owned())
+}

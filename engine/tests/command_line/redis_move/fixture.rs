@@ -1,0 +1,162 @@
+//! A Redis beside a Sluice, and a proxy that stops an import at a chosen command.
+
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::path::Path;
+use std::sync::mpsc;
+use std::thread;
+
+use serde_json::Value;
+use sluice_client::new_reservation_id;
+use sluice_testkit::resp_client::{RespClient, RespValue};
+use sluice_testkit::{ForeignProcess, TIMEOUT, fixed_address, until};
+
+use crate::run;
+use crate::shop::TestShop;
+
+pub const GUIDE: &str = include_str!("../../../../docs/guides/move-from-redis.md");
+pub const KEYS: &str = "--stock-key stock:{product} --buyers-key buyers:{product}";
+
+pub fn blocks(language: &str) -> Vec<&'static str> {
+    GUIDE.split("```").skip(1).step_by(2).filter_map(|it| it.strip_prefix(language)).collect()
+}
+
+pub struct ShopRedis {
+    pub address: SocketAddr,
+    _process: ForeignProcess,
+}
+
+impl ShopRedis {
+    pub fn start(dir: &Path, flags: &str) -> Self {
+        let (address, mut command) = (fixed_address(), ForeignProcess::command("redis-server"));
+        let port = address.port().to_string();
+        command.args(flags.split_whitespace()).current_dir(dir);
+        command.args(["--bind", "127.0.0.1", "--save", "", "--port", &port]);
+        let mut process = ForeignProcess::spawn(&mut command, &dir.join(port));
+        let ping = || RespClient::connect(address)?.call("PING");
+        process.wait_until("Redis", || ping().is_ok());
+        Self { address, _process: process }
+    }
+
+    /// Runs commands that are separated by `; `, and returns the last reply.
+    pub fn run(&self, commands: &str) -> RespValue {
+        let (mut client, mut reply) = (RespClient::connect(self.address).unwrap(), RespValue::Null);
+        for command in commands.split("; ") {
+            reply = client.call(command).unwrap();
+            assert!(!matches!(reply, RespValue::Error(_)), "{command}: {reply:?}");
+        }
+        reply
+    }
+
+    /// Runs a command for each `i` from 1 to `count`. Its words are Lua expressions.
+    pub fn fill(&self, count: u32, words: &str) {
+        self.run(&format!("EVAL for\ti=1,{count}\tdo\tredis.call({words})end 0"));
+    }
+}
+
+pub struct MovingShop {
+    pub redis: ShopRedis,
+    pub sluice: TestShop,
+}
+
+impl MovingShop {
+    pub fn start() -> Self {
+        let sluice = TestShop::start();
+        Self { redis: ShopRedis::start(sluice.dir.path(), ""), sluice }
+    }
+
+    pub fn import(&self, flags: &str, exit: i32, word: &str) -> Value {
+        let line = import_line(&format!("{} {flags}", self.redis.address));
+        self.sluice.expect(&format!("sluice {line}"), exit, word)
+    }
+
+    /// Starts the usual import. Its output replaces that of the last one.
+    pub fn spawn_import(&self, redis: SocketAddr) -> ForeignProcess {
+        let line = import_line(&format!("{redis} {KEYS} --per-user-limit 1 --json"));
+        let mut command = ForeignProcess::command(env!("CARGO_BIN_EXE_sluice"));
+        command.args(line.split(' ')).args(["--server", &self.sluice.server.url]);
+        let log = self.sluice.dir.path().join("import.log");
+        std::fs::write(&log, "").unwrap();
+        ForeignProcess::spawn(&mut command, &log)
+    }
+
+    /// Starts an import with few keys, and returns when it sends this command. Redis gets the
+    /// command when the sender is dropped.
+    pub fn import_until(&self, command: &str) -> (ForeignProcess, mpsc::Sender<()>) {
+        let (listener, redis) = (TcpListener::bind("127.0.0.1:0").unwrap(), self.redis.address);
+        let import = self.spawn_import(listener.local_addr().unwrap());
+        let (marker, (stops, stopped)) = (format!("\n{command}\r"), mpsc::channel());
+        thread::spawn(move || {
+            for client in listener.incoming().take(2) {
+                let (marker, stops) = (marker.clone(), stops.clone());
+                thread::spawn(move || forward(client?, redis, &marker, &stops));
+            }
+        });
+        let resume = stopped.recv_timeout(TIMEOUT);
+        let resume = resume.unwrap_or_else(|_| panic!("{}", import.log_text()));
+        (import, resume)
+    }
+
+    pub fn checkout(&self) -> RespClient {
+        RespClient::connect(self.sluice.server.redis.trim_start_matches("redis://")).unwrap()
+    }
+
+    /// Each purchase is a product and a user. It must get this status.
+    #[track_caller]
+    pub fn expect(&self, status: &str, purchases: &[&str]) {
+        for (product, user) in purchases.iter().map(|it| it.split_once(' ').unwrap()) {
+            assert_eq!(buy(&mut self.checkout(), product, user), status, "{product} {user}");
+        }
+    }
+
+    pub fn free(&self, product: &str) -> u64 {
+        self.sluice.server.run_command(&format!("product show {product}")).1["free"]
+            .as_u64()
+            .unwrap()
+    }
+}
+
+pub fn expect_end(mut import: ForeignProcess, exit: i32, text: &str) {
+    run(until("the end of the import", async || import.exit_code().is_some()));
+    let log = import.log_text();
+    assert!(import.exit_code() == Some(exit) && log.contains(text), "{text}: {log}");
+}
+
+pub fn import_line(arguments: &str) -> String {
+    format!("product import-redis {arguments} --watch-for 1ms --deadline 60s")
+}
+
+/// Reserves one unit, and pays for it. Returns the status of the reserve.
+pub fn buy(checkout: &mut RespClient, product: &str, user: &str) -> String {
+    let mut call = |line: String| {
+        let mut statuses = (0..60).map(|_| checkout.call(&line).unwrap().status().to_owned());
+        statuses.find(|it| !matches!(&**it, "UNAVAILABLE" | "OUTCOME_UNKNOWN")).unwrap()
+    };
+    let id = new_reservation_id();
+    let status = call(format!("SLUICE.RESERVE {product} {id} {user} 1"));
+    if status == "reserved" {
+        assert_eq!(call(format!("SLUICE.CONFIRM {product} {id}")), "confirmed");
+    }
+    status
+}
+
+fn forward(
+    mut client: TcpStream,
+    redis: SocketAddr,
+    marker: &str,
+    stops: &mpsc::Sender<mpsc::Sender<()>>,
+) -> io::Result<()> {
+    let (mut server, mut buffer) = (TcpStream::connect(redis)?, [0; 4096]);
+    let (mut replies, mut back) = (server.try_clone()?, client.try_clone()?);
+    back.set_nodelay(true)?;
+    thread::spawn(move || io::copy(&mut replies, &mut back).and(back.shutdown(Shutdown::Both)));
+    while let len @ 1.. = client.read(&mut buffer)? {
+        if String::from_utf8_lossy(&buffer[..len]).contains(marker) {
+            let (resume, resumed) = mpsc::channel();
+            drop(stops.send(resume));
+            let _ = resumed.recv();
+        }
+        server.write_all(&buffer[..len])?;
+    }
+    server.shutdown(Shutdown::Both)
+}
