@@ -6,6 +6,7 @@ import { OutcomeUnknownError, UnavailableError } from "./errors.js";
 import { Ids } from "./ids.js";
 import type { Reply } from "./reply.js";
 import type { Request } from "./request.js";
+import { Turns } from "./turns.js";
 import { STATUSES } from "./types.js";
 
 /** The first and the longest pause after all nodes have failed. */
@@ -32,6 +33,7 @@ export interface ClientOptions {
 /** Sends a request to one node after the other, and knows whether any of them answers. */
 export class Cluster {
   readonly ids = new Ids();
+  readonly turns = new Turns();
   readonly timeoutMs: number;
   readonly resolveTimeoutMs: number;
   isClosed = false;

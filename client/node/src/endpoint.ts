@@ -4,8 +4,6 @@ import * as https from "node:https";
 import { decode, type Reply } from "./reply.js";
 import { idempotencyKey, type Request } from "./request.js";
 
-/** Further calls wait for a connection, so that a burst does not exhaust the file descriptors. */
-const CONNECTIONS_MAX = 256;
 /** Shorter than the idle timeouts of a node and of usual load balancers. */
 const IDLE_MS = 30_000;
 /** Far more than a batch of events. */
@@ -33,7 +31,7 @@ export class Endpoint {
     }
     this.#url = new URL(address);
     this.#transport = this.#url.protocol === "https:" ? https : http;
-    const options = { keepAlive: true, maxSockets: CONNECTIONS_MAX, timeout: IDLE_MS, ca };
+    const options = { keepAlive: true, timeout: IDLE_MS, ca };
     this.#agent = new this.#transport.Agent(options);
     this.#token = token;
   }

@@ -16,9 +16,14 @@ const DONE: Status[] = ["reserved", "confirmed", "done"];
 
 export async function call(cluster: Cluster, route: Route, fields: Fields): Promise<Answer> {
   const request = encode(route, fields);
+  cluster.failFast(request);
+  return cluster.turns.run(cluster.timeoutMs, () => execute(cluster, route, request, fields.ticket));
+}
+
+async function execute(cluster: Cluster, route: Route, request: Request, ticket: unknown) {
   let answer: Answer;
   if (route.takesId) {
-    const id = request.id || idOfTicket(fields.ticket);
+    const id = request.id || idOfTicket(ticket);
     const run = () => decide(cluster, { ...request, id: id ?? cluster.ids.next() }, !id);
     answer = await run();
     // Such an answer has corrected the clock.

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import { inspect } from "node:util";
 import { Client } from "sluice-client";
 
@@ -12,13 +12,14 @@ const LARGEST = 2n ** 64n - 1n;
 const bodies = [];
 const server = createServer(async (request, response) => {
   bodies.push(await text(request));
-  response.setHeader("connection", "close");
   response.end(`{"status":"reserved","sequence":"${LARGEST}","deadline_ms":"7","new":[1.5]}`);
 });
+server.keepAliveTimeout = 0;
 await once(server.listen(0, "127.0.0.1").unref(), "listening");
 const address = `127.0.0.1:${Object(server.address()).port}`;
 const options = { token: "secret", timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
 const client = new Client(`http://${address}`, options);
+after(() => client.close());
 
 test("a value that would change its meaning is not sent", async () => {
   await assert.rejects(client.confirm("A-1", { version: NaN }), /version/);
@@ -41,6 +42,13 @@ test("numbers of 64 bits stay exact, also in JSON", async () => {
   assert.equal(JSON.parse(bodies[0]).user, `${LARGEST}`);
   assert.deepEqual([answer.sequence, answer.deadlineMs], [LARGEST, 7]);
   assert.equal(JSON.parse(JSON.stringify(answer)).sequence, `${LARGEST}`);
+});
+
+test("a burst waits for the connections that exist", async () => {
+  let connections = 0;
+  server.on("connection", () => connections++);
+  await Promise.all(Array.from({ length: 600 }, () => client.reserve("shoe", "ada")));
+  assert.ok(connections <= 256, `${connections} connections`);
 });
 
 test("bad settings are named, and secrets are not", () => {
