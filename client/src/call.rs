@@ -7,6 +7,7 @@ use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::pool::TakeItem;
 use sluice_protocol::response::parse_items;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, Status, TraceParent};
@@ -90,13 +91,16 @@ impl CallRequest {
     }
 
     /// Returns how long the server may wait before it answers. This is the long-poll time of a
-    /// fetch, and zero for all other requests.
+    /// request for events, and zero for all other requests.
     pub(crate) fn long_poll_wait(&self) -> Duration {
-        if self.operation != Operation::Fetch {
-            return Duration::ZERO;
-        }
-        let item = FetchItem::ref_from_bytes(&self.body).expect("a fetch has one item");
-        Duration::from_millis(item.wait_ms().into())
+        let wait_ms = match self.operation {
+            Operation::Fetch => FetchItem::ref_from_bytes(&self.body).ok().map(FetchItem::wait_ms),
+            Operation::TakeEvents => {
+                TakeItem::ref_from_bytes(&self.body).ok().map(|item| item.wait_ms.get())
+            }
+            _ => return Duration::ZERO,
+        };
+        Duration::from_millis(wait_ms.expect("a request for events has one item").into())
     }
 }
 

@@ -142,6 +142,7 @@ pub mod outcome;
 #[doc(hidden)]
 pub mod passed_on;
 mod pauses;
+pub mod pool;
 mod products;
 mod read_router;
 mod reply_channel;

@@ -30,6 +30,11 @@ impl FetchConnection {
         Self(client.with_own_connection())
     }
 
+    /// The client that uses only this connection.
+    pub fn client(&self) -> &Client {
+        &self.0
+    }
+
     /// Fetches events. The wait of the fetch is added to the deadline.
     pub async fn fetch(
         &self,
@@ -81,7 +86,8 @@ pub async fn dead_letter_event(
     Ok(event.map(|event| (event, reply.texts(0).into())))
 }
 
-async fn fetch(
+/// Fetches events within the deadline of the client.
+pub async fn fetch(
     client: &Client,
     item: FetchItem,
 ) -> Result<(DeliveryHeader, Vec<NamedRecord>), Error> {

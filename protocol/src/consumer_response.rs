@@ -94,6 +94,7 @@ layouts! {
     /// One item of the reply to ListGroups.
     pub struct GroupReply: Debug {
         /// `Done` with a = the last sequence, or the reason why the group could not be read.
+        /// A pool has b = 1, and c = the acknowledged events after its cursor.
         pub answer: Answer,
         /// The group. All zero unless the answer is `Done`.
         pub record: GroupRecord,

@@ -61,6 +61,8 @@ pub mod line;
 pub mod operation;
 pub mod outcome;
 #[doc(hidden)]
+pub mod pool;
+#[doc(hidden)]
 pub mod report;
 pub mod request;
 pub mod response;

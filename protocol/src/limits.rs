@@ -111,6 +111,12 @@ limits! {
     /// get none.
     pub const GROUP_MEMBERS_MAX: usize = 64;
 
+    /// The most events of a pool that are delivered and not acknowledged.
+    pub const POOL_PENDING_MAX: usize = 20_000;
+
+    /// The most workers of a pool. A new one replaces the longest silent one without events.
+    pub const POOL_WORKERS_MAX: usize = 1000;
+
     /// The largest number of dead letters in the reply to a list request.
     pub const DEAD_LETTERS_PAGE_MAX: usize = 512;
 

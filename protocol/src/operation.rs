@@ -34,6 +34,7 @@ use crate::limits_request::RaiseLimitsItem;
 use crate::line::{
     BeaconValueItem, ClaimItem, JoinLineItem, LineReply, PutLineItem, SignedReply, WishItem,
 };
+use crate::pool::{PendingReply, PoolAckItem, PoolChangeItem, PoolReply, SelectionItem, TakeItem};
 use crate::request::{
     ListProductsItem, ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem,
     StockChangeItem,
@@ -241,4 +242,22 @@ operations! {
     /// Lets purchases in another system count towards the limits of their users.
     ImportBuyers = 0x59, since 2: [BuyerItem], ITEMS_MAX => Answer, Each;
         [Operate], Write(AllRequests);
+
+    /// Creates a pool: a consumer group in which each event is acknowledged alone.
+    CreatePool = 0x60, since 2: PutGroupItem, 1 => Answer, Each; [Consume], Write(GroupCommands);
+    /// Gives new or pending events of a pool to a worker.
+    TakeEvents = 0x61, since 2: TakeItem, 1 => DeliveryHeader, Delivery;
+        [Consume], ReadStream, texts NOTE => ALL;
+    /// Acknowledges single events of a pool.
+    AckEvents = 0x62, since 2: [PoolAckItem], ITEMS_MAX => Answer, Each;
+        [Consume], Write(ExistingReservations);
+    /// Ends a receipt, passes a gap, or adds or removes a worker.
+    ChangePool = 0x63, since 2: PoolChangeItem, 1 => Answer, Each;
+        [Consume], ReadStream, texts NOTE => NONE;
+    /// Reads the progress and the workers of a pool.
+    QueryPool = 0x64, since 2: GroupNameItem, 1 => PoolReply, Page(ITEMS_MAX);
+        [Consume, Observe], ReadStream, texts NONE => NOTE;
+    /// Reads a page of the pending events of a pool.
+    ListPending = 0x65, since 2: SelectionItem, 1 => PendingReply, Page(ITEMS_MAX);
+        [Consume, Observe], ReadStream, texts NOTE => NOTE;
 }

@@ -119,14 +119,18 @@ impl Client {
         kept_settings: u32,
     ) -> Result<GroupOutcome, Error> {
         let name = parse_group_name(name)?;
-        let after = match start {
+        let after = self.sequence_before(start).await?;
+        let item = PutGroupItem::new(name, after, settings).keeping(kept_settings);
+        self.decide(RequestItems::PutGroup(&item)).await
+    }
+
+    pub(crate) async fn sequence_before(&self, start: Start) -> Result<u64, Error> {
+        Ok(match start {
             Start::Beginning => 0,
             Start::End => u64::MAX,
             Start::After(sequence) => sequence,
             Start::At(time_ms) => self.sequence_at(time_ms).await?.saturating_sub(1),
-        };
-        let item = PutGroupItem::new(name, after, settings).keeping(kept_settings);
-        self.decide(RequestItems::PutGroup(&item)).await
+        })
     }
 
     /// Removes a consumer group, with its cursor and its dead letters. Its members then get an

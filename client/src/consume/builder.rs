@@ -133,7 +133,7 @@ impl ConsumerBuilder {
         if !self.changes_group
             && let Some(group) = self.client.group(&self.group_name).await?
         {
-            return Ok(group);
+            return unless_pool(group);
         }
         let settings = self.group_settings.unwrap_or_default();
         let outcome = if self.changes_group {
@@ -150,7 +150,9 @@ impl ConsumerBuilder {
             // Only this read shows whether the group exists.
             _ => self.client.group(&self.group_name).await?,
         };
-        group.ok_or_else(|| ConsumeError::UnknownGroup { name: self.group_name.clone() })
+        unless_pool(
+            group.ok_or_else(|| ConsumeError::UnknownGroup { name: self.group_name.clone() })?,
+        )
     }
 
     /// Creates the group if it does not exist, and joins it. The consumer opens its own connection,
@@ -220,5 +222,13 @@ impl ConsumerBuilder {
             });
         }
         Ok(())
+    }
+}
+
+fn unless_pool(group: Group) -> Result<Group, ConsumeError> {
+    if group.is_pool {
+        Err(ConsumeError::IsPool { name: group.name.to_string() })
+    } else {
+        Ok(group)
     }
 }

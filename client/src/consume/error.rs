@@ -30,6 +30,12 @@ pub enum ConsumeError {
         /// The name of the group.
         name: String,
     },
+    /// The group is a [pool](crate::pool). The consumer was not opened.
+    #[error("the group {name:?} is a pool, which has workers and no members; use another name")]
+    IsPool {
+        /// The name of the group.
+        name: String,
+    },
     /// The server rejected a setting that is out of range. The consumer has ended or was not
     /// opened.
     #[error("{:?} is {}, allowed are {} to {}", .0.field, .0.value, .0.low, .0.high)]
@@ -54,7 +60,9 @@ impl ConsumeError {
         match self {
             Self::Call(error) => error.is_retryable(),
             Self::Revoked(_) | Self::Damaged { .. } => true,
-            Self::UnknownGroup { .. } | Self::InvalidGroupSettings(_) => false,
+            Self::UnknownGroup { .. } | Self::IsPool { .. } | Self::InvalidGroupSettings(_) => {
+                false
+            }
         }
     }
 }

@@ -56,6 +56,10 @@ pub struct Group {
     pub oldest_unacked_ms: u64,
     /// The smoothed number of sequences that the group acknowledges per second, multiplied by 1000.
     pub rate_milli: u64,
+    /// Whether the group is a [pool](crate::pool).
+    pub is_pool: bool,
+    /// The number of events after the cursor that a pool has acknowledged.
+    pub acked_after_cursor: u64,
     /// The sequence of the last event of the stream.
     pub last: u64,
     /// The log index and ledger time at which this was true.
@@ -66,7 +70,7 @@ impl Group {
     /// Returns `None` if the group does not exist.
     pub(crate) fn from_reply(reply: &GroupReply) -> Option<Self> {
         let (at, view) = (position_if_done(&reply.answer)?, GroupView::from(reply.record));
-        let [last, ..] = reply.answer.numbers();
+        let [last, kind, acked_after_cursor] = reply.answer.numbers();
         Some(Self {
             id: view.id,
             name: view.name,
@@ -78,6 +82,8 @@ impl Group {
             failed_deliveries: view.failed_deliveries,
             oldest_unacked_ms: view.oldest_unacked_ms,
             rate_milli: view.ack_rate_milli,
+            is_pool: kind == 1,
+            acked_after_cursor,
             last,
             at,
         })

@@ -43,10 +43,12 @@ pub use line_command::{
 };
 
 pub use group_command::{
-    AckCommand, ConsumerGroupCommand, GroupById, GroupByName, NakCommand, PutGroupCommand,
-    StoredGroupSettings,
+    AckCommand, ConsumerGroupCommand, GroupById, GroupByName, NakCommand, PoolAckCommand,
+    PutGroupCommand, StoredGroupSettings,
 };
-pub(super) use group_command::{ArchivedAckCommand, ArchivedNakCommand, ArchivedPutGroupCommand};
+pub(super) use group_command::{
+    ArchivedAckCommand, ArchivedNakCommand, ArchivedPoolAckCommand, ArchivedPutGroupCommand,
+};
 pub use group_command::{ArchivedConsumerGroupCommand, ArchivedGroupByName};
 
 /// The newest format that this build reads.
@@ -149,6 +151,10 @@ pub enum CommandBatch {
     Resume(#[rkyv(with = Map<WireBytes<16>>)] Vec<ResumeItem>),
     /// Count purchases in another system towards limits.
     ImportBuyers(#[rkyv(with = Map<WireBytes<32>>)] Vec<BuyerItem>),
+    /// Create pools.
+    CreatePool(Vec<PutGroupCommand>),
+    /// Acknowledge events of pools.
+    AckEvents(Vec<PoolAckCommand>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.
@@ -395,6 +401,8 @@ command_lists! {
     SetDraws: DrawsItem,
     TakeOver: TakeOverItem,
     Resume: ResumeItem,
+    CreatePool: ArchivedPutGroupCommand,
+    AckEvents: ArchivedPoolAckCommand,
     ReuseName: Archived<(PutProductCommand, u32)>,
 }
 
@@ -432,6 +440,7 @@ impl CommandBatch {
             Self::Texts(_) | Self::SetCount(_) | Self::ReuseName(_) => Formats::TEXTS_FROM,
             Self::TakeOver(_) | Self::Resume(_) => Formats::RESTORES_FROM,
             Self::Wish(_) | Self::LeaveLine(_) | Self::ImportBuyers(_) => Formats::ORDERS_FROM,
+            Self::CreatePool(_) | Self::AckEvents(_) => Formats::POOLS_FROM,
             Self::Basket(_) | Self::ConfirmVersion(_) | Self::Return(_) | Self::SetDraws(_) => {
                 Formats::ORDERS_FROM
             }

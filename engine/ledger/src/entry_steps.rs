@@ -88,7 +88,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         }
     }
 
-    /// Executes a batch of commands about stock that format 1 lacks.
+    /// Executes a batch of commands about stock or pools that format 1 lacks.
     fn apply_later_batch(&mut self, batch: &ArchivedCommandBatch) -> u32 {
         match batch {
             ArchivedCommandBatch::Extend(items) => self.apply_each(
@@ -141,6 +141,12 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             ArchivedCommandBatch::TakeOver(items) => self.apply_takeover(items),
             ArchivedCommandBatch::Resume(items) => {
                 self.apply_each(items, |_, _| (), |applier, item| applier.resume(&read_item(item)))
+            }
+            ArchivedCommandBatch::CreatePool(items) => {
+                self.apply_each(items, |_, _| (), Self::create_pool)
+            }
+            ArchivedCommandBatch::AckEvents(items) => {
+                self.apply_each(items, |_, _| (), Self::ack_in_pool)
             }
             batch => self.apply_access_batch(batch),
         }

@@ -219,6 +219,10 @@ mutants! {
     /// Delivery starts one event too late, so the first event after the acknowledged ones is
     /// skipped.
     FirstEventSkipped = "first_event_skipped";
+    /// A new leader continues a pool after its greatest acknowledged sequence.
+    PoolSkipsOpenEvents = "pool_skips_open_events";
+    /// Events stay with a worker that has never received them.
+    PoolStrandsLostDelivery = "pool_strands_lost_delivery";
     /// Retention deletes events that consumer groups still need.
     RetentionIgnoresGroups = "retention_ignores_groups";
     /// Events that are read from files are treated as later events.

@@ -17,6 +17,7 @@
 //! | 2 | A buyer total can have imported units. |
 //! | 2 | A claim can name products. In a large sale, a plain claim relies on the last step. |
 //! | 2 | A ledger can be restored: it skips sequences, pauses, and takes orders over. |
+//! | 2 | A consumer group can be a pool. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -71,6 +72,9 @@ impl Formats {
 
     /// The first format of entries and snapshots of a restored ledger.
     pub const RESTORES_FROM: u8 = 2;
+
+    /// The first format of entries and snapshots with pools.
+    pub const POOLS_FROM: u8 = 2;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -15,7 +15,8 @@
 //! If a product has a maximum age of holds, its section is followed by the ages of all its rows.
 //!
 //! The *appendix* has what format 1 lacks, unless no row has any: the texts of records, bans and
-//! dead letters, and archives with the extras of products and, in the header, the restores.
+//! dead letters, and archives with the extras of products and, in the header, the restores. For a
+//! pool it has `pool`, and for each acknowledged range the sequence before it and its last one.
 //!
 //! Each section after the header contains the log index of the image, and the number of the
 //! section's first row. So the loader detects sections of another image or in the wrong order. If

@@ -295,6 +295,8 @@ const BANK: &[(&str, BugCheck)] = &[
     ("event_gap_hidden", Simulator),
     ("cursor_before_effect", Simulator),
     ("first_event_skipped", Simulator),
+    ("pool_skips_open_events", Test("nodes", "stream::pools::no_event_is_skipped")),
+    ("pool_strands_lost_delivery", Test("nodes", "stream::pools::no_event_is_skipped")),
     ("retention_ignores_groups", Simulator),
     ("wrong_cold_block", Simulator),
     ("events_not_truncated", Simulator),

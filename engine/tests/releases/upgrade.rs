@@ -144,6 +144,29 @@ fn a_request_with_a_trace_works_at_each_step_of_an_upgrade() {
     });
 }
 
+#[test]
+#[ignore = "needs the binary of a release: run `.ci/run thorough`"]
+fn a_pool_needs_all_nodes_upgraded_and_the_release_can_list_it() {
+    let (old, new) = binaries();
+    run(async {
+        let mut harness = ClusterHarness::start_with_binary(old.clone(), seed(), &[], &[]).await;
+        for (upgraded, leader) in [(1, 2), (2, 1), (3, 1)] {
+            harness.stop(upgraded).await;
+            harness.cluster.node_mut(upgraded).launch_mut().binary = new.to_owned();
+            harness.restart(upgraded).await;
+            harness.wait_until_caught_up().await;
+            harness.transfer_leadership(leader).await;
+            let client = harness.client().await.with_deadline(Duration::from_secs(5));
+            let created =
+                client.pool("mails").unwrap().create(Start::End, &Default::default()).await;
+            let refusal = Err(sluice_client::Error::NeedsUpgrade.into());
+            assert_eq!(created, if upgraded == 3 { Ok(true) } else { refusal });
+        }
+        let listed = answer(&old, format!("group list --server {}", harness.url)).await;
+        assert_eq!(listed["groups"][0]["group"], "mails");
+    });
+}
+
 /// The released binary, and that of this build.
 fn binaries() -> (PathBuf, &'static Path) {
     let old = std::env::var_os("SLUICE_RELEASED_BINARY");

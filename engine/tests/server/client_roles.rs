@@ -158,6 +158,31 @@ async fn each_role_may_send_exactly_the_documented_requests() {
 }
 
 #[tokio::test]
+async fn an_account_uses_only_its_own_pool_and_cannot_stop_the_sale() {
+    use sluice_client::pool::PoolError;
+    let (server, start) = (ServerWithAccounts::start(), sluice_client::Start::End);
+    let is_allowed = |error: Option<PoolError>| match error {
+        Some(PoolError::Client(Error::Forbidden { .. })) => false,
+        other => other.is_none_or(|error| panic!("{error}")),
+    };
+    let strict = sluice_client::GroupSettings { admission_lag_max: 1, ..Default::default() };
+    for (name, ..) in ACCOUNTS {
+        let pool = server.client(name).await.pool("orders").unwrap();
+        let changes = [
+            pool.create(start, &Default::default()).await.err(),
+            pool.read("w", 1, Default::default()).await.err(),
+            pool.ack(&[1]).await.err(),
+            pool.remove_worker("w").await.err(),
+        ];
+        let consumes = ["orders", "archive", "admin"].contains(&name);
+        assert_eq!(changes.map(is_allowed), [consumes; 4], "{name}");
+        let reads = [pool.info().await.err(), pool.pending(0..=9, 1, None, 0).await.err()];
+        assert_eq!(reads.map(is_allowed), [consumes || name == "monitor"; 2], "{name}");
+        assert_eq!(is_allowed(pool.create(start, &strict).await.err()), name == "admin");
+    }
+}
+
+#[tokio::test]
 async fn each_item_of_an_ack_or_a_nak_must_name_an_allowed_group() {
     let server = ServerWithAccounts::start();
     let (own, other) = (server.create_group("orders").await, server.create_group("mails").await);

@@ -101,7 +101,7 @@ pub enum ReplyLength {
 pub enum Effect {
     /// It reads the ledger. Each node can answer it after a ReadIndex.
     Read,
-    /// It reads at most committed events or keys, and needs no ReadIndex.
+    /// It uses at most committed events, keys or the deliveries of pools, and needs no ReadIndex.
     ReadStream,
     /// It can write to the log, while the disk allows this level.
     Write(WriteLevel),

@@ -50,6 +50,10 @@ impl InvalidField {
             RefusedField::SaleName | RefusedField::GroupName => {
                 "A new name cannot start with '-', and cannot be '.' or '..'.".to_owned()
             }
+            RefusedField::Member if high == 0 => {
+                "The group is a pool, which has workers and no members. Use another name."
+                    .to_owned()
+            }
             RefusedField::BanUntilMs => "The end of the ban has passed.".to_owned(),
             RefusedField::RateBurst if self.value > high && high > 0 => {
                 format!("An empty bucket must fill within one day. Use a burst of at most {high}.")

@@ -32,6 +32,7 @@ impl TextKinds {
     pub const PRODUCT: Self = Self(1);
     pub const USER: Self = Self(2);
     pub const ID: Self = Self(4);
+    pub const NOTE: Self = Self(8);
     pub const REQUEST: Self = Self(15 | Self::TRACE);
     pub const RETURN: Self = Self(23 | Self::TRACE);
     pub const TRACED_USER: Self = Self(2 | Self::TRACE);

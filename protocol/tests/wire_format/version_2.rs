@@ -4,9 +4,11 @@ use sluice_protocol::basket::{
     BasketItem, DrawsItem, ReturnItem, SaleLimitItem, TicketBasketItem, VersionItem,
 };
 use sluice_protocol::event::{EventKind, EventRecord};
+use sluice_protocol::group::{GroupName, GroupNameItem};
 use sluice_protocol::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
 use sluice_protocol::line::{ClaimItem, Place, WantedUnits, WishItem, WishObstacle};
 use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::pool::{PoolAckItem, PoolChange, PoolChangeItem, SelectionItem, TakeItem};
 use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem, ReserveItem};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::restore::rows::{SavedRow, into_runs};
@@ -176,6 +178,28 @@ fn the_requests_of_a_restored_cluster_have_their_bytes() {
     assert_bytes(RequestItems::Resume(&ResumeItem::caught_up(9)), 0x2f, &[(9, 8), (0, 4), (1, 4)]);
     let resume = ResumeItem::new(5, false, true);
     assert_bytes(RequestItems::Resume(&resume), 0x2f, &[(0, 8), (5, 4), (4, 4)]);
+}
+
+#[test]
+fn the_requests_of_pools_have_their_bytes() {
+    let name = GroupName::new("a").unwrap();
+    let assert_named = |items, kind, rest: &[(u128, usize)]| {
+        assert_bytes(items, kind, &[&[(0x61, 16), (0, 16)], rest].concat());
+    };
+    let selection =
+        SelectionItem { first: 3.into(), last: 4.into(), ..SelectionItem::new(name, 5) };
+    let selected = [(3, 8), (4, 8), (0, 8), (5, 4), (0, 4)];
+    let mut take = TakeItem::new(selection, 9);
+    (take.idle_ms, take.wait_ms, take.deliveries) = (6.into(), 7.into(), 8.into());
+    let taken = [selected, [(6, 8), (7, 4), (8, 4), (9, 4), (0, 4)]].concat();
+    let (ack, query) = ([PoolAckItem { name, sequence: 7.into() }], GroupNameItem::new(name));
+    let change = PoolChangeItem::new(name, PoolChange::GiveBack, 7);
+    assert_eq!(Operation::CreatePool as u8, 0x60);
+    assert_named(RequestItems::TakeEvents(&take), 0x61, &taken);
+    assert_named(RequestItems::AckEvents(&ack), 0x62, &[(7, 8)]);
+    assert_named(RequestItems::ChangePool(&change), 0x63, &[(7, 8), (2, 8)]);
+    assert_named(RequestItems::QueryPool(&query), 0x64, &[]);
+    assert_named(RequestItems::ListPending(&selection), 0x65, &selected);
 }
 
 #[test]

@@ -114,6 +114,9 @@ async fn wait_for_free_group(
     let mut has_reported_standby = false;
     loop {
         let group = client.group(name).await?;
+        if group.is_some_and(|group| group.is_pool) {
+            return Err(ConsumeError::IsPool { name: name.to_owned() }.into());
+        }
         let Some(group) = group.filter(|group| group.members > 0) else { return Ok(group) };
         if !has_reported_standby {
             on_notice(RelayNotice::Standby);

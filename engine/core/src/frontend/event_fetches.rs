@@ -12,6 +12,7 @@ use sluice_protocol::event::partition_of;
 use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, RefusedField, Status};
 
+use super::pool_requests::WaitingTake;
 use super::{BUSY_RETRY_MS, FrameReply, Frontend, ReplyTarget};
 use crate::request::ReplyItems;
 use crate::stream::{EventBlock, EventFetch, FetchProgress, QueuePositions, SelectedEvents};
@@ -19,7 +20,7 @@ use crate::time::Moment;
 
 /// The maximum number of fetches that wait in one frontend at the same time. Further ones are
 /// answered with `Busy`.
-const FETCHES_MAX: usize = 1024;
+pub(super) const FETCHES_MAX: usize = 1024;
 
 /// The maximum number of events that one read of the event files returns.
 pub const EVENTS_PER_FILE_READ_MAX: usize = 4096;
@@ -84,11 +85,12 @@ struct WaitingFetch {
 #[derive(Debug, Default)]
 pub(super) struct EventFetches {
     waiting: Vec<WaitingFetch>,
+    pub(super) takes: Vec<WaitingTake>,
     /// Lookups of the sequence at a ledger time. Each has the target of the reply, the ledger time,
     /// and the deadline.
     time_lookups: Vec<(ReplyTarget, u64, u64)>,
     /// Event blocks read from files, oldest first.
-    file_blocks: VecDeque<Arc<EventBlock>>,
+    pub(super) file_blocks: VecDeque<Arc<EventBlock>>,
     /// Reads that the caller has not taken yet.
     new_file_reads: Vec<EventFileRead>,
     /// All reads that are not completed yet, including the new ones.
@@ -99,10 +101,10 @@ pub(super) struct EventFetches {
 
 impl EventFetches {
     pub(super) fn is_empty(&self) -> bool {
-        self.waiting.is_empty() && self.time_lookups.is_empty()
+        self.waiting.is_empty() && self.takes.is_empty() && self.time_lookups.is_empty()
     }
 
-    fn request_file_read(&mut self, read: EventFileRead) {
+    pub(super) fn request_file_read(&mut self, read: EventFileRead) {
         // If too many reads are in progress, this read is not requested now. A fetch requests it
         // again when it is tried again. A time lookup is answered with `Busy` at its deadline.
         if !self.file_reads_in_flight.contains(&read)
@@ -136,7 +138,10 @@ impl Frontend {
                         self.event_fetches.file_blocks.push_back(block);
                         self.retry_fetches(now, true);
                     }
-                    Err(failure) => self.fail_file_fetches(from, failure),
+                    Err(failure) => {
+                        self.fail_file_fetches(from, failure);
+                        self.retry_takes(now, true, Some((from, failure)));
+                    }
                 }
             }
             EventFileReadResult::Time(time_ms, sequence) => {
@@ -220,10 +225,11 @@ impl Frontend {
                 return Answer::invalid(at, RefusedField::Sequence, sequence, 0, last);
             }
             let cursor = group.cursor(partition_of(item.product()));
-            if sequence <= cursor {
+            if sequence <= cursor || group.is_acked_alone(sequence) {
                 return Answer::queue_position(at, 0, 0, cursor);
             }
             let distance = groups.events_between(group.min_cursor(), sequence);
+            let distance = distance.min(groups.lag(group, last));
             let events_ahead = positions.events_before(group, sequence).min(distance);
             Answer::queue_position(
                 at,
@@ -239,6 +245,7 @@ impl Frontend {
     /// Tries waiting fetches again if new events may have arrived for them. Tries all of them if a
     /// block of events was read from files, or if the consumer groups have changed.
     pub(super) fn retry_fetches(&mut self, now: Moment, has_new_block: bool) {
+        self.retry_takes(now, has_new_block, None);
         let last = self.published.stream.recent.last();
         let gate_shut_answer = self.gate.is_none().then(|| self.published.gate_shut_answer());
         let groups_version = self.published.stream.groups().version();

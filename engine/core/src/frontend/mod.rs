@@ -8,6 +8,7 @@
 //! - `basket_requests`, `basket_decision`: the same for baskets and changes
 //! - `line_requests`: joins of lines, and claims of tickets
 //! - `event_fetches`: fetches that wait for events
+//! - `pool_requests`: the requests of the workers of pools
 //! - `pending_frames`: frames that wait for answers
 //! - `operations`: what the frontend does with each kind of request
 //! - [`mod@fair_queue`]: connections that wait for capacity, and their order
@@ -41,6 +42,7 @@ mod line_requests;
 mod memory_limit;
 mod operations;
 mod pending_frames;
+mod pool_requests;
 mod reserve_decision;
 mod reserve_requests;
 mod routing;

@@ -36,6 +36,12 @@ impl Frontend {
             R::Fetch(item) => return self.submit_fetch(to, item, now),
             R::QueryStream(item) => return self.answer_stream_query(to, item, until_ms),
             R::QueryQueuePosition(items) => return self.answer_queue_positions(to, items),
+            R::CreatePool(_)
+            | R::TakeEvents(_)
+            | R::AckEvents(_)
+            | R::ChangePool(_)
+            | R::QueryPool(_)
+            | R::ListPending(_) => return self.route_to_pool(frame, request, now),
             R::Confirm(items) => Commands(Batch::Confirm(each(items, |item| item.id().0))),
             R::ConfirmVersion(items) => Commands(Batch::ConfirmVersion(each(items, version))),
             R::Extend(items) => Commands(Batch::Extend(each(items, extension))),
@@ -51,30 +57,21 @@ impl Frontend {
             R::Retire(items) => Commands(Batch::Retire(each(items, |item| item.product().0))),
             R::RaiseLimits(item) => Commands(Batch::RaiseLimits(vec![item.into()])),
             R::TakeOver(_) | R::Resume(_) | R::QueryRestore(_) => after_restore(request),
-            R::PutGroup(item) => groups(vec![GroupCommand::put(item)]),
-            R::RemoveGroup(item) => groups(vec![GroupCommand::remove(item)]),
-            R::SeekGroup(item) => groups(vec![GroupCommand::seek(item)]),
-            R::Join(item) => groups(vec![GroupCommand::join(item)]),
-            R::Leave(item) => groups(vec![item.into()]),
+            R::PutGroup(_) | R::RemoveGroup(_) | R::SeekGroup(_) => group_change(request),
+            R::Join(_) | R::Leave(_) => group_change(request),
             R::Ack(items) => self.with_heartbeat(items[0].member, each(items, From::from), now),
             R::Nak(items) => self.with_heartbeat(items[0].member, each(items, From::from), now),
             R::Redrive(items) => groups(each(items, GroupCommand::redrive)),
             R::DropDeadLetter(items) => groups(each(items, GroupCommand::drop_dead_letter)),
-            R::PutSale(item) => sales(&[*item], SaleCommand::Put),
-            R::OpenSale(name) => sales(&[*name], SaleCommand::Open),
-            R::CloseSale(name) => sales(&[*name], SaleCommand::Close),
-            R::RemoveSale(name) => sales(&[*name], SaleCommand::Remove),
+            R::PutSale(_) | R::OpenSale(_) | R::CloseSale(_) => sale_change(request),
+            R::RemoveSale(_) | R::SetSaleLimit(_) => sale_change(request),
             R::AddSaleProduct(items) => sales(items, SaleCommand::AddProduct),
             R::RemoveSaleProduct(items) => sales(items, SaleCommand::RemoveProduct),
-            R::AddSaleKey(item) => sales(&[*item], SaleCommand::AddKey),
-            R::RemoveSaleKey(item) => sales(&[*item], SaleCommand::RemoveKey),
-            R::SetSaleLimit(item) => sales(&[*item], SaleCommand::SetLimit),
+            R::AddSaleKey(_) | R::RemoveSaleKey(_) => sale_change(request),
             R::PutTier(items) => Commands(Batch::PutTier(items.to_vec())),
             R::AddBan(items) => Commands(Batch::AddBan(items.to_vec())),
             R::RemoveBan(items) => Commands(Batch::RemoveBan(each(items, |item| item.user().0))),
-            R::PutLine(item) => line(LineCommand::Put(*item)),
-            R::RemoveLine(name) => line(LineCommand::Remove(*name)),
-            R::PutBeaconValue(item) => line(LineCommand::BeaconValue(*item)),
+            R::PutLine(_) | R::RemoveLine(_) | R::PutBeaconValue(_) => line_change(request),
             R::QueryReservation(ids) => ReplicaOperation::ReadReservations(each(ids, |id| id.id())),
             R::QueryProduct(ids) => ReplicaOperation::ReadProducts(each(ids, |id| id.product())),
             R::ListReservations(item) => ReplicaOperation::ListReservations(*item),
@@ -159,6 +156,39 @@ fn after_restore(request: R<'_>) -> ReplicaOperation {
         R::Resume(item) => Commands(Batch::Resume(vec![*item])),
         R::QueryRestore(ids) => ReplicaOperation::ReadRestore(each(ids, |id| id.product())),
         _ => unreachable!("the request is about a restore"),
+    }
+}
+
+fn group_change(request: R<'_>) -> ReplicaOperation {
+    match request {
+        R::PutGroup(item) => groups(vec![GroupCommand::put(item)]),
+        R::RemoveGroup(item) => groups(vec![GroupCommand::remove(item)]),
+        R::SeekGroup(item) => groups(vec![GroupCommand::seek(item)]),
+        R::Join(item) => groups(vec![GroupCommand::join(item)]),
+        R::Leave(item) => groups(vec![item.into()]),
+        _ => unreachable!("the request changes a group"),
+    }
+}
+
+fn sale_change(request: R<'_>) -> ReplicaOperation {
+    match request {
+        R::PutSale(item) => sales(&[*item], SaleCommand::Put),
+        R::OpenSale(name) => sales(&[*name], SaleCommand::Open),
+        R::CloseSale(name) => sales(&[*name], SaleCommand::Close),
+        R::RemoveSale(name) => sales(&[*name], SaleCommand::Remove),
+        R::AddSaleKey(item) => sales(&[*item], SaleCommand::AddKey),
+        R::RemoveSaleKey(item) => sales(&[*item], SaleCommand::RemoveKey),
+        R::SetSaleLimit(item) => sales(&[*item], SaleCommand::SetLimit),
+        _ => unreachable!("the request changes a sale"),
+    }
+}
+
+fn line_change(request: R<'_>) -> ReplicaOperation {
+    match request {
+        R::PutLine(item) => line(LineCommand::Put(*item)),
+        R::RemoveLine(name) => line(LineCommand::Remove(*name)),
+        R::PutBeaconValue(item) => line(LineCommand::BeaconValue(*item)),
+        _ => unreachable!("the request changes a line"),
     }
 }
 

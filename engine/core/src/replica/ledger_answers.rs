@@ -8,7 +8,7 @@ use sluice_protocol::response::{ProductReply, ProductView, RefusedField};
 use sluice_protocol::sale::{SalePageItem, SaleReply};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::tier::TierReply;
-use sluice_protocol::{Answer, ProductId, Status, limits};
+use sluice_protocol::{Answer, ProductId, Status, limits, pool};
 
 use crate::ledger::Ledger;
 use crate::ledger::groups::GroupDeadLetter;
@@ -148,9 +148,10 @@ fn groups(ledger: &Ledger, name: GroupName) -> ReplyItems {
     let (at, last) = (ledger.position(), ledger.sequence());
     let replies =
         ledger.groups().iter().filter(|group| name == GroupName::NONE || group.name() == name);
-    let replies = ReplyItems::from_rows(
-        replies.map(|group| GroupReply::from((Answer::done(at, last), Some(group.view())))),
-    );
+    let replies = ReplyItems::from_rows(replies.map(|group| {
+        let numbers = [last, group.is_pool().into(), ledger.groups().acked_after_cursor(group)];
+        GroupReply::from((pool::done(at, numbers), Some(group.view())))
+    }));
     if replies.is_empty() && name != GroupName::NONE {
         return not_found(ledger, Status::UnknownGroup);
     }

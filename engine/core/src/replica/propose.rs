@@ -71,20 +71,21 @@ impl Replica {
         }
     }
 
-    /// Proposes to remove members of consumer groups whose session has timed out.
+    /// Proposes to remove members of consumer groups whose session has timed out, and to
+    /// acknowledge the events that pools have passed.
     pub(super) fn expire_sessions(&mut self, now: Moment, actions: &mut ReplicaActions) {
         let Some(clock_ms) = self.ledger_clock.read(now).filter(|_| self.is_gate_open()) else {
             return;
         };
         let stream = &self.applied.published().stream;
-        let Some(commands) =
-            self.session_timeouts.check(now.mono_ms, self.applied.ledger(), stream)
-        else {
-            return;
-        };
-        // No client waits for this entry. If Raft does not accept it, the next check proposes it
-        // again.
-        self.propose_entry(clock_ms, vec![commands], Vec::new(), actions);
+        let may_ack = self.applied.published().write_level() >= WriteLevel::ExistingReservations;
+        for batch in self.session_timeouts.check(now.mono_ms, self.applied.ledger(), stream) {
+            // No client waits for this entry. If Raft does not accept it, the next check proposes
+            // it again.
+            if may_ack || !matches!(batch, CommandBatch::AckEvents(_)) {
+                self.propose_entry(clock_ms, vec![batch], Vec::new(), actions);
+            }
+        }
     }
 
     /// Proposes one entry. Returns whether Raft has accepted it.

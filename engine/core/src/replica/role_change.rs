@@ -25,6 +25,7 @@ impl Replica {
     fn stop_leading(&mut self, actions: &mut ReplicaActions) {
         self.applied.published().set_gate(None);
         self.applied.published().stream.ack_rates.reset();
+        self.applied.published().stream.forget_pools();
         self.reject_unproposed(actions);
         if fault::is_on(Mutant::ProposedReportedAsNotDone) {
             for mut request in self.pending_entries.take_up_to(u64::MAX) {

@@ -8,6 +8,7 @@ use sluice_protocol::consumer_request::MemberItem;
 
 use crate::ledger::Ledger;
 use crate::ledger::command::{CommandBatch, ConsumerGroupCommand};
+use crate::ledger::groups::ConsumerGroup;
 use crate::stream::EventStream;
 
 /// The interval between checks in milliseconds.
@@ -22,23 +23,25 @@ pub(super) struct SessionTimeouts {
 
 impl SessionTimeouts {
     /// If a check is due, returns the commands that remove the members that have sent no request
-    /// for longer than the session timeout of their group. Also measures how fast each group
-    /// acknowledges events.
+    /// for longer than the session timeout of their group, and those that pools need. Also measures
+    /// how fast each group acknowledges events.
     pub(super) fn check(
         &mut self,
         now_ms: u64,
         ledger: &Ledger,
         stream: &EventStream,
-    ) -> Option<CommandBatch> {
+    ) -> Vec<CommandBatch> {
         if now_ms < self.next_check_ms {
-            return None;
+            return Vec::new();
         }
         self.next_check_ms = now_ms + SESSION_CHECK_MS;
         let groups = ledger.groups();
-        stream.ack_rates.sample(
-            groups.iter().map(|group| (group.id(), groups.events_between(0, group.min_cursor()))),
-            now_ms,
-        );
+        let acked_events = |group: &ConsumerGroup| {
+            groups.events_between(0, group.min_cursor()) + groups.acked_after_cursor(group)
+        };
+        stream
+            .ack_rates
+            .sample(groups.iter().map(|group| (group.id(), acked_events(group))), now_ms);
         let members = groups.iter().flat_map(|group| {
             let timeout_ms = u64::from(group.settings().session_timeout_ms);
             group.members().map(move |member| (group.id(), member.id, timeout_ms))
@@ -46,7 +49,8 @@ impl SessionTimeouts {
         let expired = stream.member_heartbeats.expired_members(members, now_ms);
         let leave_command =
             |(group, member)| ConsumerGroupCommand::from(&MemberItem::new(group, member));
-        (!expired.is_empty())
-            .then(|| CommandBatch::ConsumerGroups(expired.into_iter().map(leave_command).collect()))
+        let leaves = CommandBatch::ConsumerGroups(expired.into_iter().map(leave_command).collect());
+        let batches = [leaves, CommandBatch::AckEvents(stream.check_pools(now_ms))];
+        batches.into_iter().filter(|batch| !batch.is_empty()).collect()
     }
 }

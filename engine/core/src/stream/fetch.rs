@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use sluice_protocol::consumer_request::FetchItem;
+use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::{EventRecord, partition_of};
 use sluice_protocol::limits::{EVENTS_MAX, FETCH_WAIT_MS_MAX, REPLY_BODY_MAX};
@@ -43,13 +43,13 @@ pub(crate) struct SelectedEvents {
 
 impl SelectedEvents {
     #[inline]
-    fn push(&mut self, event: EventRecord, texts: TextFields<'_>) {
+    pub(super) fn push(&mut self, event: EventRecord, texts: TextFields<'_>) {
         self.texts.set(self.records.len(), texts);
         self.records.push(event);
     }
 
     #[inline]
-    fn is_full(&self, events_max: usize) -> bool {
+    pub(super) fn is_full(&self, events_max: usize) -> bool {
         self.records.len() >= events_max || self.texts.byte_len() >= REPLY_BODY_MAX
     }
 }
@@ -288,8 +288,25 @@ impl EventFetch {
     }
 }
 
+/// Selects up to `count` events after a sequence that a pool needs. Also returns the last scanned
+/// sequence.
+pub(super) fn scan_for_pool(
+    stream: &EventStream,
+    file_blocks: &[Arc<EventBlock>],
+    pool: &ConsumerGroup,
+    after: u64,
+    count: usize,
+) -> (SelectedEvents, u64, Result<ScanEnd, EventsExpired>) {
+    let item = FetchItem::new(MemberItem::new(pool.id(), 0), 0).with_events_max(count as u32);
+    let (mut fetch, groups) = (EventFetch { item, scanned_upto: after }, stream.groups());
+    let (mut events, skipped) = (SelectedEvents::default(), groups.skipped());
+    let reader = FetchingMember { group: Some(pool), partitions: u64::MAX, epoch: 0, skipped };
+    let end = fetch.scan(stream, file_blocks, reader, &mut events);
+    (events, fetch.scanned_upto, end)
+}
+
 /// Why a scan of the stream has ended.
-enum ScanEnd {
+pub(super) enum ScanEnd {
     /// The reply is full, or the maximum number of events is scanned.
     LimitReached,
     /// All events are scanned.
@@ -300,8 +317,8 @@ enum ScanEnd {
 
 /// Retention has deleted the next events, or a restore has lost them. `first_retained` is the next
 /// sequence that can exist.
-struct EventsExpired {
-    first_retained: u64,
+pub(super) struct EventsExpired {
+    pub(super) first_retained: u64,
 }
 
 fn refused_delivery(answer: Answer) -> FetchProgress {

@@ -11,6 +11,7 @@
 //!   processes them
 //! - `fetch`: selects the events for a member of a group
 //! - `member_heartbeats`: when members last sent a request
+//! - `pools`, `pool_deliveries`: which worker of a pool has which event
 //!
 //! The caller must apply [`crate::replica::ReplicaActions::event_log_steps`] to the event files, in
 //! their order. It calls [`RecentEvents::set_stored_upto`] to report the last event that can be
@@ -22,6 +23,8 @@ mod event_block;
 mod event_counts;
 mod fetch;
 mod member_heartbeats;
+mod pool_deliveries;
+mod pools;
 mod queue_position;
 mod recent_events;
 
@@ -34,6 +37,8 @@ use sluice_protocol::event::EventRecord;
 pub use self::event_block::EventBlock;
 pub(crate) use self::fetch::{EventFetch, FetchProgress, SelectedEvents};
 pub(crate) use self::member_heartbeats::MemberHeartbeats;
+pub(crate) use self::pool_deliveries::{PoolDeliveries, PoolShortage, WorkerName};
+use self::pools::LeaderPools;
 use self::queue_position::AckRates;
 pub(crate) use self::queue_position::QueuePositions;
 pub use self::recent_events::{RecentEvents, StreamRange};
@@ -60,6 +65,7 @@ pub struct EventStream {
     groups: ArcSwap<ConsumerGroups>,
     pub(crate) member_heartbeats: MemberHeartbeats,
     pub(crate) ack_rates: AckRates,
+    pools: LeaderPools,
 }
 
 impl EventStream {
@@ -70,6 +76,7 @@ impl EventStream {
             groups: ArcSwap::from_pointee(ConsumerGroups::default()),
             member_heartbeats: MemberHeartbeats::new(hash_key),
             ack_rates: AckRates::default(),
+            pools: LeaderPools::default(),
         }
     }
 
@@ -87,6 +94,12 @@ impl EventStream {
             return last + 1;
         }
         self.groups.load().last_unneeded(last) + 1
+    }
+
+    /// The number of events by which the group with this id lags.
+    pub fn lag_of(&self, id: u32) -> u64 {
+        let groups = self.groups();
+        groups.get(id).map_or(0, |group| groups.lag(group, self.recent.last()))
     }
 
     /// Appends the next events, and removes old ones that all groups have acknowledged from memory.

@@ -4,6 +4,7 @@
 //! `stream/event_files.rs` has the tests of events that are no longer in memory.
 
 mod event_files;
+mod pools;
 
 use sluice_core::request::ReplyItems;
 use sluice_core::session::RequestItems;

@@ -131,15 +131,26 @@ pub struct NakCommand {
     pub event: [u8; EVENT_LEN],
 }
 
+/// Acknowledges a range of sequences in a pool. The leader extends the event of a worker by the
+/// neighbours that no worker has to acknowledge.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PoolAckCommand {
+    /// The group's id.
+    pub group_id: u32,
+    /// The command has no effect if a seek has ended this epoch.
+    pub epoch: u64,
+    /// The answer says whether the command has acknowledged this event. 0 = none.
+    pub sequence: u64,
+    /// The sequence before the range.
+    pub after: u64,
+    /// The last sequence of the range.
+    pub last: u64,
+}
+
 impl ConsumerGroupCommand {
     /// Creates a command from a put request.
     pub fn put(item: &PutGroupItem) -> Self {
-        Self::PutGroup(Box::new(PutGroupCommand {
-            name: item.name().bytes(),
-            start_after: item.start_after(),
-            settings: StoredGroupSettings::from(&item.settings()),
-            keep: item.kept() as u16,
-        }))
+        Self::PutGroup(Box::new(item.into()))
     }
 
     /// Creates a command from a removal request.
@@ -185,6 +196,17 @@ impl ConsumerGroupCommand {
             Self::LeaveGroup(_) | Self::Redrive(_) | Self::DropDeadLetter(_) => 0,
         };
         size_of::<ArchivedConsumerGroupCommand>() + boxed_len
+    }
+}
+
+impl From<&PutGroupItem> for PutGroupCommand {
+    fn from(item: &PutGroupItem) -> Self {
+        Self {
+            name: item.name().bytes(),
+            start_after: item.start_after(),
+            settings: StoredGroupSettings::from(&item.settings()),
+            keep: item.kept() as u16,
+        }
     }
 }
 

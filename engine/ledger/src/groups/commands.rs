@@ -18,15 +18,16 @@ use sluice_protocol::event::{EventKind, EventRecord, EventType, EventView, parti
 use sluice_protocol::group::{GROUP_MUST_EXIST, GroupName, GroupSettings, GroupSettingsChange};
 use sluice_protocol::limits::{GROUP_MEMBERS_MAX, RETRY_DELAY_MS_MAX};
 use sluice_protocol::text::{TextFields, Texts};
-use sluice_protocol::{Answer, RefusedField, Status};
+use sluice_protocol::{Answer, RefusedField, Status, pool};
 use zerocopy::FromBytes;
 
+use super::acked_ranges::AckedRanges;
 use super::dead_letters::GroupDeadLetter;
 use super::group::{ConsumerGroup, FailingDelivery};
 use super::settings_rules;
 use crate::command::{
     ArchivedAckCommand, ArchivedConsumerGroupCommand, ArchivedGroupByName, ArchivedNakCommand,
-    ArchivedPutGroupCommand,
+    ArchivedPoolAckCommand, ArchivedPutGroupCommand,
 };
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
@@ -111,6 +112,38 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         self.group_answer(id)
     }
 
+    pub(crate) fn create_pool(&mut self, put: &ArchivedPutGroupCommand) -> Answer {
+        let name = GroupName::from(put.name);
+        if self.ledger.groups.by_name(name).is_some() {
+            return Answer::status_only(self.at, Status::IdConflict);
+        }
+        let answer = self.put_group(put);
+        if let Some(id) = self.ledger.groups.by_name(name).map(|group| group.id()) {
+            self.ledger.groups.get_mut(id).acked = Some(AckedRanges::default());
+        }
+        answer
+    }
+
+    pub(crate) fn ack_in_pool(&mut self, command: &ArchivedPoolAckCommand) -> Answer {
+        let (id, sequence) = (command.group_id.to_native(), command.sequence.to_native());
+        let (after, last) = (command.after.to_native(), command.last.to_native());
+        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
+        if !group.is_pool() {
+            return pool::not_a_pool(self.at);
+        }
+        if last > self.ledger.sequence {
+            return self.sequence_too_high_answer(last);
+        }
+        if group.epoch() != command.epoch.to_native() || group.acked_after(after) >= last {
+            return Answer::done(self.at, 0);
+        }
+        let is_new = sequence > group.min_cursor() && !group.is_acked_alone(sequence);
+        match self.ledger.groups.get_mut(id).ack_range((after, last)) {
+            Some(()) => Answer::done(self.at, is_new.into()),
+            None => self.full_answer(),
+        }
+    }
+
     /// Executes a command that contains the name of its group.
     fn apply_by_name(
         &mut self,
@@ -141,6 +174,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return Answer::invalid(self.at, RefusedField::Member, 0, 1, u64::MAX);
         }
         let group = self.existing_group(id);
+        if group.is_pool() {
+            return pool::has_no_members(self.at, member);
+        }
         if !group.has_member(member) {
             if group.members().len() == GROUP_MEMBERS_MAX {
                 return self.full_answer();

@@ -16,6 +16,7 @@ use sluice_protocol::consumer_response::GroupView;
 use sluice_protocol::event::{EventRecord, partition_of};
 use sluice_protocol::group::{GroupName, GroupSettings};
 
+use super::acked_ranges::AckedRanges;
 use super::dead_letters::{DeadLetterQueue, GroupDeadLetter};
 use super::partitions::{
     GroupMember, GroupPartition, PARTITION_COUNT, assign_partitions, partitions_in, partitions_of,
@@ -41,6 +42,8 @@ pub struct ConsumerGroup {
     failed_deliveries: u64,
     /// The lowest cursor of all partitions.
     min_cursor: u64,
+    /// Only a pool has them. It has no members, and all its partitions have the same cursor.
+    pub(super) acked: Option<AckedRanges>,
 }
 
 /// The earliest event of a partition whose delivery failed and that is not acknowledged yet. Later
@@ -95,6 +98,7 @@ impl ConsumerGroup {
             dead_letters: Arc::default(),
             failed_deliveries,
             min_cursor: 0,
+            acked: None,
         };
         group.update_min_cursor();
         group
@@ -172,6 +176,27 @@ impl ConsumerGroup {
         partitions_in(partitions).map(|partition| self.cursor(partition)).min()
     }
 
+    /// Whether any worker takes the next event, and acknowledges it alone.
+    pub fn is_pool(&self) -> bool {
+        self.acked.is_some()
+    }
+
+    /// What a pool has acknowledged after its cursor.
+    pub fn acked_ranges(&self) -> Option<&AckedRanges> {
+        self.acked.as_ref()
+    }
+
+    /// Whether this sequence is in one of these ranges.
+    #[inline]
+    pub fn is_acked_alone(&self, sequence: u64) -> bool {
+        self.acked.as_ref().is_some_and(|it| sequence > 0 && it.end_after(sequence - 1) >= sequence)
+    }
+
+    /// The sequence before the first unacknowledged one that is greater than `after`.
+    pub fn acked_after(&self, after: u64) -> u64 {
+        self.acked.as_ref().map_or(after, |acked| acked.end_after(after)).max(self.min_cursor)
+    }
+
     /// Whether the event must still be delivered to the group in the order of the stream. Redriven
     /// dead letters are delivered separately.
     #[inline]
@@ -179,6 +204,7 @@ impl ConsumerGroup {
         event.sequence() > self.cursor(partition_of(event.product()))
             && self.wants(event)
             && !self.skips_as_dead_letter(event.sequence())
+            && !self.is_acked_alone(event.sequence())
     }
 
     /// Whether the group's settings select this event.
@@ -247,7 +273,7 @@ impl ConsumerGroup {
     }
 
     /// Whether new reservations of this product must wait, because the group lags too much.
-    /// `lag` is the number of events after its lowest cursor.
+    /// `lag` is the result of [`super::ConsumerGroups::lag`].
     pub(super) fn exceeds_lag_limit(&self, product: ProductId, lag: u64) -> bool {
         let lag_max = self.settings.admission_lag_max;
         lag_max != 0 && lag >= lag_max && self.wants_product(product)
@@ -303,8 +329,17 @@ impl ConsumerGroup {
             (partition.cursor, partition.owned_since) = (after, self.epoch);
         }
         self.failing.clear();
+        self.acked = self.is_pool().then(AckedRanges::default);
         Arc::make_mut(&mut self.dead_letters).forget_removed(u64::MAX);
         self.update_min_cursor();
+    }
+
+    /// Acknowledges a range of a pool that ends after the cursor. `None` if there is no space.
+    pub(super) fn ack_range(&mut self, range: (u64, u64)) -> Option<()> {
+        let cursor = self.acked.as_mut()?.insert(self.min_cursor, range)?;
+        self.partitions.iter_mut().for_each(|partition| partition.cursor = cursor);
+        self.min_cursor = cursor;
+        Some(())
     }
 
     /// Moves the cursors of some partitions forward.

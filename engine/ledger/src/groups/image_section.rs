@@ -16,6 +16,7 @@ use sluice_protocol::text::{TextFields, TextList};
 use zerocopy::{FromBytes, IntoBytes};
 
 use super::ConsumerGroups;
+use super::acked_ranges::AckedRanges;
 use super::dead_letters::{DeadLetterQueue, GroupDeadLetter};
 use super::group::{ArchivedFailingDelivery, ConsumerGroup, FailingDelivery};
 use super::partitions::{
@@ -99,6 +100,9 @@ impl ConsumerGroups {
             if letters().any(|letter| !letter.texts.is_empty()) {
                 letters().for_each(|letter| letter.texts.fields().encode(&mut appendix));
             }
+            if let Some(acked) = group.and_then(|group| group.acked_ranges()) {
+                acked.encode(&mut appendix);
+            }
             let rows = group.map(|group| StoredGroup::from(&**group)).into_iter().collect();
             let (first, len) = (position as u32, self.rows.len() as u32);
             (GroupSection { index, first, len, last_id: self.last_id, rows }, appendix)
@@ -122,11 +126,19 @@ impl ConsumerGroups {
         }
         self.last_id = last_id;
         let letters = section.rows.iter().map(|row| row.dead_letters.len()).sum();
+        // A pool has no dead letters, so its appendix has no texts.
+        let may_be_pool = letters == 0 && len != 0;
+        let (appendix, ranges) = appendix.split_at(if may_be_pool { 0 } else { appendix.len() });
         let texts = TextList::decode(appendix, letters).ok();
         let texts = texts.filter(|texts| texts.is_empty() == appendix.is_empty());
         let texts = texts.ok_or(Damaged("the texts of dead letters are invalid"))?;
         for row in section.rows.iter() {
-            let group = row.restore(&texts, bounds)?;
+            let mut group = row.restore(&texts, bounds)?;
+            if !ranges.is_empty() {
+                let acked = AckedRanges::decode(ranges, group.min_cursor(), bounds.sequence);
+                let acked = acked.filter(|_| group.has_form_of_pool());
+                group.acked = Some(acked.ok_or(Damaged("a pool has an invalid state"))?);
+            }
             let is_next = self.rows.last().is_none_or(|last| last.id() < group.id());
             if !is_next
                 || !(1..=last_id).contains(&group.id())
@@ -298,6 +310,13 @@ impl ArchivedStoredDeadLetter {
 }
 
 impl ConsumerGroup {
+    fn has_form_of_pool(&self) -> bool {
+        self.members.is_empty()
+            && self.failing.is_empty()
+            && self.dead_letters.removed().next().is_none()
+            && self.partitions.iter().all(|partition| partition.cursor == self.min_cursor())
+    }
+
     /// Whether a sequence of joins and leaves can produce these members and this assignment of the
     /// partitions.
     fn has_valid_assignment(&self) -> bool {

@@ -12,12 +12,14 @@
 //! - `group`: one group
 //! - `settings_rules`: checks the settings of a group, and computes retry delays
 //! - `partitions`: assigns partitions to members
+//! - `acked_ranges`: the single acknowledgements of a pool
 //! - `dead_letters`: dead letters
 //! - `image_section`: encodes groups for images, and decodes them
 //!
 //! Deliberately not here: events. The ledger only counts them. Net threads deliver them, and ask
 //! the group which ones it needs.
 
+mod acked_ranges;
 mod commands;
 mod dead_letters;
 mod group;
@@ -32,6 +34,7 @@ use sluice_protocol::event::partition_of;
 use sluice_protocol::group::GroupName;
 use sluice_protocol::limits::GROUPS_MAX;
 
+pub use acked_ranges::AckedRanges;
 pub use dead_letters::GroupDeadLetter;
 pub use group::{ConsumerGroup, FailingDelivery, GroupMemberView};
 pub(super) use image_section::{ArchivedGroupSection, ImageBounds};
@@ -91,8 +94,19 @@ impl ConsumerGroups {
 
     #[inline(never)]
     fn any_lags(&self, product: ProductId, last: u64) -> bool {
-        self.iter()
-            .any(|it| it.exceeds_lag_limit(product, self.events_between(it.min_cursor(), last)))
+        self.iter().any(|it| it.exceeds_lag_limit(product, self.lag(it, last)))
+    }
+
+    /// The events after the lowest cursor of a group, except those that a pool has acknowledged.
+    pub fn lag(&self, group: &ConsumerGroup, last: u64) -> u64 {
+        self.events_between(group.min_cursor(), last).saturating_sub(self.acked_after_cursor(group))
+    }
+
+    /// The number of events after its cursor that a pool has acknowledged. 0 for other groups.
+    pub fn acked_after_cursor(&self, group: &ConsumerGroup) -> u64 {
+        let Some(acked) = &group.acked else { return 0 };
+        let passed = self.skipped.iter().filter(|(from, to)| acked.end_after(from - 1) >= *to);
+        acked.sequences() - passed.map(|(from, to)| to + 1 - from).sum::<u64>()
     }
 
     /// The first and the last sequence that each restore has skipped, in ascending order.

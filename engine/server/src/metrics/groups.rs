@@ -23,7 +23,7 @@ pub struct GroupStats {
     pub group: String,
     /// The cursor: all events up to this sequence are acknowledged.
     pub cursor: u64,
-    /// The number of events after the cursor.
+    /// The number of events after the cursor. A pool counts only the unacknowledged ones.
     pub lag: u64,
     /// Age of the oldest unacknowledged event, in seconds. 0 if there is none. If this event is no
     /// longer in memory, its age is unknown. In this case the value is the time since this node
@@ -66,14 +66,14 @@ impl GroupLagMonitor {
     pub(crate) fn update(
         &mut self,
         groups: &[GroupView],
-        events_after: impl Fn(u64) -> u64,
+        lag_of: impl Fn(u32) -> u64,
         now_ms: u64,
     ) -> Vec<GroupStats> {
         let previous = std::mem::take(&mut self.lagging);
         let mut stats = Vec::with_capacity(groups.len());
         let mut late_groups = Vec::new();
         for view in groups {
-            let lag = events_after(view.cursor);
+            let lag = lag_of(view.id);
             let unchanged = previous
                 .iter()
                 .find(|(group, cursor, _)| (*group, *cursor) == (view.id, view.cursor));
@@ -124,7 +124,7 @@ impl GroupLagMonitor {
 pub(super) fn encode(groups: &[GroupStats], encoder: &mut DescriptorEncoder<'_>) -> Result {
     series! {
         encoder, for group in groups.iter() => [("group", group.group.as_str())];
-        /// Events after the group's cursor. All events up to the cursor are acknowledged.
+        /// Events after the group's cursor. A pool counts only the unacknowledged ones.
         "sluice_group_lag_events": Gauge = group.lag as f64;
         /// Age of the oldest event that the group has not acknowledged.
         "sluice_group_oldest_unacknowledged_seconds": Gauge = group.oldest_unacknowledged_seconds;
@@ -168,7 +168,7 @@ mod tests {
         let mut monitor = GroupLagMonitor::new(10_000);
         let mut update = |cursor, oldest_ms, now_ms| {
             let stats =
-                monitor.update(&[view(cursor, oldest_ms)], |cursor| 9 - cursor, now_ms).remove(0);
+                monitor.update(&[view(cursor, oldest_ms)], |_| 9 - cursor, now_ms).remove(0);
             (stats.lag, stats.oldest_unacknowledged_seconds, stats.is_late)
         };
         assert_eq!(update(9, 0, 50_000), (0, 0.0, false));
@@ -181,7 +181,7 @@ mod tests {
     fn without_an_event_time_the_age_starts_at_the_last_progress() {
         let mut monitor = GroupLagMonitor::new(10_000);
         let mut is_late = |cursor, now_ms| {
-            monitor.update(&[view(cursor, 0)], |cursor| 9 - cursor, now_ms).remove(0).is_late
+            monitor.update(&[view(cursor, 0)], |_| 9 - cursor, now_ms).remove(0).is_late
         };
         assert!(!is_late(5, 50_000) && !is_late(5, 60_000) && is_late(5, 60_001));
         assert!(!is_late(6, 60_500) && is_late(6, 70_501));
@@ -192,8 +192,7 @@ mod tests {
         let stops = |lag_max| {
             let mut group = view(5, 0);
             group.settings.admission_lag_max = lag_max;
-            GroupLagMonitor::new(10_000).update(&[group], |cursor| 9 - cursor, 0)[0]
-                .stops_reservations
+            GroupLagMonitor::new(10_000).update(&[group], |_| 9 - 5, 0)[0].stops_reservations
         };
         // The lag is 9 - 5 = 4 events. The limit 0 disables the check.
         assert_eq!([0, 3, 4, 5].map(stops), [false, true, true, false]);

@@ -133,7 +133,7 @@ impl ClientConnection {
     /// account has changed since then. The client repeats it, and the node checks it again.
     pub(super) fn queue_reply(&mut self, reply: &FrameReply, context: &NetContext) {
         let target = reply.target;
-        if target.operation == Operation::Fetch
+        if matches!(target.operation, Operation::Fetch | Operation::TakeEvents)
             && self.refresh_login(&context.requests)
             && self.account_changed_us >= Some(target.arrived_us)
         {

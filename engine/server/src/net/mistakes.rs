@@ -71,7 +71,7 @@ pub(super) fn refuse_mistakes(
             schedule(change.opens_ms, change.closes_ms)
                 .or_else(|| name(RefusedField::SaleName, item.name.as_str(), &exists))
         }
-        RequestItems::PutGroup(item) => {
+        RequestItems::PutGroup(item) | RequestItems::CreatePool(item) => {
             let exists = || published.stream.groups().by_name(item.name()).is_some();
             name(RefusedField::GroupName, item.name().as_str(), &exists)
         }

@@ -35,12 +35,20 @@ pub(super) fn check_frame(
         R::ListGroups(item) if !item.name().is_valid() => {
             consumes(GroupName::NONE) || account.check(Permission::Observe).is_ok()
         }
+        R::CreatePool(item) if item.settings().admission_lag_max != 0 => {
+            account.roles.contains(&Role::Operate)
+        }
         _ if account.check_request(items.operation(), ALL_GROUPS).is_ok() => true,
         // The rest is what the role `consume` allows if the account names only some groups.
         R::QueryStream(_) => account.roles.contains(&Role::Consume),
-        R::ListGroups(item) | R::ListMembers(item) => consumes(item.name()),
+        R::ListGroups(item) | R::ListMembers(item) | R::QueryPool(item) => consumes(item.name()),
         R::Join(item) | R::SeekGroup(item) => consumes(item.name()),
         R::PutGroup(item) => is_harmless_creation(item) && consumes(item.name()),
+        R::CreatePool(item) => consumes(item.name()),
+        R::TakeEvents(item) => consumes(item.selection.name),
+        R::AckEvents(items) => items.iter().all(|item| consumes(item.name)),
+        R::ChangePool(item) => consumes(item.name),
+        R::ListPending(item) => consumes(item.name),
         R::Fetch(item) if item.member.group_id() != 0 => {
             return check_ids(account, [item.member.group_id()], published);
         }

@@ -304,7 +304,7 @@ impl RequestExchange {
             metrics.count_answers(operation, answers);
             items += answers.len();
         });
-        if operation == Operation::Fetch {
+        if matches!(operation, Operation::Fetch | Operation::TakeEvents) {
             // A fetch may have waited for new events, so its duration says nothing about the
             // server.
             return;

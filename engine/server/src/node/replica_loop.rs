@@ -470,8 +470,8 @@ impl ReplicaLoop {
     fn sample_group_metrics(&mut self, now_ms: u64) {
         let stream = &self.shared.published.stream;
         let groups = if self.replica.is_gate_open() { stream.group_views() } else { Vec::new() };
-        let events_after = |cursor| stream.groups().events_between(cursor, stream.recent.last());
-        self.shared.metrics.groups.set(self.groups.update(&groups, events_after, now_ms));
+        let lag = |id| stream.lag_of(id);
+        self.shared.metrics.groups.set(self.groups.update(&groups, lag, now_ms));
     }
 
     /// If the leadership has changed, logs it and samples the metrics at once. So when the node

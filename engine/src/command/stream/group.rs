@@ -15,6 +15,7 @@ use sluice_json::views::GroupJson;
 use sluice_protocol::limits::GROUP_PRODUCTS_MAX;
 use sluice_protocol::report::ReportStatus;
 
+use super::pool;
 use super::tail::parse_kind;
 use crate::command::input::arguments::{
     parse_group, parse_limit, parse_product_key, parse_reason, parse_small_limit,
@@ -27,6 +28,7 @@ use crate::command::server_client::ServerArgs;
 const CREATE_EXAMPLES: &str = "\
 Examples:
   sluice group create orders --from end --max-attempts 5
+  sluice group create mails --pool --kind confirmed
   sluice group create orders --update --max-lag 0";
 
 /// The columns of `sluice group list`. A line has no room for more.
@@ -134,6 +136,9 @@ pub struct GroupCreateArgs {
     /// Keep at most this many unacknowledged events for the group. 0 keeps all [default: 0]
     #[arg(long, value_name = "EVENTS", value_parser = parse_limit)]
     max_backlog: Option<u64>,
+    /// Let any worker take the next event, and acknowledge it alone, as in a Redis stream
+    #[arg(long, conflicts_with = "update")]
+    pool: bool,
     /// Change an existing group. Its position, and all settings that are not given, stay unchanged
     #[arg(long)]
     update: bool,
@@ -161,6 +166,9 @@ impl GroupCreateArgs {
                 .map(|output| output.named(word))
         };
         let before = client.group(&self.name).await?;
+        if self.pool || before.is_some_and(|group| group.is_pool) {
+            pool::check_settings(&change)?;
+        }
         if self.update {
             let Some(before) = before else { return Ok(unknown_group(&self.name)) };
             let output = output("changed", client.change_group(&self.name, &change).await?)?;
@@ -182,6 +190,9 @@ impl GroupCreateArgs {
             .retry_delay_ms_max
             .unwrap_or(settings.retry_delay_ms_max.max(settings.retry_delay_ms));
         let settings = GroupSettings { retry_delay_ms_max, ..settings };
+        if self.pool {
+            return pool::create(client, &self.name, self.from, &settings).await;
+        }
         if self.replaces {
             let outcome = client.put_group(&self.name, self.from, &settings).await?;
             let word = if before.is_some() { "changed" } else { "created" };
@@ -332,7 +343,7 @@ impl GroupRemoveArgs {
         let fields = json!({
             "group": self.name,
             "cursor": group.cursor,
-            "lag": skipped.events_between(group.cursor, bounds.last),
+            "lag": skipped.lag(&group, &bounds),
             "members": group.members,
             "dead_letters": group.dead_letters,
         });
@@ -351,7 +362,11 @@ async fn list(client: &Client) -> Result<CommandOutput, CommandError> {
     let groups = client.groups().await?;
     let (bounds, skipped) = read_stream(client).await?;
     let row = |group: &Group| {
-        merged([json!(GroupJson::from(group)), progress_fields(group, &bounds, skipped)])
+        merged([
+            json!(GroupJson::from(group)),
+            json!({ "pool": group.is_pool }),
+            progress_fields(group, &bounds, skipped),
+        ])
     };
     Ok(CommandOutput::list("groups", groups.iter().map(row)).columns(LIST_COLUMNS))
 }
@@ -367,6 +382,9 @@ async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError
         .field("epoch", group.epoch)
         .fields(settings_fields(client, &group.settings).await?)
         .at(group.at);
+    if group.is_pool {
+        return pool::add_workers(client, name, output).await;
+    }
     if members.is_empty() {
         return Ok(output);
     }
@@ -390,6 +408,10 @@ struct SkippedSequences {
 }
 
 impl SkippedSequences {
+    fn lag(self, group: &Group, bounds: &StreamBounds) -> u64 {
+        self.events_between(group.cursor, bounds.last).saturating_sub(group.acked_after_cursor)
+    }
+
     fn events_between(self, after: u64, last: u64) -> u64 {
         last.saturating_sub(after) - last.min(self.last).saturating_sub(after.max(self.after))
     }
@@ -407,7 +429,7 @@ fn progress_fields(group: &Group, bounds: &StreamBounds, skipped: SkippedSequenc
         oldest_ms => bounds.at.time_ms.saturating_sub(oldest_ms),
     };
     json!({
-        "lag": skipped.events_between(group.cursor, bounds.last),
+        "lag": skipped.lag(group, bounds),
         "oldest_unacknowledged_ms": age_ms,
         "acknowledged_per_second": group.rate_milli as f64 / 1e3,
         "failed_deliveries": group.failed_deliveries,

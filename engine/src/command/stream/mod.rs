@@ -11,6 +11,7 @@ pub(super) mod catch_up;
 pub(super) mod database;
 pub(super) mod dead_letter;
 pub(super) mod group;
+mod pool;
 pub(super) mod position;
 pub(super) mod reconcile;
 mod reconcile_databases;

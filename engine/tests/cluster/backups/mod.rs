@@ -10,6 +10,7 @@ mod thorough;
 use std::fs;
 
 use serde_json::{Value, json};
+use sluice_client::pool::{Pool, PoolError};
 use sluice_client::{Client, ConsumerMessage};
 use sluice_launcher::ServerProcess;
 use sluice_server::http_client;
@@ -92,6 +93,41 @@ fn a_group_gets_its_unacknowledged_events_and_a_gap_and_no_sequence_twice() {
             (&events[2]["gap"]["from"], &events[3]["user"], &events[4]),
             (&json!(5), &json!("cy"), &gap_of(&restored))
         );
+    });
+}
+
+#[test]
+fn a_pool_gets_its_unacknowledged_events_and_one_gap() {
+    run(async {
+        let connect = async |node: &ServerProcess| {
+            let client = Client::builder().deadline(TIMEOUT / 2).connect(&node.url()).await;
+            client.unwrap().pool("mails").unwrap()
+        };
+        let read = async |pool: &Pool| -> Result<Vec<u64>, PoolError> {
+            let batch = pool.read("w", 9, TIMEOUT).await?;
+            batch.receipt.confirm();
+            Ok(batch.events.iter().map(|event| event.record.sequence()).collect())
+        };
+        let mut site = OperatorSite::new();
+        let old = site.serve("old", "").await;
+        site.ok(&format!("{FIRST_SALE}; group remove orders --yes; group create mails --pool"));
+        let pool = connect(&old).await;
+        assert_eq!(read(&pool).await, Ok(vec![1, 2, 3, 4]));
+        assert_eq!(pool.ack(&[1, 3]).await, Ok(2));
+        let next = number(&site.ok("backup b; restore b --data new"), "next_sequence");
+        let node = site.serve("new", "").await;
+        let pool = connect(&node).await;
+        assert_eq!(read(&pool).await, Ok(vec![2, 4]));
+        assert_eq!(read(&pool).await, Err(PoolError::Gap { next }));
+        site.resume();
+        site.ok("reserve SHOE --user cy");
+        assert_eq!(read(&pool).await, Ok(vec![next]));
+        assert_eq!(pool.ack(&[4, next]).await, Ok(2));
+        assert_eq!(site.ok("group show mails")["lag"], 1);
+        let lag = "sluice_group_lag_events{group=\"mails\"}";
+        until("the lag", async || metric(&node, lag) == Some(1)).await;
+        assert_eq!(pool.ack(&[2]).await, Ok(1));
+        assert_eq!(site.ok("group show mails")["cursor"], next);
     });
 }
 

@@ -173,6 +173,7 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
         }
         Batch::ImportBuyers(_) => unreachable!("a checked run has no import"),
         Batch::TakeOver(_) | Batch::Resume(_) => unreachable!("a checked run has no restore"),
+        Batch::CreatePool(_) | Batch::AckEvents(_) => unreachable!("a checked run has no pool"),
         Batch::Texts(_) | Batch::PauseLines | Batch::HandOver(_) => Vec::new(),
         Batch::ConsumerGroups(items) => each(items, |item| Group(GroupOperation::from(item))),
     }

@@ -1,0 +1,106 @@
+//! What the leader knows about all pools during its term. Net threads share it under one lock.
+//!
+//! The ledger stores only what is acknowledged, so a delivery costs no log entry. A new leader
+//! knows no deliveries, and delivers each unacknowledged event again.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use sluice_protocol::group::GroupName;
+use sluice_protocol::limits::ITEMS_MAX;
+use sluice_protocol::pool::{PoolAckItem, not_a_pool};
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::{Answer, Status};
+
+use super::EventStream;
+use super::pool_deliveries::PoolDeliveries;
+use crate::ledger::command::PoolAckCommand;
+use crate::ledger::groups::ConsumerGroup;
+
+/// The higher bits of a receipt have the term, so that another leader does not mistake it.
+const RECEIPT_COUNTER_BITS: u32 = 44;
+
+#[derive(Debug, Default)]
+pub(super) struct LeaderPools {
+    by_id: Mutex<BTreeMap<u32, PoolDeliveries>>,
+    receipts: AtomicU64,
+}
+
+impl LeaderPools {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<u32, PoolDeliveries>> {
+        self.by_id.lock().expect("a panic ends the process")
+    }
+}
+
+impl EventStream {
+    /// Starts a term. Earlier leaders may have delivered the events up to `last`.
+    pub(crate) fn inherit_pools(&self, last: u64) {
+        let (mut pools, groups) = (self.pools.lock(), self.groups());
+        let inherited = groups.iter().filter(|group| group.is_pool());
+        *pools = inherited.map(|group| (group.id(), PoolDeliveries::new(group, last))).collect();
+    }
+
+    /// Frees the memory of a term that has ended.
+    pub(crate) fn forget_pools(&self) {
+        self.pools.lock().clear();
+    }
+
+    pub(crate) fn next_receipt(&self, term: u64) -> u64 {
+        term << RECEIPT_COUNTER_BITS | (self.pools.receipts.fetch_add(1, Ordering::Relaxed) + 1)
+    }
+
+    /// Passes a pool to `action`, or returns the answer that there is none of this name.
+    pub(crate) fn with_pool<T>(
+        &self,
+        name: GroupName,
+        at: LedgerPosition,
+        action: impl FnOnce(&mut PoolDeliveries) -> Result<T, Answer>,
+    ) -> Result<T, Answer> {
+        // The groups are loaded under the lock, so that a pool never sees an older state again.
+        let (mut pools, groups) = (self.pools.lock(), self.groups());
+        match groups.by_name(name) {
+            None => Err(Answer::status_only(at, Status::UnknownGroup)),
+            Some(group) if !group.is_pool() => Err(not_a_pool(at)),
+            Some(group) => action(current(&mut pools, group)),
+        }
+    }
+
+    /// One command for each item. Even one without an effect goes through the log, because only a
+    /// commit shows that this node still leads.
+    pub(crate) fn pool_acks(&self, items: &[PoolAckItem]) -> Vec<PoolAckCommand> {
+        let (mut pools, groups) = (self.pools.lock(), self.groups());
+        let command = |item: &PoolAckItem| match groups.by_name(item.name) {
+            Some(group) if group.is_pool() => current(&mut pools, group).ack(item.sequence.get()),
+            other => PoolAckCommand {
+                group_id: other.map_or(0, |group| group.id()),
+                ..PoolAckCommand::default()
+            },
+        };
+        items.iter().map(command).collect()
+    }
+
+    /// Ends the deliveries whose receipt is overdue. Returns the commands for the events that no
+    /// worker will acknowledge.
+    pub(crate) fn check_pools(&self, now_ms: u64) -> Vec<PoolAckCommand> {
+        let (mut pools, groups, mut commands) = (self.pools.lock(), self.groups(), Vec::new());
+        pools.retain(|id, pool| {
+            let Some(group) = groups.get(*id) else { return false };
+            pool.follow(group);
+            pool.expire_receipts(now_ms);
+            commands.extend(pool.acks_of_passed_events());
+            true
+        });
+        commands.truncate(ITEMS_MAX);
+        commands
+    }
+}
+
+fn current<'a>(
+    pools: &'a mut BTreeMap<u32, PoolDeliveries>,
+    group: &Arc<ConsumerGroup>,
+) -> &'a mut PoolDeliveries {
+    let pool = pools.entry(group.id()).or_insert_with(|| PoolDeliveries::new(group, 0));
+    pool.follow(group);
+    pool
+}
