@@ -172,7 +172,7 @@ pub const KINDS: [KindRow; 105] = [
 ];
 
 /// The kinds that version 2 adds.
-pub const KINDS_OF_VERSION_2: [KindRow; 40] = [
+pub const KINDS_OF_VERSION_2: [KindRow; 52] = [
     row(0x17, 160, (1, 409), REQUEST_BODY_MAX, &[(37, 40), (44, 48)]),
     row(0x18, 24, (1, 1024), REQUEST_BODY_MAX, &[]),
     row(0x27, 56, (1, 1024), REQUEST_BODY_MAX, &[(44, 48), (52, 56)]),
@@ -213,6 +213,18 @@ pub const KINDS_OF_VERSION_2: [KindRow; 40] = [
     row(0x97, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0x98, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0xa7, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0x60, 168, (1, 1), REQUEST_BODY_MAX, &[(152, 168)]),
+    row(0xe0, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0x61, 88, (1, 1), REQUEST_BODY_MAX, &[(61, 64), (84, 88)]),
+    row(0xe1, 80, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0x62, 40, (1, 1024), REQUEST_BODY_MAX, &[]),
+    row(0xe2, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0x63, 48, (1, 1), REQUEST_BODY_MAX, &[(41, 48)]),
+    row(0xe3, 48, (1, 1), REPLY_BODY_MAX, &[]),
+    row(0x64, 32, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0xe4, 80, (0, 1024), REPLY_BODY_MAX, &[]),
+    row(0x65, 64, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0xe5, 80, (0, 1024), REPLY_BODY_MAX, &[]),
 ];
 
 /// Returns the specification of a kind in a version of the protocol.
@@ -260,7 +272,10 @@ pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>
     let Some(row) = kind(bytes[8], version) else { return Err(BAD_KIND) };
     let length = number(&bytes[4..8]) as usize;
     let has_reply_texts = version == 2
-        && matches!(row.kind, 0x94 | 0x95 | 0x99 | 0xa4 | 0xac | 0xb8 | 0xbb | 0xc7 | 0xce);
+        && matches!(
+            row.kind,
+            0x94 | 0x95 | 0x99 | 0xa4 | 0xac | 0xb8 | 0xbb | 0xc7 | 0xce | 0xe1 | 0xe4 | 0xe5
+        );
     if length > row.body_max + if has_reply_texts { 1024 * 823 } else { 0 } {
         return Err(BODY_TOO_LONG);
     }
@@ -309,11 +324,13 @@ pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
         0x2a => Some((52, 0x07ff)),             // Return, with the lines
         0x2e => Some((60, 0x01ff_ffff)),        // TakeOver, with the lines and the state
         0x2f => Some((12, 7)),                  // Resume
-        0x30 => Some((44, 1)),                  // PutGroup
+        0x30 | 0x60 => Some((44, 1)),           // PutGroup
         0x3a => Some((32, 1)),                  // Nak
         0x40 => Some((72, 63)),                 // PutSale
         0x4c => Some((20, 1)),                  // AddBan
         0x50 => Some((44, 15)),                 // PutLine
+        0x61 => Some((80, 15)),                 // TakeEvents
+        0x65 => Some((60, 1)),                  // ListPending
         _ => None,
     }
 }
@@ -326,12 +343,15 @@ pub fn check_items(row: &KindRow, body: &[u8]) -> Result<(), u16> {
         let flags = number(&item[at..at + 4]);
         // In the settings of a group, a cancel reason is valid only with the flag that cancels the
         // reservations of dead letters.
-        let has_unused_reason = row.kind == 0x30 && flags == 0 && is_set(&(48, 52));
+        let has_unused_reason = matches!(row.kind, 0x30 | 0x60) && flags == 0 && is_set(&(48, 52));
         // The field `keep` of a PutGroup (0x30) has ten defined bits. The others must be zero.
-        let keeps_unknown_settings = row.kind == 0x30 && number(&item[68..72]) >= 1 << 10;
+        let keeps_unknown_settings =
+            matches!(row.kind, 0x30 | 0x60) && number(&item[68..72]) >= 1 << 10;
         if flags & !valid_flags != 0
             || has_unused_reason
             || keeps_unknown_settings
+// The selection of a TakeEvents has one flag.
+|| (row.kind == 0x61 && item[60] > 1)
             || row.reserved.iter().any(is_set)
         {
             return Err(RESERVED_NOT_ZERO);

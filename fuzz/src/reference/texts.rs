@@ -15,6 +15,7 @@ pub fn allowed(kind: u8) -> [bool; 5] {
         0x15 | 0x20 | 0x27 | 0x29 => [true, false, false, false, false],
         0x19 | 0x4c | 0x54 => [false, true, false, false, false],
         0x11..=0x14 | 0x18 | 0x1c | 0x21 | 0x22 | 0x28 => [false, false, true, false, false],
+        0x61 | 0x63 | 0x65 => [false, false, false, true, false],
         _ => [false; 5],
     }
 }

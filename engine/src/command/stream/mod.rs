@@ -1,6 +1,7 @@
 //! The commands for the event stream and its consumers.
 //!
 //! - `tail`, `group`, `reconcile`: the commands of these names
+//! - `pool`: `sluice group` for pools
 //! - `reconcile_output`: what `sluice reconcile` prints
 //! - `catch_up`: `sluice reconcile --catch-up` and `sluice resume`
 //! - `dead_letter`: `sluice dead`
