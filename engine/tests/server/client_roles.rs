@@ -160,12 +160,12 @@ async fn each_role_may_send_exactly_the_documented_requests() {
 #[tokio::test]
 async fn an_account_uses_only_its_own_pool_and_cannot_stop_the_sale() {
     use sluice_client::pool::PoolError;
-    let (server, start) = (ServerWithAccounts::start(), sluice_client::Start::End);
+    let (server, start) = (ServerWithAccounts::start(), Start::End);
     let is_allowed = |error: Option<PoolError>| match error {
         Some(PoolError::Client(Error::Forbidden { .. })) => false,
         other => other.is_none_or(|error| panic!("{error}")),
     };
-    let strict = sluice_client::GroupSettings { admission_lag_max: 1, ..Default::default() };
+    let strict = GroupSettings { admission_lag_max: 1, ..Default::default() };
     for (name, ..) in ACCOUNTS {
         let pool = server.client(name).await.pool("orders").unwrap();
         let changes = [

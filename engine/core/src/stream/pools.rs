@@ -3,6 +3,8 @@
 //! The ledger stores only what is acknowledged, so a delivery costs no log entry. A new leader
 //! knows no deliveries, and delivers each unacknowledged event again.
 
+#![expect(clippy::disallowed_types, reason = "the core does not depend on parking_lot")]
+
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
