@@ -5,6 +5,7 @@
 //! - [`consumer`] reads all events through the client crate, as an order system would.
 //! - [`full_consumption`] measures this consumer with events from memory and from files.
 //! - [`redis`] measures a consumer that reads the same number of entries from a stream of Redis.
+//! - `workers` measures workers of Redis on the Redis port of Sluice, and on Redis.
 //! - [`delay`] measures the time from a reservation to the delivery of its event.
 //! - [`lagging_group`] measures a sale while a consumer group lags.
 //!
@@ -17,6 +18,7 @@ pub mod fill;
 pub mod full_consumption;
 pub mod lagging_group;
 pub mod redis;
+mod workers;
 
 use clap::Args;
 use serde::Serialize;
@@ -25,6 +27,7 @@ use tokio::runtime::Runtime;
 use self::consumer::ConsumptionResult;
 use self::delay::DeliveryDelay;
 use self::lagging_group::LaggingGroupCost;
+use self::workers::{COUNT, WORKERS, WorkerRounds};
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
@@ -88,6 +91,7 @@ struct StreamReport<'a> {
     memory_ratio: f64,
     /// The same ratio for `disk`.
     disk_ratio: f64,
+    workers: WorkerRounds,
     delay: DeliveryDelay,
     lagging_group: LaggingGroupCost,
 }
@@ -100,11 +104,13 @@ impl StreamArgs {
     pub fn run(self) -> Result<(), BenchError> {
         let ServerBenchArgs { bench, settings } = &self.server;
         let (mut memory, mut reserved, mut redis) = (Vec::new(), Vec::new(), Vec::new());
+        let mut workers = WorkerRounds::default();
         for _ in 0..self.rounds {
             let (result, reservation_rate) = self.consume_from_memory()?;
             memory.push(result);
             reserved.push(reservation_rate);
             redis.extend(self.redis_round()?);
+            self.worker_round(&mut workers)?;
         }
         let disk = self.consume_from_files()?;
         let delay = self.measure_delay()?;
@@ -124,6 +130,7 @@ impl StreamArgs {
             memory,
             redis,
             disk,
+            workers,
             delay,
             lagging_group,
         };
@@ -179,6 +186,7 @@ fn format_report(report: &StreamReport<'_>) -> String {
          \x20 one consumer reads all events; \
          {:.0} reservations a second were granted while they were made\n{}{}{}\
          \x20   ratio to {baseline}: memory {:.2}, disk {:.2}\n\
+         \x20 {WORKERS} workers with XREADGROUP COUNT {COUNT} and XACK\n{}{}\
          \x20 {} events delivered at {:.0} requested reservations a second, \
          {} of them after the warm-up\n{}{}{}\
          \x20   p99 sent to delivered ÷ p99 sent to answered: {:.2}\n\
@@ -193,6 +201,8 @@ fn format_report(report: &StreamReport<'_>) -> String {
         format_rounds("Redis, from memory", redis),
         report.memory_ratio,
         report.disk_ratio,
+        format_rounds("Sluice, Redis port", &report.workers.sluice),
+        format_rounds("Redis, appendfsync always", &report.workers.redis),
         delay.delivered,
         delay.rate,
         delay.measured,

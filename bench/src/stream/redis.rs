@@ -33,7 +33,7 @@ const LOAD: LoadPlan = LoadPlan {
 };
 
 /// The stream is the last key of the script.
-const STREAM: &str = KEYS[2];
+pub(super) const STREAM: &str = KEYS[2];
 
 /// The only member of the group.
 const MEMBER: &str = "one";
@@ -57,7 +57,7 @@ impl StreamArgs {
         let mut stream = connect(server.address())?;
         call(&mut stream, &["XGROUP", "CREATE", STREAM, GROUP, "0"])?;
         let timer = ConsumptionTimer::begin(server.process());
-        let events = RedisConsumer::new(stream).consume_all()?;
+        let events = RedisConsumer::new(stream).consume_all(MEMBER, BATCH, 2)?;
         Ok(Some(timer.end(events)))
     }
 }
@@ -91,7 +91,7 @@ enum PendingCommand {
 /// A consumer of a Redis stream. Redis answers commands in order, so the next reply belongs to the
 /// oldest pending command.
 #[derive(Debug)]
-struct RedisConsumer {
+pub(super) struct RedisConsumer {
     stream: BufReader<TcpStream>,
     pending: VecDeque<PendingCommand>,
     /// The last line or string that was read.
@@ -101,28 +101,24 @@ struct RedisConsumer {
 }
 
 impl RedisConsumer {
-    fn new(stream: TcpStream) -> Self {
+    pub(super) fn new(stream: TcpStream) -> Self {
         let stream = BufReader::with_capacity(READ_BYTES, stream);
         Self { stream, pending: VecDeque::new(), line: Vec::new(), ids: Vec::new() }
     }
 
     /// Reads entries until there are none left, and acknowledges each of them. Returns their
-    /// number.
-    fn consume_all(mut self) -> Result<u64, BenchError> {
-        let count = BATCH.to_string();
-        let read_command = command(&[
-            "XREADGROUP",
-            "GROUP",
-            GROUP,
-            MEMBER,
-            "COUNT",
-            &count,
-            "STREAMS",
-            STREAM,
-            ">",
-        ]);
+    /// number. `reads` are in flight at a time, each for `count` entries.
+    pub(super) fn consume_all(
+        mut self,
+        name: &str,
+        count: usize,
+        reads: usize,
+    ) -> Result<u64, BenchError> {
+        let count = count.to_string();
+        let read_command =
+            command(&["XREADGROUP", "GROUP", GROUP, name, "COUNT", &count, "STREAMS", STREAM, ">"]);
         let (mut events, mut acknowledged) = (0, 0);
-        for _ in 0..2 {
+        for _ in 0..reads {
             self.send_command(&read_command, PendingCommand::Read)?;
         }
         while let Some(pending) = self.pending.pop_front() {
@@ -142,6 +138,18 @@ impl RedisConsumer {
             }
         }
         if acknowledged == events { Ok(events) } else { Err(unexpected_reply(&self.line)) }
+    }
+
+    /// The names and the values in the last entry.
+    pub(super) fn last_fields(mut self) -> Result<Vec<String>, BenchError> {
+        let read = command(&["XREVRANGE", STREAM, "+", "-", "COUNT", "1"]);
+        self.send_command(&read, PendingCommand::Read)?;
+        self.read_number(b'*')?;
+        self.read_number(b'*')?;
+        self.read_bulk_string()?;
+        (0..self.read_number(b'*')?.unwrap_or(0))
+            .map(|_| self.read_bulk_string().map(|()| String::from_utf8_lossy(&self.line).into()))
+            .collect()
     }
 
     fn send_command(&mut self, command: &[u8], kind: PendingCommand) -> Result<(), BenchError> {

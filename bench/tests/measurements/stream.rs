@@ -33,7 +33,7 @@ fn every_event_is_delivered_and_each_figure_has_its_baseline() {
     let report = report_alone(&SMALL);
     let memory = report["memory"].as_array().unwrap();
     assert_eq!(memory.len(), 1);
-    for result in memory.iter().chain([&report["disk"]]) {
+    for result in memory.iter().chain([&report["disk"], &report["workers"]["sluice"][0]]) {
         assert!(
             result["events"].as_u64() >= Some(5000) && is_positive_number(&result["rate"]),
             "{result}"
@@ -45,6 +45,7 @@ fn every_event_is_delivered_and_each_figure_has_its_baseline() {
     let has_redis = !report["redis_version"].is_null();
     assert_eq!(report["redis"].as_array().unwrap().len(), usize::from(has_redis), "{report}");
     assert_eq!(is_positive_number(&report["redis_rate"]), has_redis, "{report}");
+    assert_eq!(report["workers"]["redis"][0]["events"].as_u64() >= Some(5000), has_redis);
 
     let delay = &report["delay"];
     let p50 = |times: &str| delay[times]["p50_us"].as_f64().unwrap();

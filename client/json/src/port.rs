@@ -128,6 +128,13 @@ pub struct BatchJson {
     pub gap_to: Option<u64>,
 }
 
+/// The events that a worker of a pool has taken.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct TakenEventsJson {
+    /// The events. Each needs an acknowledgement.
+    pub events: Vec<DeliveredEventJson>,
+}
+
 /// An event, and the state of its delivery to a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct DeliveredEventJson {

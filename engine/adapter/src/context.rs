@@ -22,6 +22,9 @@ use crate::wish_cache::WishCache;
 /// two for each possible member. Each has its own connection to the leader.
 const GROUP_READERS_MAX: usize = 128;
 
+/// The most connections that a thread keeps open for later polls.
+const IDLE_CONNECTIONS_MAX: usize = 16;
+
 /// How long a node reuses the public state of a line.
 const LINE_AGE_MAX: Duration = Duration::from_millis(250);
 
@@ -93,6 +96,8 @@ pub struct AdapterNode {
     pub stock_keys: Vec<(String, String)>,
     /// The Redis ports of the cluster.
     pub sentinel: Arc<SentinelState>,
+    /// The only key of the stream. With `None`, each key names it.
+    pub stream_key: Option<String>,
     /// The limits.
     pub limits: AdapterLimits,
     /// The metrics.
@@ -107,7 +112,7 @@ pub(crate) struct AdapterContext {
     /// For each group id, one permit for each poll or event stream that may start.
     group_readers: Mutex<BTreeMap<u32, Arc<Semaphore>>>,
     /// Connections that earlier polls have used.
-    pub(crate) idle_fetch_connections: Mutex<Vec<FetchConnection>>,
+    idle_fetch_connections: Mutex<Vec<FetchConnection>>,
     pub(crate) wish_cache: WishCache,
     client: OnceLock<Client>,
     /// All threads of the node have the same cache.
@@ -132,6 +137,19 @@ impl AdapterContext {
         groups.retain(|_, permits| permits.available_permits() < GROUP_READERS_MAX);
         let new_permits = || Arc::new(Semaphore::new(GROUP_READERS_MAX));
         Arc::clone(groups.entry(group_id).or_insert_with(new_permits)).try_acquire_owned().ok()
+    }
+
+    /// A connection on which one poll may wait.
+    pub(crate) fn take_fetch_connection(&self) -> FetchConnection {
+        let idle = self.idle_fetch_connections.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        idle.unwrap_or_else(|| FetchConnection::open(self.client()))
+    }
+
+    pub(crate) fn keep_fetch_connection(&self, connection: FetchConnection) {
+        let mut idle = self.idle_fetch_connections.lock().unwrap_or_else(PoisonError::into_inner);
+        if idle.len() < IDLE_CONNECTIONS_MAX {
+            idle.push(connection);
+        }
     }
 
     /// The public states of lines. The cache uses the client of the thread that needs it first.

@@ -18,6 +18,12 @@ pub(crate) trait PortSession {
     fn outgoing(&self) -> &[u8];
     /// The same bytes. The connection removes those that it has sent.
     fn output(&mut self) -> &mut Vec<u8>;
+    /// Records that the socket has taken the whole output.
+    fn mark_all_sent(&mut self) {}
+    /// How much input the current request may need, if this is more than usual.
+    fn long_request_bytes_max(&self) -> usize {
+        0
+    }
     /// Frees the memory that large batches have needed.
     fn shrink(&mut self);
     /// Whether the client must still log in.

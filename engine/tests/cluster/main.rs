@@ -30,6 +30,7 @@ mod peer_access;
 mod peer_list;
 mod random_kills;
 mod redis_failover;
+mod redis_streams;
 mod rejected_nodes;
 mod rolling_restarts;
 mod sales;

@@ -3,7 +3,6 @@
 //! A reader always starts at the cursors of the group, and never acknowledges. So a consumer that
 //! crashes or connects to another node gets each event again that it has not acknowledged.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use sluice_client::member_requests::{self, FetchConnection, NamedRecord};
@@ -24,9 +23,6 @@ use crate::context::AdapterContext;
 
 /// The longest wait of one fetch. A reader cannot distinguish this wait from a leader that hangs.
 const FETCH_WAIT_MAX: Duration = Duration::from_secs(1);
-
-/// The most connections that a thread keeps open for later polls.
-const IDLE_CONNECTIONS_MAX: usize = 16;
 
 /// The position of one member in the stream. The caller must have checked the permission. Each
 /// error is the reply for the consumer.
@@ -53,8 +49,6 @@ impl GroupReader {
             let detail = "this node serves too many polls and streams of this group: close some";
             AdapterReply::error(ReportStatus::Unavailable, detail)
         })?;
-        let idle =
-            context.idle_fetch_connections.lock().unwrap_or_else(PoisonError::into_inner).pop();
         let member = MemberItem::new(group.id, member);
         Ok(Self {
             group,
@@ -62,7 +56,7 @@ impl GroupReader {
             position: DeliveryReceipt { member, epoch: group.epoch, partitions: 0, upto: 0 },
             last_redrive: 0,
             is_at_end: false,
-            connection: idle.unwrap_or_else(|| FetchConnection::open(context.client())),
+            connection: context.take_fetch_connection(),
             _permit: permit,
         })
     }
@@ -101,11 +95,7 @@ impl GroupReader {
                 break self.empty_batch();
             }
         };
-        let mut idle =
-            context.idle_fetch_connections.lock().unwrap_or_else(PoisonError::into_inner);
-        if idle.len() < IDLE_CONNECTIONS_MAX {
-            idle.push(self.connection);
-        }
+        context.keep_fetch_connection(self.connection);
         batch.ok_or_else(|| {
             let detail = "the member could not join in time: send the same request again";
             AdapterReply::error(ReportStatus::Unavailable, detail)
@@ -170,10 +160,7 @@ impl GroupReader {
     ) -> Result<Vec<AdapterReply>, AdapterReply> {
         let (mut batches, mut events) = (Vec::new(), Vec::new());
         for (record, texts) in records {
-            let event = to_json(record, texts).ok_or_else(|| {
-                let detail = "an event is damaged, or from a newer version: try another node";
-                AdapterReply::error(ReportStatus::Unavailable, detail)
-            })?;
+            let event = to_json(record, texts)?;
             if record.is_redriven() {
                 // The engine acknowledges each dead letter separately, so each is a batch.
                 let receipt =
@@ -212,10 +199,17 @@ fn batch(receipt: DeliveryReceipt, events: Vec<DeliveredEventJson>) -> AdapterRe
     ReplyView::Batch(BatchJson { receipt, events, ..BatchJson::default() }).into()
 }
 
-fn to_json(record: &EventRecord, texts: &Texts) -> Option<DeliveredEventJson> {
+pub(super) fn to_json(
+    record: &EventRecord,
+    texts: &Texts,
+) -> Result<DeliveredEventJson, AdapterReply> {
+    let event = record.event().ok_or_else(|| {
+        let detail = "an event is damaged, or from a newer version: try another node";
+        AdapterReply::error(ReportStatus::Unavailable, detail)
+    })?;
     let (attempts, redriven) = (record.attempts().into(), record.is_redriven());
-    Some(DeliveredEventJson {
-        event: sluice_json::event::EventJson::new(&record.event()?, texts),
+    Ok(DeliveredEventJson {
+        event: sluice_json::event::EventJson::new(&event, texts),
         attempts,
         redriven,
     })

@@ -7,8 +7,8 @@
 //! - `direct`: the commands that a net thread submits itself; `forwarded`: all other batches
 //! - `execute`: checks the permission, makes the call, and writes the audit log
 //! - `table`: all commands; `declaration`: its columns
-//! - `reserve`, `reservations`, `checkout`, `lookups`, `products`, `sales`, `lines`, `groups`: the
-//!   inputs, and the longer calls; `available`: the same for reads for display
+//! - `reserve`, `reservations`, `checkout`, `lookups`, `products`, `sales`, `lines`, `groups`,
+//!   `pools`: the inputs, and the longer calls; `available`: the same for reads for display
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `values`: the types of the fields in inputs; `rules`: the forms that they accept
 //! - `number_pattern`: a range of numbers as a regular expression
@@ -27,6 +27,7 @@ mod groups;
 mod lines;
 mod lookups;
 mod number_pattern;
+mod pools;
 mod products;
 mod receipt;
 mod reply;

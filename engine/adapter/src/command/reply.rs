@@ -6,7 +6,7 @@ use serde::Serialize;
 use sluice_client::{Error, ReserveOutcome, Utc, last_server_time_ms};
 use sluice_json::port::{
     AvailableJson, BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson,
-    ProductPageJson, SaleListJson,
+    ProductPageJson, SaleListJson, TakenEventsJson,
 };
 use sluice_json::views::{
     DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, SaleJson,
@@ -54,6 +54,7 @@ pub(super) enum ReplyView {
     Line(Box<LineJson>),
     Group(FoundGroupJson),
     Batch(BatchJson),
+    Taken(TakenEventsJson),
 }
 
 /// The result of a step of a command. The error is the reply, so that `?` ends the command.

@@ -5,7 +5,7 @@ use futures_util::future::BoxFuture;
 use sluice_access::role::ALL_GROUPS;
 use sluice_json::port::{
     AvailableJson, BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson,
-    ProductPageJson, SaleListJson,
+    ProductPageJson, SaleListJson, TakenEventsJson,
 };
 use sluice_json::views::{
     DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, SaleJson,
@@ -23,6 +23,7 @@ use super::declaration::{CommandDeclaration, ReplyShape, commands, report, view}
 use super::groups::*;
 use super::lines::*;
 use super::lookups::*;
+use super::pools::*;
 use super::products::*;
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use super::reservations::*;
@@ -373,4 +374,18 @@ commands! { |context, client, it|
     Nak(NakInput): Sends(Op::Nak), group it.group;
         http "POST /v1/groups/{group}/nak" => report(&["attempts"], &["retry_after_ms"]);
         call nak(client, it).await?;
+
+    /// Create a pool, unless it exists
+    CreatePool(NewPoolInput): Sends(Op::CreatePool), group it.group;
+        http "PUT /v1/pools/{group}" => CHANGED;
+        call create_pool(client, it).await?;
+    /// Wait for the next events of a pool
+    TakeEvents(TakeInput): Sends(Op::TakeEvents), group it.group;
+        http "POST /v1/pools/{group}/workers/{worker}/take?limit&wait_ms&claim_after_ms"
+            => view::<TakenEventsJson>();
+        call take_events(context, it).await?;
+    /// Acknowledge single events of a pool
+    AckEvents(AckEventsInput): Sends(Op::AckEvents), group it.group;
+        http "POST /v1/pools/{group}/ack" => CHANGED;
+        call ack_events(client, it).await?;
 }

@@ -102,6 +102,8 @@ owned_values! {
     UserValue(UserKey) = KeyRule(0);
     /// The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
     IdValue(ReservationKey) = NameRule;
+    /// The name of the worker, such as that of its host.
+    WorkerValue(String) = worker_name();
     /// Up to 256 bytes that each event of the reservation has.
     NoteValue(Vec<u8>) = NoteRule;
     /// The note in base64, instead of `note`.
@@ -252,6 +254,15 @@ impl<T: JsonSchema, const LOW: usize, const HIGH: usize> JsonSchema for ListValu
 fn name<T>(parse: fn(&str) -> Option<T>) -> TextRule<T> {
     let expected = "1 to 32 characters: a-z, 0-9, '-', '_' and '.'";
     TextRule { pattern: "[a-z0-9_.-]{1,32}", expected, parse }
+}
+
+fn worker_name() -> TextRule<String> {
+    let parse = |text: &str| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_.:-".contains(&byte);
+        ((1..=128).contains(&text.len()) && text.bytes().all(is_allowed)).then(|| text.to_owned())
+    };
+    let expected = "1 to 128 characters: letters, digits, '-', '_', ':' and '.'";
+    TextRule { pattern: "[A-Za-z0-9_.:-]{1,128}", expected, parse }
 }
 
 fn base64_note() -> TextRule<Vec<u8>> {

@@ -154,7 +154,7 @@ fn log_in(context: &AdapterContext, head: &Parts) -> Result<Login, HttpProblem> 
 }
 
 async fn run(context: Arc<AdapterContext>, login: Login, command: &AdapterCommand) -> AdapterReply {
-    if matches!(command, AdapterCommand::Poll(_)) {
+    if matches!(command, AdapterCommand::Poll(_) | AdapterCommand::TakeEvents(_)) {
         return poll(&context, &login, command).await;
     }
     if !command.is_audited() {

@@ -16,7 +16,7 @@ use crate::command::{AdapterCommand, BatchReply, CommandProgress, ForwardedBatch
 use crate::link::{AdapterPort, ConnectionSlot, PortLink};
 use crate::session::{PortSession, SessionInput, SessionNeed};
 
-/// The socket is not read while this many bytes wait. No session needs more for its next request.
+/// The socket is not read while this many bytes wait, unless they are one long request.
 const INPUT_BYTES_MAX: usize = 32 * 1024;
 
 /// A connection may always have this many bytes of unread replies.
@@ -197,6 +197,9 @@ impl<'a> PortConnection<'a> {
             }
         }
         self.is_socket_full = !self.unsent().is_empty();
+        if !self.is_socket_full {
+            self.session.mark_all_sent();
+        }
         if bytes > 0 && self.reported.1 > 0 {
             self.last_progress = now;
         }
@@ -247,7 +250,11 @@ impl<'a> PortConnection<'a> {
     pub(super) fn read_limit(&self, context: &PortContext) -> usize {
         let has_ended = self.is_half_closed || self.need == SessionNeed::Close;
         let is_paused = has_ended || context.is_stopping && matches!(self.port, AdapterPort::Redis);
-        if is_paused { 0 } else { INPUT_BYTES_MAX.saturating_sub(self.input.len()) }
+        match self.input.len() {
+            _ if is_paused => 0,
+            len @ ..INPUT_BYTES_MAX => INPUT_BYTES_MAX - len,
+            len => self.session.long_request_bytes_max().saturating_sub(len).min(INPUT_BYTES_MAX),
+        }
     }
 
     /// When the connection needs a turn at the latest.

@@ -3,7 +3,7 @@
 
 use std::fmt::Error as NotScalar;
 
-use serde::ser::{Impossible, Serialize, SerializeMap, Serializer};
+use serde::ser::{Impossible, Serialize, SerializeMap, SerializeStruct, Serializer};
 
 use super::encoder::RespEncoder;
 use crate::command::AdapterReply;
@@ -18,7 +18,12 @@ pub(super) fn write_array(out: &mut RespEncoder, reply: &AdapterReply) {
     out.bytes[start..].rotate_left(end - start);
 }
 
-/// Writes the outermost map and the scalars in it, and refuses everything else.
+/// Writes the name and the value of each field of a struct.
+pub(super) fn write_fields(out: &mut RespEncoder, fields: &impl Serialize) {
+    fields.serialize(&mut ArrayWriter { out, len: 0 }).expect("the value is a struct");
+}
+
+/// Writes the outermost map or struct and the scalars in it, and refuses everything else.
 struct ArrayWriter<'a> {
     out: &'a mut RespEncoder,
     /// The strings that are written.
@@ -44,6 +49,24 @@ impl SerializeMap for &mut ArrayWriter<'_> {
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), NotScalar> {
         value.serialize(&mut **self).or_else(|_| self.write(&sluice_json::port::to_string(value)))
+    }
+
+    fn end(self) -> Result<(), NotScalar> {
+        Ok(())
+    }
+}
+
+impl SerializeStruct for &mut ArrayWriter<'_> {
+    type Ok = ();
+    type Error = NotScalar;
+
+    fn serialize_field<T: Serialize + ?Sized>(
+        &mut self,
+        name: &'static str,
+        value: &T,
+    ) -> Result<(), NotScalar> {
+        self.write(name)?;
+        self.serialize_value(value)
     }
 
     fn end(self) -> Result<(), NotScalar> {
@@ -77,11 +100,17 @@ impl Serializer for &mut ArrayWriter<'_> {
     type SerializeTuple = Impossible<(), NotScalar>;
     type SerializeTupleStruct = Impossible<(), NotScalar>;
     type SerializeTupleVariant = Impossible<(), NotScalar>;
-    type SerializeStruct = Impossible<(), NotScalar>;
+    type SerializeStruct = Self;
     type SerializeStructVariant = Impossible<(), NotScalar>;
 
     fn serialize_map(self, _: Option<usize>) -> Result<Self, NotScalar> {
         if self.len == 0 { Ok(self) } else { Err(NotScalar) }
+    }
+
+    fn serialize_struct(self, _: &str, fields: usize) -> Result<Self, NotScalar> {
+        let writer = self.serialize_map(None)?;
+        writer.out.array(2 * fields);
+        Ok(writer)
     }
 
     fn serialize_str(self, text: &str) -> Result<(), NotScalar> {
@@ -119,7 +148,6 @@ impl Serializer for &mut ArrayWriter<'_> {
         serialize_tuple(usize) -> Self::SerializeTuple;
         serialize_tuple_struct(&str, usize) -> Self::SerializeTupleStruct;
         serialize_tuple_variant(&str, u32, &str, usize) -> Self::SerializeTupleVariant;
-        serialize_struct(&str, usize) -> Self::SerializeStruct;
         serialize_struct_variant(&str, u32, &str, usize) -> Self::SerializeStructVariant;
     }
 }

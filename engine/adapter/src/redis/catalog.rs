@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use super::encoder::{RespEncoder, quote};
+use super::streams::STREAM_COMMANDS;
 use super::syntax::RedisSyntax;
 use crate::command::COMMANDS;
 
@@ -11,6 +12,8 @@ use crate::command::COMMANDS;
 pub(super) enum RedisVerb {
     /// Any command `SLUICE.*`. Its first argument is a product, an order, a sale or a user.
     ForEngine,
+    /// Any command about the stream.
+    Stream,
     Get,
     Mget,
     Sentinel,
@@ -36,7 +39,7 @@ pub(super) enum RedisVerb {
 /// The description of a command.
 pub(super) struct CatalogEntry {
     pub(super) verb: RedisVerb,
-    name: String,
+    pub(super) name: String,
     /// The arguments. Optional ones are in brackets, and come last.
     usage: String,
     summary: String,
@@ -83,7 +86,8 @@ static CATALOG: LazyLock<Vec<CatalogEntry>> = LazyLock::new(|| {
             None => verbs.push(vec![row]),
         }
     }
-    let own = CONNECTION_COMMANDS.map(|(verb, name, usage, summary)| {
+    let streams = STREAM_COMMANDS.map(|(name, usage, text)| (RedisVerb::Stream, name, usage, text));
+    let own = CONNECTION_COMMANDS.into_iter().chain(streams).map(|(verb, name, usage, summary)| {
         let [name, usage, summary] = [name, usage, summary].map(str::to_owned);
         CatalogEntry { verb, name, usage, summary, rows: Vec::new() }
     });
@@ -182,7 +186,14 @@ impl CatalogEntry {
         out.map(4);
         out.pair("summary", &self.summary);
         out.pair("since", env!("CARGO_PKG_VERSION"));
-        out.pair("group", if self.is_for_engine() { "module" } else { "connection" });
+        out.pair(
+            "group",
+            match self.verb {
+                RedisVerb::Stream => "stream",
+                _ if self.is_for_engine() => "module",
+                _ => "connection",
+            },
+        );
         out.bulk("arguments");
         out.array(required.len() + optional.len());
         for (position, name) in required.iter().chain(&optional).enumerate() {

@@ -126,6 +126,10 @@ impl RespEncoder {
         self.line(if self.is_resp3 { b"_" } else { b"$-1" });
     }
 
+    pub(super) fn null_array(&mut self) {
+        self.line(if self.is_resp3 { b"_" } else { b"*-1" });
+    }
+
     /// Starts an array of `len` values.
     pub(super) fn array(&mut self, len: usize) {
         self.header(b'*', len);

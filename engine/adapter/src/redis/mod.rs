@@ -4,6 +4,7 @@
 //! - `connection_commands`: `HELLO`, `AUTH`, and what else clients send first
 //! - `stock_keys`: `GET` and `MGET`; `refusals`: what to use instead of other commands
 //! - `sentinel`: how libraries find a node; `subscriptions`: who gets its events
+//! - `streams`: the events as a stream of Redis
 //! - `catalog`: the list of commands, and the replies to `COMMAND`
 //! - `syntax`: the arguments of the commands `SLUICE.*`
 //! - [`parser`]: splits bytes into commands; `encoder`: writes replies; `array`: their fields
@@ -20,6 +21,7 @@ mod refusals;
 mod sentinel;
 pub mod session;
 mod stock_keys;
+mod streams;
 mod subscriptions;
 mod syntax;
 

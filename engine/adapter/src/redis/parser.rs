@@ -11,6 +11,10 @@ pub const COMMAND_BYTES_MAX: usize = 20 * 1024;
 /// The largest number of words in an array. Each item of a basket has three.
 pub const WORDS_MAX: usize = 320;
 
+/// The limits of a stream command. A worker may acknowledge thousands of ids at once.
+pub(super) const STREAM_BYTES_MAX: usize = 200 * 1024;
+pub(super) const STREAM_WORDS_MAX: usize = 5120;
+
 /// The most digits in a length. So a length cannot overflow.
 const DIGITS_MAX: usize = 10;
 
@@ -46,7 +50,7 @@ pub enum RespEvent {
     Empty,
     /// An oversized command has ended. Its bytes were dropped.
     Oversized,
-    /// More bytes are needed. Fewer than [`COMMAND_BYTES_MAX`] + 16 bytes remain in the input.
+    /// More bytes are needed. Fewer than the limit of the command + 16 remain in the input.
     NeedsInput,
 }
 
@@ -55,6 +59,8 @@ pub enum RespEvent {
 pub struct RespParser {
     /// The rest of an oversized command: its bytes until the next word, and its further words.
     skipping: Option<(u64, u64)>,
+    /// Whether commands that start with `X` have the limits of stream commands.
+    pub(super) allows_long: bool,
 }
 
 impl RespParser {
@@ -97,13 +103,12 @@ impl RespParser {
     ) -> Result<bool, RespError> {
         let mut rest = *input;
         let Some(count) = length(&mut rest, b'*')? else { return Ok(false) };
-        if count > WORDS_MAX as u64 {
-            (self.skipping, *input) = (Some((0, count)), rest);
-            return Ok(false);
-        }
         for words_left in (0..count).rev() {
             let Some(len) = length(&mut rest, b'$')? else { return Ok(false) };
-            if (input.len() - rest.len()) as u64 + len + 2 > COMMAND_BYTES_MAX as u64 {
+            let bytes = (input.len() - rest.len()) as u64 + len + 2;
+            if (bytes > COMMAND_BYTES_MAX as u64 || count > WORDS_MAX as u64)
+                && !self.may_be_long(words.first().copied(), bytes, count)
+            {
                 (self.skipping, *input) = (Some((len + 2, words_left)), rest);
                 return Ok(false);
             }
@@ -115,6 +120,14 @@ impl RespParser {
         }
         *input = rest;
         Ok(true)
+    }
+
+    #[cold]
+    fn may_be_long(&self, name: Option<&[u8]>, bytes: u64, words: u64) -> bool {
+        self.allows_long
+            && matches!(name, None | Some([b'X' | b'x', ..]))
+            && bytes <= STREAM_BYTES_MAX as u64
+            && words <= STREAM_WORDS_MAX as u64
     }
 
     fn skip(&mut self, input: &mut &[u8]) -> Result<RespEvent, RespError> {

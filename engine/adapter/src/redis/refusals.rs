@@ -36,6 +36,8 @@ pub(super) fn advice(name: &[u8]) -> &'static str {
         b"HGET" | b"HMGET" | b"HGETALL" | b"LLEN" => {
             "use GET product, MGET, or SLUICE.PRODUCT product SHOW"
         }
+        b"XADD" | b"XSETID" => "only a change of stock adds an entry; use SLUICE.RESERVE with NOTE",
+        b"XACKDEL" | b"XDELEX" => "only retention deletes events; use XACK",
         b"EXISTS" | b"TYPE" => {
             "use GET for a product; for the key of the stream, set adapters.stream_key"
         }

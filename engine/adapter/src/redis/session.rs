@@ -13,6 +13,7 @@
 //! - It is a `GET` or an `MGET` and the batch has other commands, or the reverse.
 
 use std::net::SocketAddr;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Buf;
@@ -22,9 +23,12 @@ use sluice_protocol::report::ReportStatus;
 use super::catalog::{self, CatalogEntry, RedisVerb};
 use super::connection_commands::RedisClientState;
 use super::encoder::{ReplyForm, RespEncoder, quote};
-use super::parser::{COMMAND_BYTES_MAX, RespEvent, RespParser, WORDS_MAX};
+use super::parser::{
+    COMMAND_BYTES_MAX, RespEvent, RespParser, STREAM_BYTES_MAX, STREAM_WORDS_MAX, WORDS_MAX,
+};
 use super::refusals::advice;
 use super::sentinel::SentinelConnection;
+use super::streams::{StreamQueue, StreamRequest};
 use super::{stock_keys, syntax};
 use crate::command::{AdapterCommand, AdapterReply, BatchReply, CommandSubject};
 use crate::context::{AdapterMetrics, AdapterNode};
@@ -45,9 +49,10 @@ const FIGURES_PER_REPLY: usize = 32;
 /// execute them and call [`Self::complete_batch`]. Send the bytes of [`Self::output`], and repeat.
 pub struct RedisSession<'a> {
     client: RedisClientState<'a>,
-    /// Only the fuzzer has a session without these two.
+    /// Only the fuzzer has a session without these three.
     node: Option<&'a AdapterNode>,
     sentinel: Option<SentinelConnection<'a>>,
+    streams: Option<StreamQueue<'a>>,
     parser: RespParser,
     out: RespEncoder,
     commands: Vec<AdapterCommand>,
@@ -56,6 +61,10 @@ pub struct RedisSession<'a> {
     frees_units: bool,
     /// Whether the client has sent `MULTI`, and not `EXEC` or `DISCARD` yet.
     is_in_transaction: bool,
+    /// Whether this transaction has a command that is no acknowledgement.
+    is_transaction_refused: bool,
+    /// Whether the input starts with a long command whose rest is missing.
+    is_command_incomplete: bool,
     has_failed: bool,
 }
 
@@ -66,12 +75,15 @@ impl<'a> RedisSession<'a> {
             client: RedisClientState::new(accounts, metrics),
             node: None,
             sentinel: None,
+            streams: None,
             parser: RespParser::default(),
             out: RespEncoder::default(),
             commands: Vec::new(),
             batch_entries: Vec::new(),
             frees_units: false,
             is_in_transaction: false,
+            is_transaction_refused: false,
+            is_command_incomplete: false,
             has_failed: false,
         }
     }
@@ -81,6 +93,7 @@ impl<'a> RedisSession<'a> {
         let node = &link.node;
         Self {
             node: Some(node),
+            streams: Some(StreamQueue::new(link, id)),
             sentinel: Some(SentinelConnection::new(&node.sentinel, address, link.waker(id))),
             ..Self::new(&node.access.accounts, &node.metrics)
         }
@@ -96,12 +109,23 @@ impl<'a> RedisSession<'a> {
         }
         let (mut words, mut own_replies, mut figures) = (Vec::with_capacity(8), 0, 0);
         while !self.is_closed() && own_replies + figures / FIGURES_PER_REPLY < OWN_REPLIES_MAX {
+            self.parser.allows_long = self.streams.is_some() && self.is_logged_in();
             let before = (*input, self.parser);
             let event = self.parser.next(input, &mut words);
             if event == Ok(RespEvent::NeedsInput) {
                 return true;
             }
             let entry = words.first().and_then(|name| catalog::find(name));
+            if let Some(entry) = entry.filter(|entry| entry.verb == RedisVerb::Stream)
+                && event == Ok(RespEvent::Command)
+                && self.add_stream_command(entry, &words[1..])
+            {
+                continue;
+            }
+            if self.has_stream_commands() {
+                (*input, self.parser) = before;
+                break;
+            }
             let parsed = entry
                 .filter(|entry| event == Ok(RespEvent::Command) && self.may_call_engine(entry))
                 .map(|entry| match entry.verb {
@@ -124,12 +148,7 @@ impl<'a> RedisSession<'a> {
                         .reply(&AdapterReply::error(ReportStatus::Invalid, why), ReplyForm::Array);
                 }
                 (_, Ok(RespEvent::Command)) => self.answer(entry, &words),
-                (_, Ok(_)) => self.out.error(
-                    "ERR",
-                    format_args!(
-                        "a command may have at most {COMMAND_BYTES_MAX} bytes and {WORDS_MAX} words"
-                    ),
-                ),
+                (_, Ok(_)) => self.refuse_oversized(),
                 (_, Err(error)) => {
                     self.out.error("ERR", error);
                     self.has_failed = true;
@@ -187,6 +206,53 @@ impl<'a> RedisSession<'a> {
         0
     }
 
+    /// Returns `false` if the command must wait for earlier ones, or must get an error.
+    fn add_stream_command(&mut self, entry: &CatalogEntry, words: &[&[u8]]) -> bool {
+        let may_add = self.commands.is_empty() && self.is_logged_in();
+        let Some(streams) = self.streams.as_mut().filter(|_| may_add) else { return false };
+        let is_added = StreamRequest::parse(&entry.name, words)
+            .is_ok_and(|request| streams.push(request, self.is_in_transaction));
+        if is_added && self.is_in_transaction {
+            self.out.simple("QUEUED");
+        }
+        is_added
+    }
+
+    /// Whether stream commands must run before any other command.
+    #[inline]
+    fn has_stream_commands(&self) -> bool {
+        self.streams.as_ref().is_some_and(|it| it.len() > 0) && !self.is_in_transaction
+    }
+
+    /// Waits for the running stream commands. Returns `true` if there are none any longer.
+    fn poll_streams(&mut self, has_input_ended: bool) -> bool {
+        let Some(streams) = &mut self.streams else { return true };
+        let stays_open = streams.poll(has_input_ended, &mut self.out);
+        self.has_failed |= stays_open == Poll::Ready(false);
+        stays_open.is_ready()
+    }
+
+    /// Returns the number of the commands that now run.
+    fn end_transaction(&mut self, is_executed: bool) -> usize {
+        self.is_in_transaction = false;
+        let Some(streams) = &mut self.streams else { return 0 };
+        if !is_executed || self.is_transaction_refused {
+            streams.take();
+        }
+        streams.len()
+    }
+
+    fn refuse_oversized(&mut self) {
+        self.is_transaction_refused = true;
+        self.out.error(
+            "ERR",
+            format_args!(
+                "a command may have at most {COMMAND_BYTES_MAX} bytes and {WORDS_MAX} words, and \
+                 a stream command {STREAM_BYTES_MAX} and {STREAM_WORDS_MAX}"
+            ),
+        );
+    }
+
     fn is_logged_in(&self) -> bool {
         self.client.login.is_ok()
     }
@@ -215,9 +281,14 @@ impl<'a> RedisSession<'a> {
     /// Answers a command that is not sent to the engine.
     fn answer(&mut self, entry: Option<&CatalogEntry>, words: &[&[u8]]) {
         use RedisVerb::{Auth, Hello, Quit, Reset};
-        let (name, out) = (words[0].to_ascii_uppercase(), &mut self.out);
         let verb = entry.map(|entry| entry.verb);
-        self.is_in_transaction &= verb != Some(Reset);
+        if verb == Some(Reset) {
+            self.end_transaction(false);
+        }
+        let (name, out) = (words[0].to_ascii_uppercase(), &mut self.out);
+        self.is_transaction_refused |= name != b"EXEC";
+        let stream_key = self.node.and_then(|node| node.stream_key.as_ref());
+        let names_stream = stream_key.is_some_and(|key| words[1..] == [key.as_bytes()]);
         if let Err(error) = &self.client.login
             && !matches!(verb, Some(Auth | Hello | Quit | Reset))
         {
@@ -225,24 +296,32 @@ impl<'a> RedisSession<'a> {
         }
         // `MULTI` succeeds and all commands after it fail. If `MULTI` failed instead, the commands
         // that the client has already sent would take units, although it reports an error.
+        // Acknowledgements are the exception, because they need no atomicity.
         let no_transactions = "Sluice has no transactions, so nothing was done: use a pipeline \
                                without MULTI";
         match (&name[..], entry) {
             (b"MULTI", _) => {
-                self.is_in_transaction = true;
+                self.is_transaction_refused = std::mem::replace(&mut self.is_in_transaction, true);
                 out.simple("OK");
             }
             (b"EXEC" | b"DISCARD", _) if self.is_in_transaction => {
-                self.is_in_transaction = false;
-                if name == b"EXEC" {
-                    out.error("EXECABORT", no_transactions);
-                } else {
-                    out.simple("OK");
+                match self.end_transaction(name == b"EXEC") {
+                    0 if name == b"EXEC" => self.out.error("EXECABORT", no_transactions),
+                    0 => self.out.simple("OK"),
+                    count => self.out.array(count),
                 }
             }
             // For the code `ERR`, phpredis would return `false` instead of throwing the text.
             _ if self.is_in_transaction && verb != Some(Quit) => {
                 out.error("EXECABORT", no_transactions);
+            }
+            (b"EXISTS", _) if names_stream => out.integer(1),
+            (b"TYPE", _) if names_stream => out.simple("stream"),
+            (_, Some(entry)) if entry.verb == RedisVerb::Stream => {
+                match StreamRequest::parse(&entry.name, &words[1..]) {
+                    Err(error) => error.write(out),
+                    Ok(_) => out.error("ERR", "this session has no node"),
+                }
             }
             (_, Some(entry)) => {
                 if !self.sentinel.as_mut().is_some_and(|it| it.answer(entry.verb, &words[1..], out))
@@ -262,10 +341,21 @@ impl<'a> RedisSession<'a> {
 
 impl PortSession for RedisSession<'_> {
     fn step(&mut self, input: SessionInput<'_>) -> SessionNeed {
+        if !self.poll_streams(input.has_ended) {
+            return SessionNeed::Worker;
+        }
         let mut rest = &input.bytes[..];
         let needs_input = self.receive(&mut rest);
         let consumed = input.bytes.len() - rest.len();
         input.bytes.advance(consumed);
+        self.is_command_incomplete = needs_input && input.bytes.len() > COMMAND_BYTES_MAX;
+        if self.has_stream_commands()
+            && let (Some(streams), Ok(login)) = (&mut self.streams, &self.client.login)
+        {
+            streams.start(login, self.out.is_resp3);
+            let is_done = self.poll_streams(input.has_ended);
+            return if is_done { SessionNeed::Step } else { SessionNeed::Worker };
+        }
         match needs_input {
             _ if self.is_closed() => SessionNeed::Close,
             false => SessionNeed::Step,
@@ -291,6 +381,14 @@ impl PortSession for RedisSession<'_> {
 
     fn output(&mut self) -> &mut Vec<u8> {
         self.output()
+    }
+
+    fn mark_all_sent(&mut self) {
+        self.streams.iter_mut().for_each(StreamQueue::confirm_sent);
+    }
+
+    fn long_request_bytes_max(&self) -> usize {
+        if self.is_command_incomplete { STREAM_BYTES_MAX + 16 } else { 0 }
     }
 
     fn shrink(&mut self) {

@@ -20,6 +20,8 @@ pub enum RespValue {
     Integer(i64),
     /// No value.
     Null,
+    /// No array, in RESP2.
+    NullArray,
     /// An array, or a message to a subscriber.
     Array(Vec<Self>),
     /// A set.
@@ -138,6 +140,7 @@ impl RespClient {
             "+" => RespValue::Simple(rest.to_owned()),
             "-" => RespValue::Error(rest.to_owned()),
             ":" => RespValue::Integer(number()),
+            "*" if rest == "-1" => RespValue::NullArray,
             "*" => RespValue::Array(values(number())?),
             ">" => RespValue::Array(values(number())?),
             "~" => RespValue::Set(values(number())?),

@@ -139,6 +139,8 @@ sections! {
         redis_stock_keys: Vec<String> = "redis-stock-keys", "stock:{product}", SettingKind::KeyPatterns;
         /// Names of the master for libraries that use Sentinel, or `off`.
         sentinel_names: Vec<String> = "sentinel-names", "mymaster", SettingKind::HostNames;
+        /// Key of the event stream on the Redis port. With `*`, each key names it.
+        stream_key: String = "redis-stream-key", "*", SettingKind::RedisKey;
         /// Address of the HTTP port, or `off`. `auto` is port 7380 on loopback, or a free port if
         /// the client port is not 7400.
         http_listen: AdapterAddress = "http-listen", "auto", SettingKind::AdapterAddress;

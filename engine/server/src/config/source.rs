@@ -202,6 +202,7 @@ fn clap_arg(setting: &'static SettingDeclaration) -> Arg {
         SettingKind::Count { .. } | SettingKind::Threads => arg.value_name("N"),
         SettingKind::Size { .. } | SettingKind::Memory => arg.value_name("SIZE"),
         SettingKind::Duration { .. } => arg.value_name("TIME"),
+        SettingKind::RedisKey => arg.value_name("KEY"),
         SettingKind::Filter => arg.value_name("FILTER"),
         SettingKind::Io => arg.value_name("DRIVER"),
         SettingKind::Backend => arg.value_name("STORE"),

@@ -57,6 +57,8 @@ pub(super) enum SettingKind {
     PeerList,
     /// Keys of Redis with a place for the product, with commas between them, or `off`.
     KeyPatterns,
+    /// A key of Redis, or `*`.
+    RedisKey,
     /// `true` or `false`.
     Bool,
     /// A number without a unit.
@@ -209,6 +211,8 @@ impl SettingKind {
                 let span = read_duration(text).map_err(refused)?;
                 self.check_range(span.as_millis() as u64).map(|_| SettingValue::Duration(span))
             }
+            Self::RedisKey if text.is_empty() => Err(unreadable()),
+            Self::RedisKey => Ok(SettingValue::Text(text.to_owned())),
             Self::Filter => read_log_filter(text).map(SettingValue::Text).map_err(refused),
             Self::Io => {
                 let word = word.replace('-', "_");
@@ -260,6 +264,7 @@ impl SettingKind {
                     duration(*high_ms)
                 )
             }
+            Self::RedisKey => "a key, or * for each key".to_owned(),
             Self::Filter => "a level (error, warn, info, debug, trace) or a log filter".to_owned(),
             Self::Io => "auto, epoll or io_uring".to_owned(),
             Self::Backend => Backend::ALL.map(Backend::name).join(" or "),

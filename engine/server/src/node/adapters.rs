@@ -127,6 +127,7 @@ pub(super) fn adapter_node(
             .filter_map(|it| split_key_pattern(it))
             .collect(),
         sentinel: new_sentinel(config),
+        stream_key: Some(config.adapters.stream_key.clone()).filter(|key| key != "*"),
         limits: AdapterLimits {
             connections_max: limits.connections_max,
             deadline: config.adapters.deadline,

@@ -48,6 +48,7 @@ fn roles_of(operation: &str) -> &'static [&'static str] {
         "reserveBasket" | "changeItems" | "showOrder" | "listDraws" | "showAvailable" => &["buy"],
         "showGroup" => &["consume", "observe", "buy"],
         "join" | "leave" | "poll" | "streamEvents" | "ack" | "nak" => &["consume"],
+        "createPool" | "takeEvents" | "ackEvents" => &["consume"],
         // To read a line, a consumer needs all groups.
         "showLine" | "claimTicket" | "leaveLine" => &["buy"],
         "issueTicket" | "joinLine" => &["issue"],
@@ -65,7 +66,7 @@ fn each_route_needs_a_token_and_its_role() {
         "receipt": "0".repeat(72), "sequence": "1", "value": "b".repeat(64),
         "units": 1, "deadline_ms": "4000000000000", "place": format!("gQ{}", "A".repeat(148)),
         "items": [{ "product": "1", "quantity": 1 }], "version": 2, "order": "1",
-        "per_user_limit": 1,
+        "per_user_limit": 1, "sequences": ["1"],
     });
     let openapi = http.send_unchecked("GET /openapi.json").json;
     for (path, methods) in openapi["paths"].as_object().unwrap() {
@@ -75,7 +76,7 @@ fn each_route_needs_a_token_and_its_role() {
             _ if segment.starts_with('{') => "1",
             _ => segment,
         });
-        let path = segments.collect::<Vec<_>>().join("/");
+        let path = segments.collect::<Vec<_>>().join("/").replace("/take", "/take?wait_ms=0");
         for (method, operation) in methods.as_object().unwrap() {
             let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
             let required = schema["required"].as_array().into_iter().flatten();
