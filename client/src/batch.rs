@@ -286,6 +286,10 @@ impl Client {
         batch: &mut CallBatch,
         time: Duration,
     ) {
+        if batch.attempts.first().is_some_and(|it| it.is_untried() && self.skips(kind_of(0))) {
+            let error = Error::from(self.server_failures());
+            return batch.results.fill_with(|| Some(Err(NoFinalAnswer::NotDone(error.clone()))));
+        }
         let deadline = Instant::now() + time;
         let mut open: Vec<usize> = (0..batch.results.len()).collect();
         open.sort_by_key(|index| kind_of(*index));

@@ -4,11 +4,12 @@
 //! this process. The methods for the calls are in other modules:
 //!
 //! - `retry_loop`: sends a request until it has a final answer
+//! - `outage`: lets calls fail fast while no leader answers
 //! - `stock`: the requests about products and reservations
 //! - `groups`: the requests about consumer groups and the event stream
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 use sluice_protocol::limits::BUDGET_MS_MAX;
@@ -22,6 +23,7 @@ use crate::server_failure::ServerAttempt;
 use crate::url::ServerAddress;
 
 pub(crate) mod groups;
+mod outage;
 pub(crate) mod retry_loop;
 mod stock;
 
@@ -46,6 +48,7 @@ pub struct Client {
     shared: Arc<ClientShared>,
     deadline: Duration,
     trace: Option<TraceParent>,
+    fails_fast: bool,
 }
 
 /// The connections and the settings that all clones of a [`Client`] share.
@@ -58,6 +61,8 @@ struct ClientShared {
     read_router: Option<ReadRouter>,
     next_connection: AtomicUsize,
     resolve_budget: Duration,
+    /// Whether a call has found no leader, and a task still searches for one.
+    has_outage: AtomicBool,
 }
 
 impl Client {
@@ -81,9 +86,11 @@ impl Client {
                 read_router,
                 next_connection: AtomicUsize::new(0),
                 resolve_budget,
+                has_outage: AtomicBool::new(false),
             }),
             deadline,
             trace: None,
+            fails_fast: false,
         }
     }
 
@@ -138,8 +145,9 @@ impl Client {
             read_router,
             next_connection: AtomicUsize::new(0),
             resolve_budget: self.shared.resolve_budget,
+            has_outage: AtomicBool::new(false),
         };
-        Self { shared: Arc::new(shared), deadline: self.deadline, trace: self.trace }
+        Self { shared: Arc::new(shared), fails_fast: false, ..*self }
     }
 
     /// Returns the address of the leader, if this client is connected to it now.

@@ -202,6 +202,11 @@ impl Attempts {
         }
     }
 
+    /// Whether the call is at its start, and has certainly done nothing.
+    pub(crate) fn is_untried(&self) -> bool {
+        !self.in_doubt && self.leader_pauses == 0 && self.busy_pauses == 0
+    }
+
     fn count_attempt(&mut self) {
         // An unmarked request stays unmarked.
         self.number += u8::from(self.number < ATTEMPT_MAX);

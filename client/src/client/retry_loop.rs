@@ -170,6 +170,9 @@ impl Client {
             let leader_generation = self.leader_generation();
             let mut request = make_request(attempts.number());
             let operation = request.operation;
+            if attempts.is_untried() && self.skips(operation) {
+                return Err(NoFinalAnswer::NotDone(self.server_failures().into()));
+            }
             if let Some(trace) = self.trace_for(operation) {
                 request.add_trace(trace);
             }
@@ -223,8 +226,9 @@ impl Client {
             .unwrap_or(&connections[start % connections.len()])
     }
 
-    /// Returns the error for a call that was not executed.
+    /// Returns the error for a call that was not executed, and notices an outage.
     pub(crate) fn error_for(&self, request: Operation, reason: NotDoneReason) -> Error {
+        self.watch_for_leader();
         let failures = || match self.leader() {
             // The connection is open, but had no capacity for the call before its deadline.
             Some(_) => Vec::new(),
