@@ -86,7 +86,9 @@ def files(model: Model) -> dict[str, str]:
     common = [
         Field("status", "status", True, "The outcome."),
         Field("ok", "bool", True, "Whether the call has got what it asked for."),
-        Field("id", "text", True, "The id of the reservation or the return. Empty if there is none."),
+        Field(
+            "id", "text", True, "The id of the reservation or the return. Empty if there is none."
+        ),
     ]
     types = (
         f'__version__ = "{model.version}"\n\n'

@@ -136,7 +136,9 @@ async def a_gateway_cannot_hide_a_hold(stage: Stage) -> None:
 @scenario(http_only=True)
 async def later_servers_and_other_framings(stage: Stage) -> None:
     async def newer(passage: Passage) -> str:
-        return json.dumps({"later": [{"a": -1.5e30}, None], **wire.document(await deliver(passage))})
+        return json.dumps(
+            {"later": [{"a": -1.5e30}, None], **wire.document(await deliver(passage))}
+        )
 
     async def chunked(passage: Passage) -> bytes:
         chunks = "".join(f"1\r\n{letter}\r\n" for letter in await newer(passage))
@@ -190,8 +192,10 @@ async def no_connection_means_nothing_was_done(stage: Stage) -> None:
 async def fails_fast_and_recovers(stage: Stage) -> None:
     shop = await stage.client(timeout_ms=1500, attempt_timeout_ms=1000)
     stage.proxy.silent = {0, 1, 2}
-    while outcome(await shop.cancel(*NO_ANSWER, id=stage.name)) != "unavailable":
-        pass
+    # A slow connect can also make one call unavailable.
+    for _ in range(20):
+        while outcome(await shop.cancel(*NO_ANSWER, id=stage.name)) != "unavailable":
+            pass
     # If these calls waited for their timeouts, the scenario would never reach its end.
     for nth in range(300):
         batch = {"in_batch": nth % 2 == 0} if stage.driver.is_native else {}

@@ -59,7 +59,7 @@ async def basket_change_and_return(stage: Stage) -> None:
 @scenario()
 async def texts_stay_texts(stage: Stage) -> None:
     shop = await stage.client()
-    texts = [f'{stage.name}/ü +%2F"\\?#{{id}}\'😀', f" {stage.name}\r\nHost: x "]
+    texts = [f"{stage.name}/ü +%2F\"\\?#{{id}}'😀", f" {stage.name}\r\nHost: x "]
     for text in texts:
         await stage.put(text)
         hold = await shop.reserve("reserved", product=text, user=text, id=text, note=text)
@@ -100,7 +100,9 @@ async def line(stage: Stage) -> None:
         return {**visitor, "place": (await shop.join("joined", **visitor, ok=True))["place"]}
 
     async def admit(visitor: dict) -> str:
-        while outcome(claim := await shop.claim(**visitor)) == "queueing":
+        while outcome(claim := await shop.claim(**visitor)) in ("queueing", "place_passed"):
+            if outcome(claim) == "place_passed":
+                visitor |= await join(visitor["user"])
             await asyncio.sleep(0.1)
         return expect(claim, "admitted")["ticket"]
 

@@ -68,7 +68,9 @@ class Client:
     def __getattr__(self, call: str) -> Callable:
         return partial(self.call, call)
 
-    async def call(self, call: str, *outcomes: str, ok: bool | None = None, **fields: object) -> dict:
+    async def call(
+        self, call: str, *outcomes: str, ok: bool | None = None, **fields: object
+    ) -> dict:
         reply = await self.driver.call(self.name, call, **fields)
         # Rust has an enum for each call instead.
         assert ok is None or self.driver.is_native or reply.get("ok") == ok, reply
@@ -91,7 +93,9 @@ class Stage:
             await self.put(self.name)
 
     async def client(self, **settings: object) -> Client:
-        times = dict.fromkeys(["timeout_ms", "attempt_timeout_ms", "resolve_timeout_ms"], PATIENT_MS)
+        times = dict.fromkeys(
+            ["timeout_ms", "attempt_timeout_ms", "resolve_timeout_ms"], PATIENT_MS
+        )
         client = Client(self.driver, self.name)
         await client.open("", **{"nodes": self.proxy.urls, **times, **settings})
         self.clients.append(client)

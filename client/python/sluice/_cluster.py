@@ -110,7 +110,7 @@ class Cluster(ABC):
 
     def fail_fast(self, request: Request) -> None:
         if cause := self._outage:
-            raise Unavailable(f"no node answers ({cause}); nothing was done", request.id)
+            raise Unavailable(f"no node answers ({cause}); this call did nothing", request.id)
 
     def retry(self, request: Request, deadline: float) -> Steps[Reply]:
         """Sends a request until it has a reply. Raises `Unavailable` or `OutcomeUnknown`."""
@@ -139,7 +139,7 @@ class Cluster(ABC):
             self.spawn(self._watch())
         if in_doubt:
             raise unknown(request, cause)
-        raise Unavailable(f"{cause}; nothing was done", request.id)
+        raise Unavailable(f"{cause}; this call did nothing", request.id)
 
     def once(self, request: Request) -> Steps[Answer | None]:
         result = yield from self._attempt(request, self._preferred, self._attempt_timeout)
