@@ -350,8 +350,8 @@ pub fn check_items(row: &KindRow, body: &[u8]) -> Result<(), u16> {
         if flags & !valid_flags != 0
             || has_unused_reason
             || keeps_unknown_settings
-// The selection of a TakeEvents has one flag.
-|| (row.kind == 0x61 && item[60] > 1)
+            // The selection of a TakeEvents has one flag.
+            || (row.kind == 0x61 && item[60] > 1)
             || row.reserved.iter().any(is_set)
         {
             return Err(RESERVED_NOT_ZERO);
