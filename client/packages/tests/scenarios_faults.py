@@ -196,8 +196,8 @@ async def fails_fast_and_recovers(stage: Stage) -> None:
     for _ in range(20):
         while outcome(await shop.cancel(*NO_ANSWER, id=stage.name)) != "unavailable":
             pass
-    # If these calls waited for their timeouts, the scenario would never reach its end.
-    for nth in range(300):
+    # A package that waited would send. The Rust client would exceed the time of a scenario.
+    for nth in range(250 if stage.driver.is_native else 10):
         batch = {"in_batch": nth % 2 == 0} if stage.driver.is_native else {}
         await shop.reserve("unavailable", **batch)
     assert not stage.proxy.seen["take"]

@@ -28,7 +28,7 @@ def scenario(http_only: bool = False, nodes: str = "single") -> Callable:
 
 
 class TooSlow(Exception):
-    """A short timeout ended before its fault happened. The scenario runs again with a longer one."""
+    """A short timeout ended before the fault. The scenario runs again with a longer one."""
 
 
 class Crash:
