@@ -136,7 +136,8 @@ fn an_isolated_node_and_its_front_node_give_no_old_figure() {
             assert_eq!(outcome(reader, "GET stock:7").await.text(), "5");
         }
         proxies.isolate(old);
-        assert_eq!(outcome(&other, "SLUICE.RESERVE 7 A-1 ada 1").await.status(), "reserved");
+        let reserve = format!("SLUICE.RESERVE 7 {} 1 1", sluice_client::new_reservation_id());
+        assert_eq!(outcome(&other, &reserve).await.status(), "reserved");
         tokio::time::sleep(AGE_MAX).await;
         let [mut member, mut front] = readers.map(|it| RespClient::connect(it).unwrap());
         front.send(&resp_command("GET 7")).unwrap();

@@ -51,9 +51,10 @@ impl SentinelBuyer {
     async fn buy(&mut self) {
         self.free -= 1;
         let (name, free) = (self.name, self.free.to_string());
+        let id = sluice_client::new_reservation_id();
         for (line, expected) in [
-            (format!("SLUICE.RESERVE 7 A-{free} ada 1"), "reserved"),
-            (format!("SLUICE.CONFIRM 7 A-{free}"), "confirmed"),
+            (format!("SLUICE.RESERVE 7 {id} 1 1"), "reserved"),
+            (format!("SLUICE.CONFIRM 7 {id}"), "confirmed"),
             ("GET stock:7".to_owned(), &free),
         ] {
             until(&line, async || {

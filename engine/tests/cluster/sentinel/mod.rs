@@ -57,6 +57,9 @@ fn subscribers_learn_the_new_master_and_an_isolated_node_turns_its_clients_away(
         assert_eq!(by_name.call("SUBSCRIBE +switch-master").unwrap().status(), "subscribe");
         by_pattern.call("HELLO 3").unwrap();
         assert_eq!(by_pattern.call("PSUBSCRIBE [-+]s?*e").unwrap().status(), "psubscribe");
+        // A busy machine may have caused an election before the subscriptions.
+        harness.transfer_leadership(old).await;
+        until("the old master", async || master_of(&other).await == isolated).await;
         proxies.isolate(old);
         let old_words = isolated.replace(':', " ");
         for (subscriber, channel, start) in [
