@@ -94,7 +94,7 @@ async fn events_pass_between_workers_and_the_operator_sees_them() {
     let sluice = |line: &str| {
         run_sluice(&format!("{line} --server {}", server.url()).split(' ').collect::<Vec<_>>())
     };
-    let client = Client::builder().deadline(TIMEOUT).connect(&server.url()).await.unwrap();
+    let client = Client::builder().deadline(TIMEOUT / 2).connect(&server.url()).await.unwrap();
     let pool = client.pool("mails").unwrap();
     assert_eq!(pool.ack(&[1]).await, Err(PoolError::UnknownGroup));
     assert!(sluice("group create mails --pool --max-attempts 3").message().contains("no retries"));
