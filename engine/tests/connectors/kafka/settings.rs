@@ -4,9 +4,10 @@ use std::fs;
 
 use sluice_access::test_certificates::TestCertificates;
 use sluice_relay::kafka::KafkaTarget;
+use sluice_relay::kafka::rdkafka::types::RDKafkaApiKey;
 use sluice_testkit::PASSWORD;
 
-use super::subject::model_trial;
+use super::subject::{KafkaBroker, mock_brokers, model_trial, open_trial};
 use crate::trial::Trial;
 
 fn arguments(flags: &str) -> Vec<String> {
@@ -53,6 +54,16 @@ fn scram_and_client_certificates_work_and_their_mistakes_are_named() {
     // This is the same address, but the certificate does not have it as a name.
     assert_refused(&trial, &flags.replace("127.0.0.1", "127.1"), "certificate verify failed");
     assert_works(&mut trial, &flags);
+}
+
+#[test]
+fn a_broker_that_cannot_commit_is_refused() {
+    let mock = mock_brokers(1);
+    mock.apiversion(RDKafkaApiKey::EndTxn, None, None).unwrap();
+    let address = mock.bootstrap_servers();
+    let (mut trial, _kafka) = open_trial(KafkaBroker::Mock(mock.into()));
+    trial.shop.let_in(1);
+    assert_refused(&trial, &address, "cannot commit transactions");
 }
 
 #[test]

@@ -114,10 +114,19 @@ impl TransactionWriter {
             KafkaError::BatchRefused { cause, .. } => KafkaError::topic(&topic, cause),
             other => other,
         })?[0];
+        let is_first = self.position_offset < 0;
         if offset <= std::mem::replace(&mut self.position_offset, offset) {
             return Err(KafkaError::Interrupted(format!("{topic} has lost committed messages")));
         }
-        Ok(self.producer.commit_transaction(ANSWER_TIMEOUT)?)
+        self.producer.commit_transaction(ANSWER_TIMEOUT).map_err(|error| {
+            match error.rdkafka_error_code() {
+                Some(Code::UnsupportedFeature) if is_first => {
+                    let cause = format!("the broker cannot commit transactions: {error}");
+                    KafkaError::topic(&self.names.events, cause)
+                }
+                _ => error.into(),
+            }
+        })
     }
 
     /// Runs the callbacks of all queued reports. A poll takes only one.
