@@ -89,6 +89,16 @@ fn imported_units_count_across_a_sale() {
     }
     shop.expect("reserved", &["Z ada"]);
     shop.expect("limit_reached", &["Y ada", "Z ada"]);
+
+    let repeat = shop.import(&format!("{shared} --sale b"), 0, "done");
+    let kept = repeat["actions"].as_array().unwrap().iter().filter(|it| it["action"] == "keep");
+    assert_eq!(kept.filter(|it| it["buyers"].is_null()).count(), 2, "{repeat}");
+    shop.redis.run("SET s:ZZ 5; HSET all eve 3");
+    for part in ["", "--product ZZ"] {
+        let error = shop.import(&format!("{shared} --sale b {part}"), 2, "usage");
+        assert!(error["message"].as_str().unwrap().contains("in one import"), "{error}");
+    }
+    shop.import(&format!("{shared} --product ZZ --per-user-limit 3"), 2, "usage");
 }
 
 #[test]

@@ -38,6 +38,13 @@ pub(super) struct RedisLayoutArgs {
 }
 
 impl RedisLayoutArgs {
+    /// Whether one key has the buyers of products that each have their own stock.
+    pub(super) fn shares_buyers(&self) -> bool {
+        let is_one_stock =
+            self.stock_field.iter().chain([&self.stock_key]).all(NamePattern::is_fixed);
+        !is_one_stock && self.buyers_key.as_ref().is_some_and(NamePattern::is_fixed)
+    }
+
     pub(super) fn check(&self) -> Result<(), CommandError> {
         let is_shared = |field: &NamePattern| self.stock_key.is_fixed() && field.is_fixed();
         let stock = self.stock_field.as_ref().unwrap_or(&self.stock_key);

@@ -49,6 +49,7 @@ pub(super) async fn check<'a>(
             try_join_all(pairs.map(|(stock, known)| plan.step(client, stock, known))).await?;
         plan.steps.extend(steps);
     }
+    let is_shared = layout.shares_buyers() && (plan.steps.len() > 1 || !layout.product.is_empty());
     let (mut faults, mut seen) = (KeyRemarks::default(), HashSet::new());
     if let Some(name) = target.sale
         && let Some(sale) = client.sale(name).await?
@@ -58,11 +59,18 @@ pub(super) async fn check<'a>(
             plan.notes.push(name, "is not open: use `sluice sale open`");
         }
         let joins = |step: &&MoveStep| step.known.is_none_or(|it| !sales.contains_key(&it.id));
-        if sale.products as usize + plan.steps.iter().filter(joins).count() > SALE_PRODUCTS_MAX {
+        let joining = plan.steps.iter().filter(joins).count();
+        let is_started = plan.steps.iter().any(|step| step.is_done);
+        let products = sale.products as usize + joining;
+        // A second part would either lose its new buyers, or count the earlier ones again.
+        if is_shared && (products > plan.steps.len() || is_started && joining > 0) {
+            faults.push(name, "has one --buyers-key, so all its products must move in one import");
+        }
+        if products > SALE_PRODUCTS_MAX {
             faults.push(name, &format!("would have more than {SALE_PRODUCTS_MAX} products"));
         }
     }
-    plan.assign_buyers(source.buyers)?;
+    plan.assign_buyers(source.buyers, is_shared)?;
     for step in plan.steps.iter().filter(|step| !step.is_done) {
         let mut causes = vec![plan.limit_fault(step, layout)];
         if let Some(known) = &step.known {
@@ -125,11 +133,15 @@ impl MovePlan<'_> {
         }
     }
 
-    fn assign_buyers(&mut self, buyers: Vec<SourceBuyers>) -> Result<(), CommandError> {
+    fn assign_buyers(
+        &mut self,
+        buyers: Vec<SourceBuyers>,
+        is_shared: bool,
+    ) -> Result<(), CommandError> {
         let mut first = 0;
         // One key for the whole sale does not say who has bought which product. So one product gets
         // all its buyers. It has stock, so that a repeat leaves it as it is.
-        if buyers.len() == 1 && self.steps.len() > 1 {
+        if is_shared && !self.steps.is_empty() {
             first = self.steps.iter().position(|step| step.units > 0).unwrap_or(0);
             let own_limit = self.product_limit(&self.steps[first]);
             if self.sale_limit == 0 || (1..self.sale_limit).contains(&own_limit) {

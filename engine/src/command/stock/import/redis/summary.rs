@@ -25,12 +25,14 @@ pub(super) fn output(outcome: &'static str, plan: &MovePlan<'_>) -> CommandOutpu
         .note_if(count > ROWS_MAX, format!("The table has the first {ROWS_MAX} products."))
         .note_if(
             kept > 0,
-            "Products that were imported earlier keep their stock, terms and buyers.",
+            "Products that were imported earlier keep their stock, terms and buyers. To correct \
+            them, close the sale, take the way back to Redis, and import with a new --id.",
         );
     notes.into_iter().fold(output, CommandOutput::note)
 }
 
 fn step_json(step: &MoveStep) -> Json {
+    let buyers = (!step.is_done).then_some(&step.buyers);
     json!({
         "product": product_json(&step.product),
         "action": match step.known {
@@ -39,7 +41,7 @@ fn step_json(step: &MoveStep) -> Json {
             Some(_) => "load",
         },
         "units": step.units,
-        "buyers": step.buyers.units.len(),
-        "example_buyer": step.buyers.example.as_ref().map(ToString::to_string),
+        "buyers": buyers.map(|it| it.units.len()),
+        "example_buyer": buyers.and_then(|it| it.example.as_ref()).map(ToString::to_string),
     })
 }
