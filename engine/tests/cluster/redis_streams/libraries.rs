@@ -1,6 +1,8 @@
 //! Workers with redis-py and ioredis read through each node and a front node, while the leader is
 //! killed. No order may be skipped, and no acknowledged one may come again.
 
+use sluice_testkit::resp_client::RespValue::Integer;
+use sluice_testkit::resp_client::{RespClient, resp_command};
 use sluice_testkit::{ForeignProcess, installed_program};
 
 use super::{read_ids, wait_for};
@@ -91,8 +93,21 @@ fn unchanged_workers_get_each_order_through_a_fail_over() {
     });
 }
 
+#[test]
+fn a_node_without_a_majority_sends_its_blocked_workers_back_to_sentinel() {
+    run(async {
+        let mut harness = ClusterHarness::start(seed(), &[]).await;
+        let ids = harness.running();
+        let address = harness.cluster.node(ids[0]).process().unwrap().port_address("redis");
+        let mut worker = RespClient::connect(address).unwrap();
+        assert!(worker.call("SENTINEL CKQUORUM mymaster").is_ok());
+        worker.send(&resp_command("XREAD BLOCK 0 STREAMS s $")).unwrap();
+        ids[1..].iter().for_each(|id| harness.kill(*id));
+        assert_ne!(worker.receive().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+    });
+}
+
 fn wait_until_done(client: &mut RepeatingClient) {
-    use sluice_testkit::resp_client::RespValue::Integer;
     wait_for(|| {
         let groups = client.call("XINFO GROUPS s");
         ["pending", "lag"].iter().all(|name| groups.elements()[0].field(name) == &Integer(0))

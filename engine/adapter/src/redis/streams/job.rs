@@ -53,17 +53,18 @@ pub(super) type StreamReplies = (Vec<u8>, Option<Receipt>);
 
 impl StreamJob {
     /// Runs one command, or several acknowledgements. `None` if a blocked read gets no reply,
-    /// as in Redis, because its client has left or its node stops.
+    /// as in Redis, because its client has left, or its node stops or is cut off.
     pub(super) async fn run(self, requests: Vec<StreamRequest>) -> Option<StreamReplies> {
         match &requests[..] {
             [request @ StreamRequest { action: StreamAction::Read(options), .. }]
                 if !options.block.is_zero() =>
             {
                 tokio::select! {
-                    replies = self.answer(request) => Some(replies),
-                    () = self.blocking.client_has_left.notified() => None,
-                    () = self.context.node.drain.closing() => None,
-                }
+                                    replies = self.answer(request) => Some(replies),
+                                    () = self.blocking.client_has_left.notified() => None,
+                                    () = self.context.node.drain.closing() => None,
+                () = self.await_dismissal() => None,
+                                }
             }
             [request] => Some(self.answer(request).await),
             _ => {
@@ -74,6 +75,15 @@ impl StreamJob {
                 }
                 Some((bytes, None))
             }
+        }
+    }
+
+    /// Ends when Sentinel sends the clients of this node to another one.
+    async fn await_dismissal(&self) {
+        let sentinel = &self.context.node.sentinel;
+        let at_start = sentinel.dismissal();
+        while sentinel.dismissal() <= at_start {
+            tokio::time::sleep(WAIT_MAX).await;
         }
     }
 
