@@ -52,7 +52,7 @@ fn pipelines_keep_their_order_and_transactions_only_acknowledge() {
     client.prepare();
     client.reserve(299);
     let replies = client.pipeline(&["XLEN s", "SLUICE.RESERVE shoe a 1 1", "XLEN", READ, "PING"]);
-    assert_eq!(replies[0], Integer(300));
+    assert_eq!(replies[0], Integer(301));
     assert_eq!([1, 2, 4].map(|at| replies[at].status()), ["reserved", "ERR", "PONG"]);
     let acks: Vec<_> = read_ids(&replies[3]).iter().map(|id| format!("XACK s g {id}")).collect();
     for other in ["SLUICE.RESERVE shoe b 1 1", "XACK s g x", READ, "PING"] {
@@ -63,7 +63,7 @@ fn pipelines_keep_their_order_and_transactions_only_acknowledge() {
     assert_eq!(client.pipeline(&["MULTI", &acks[0], "RESET"])[2].status(), "RESET");
     let delete = acks[0].replace("XACK s g", "XDEL s");
     let replies = client.pipeline(&["MULTI", &acks[0], &delete, "EXEC", &acks[0], "XLEN s"]);
-    assert_eq!(replies[3..], [Array(vec![Integer(1), Integer(0)]), Integer(0), Integer(301)]);
+    assert_eq!(replies[3..], [Array(vec![Integer(1), Integer(0)]), Integer(0), Integer(302)]);
     assert_eq!(client.pipeline(&acks[1..]), vec![Integer(1); 299]);
 }
 

@@ -21,14 +21,14 @@ fn both_ports_deliver_the_same_events_of_one_pool() {
     let fields = &read.elements()[0].elements()[1].elements()[0].elements()[1];
     let take =
         |ms| http.done(&format!("POST /v1/pools/g/workers/w/take?wait_ms=0&claim_after_ms={ms}"));
-    assert_eq!(sequences(&take(3_600_000)), [3, 4]);
+    assert_eq!(sequences(&take(3_600_000)), [4, 5]);
     for is_new in [true, false] {
-        assert_eq!(http.done(r#"POST /v1/pools/g/ack {"sequences":["4",3]}"#)["changed"], is_new);
+        assert_eq!(http.done(r#"POST /v1/pools/g/ack {"sequences":["5",4]}"#)["changed"], is_new);
     }
     assert!(sequences(&take(3_600_000)).is_empty());
 
     let claimed = take(0);
-    assert_eq!(sequences(&claimed), [2]);
+    assert_eq!(sequences(&claimed), [3]);
     let mut event = claimed["events"][0].as_object().unwrap().clone();
     assert_eq!(
         ["attempts", "redriven"].map(|it| event.remove(it).unwrap()),
@@ -43,7 +43,7 @@ fn both_ports_deliver_the_same_events_of_one_pool() {
         };
         assert_eq!(fields.field(&name).text(), text);
     }
-    http.done(r#"POST /v1/pools/g/ack {"sequences":[2]}"#);
+    http.done(r#"POST /v1/pools/g/ack {"sequences":[3]}"#);
     assert_eq!(redis.call("XPENDING s g").elements()[0], Integer(0));
 }
 

@@ -41,7 +41,7 @@ impl StreamClient {
         assert_eq!(reply.status(), status, "{line}: {reply:?}");
     }
 
-    /// Creates the product, whose event is the first one, and the pool `g` after it.
+    /// Creates the product, which makes two events, and the pool `g` after them.
     fn prepare(&mut self) {
         self.expect("SLUICE.PRODUCT shoe PUT 1000000 HOLD_MS 3600000", "done");
         self.expect("XGROUP CREATE s g $ MKSTREAM", "OK");

@@ -113,7 +113,11 @@ impl StreamRequest {
             }
             ("xrange", [_, start, end, rest @ ..]) | ("xrevrange", [_, end, start, rest @ ..]) => {
                 let (ids, is_reverse) = (range(start, end)?, name == "xrevrange");
-                StreamAction::Range { ids, count: count_option(rest, usize::MAX)?, is_reverse }
+                StreamAction::Range {
+                    ids,
+                    count: count_option(rest, usize::MAX)?.unwrap_or(0),
+                    is_reverse,
+                }
             }
             ("xlen", [_]) => StreamAction::Len,
             ("xdel", [_, _, ..]) => sequences(&words[1..]).map(|_| StreamAction::Delete)?,
@@ -195,7 +199,8 @@ fn parse_subcommand(name: &str, subcommand: &[u8], words: &[&[u8]]) -> StreamRes
         ("xinfo|groups", [_]) => return Ok(StreamAction::GroupsInfo),
         ("xinfo|stream", [_]) => return Ok(StreamAction::StreamInfo(None)),
         ("xinfo|stream", [_, full, rest @ ..]) if is(full, "FULL") => {
-            return Ok(StreamAction::StreamInfo(Some(unlimited_if_zero(count_option(rest, 10)?))));
+            let count = count_option(rest, 10)?.map_or(10, unlimited_if_zero);
+            return Ok(StreamAction::StreamInfo(Some(count)));
         }
         _ => Err(StreamError::new(format!(
             "unknown subcommand or wrong number of arguments for {}: see COMMAND DOCS {name}",
@@ -292,10 +297,11 @@ pub(super) fn now_ms() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64
 }
 
-fn count_option(words: &[&[u8]], default: usize) -> StreamResult<usize> {
+/// `None` if the count is negative.
+fn count_option(words: &[&[u8]], default: usize) -> StreamResult<Option<usize>> {
     match words {
-        [] => Ok(default),
-        [option, count] if is(option, "COUNT") => Ok(natural(count, NO_INTEGER)? as usize),
+        [] => Ok(Some(default)),
+        [option, count] if is(option, "COUNT") => Ok(integer(count, NO_INTEGER)?.try_into().ok()),
         _ => Err(SYNTAX.into()),
     }
 }
