@@ -70,6 +70,9 @@ pub fn recorded(release: &str, part: &str) -> Items {
     read_list(&path(release, part, "txt"))
 }
 
+/// The error for a command that a release did not have, and that exists now.
+const WAS_UNKNOWN: &str = "step redis GET stock -> ERR";
+
 fn check_growth(part: &str) {
     let lists = RELEASES.map(|release| promised(recorded(release, part)));
     let released: Items = lists.iter().flatten().cloned().collect();
@@ -82,7 +85,8 @@ fn check_growth(part: &str) {
     let mut complaints = Vec::new();
     for (release, list) in RELEASES.into_iter().zip(&lists) {
         let is_excused = |item: &&String| release == RELEASES[0] && not_kept.contains(*item);
-        let missing = list.difference(&found).filter(|item| !is_excused(item));
+        let missing =
+            list.difference(&found).filter(|item| !is_excused(item) && *item != WAS_UNKNOWN);
         complaints
             .extend(missing.map(|item| format!("{release} has, and this build lacks: {item}")));
     }
