@@ -1,6 +1,8 @@
 //! Workers with redis-py and ioredis read through each node and a front node, while the leader is
 //! killed. No order may be skipped, and no acknowledged one may come again.
 
+use std::path::Path;
+
 use sluice_testkit::resp_client::RespValue::Integer;
 use sluice_testkit::resp_client::{RespClient, resp_command};
 use sluice_testkit::{ForeignProcess, installed_program};
@@ -10,6 +12,17 @@ use crate::harness::{ClusterHarness, run, seed};
 use crate::redis_failover::{RedisSale, RepeatingClient};
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/redis_streams");
+
+fn start_worker(number: usize, address: &str, dir: &Path) -> ForeignProcess {
+    let (program, source) = match number {
+        0..3 => (installed_program("python/bin/python"), "worker.py"),
+        _ => ("node".into(), "worker.cjs"),
+    };
+    let (name, mut command) = (format!("worker-{number}"), ForeignProcess::command(program));
+    command.args([&format!("{SOURCES}/{source}"), address, &name, ["2", "3"][number % 2]]);
+    command.env("NODE_PATH", installed_program("node/node_modules"));
+    ForeignProcess::spawn(&mut command, &dir.join(name))
+}
 
 fn deliveries(workers: &[ForeignProcess], order: usize) -> usize {
     let line = format!("order A-{order}\n");
@@ -25,18 +38,8 @@ fn unchanged_workers_get_each_order_through_a_fail_over() {
         let front = crate::front_nodes::start(&dir, &harness.url, "").await.unwrap();
         let of_node = |id| harness.cluster.node(id).process().unwrap().port_address("redis");
         let addresses = harness.cluster.ids().map(of_node).chain([front.port_address("redis")]);
-        let start_worker = |(number, address): (usize, &str)| {
-            let (program, source) = match number {
-                0..3 => (installed_program("python/bin/python"), "worker.py"),
-                _ => ("node".into(), "worker.cjs"),
-            };
-            let (name, mut command) =
-                (format!("worker-{number}"), ForeignProcess::command(program));
-            command.args([&format!("{SOURCES}/{source}"), address, &name, ["2", "3"][number % 2]]);
-            command.env("NODE_PATH", installed_program("node/node_modules"));
-            ForeignProcess::spawn(&mut command, &dir.join(name))
-        };
-        let mut workers: Vec<_> = addresses.enumerate().map(start_worker).collect();
+        let mut workers: Vec<_> =
+            addresses.enumerate().map(|(nth, it)| start_worker(nth, it, &dir)).collect();
         let sale = std::sync::Arc::<RedisSale>::default();
         sale.addresses.lock().unwrap().push(front.port_address("redis").to_owned());
         let [mut shop, mut client] = [0; 2].map(|node| RepeatingClient::new(&sale, node));

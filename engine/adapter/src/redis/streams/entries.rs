@@ -33,6 +33,15 @@ pub(super) async fn stored(client: &Client) -> StreamResult<Range<u64>> {
     Ok(bounds.first.max(1)..bounds.last + 1)
 }
 
+/// The number of these sequences, without those that the last restore has skipped.
+pub(super) async fn count(client: &Client, range: Range<u64>) -> StreamResult<u64> {
+    let skipped = client.restore_status().await?.map_or(0, |restore| {
+        let start = range.start.max(restore.last_known() + 1);
+        range.end.min(restore.gap_end() + 1).saturating_sub(start)
+    });
+    Ok(range.end.saturating_sub(range.start) - skipped)
+}
+
 /// The sequence that separates the existing events with a smaller id from the others.
 pub(super) async fn first_from(client: &Client, id: EntryId) -> StreamResult<u64> {
     let times = &TIME_RANGES_MS[1];

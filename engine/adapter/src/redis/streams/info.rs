@@ -6,7 +6,7 @@ use sluice_client::pool::{Pending, PoolError, PoolInfo};
 use sluice_client::{Client, GroupName};
 use sluice_protocol::operation::Operation;
 
-use super::entries::{id_of, read_range, stored, write_entries, write_entry};
+use super::entries::{self, id_of, read_range, stored, write_entries, write_entry};
 use super::error::StreamResult;
 use super::names::{EntryId, redis_name};
 use super::request::now_ms;
@@ -26,7 +26,7 @@ pub(super) async fn write_stream(
         [&first, &last].map(|it| it.first().map(|it| EntryId::of(&it.0)).unwrap_or_default());
     let may_read = account.check_request(Operation::Fetch, ALL_GROUPS).is_ok();
     out.map(if full.is_some() { 9 } else { 10 });
-    number(out, "length", range.end.saturating_sub(range.start));
+    number(out, "length", entries::count(client, range.clone()).await?);
     number(out, "radix-tree-keys", 0);
     number(out, "radix-tree-nodes", 0);
     id(out, "last-generated-id", last_id);

@@ -120,8 +120,7 @@ impl StreamJob {
             StreamAction::Pool(action) => self.call_pool(request, action, out).await?,
             StreamAction::Delete => out.integer(0),
             StreamAction::Len => {
-                let range = stored(client).await?;
-                out.integer(range.end.saturating_sub(range.start) as i64);
+                out.integer(entries::count(client, stored(client).await?).await? as i64);
             }
             StreamAction::Range { count: 0, .. } => out.null_array(),
             StreamAction::Range { ids, count, is_reverse } => {
