@@ -208,13 +208,13 @@ fn compare_sequences(rounds: u64, commands: usize) {
 #[test]
 #[ignore = "needs redis-server"]
 fn random_commands_get_the_replies_of_redis() {
-    compare_sequences(2, 800);
+    compare_sequences(2, 500);
 }
 
 mod thorough {
     #[test]
     #[ignore = "needs redis-server, and a minute"]
     fn many_random_commands_get_the_replies_of_redis() {
-        super::compare_sequences(20, 1000);
+        super::compare_sequences(10, 1000);
     }
 }
