@@ -3,7 +3,10 @@
 //! The ledger stores only what is acknowledged, so a delivery costs no log entry. A new leader
 //! knows no deliveries, and delivers each unacknowledged event again.
 
-#![expect(clippy::disallowed_types, reason = "the core does not depend on parking_lot")]
+#![expect(
+    clippy::disallowed_types,
+    reason = "an event must go to one worker; the lock is held only for bounded work in memory"
+)]
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
