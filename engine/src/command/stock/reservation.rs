@@ -118,8 +118,8 @@ impl ReserveArgs {
                 })
             }));
         }
-        let note =
-            "The limit of a sale also counts other products: see `sluice reservations --user`.";
+        let note = "The limit of a sale also counts other products: see `sluice \
+            reservations --user`. Purchases that were imported from Redis count too.";
         let output = output.note_if(Some(units) < report.user_units, note);
         if rows.is_empty() { output } else { output.table("reservations", rows) }
     }

@@ -129,7 +129,7 @@ fn expect_server(shop: &TestShop, server: &str, exit: i32, text: &str) {
 #[ignore = "needs Redis"]
 fn a_user_who_may_only_read_imports_over_tls() {
     let (shop, tls) = (TestShop::start(), fixed_address());
-    shop.run("sluice certificates .; echo secret > password");
+    shop.run("sluice certificates .; echo 'secret ' > password; touch empty");
     let files = "--tls-cert-file node.pem --tls-key-file node.key --tls-ca-cert-file ca.pem";
     let redis = ShopRedis::start(shop.dir.path(), &format!("--tls-port {} {files}", tls.port()));
     redis.run(blocks("text")[0].trim());
@@ -143,6 +143,7 @@ fn a_user_who_may_only_read_imports_over_tls() {
     expect_server(&shop, &login, 2, "--redis-trust");
     expect_server(&shop, &format!("redis://{tls}"), 3, "rediss://");
     let plain = redis.address;
+    expect_server(&shop, &format!("redis://{plain} --redis-password-file empty"), 2, "only line");
     expect_server(&shop, &format!("redis://:p%40%2Fsecret@{plain}/2"), 0, "keep");
     expect_server(&shop, &format!("redis://{plain}"), 2, "--redis-password-file");
     expect_server(&shop, &format!("redis://:secret@{plain}"), 2, "WRONGPASS");

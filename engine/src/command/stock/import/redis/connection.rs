@@ -74,7 +74,13 @@ impl RedisServerArgs {
             [user, password].map(|it| Vec::from_iter(percent_decode_str(it)));
         if let Some(path) = &self.redis_password_file {
             let text = read_input(path, |input| io::read_to_string(input))?;
-            password = text.lines().next().unwrap_or_default().into();
+            let secret = sluice_input::read_secret(&text);
+            if secret.lines().count() != 1 {
+                return Err(usage_error(
+                    "--redis-password-file must have the password as its only line",
+                ));
+            }
+            password = secret.into();
         }
         let mut greeting = match (user.is_empty(), password.is_empty()) {
             (true, true) => Vec::new(),
