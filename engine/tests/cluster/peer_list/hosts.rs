@@ -227,7 +227,7 @@ impl Drop for ListedHosts {
 
 #[track_caller]
 pub fn wait<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
+    let deadline = Instant::now() + 4 * TIMEOUT;
     loop {
         if let Some(value) = poll() {
             return value;

@@ -165,8 +165,8 @@ fn align(redis: &mut RespValue, sluice: &mut RespValue) {
     }
 }
 
-fn compare_sequences(rounds: u64, commands: usize) {
-    let (mut rng, dir) = (Rng::with_seed(seed()), tempfile::tempdir().unwrap());
+fn compare_sequences(command_seed: u64, rounds: u64, commands: usize) {
+    let (mut rng, dir) = (Rng::with_seed(command_seed), tempfile::tempdir().unwrap());
     let program = std::env::var("SLUICE_TEST_REDIS_SERVER").unwrap_or("redis-server".into());
     let (address, mut command) = (free_address().unwrap(), ForeignProcess::command(program));
     command.args(["--bind", &address.ip().to_string(), "--port", &address.port().to_string()]);
@@ -208,13 +208,13 @@ fn compare_sequences(rounds: u64, commands: usize) {
 #[test]
 #[ignore = "needs redis-server"]
 fn random_commands_get_the_replies_of_redis() {
-    compare_sequences(2, 500);
+    compare_sequences(1, 2, 500);
 }
 
 mod thorough {
     #[test]
     #[ignore = "needs redis-server, and a minute"]
     fn many_random_commands_get_the_replies_of_redis() {
-        super::compare_sequences(10, 1000);
+        super::compare_sequences(super::seed(), 10, 1000);
     }
 }
