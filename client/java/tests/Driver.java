@@ -110,8 +110,22 @@ final class Driver extends View {
                 throw new IOException("the scenario fails this event");
             }
             print(Map.of("event", describe(event)));
-        }, options -> options.stop(stop()::get));
+        }, options -> {
+            options.stop(stop()::get);
+            if (number("gap_ms") != null) {
+                options.onGap(this::onGap);
+            }
+        });
         stop().set(false);
+    }
+
+    private void onGap(long first, long last) {
+        Clock.sleep(number("gap_ms"));
+        if ("gap".equals(text("fail_id"))) {
+            throw new IllegalStateException("the scenario fails this gap");
+        }
+        var gap = Map.of("id", "gap", "sequence", 0, "first", describe(first), "last", describe(last));
+        print(Map.of("event", gap));
     }
 
     private List<Item> items() {

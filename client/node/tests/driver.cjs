@@ -27,14 +27,20 @@ const rename = (fields, spell) =>
 const print = (n, fields) =>
   console.log(JSON.stringify({ n, ...rename(JSON.parse(JSON.stringify(fields)), snake) }));
 
-function consume(n, client, { group, failId, failTimes = 0, handlerMs }) {
+function consume(n, client, { group, failId, failTimes = 0, handlerMs, gapMs }) {
   stops.set(client, new AbortController());
   const handler = async (event) => {
     if (handlerMs) await sleep(handlerMs);
     if (event.id === failId && failTimes-- > 0) throw new Error("the scenario fails this event");
     print(n, { event });
   };
-  return client.consume(group, handler, { signal: stops.get(client).signal, onError() {} });
+  const onGap = async (first, last) => {
+    await sleep(gapMs);
+    if (failId === "gap") throw new Error("the scenario fails this gap");
+    print(n, { event: { id: "gap", sequence: 0, first: `${first}`, last: `${last}` } });
+  };
+  const options = { signal: stops.get(client).signal, onError() {} };
+  return client.consume(group, handler, gapMs === undefined ? options : { ...options, onGap });
 }
 
 function run({ n, client: name, call, ...fields }) {

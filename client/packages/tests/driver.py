@@ -6,6 +6,8 @@ reply has `n`, and the fields of the answer or an `error`. Numbers may be string
 
 `open` creates a client. `consume` writes a line with `event` for each handled event, and replies
 after a `stop`. Its handler takes `handler_ms`, and fails `fail_times` for the event with `fail_id`.
+With `gap_ms`, it has an `on_gap` that takes this long. That writes an event with the id `gap`,
+`first` and `last`, or fails if `fail_id` is `gap`.
 """
 
 import asyncio

@@ -3,6 +3,7 @@
 import argparse
 import asyncio
 import importlib
+import re
 import resource
 import signal
 import sys
@@ -104,7 +105,7 @@ async def run(options: argparse.Namespace, folder: Path) -> bool:
         (scenario, driver)
         for name, scenario in SCENARIOS.items()
         for driver in drivers
-        if options.only in name and not (scenario.http_only and driver.is_native)
+        if re.search(options.only, name) and not (scenario.http_only and driver.is_native)
     ] + [(SCENARIOS[mutants.MUTANTS[driver.name][0]], driver) for driver in wrong]
     assert cases, "no scenario is selected"
     async with asyncio.timeout(SECONDS_MAX):
@@ -139,7 +140,7 @@ async def main() -> bool:
     parser.add_argument("--driver", metavar="NAME=PROGRAM", help="`rust` is native", **many)
     parser.add_argument("--checkout", metavar="LANGUAGE=PROGRAM", **many)
     parser.add_argument("--program", help="a further test, which gets SLUICE_NODES", **many)
-    parser.add_argument("--only", default="", metavar="WORD", help="a part of a scenario's name")
+    parser.add_argument("--only", default="", metavar="REGEX", help="a part of a scenario's name")
     parser.add_argument("--mutants", action="store_true", help="also find the known mistakes")
     options, began = parser.parse_args(), time.monotonic()
     for file in sorted(Path(__file__).parent.glob("scenarios_*.py")):

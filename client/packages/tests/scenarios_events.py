@@ -7,6 +7,8 @@ from proxy import Passage, deliver, lose_reply, lose_request, repeat
 from servers import until
 from stage import Client, Stage, scenario
 
+GAP = str(2**53 + 1), str(2**64 - 1)
+
 
 async def prepare(stage: Stage, orders: int, *flags: str) -> list[str]:
     """Creates a group that has an event for each of the returned ids."""
@@ -95,16 +97,55 @@ async def a_worker_outlasts_an_outage(stage: Stage) -> None:
 
 
 @scenario(http_only=True)
-async def a_gap_or_a_missing_group_ends_the_loop(stage: Stage) -> None:
-    # A real gap needs a million events.
+async def a_failure_during_a_stop_makes_no_dead_letter(stage: Stage) -> None:
+    async def stop_first(passage: Passage) -> bytes:
+        await worker.stop()
+        return await deliver(passage)
+
+    [order], worker = await prepare(stage, 1, "--max-attempts=1"), await stage.client()
+    stage.proxy.always("ack", stop_first)
+    await consume(stage, worker, fail_id=order, fail_times=1)
+    assert (await stage.ask("GET", f"groups/{stage.name}"))["dead_letters"] == 0
+
+
+def replace_by_gap(stage: Stage, order: str) -> None:
+    """A real gap needs a million events. Like a real one, this comes until it is acknowledged."""
+
     async def gap(passage: Passage) -> bytes:
-        batch = wire.document(await deliver(passage))
-        lost = {"status": "gap", "events": [], "gap_from": "1", "gap_to": "2"}
+        batch = wire.document(reply := await deliver(passage))
+        if all(event["id"] != order for event in batch.get("events", [])):
+            return reply
+        lost = {"status": "gap", "events": [], "gap_from": GAP[0], "gap_to": GAP[1]}
         return wire.response(200, batch | lost)
 
+    stage.proxy.always("poll", gap)
+
+
+@scenario(http_only=True)
+async def a_gap_or_a_missing_group_ends_the_loop(stage: Stage) -> None:
     worker = await stage.client()
     await worker.consume("rejected:unknown_group", group=stage.name)
-    await prepare(stage, 1)
-    stage.proxy.plan("poll", [gap])
+    [order] = await prepare(stage, 1)
+    replace_by_gap(stage, order)
     await worker.consume("gap", group=stage.name)
-    assert not stage.proxy.seen["ack"]
+    failure = await worker.consume("other", group=stage.name, gap_ms=700, fail_id="gap")
+    assert "fails" in failure["message"], failure
+    # Neither loop has acknowledged the gap.
+    stage.proxy.heal()
+    await finish(stage, worker, consume(stage, worker), order)
+
+
+@scenario(http_only=True)
+async def on_gap_outlasts_the_session_timeout(stage: Stage) -> None:
+    [lost], worker = await prepare(stage, 1, "--session-timeout=2s"), await stage.client()
+    replace_by_gap(stage, lost)
+    loop = consume(stage, worker, gap_ms=4000)
+    await until(lambda: worker.events or loop.done())
+    assert not loop.done(), loop.result()
+    assert (str(worker.events[0]["first"]), str(worker.events[0]["last"])) == GAP
+    # On a slow machine the gap can come again, and then covers the next order too.
+    while handled(worker) == ["gap"] and not loop.done():
+        order = (await worker.reserve("reserved"))["id"]
+        await worker.cancel("cancelled", id=order)
+        await asyncio.sleep(0.5)
+    await finish(stage, worker, loop, (await worker.reserve("reserved"))["id"])

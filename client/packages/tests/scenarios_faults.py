@@ -112,11 +112,12 @@ async def lost_change_and_confirm_stay_unknown(stage: Stage) -> None:
     await stage.stock(sold=3)
 
 
+def problem(status: int, code: str) -> object:
+    return answer(status, {"status": status, "code": code, "detail": "", "retry_after_ms": 1})
+
+
 @scenario(http_only=True)
 async def a_gateway_cannot_hide_a_hold(stage: Stage) -> None:
-    def problem(status: int, code: str) -> object:
-        return answer(status, {"status": status, "code": code, "detail": "", "retry_after_ms": 1})
-
     shop = await stage.client()
     plans = [
         [answer(502, "<html>"), answer(200, "{}"), answer(404, ""), answer(200, "null")],
@@ -131,6 +132,22 @@ async def a_gateway_cannot_hide_a_hold(stage: Stage) -> None:
         await stage.stock(held=held)
     stage.proxy.plan("confirm", [lose_reply, problem(403, "forbidden")])
     await shop.confirm("outcome_unknown", id=hold["id"])
+
+
+@scenario(http_only=True)
+async def a_full_cluster_cannot_hide_a_change(stage: Stage) -> None:
+    shop = await stage.client()
+    await shop.reserve("reserved", id=stage.name)
+    stage.proxy.plan("take", [lose_reply, problem(409, "full")])
+    await shop.change("outcome_unknown", id=stage.name, user="ada", items=stage.items(3), version=2)
+    await stage.stock(held=3)
+
+
+@scenario(http_only=True)
+async def resolve_outlasts_a_rate_limit(stage: Stage) -> None:
+    stage.proxy.plan("resolve", [problem(429, "limited")])
+    expect(await give_up(stage, lose_reply), "reserved")
+    await stage.stock(held=1)
 
 
 @scenario(http_only=True)

@@ -192,3 +192,14 @@ async def tls_and_tokens(stage: Stage) -> None:
         assert right["token"] not in refused["message"]
     found = await node.command("product", "show", stage.name, *node.login)
     assert (int(found["held"]), int(found["sold"])) == (0, 1)
+
+
+@scenario(http_only=True)
+async def a_url_may_end_with_the_version(stage: Stage) -> None:
+    await (await stage.client(nodes=[f"{stage.proxy.urls[0]}/v1/"])).reserve("reserved")
+
+
+@scenario(http_only=True)
+async def an_empty_id_in_a_path_is_not_sent(stage: Stage) -> None:
+    await (await stage.client()).confirm("other", id="")
+    assert not stage.proxy.seen["confirm"]

@@ -112,9 +112,9 @@ class Cluster(ABC):
         if cause := self._outage:
             raise Unavailable(f"no node answers ({cause}); this call did nothing", request.id)
 
-    def retry(self, request: Request, deadline: float) -> Steps[Reply]:
+    def retry(self, request: Request, deadline: float, in_doubt: bool = False) -> Steps[Reply]:
         """Sends a request until it has a reply. Raises `Unavailable` or `OutcomeUnknown`."""
-        index, in_doubt, pause, cause = self._preferred, False, 0.025, "the time is up"
+        index, pause, cause = self._preferred, 0.025, "the time is up"
         for attempts in itertools.count(1):
             if (left := deadline - time.monotonic()) <= 0:
                 break

@@ -73,12 +73,12 @@ class Consumer:
                 last_idle = reply.document if is_idle else None
 
     def _process(self, document: Json) -> Steps[None]:
+        self._batch = batch = Batch(document["receipt"])
         if document["status"] == "gap":
             lost = int(document["gap_from"]), int(document["gap_to"])
             error = (yield Invoke(self.on_gap, lost)) if self.on_gap else Gap(*lost)
             if error is not None:
                 raise error
-        self._batch = batch = Batch(document["receipt"])
         upto, error = None, None
         for event in map(Event.from_json, document["events"]):
             goes_on = batch.is_open and not self._stops()
@@ -90,6 +90,9 @@ class Consumer:
         yield from self._insist(ACK.request(group=self.group, receipt=batch.receipt, upto=upto))
         if error is not None:
             LOG.error("group %s: event %d has failed", self.group, event.sequence, exc_info=error)
+            # The shutdown itself may have caused the failure.
+            if self._stops():
+                return
             # Each copy would count as a failed delivery.
             nak = NAK.request(group=self.group, receipt=batch.receipt, sequence=event.sequence)
             answer = yield from self.cluster.once(nak)

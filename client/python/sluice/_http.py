@@ -24,7 +24,7 @@ class Node:
             raise ValueError(f"{url!r} is not the URL of an HTTP port, such as http://db1:7380")
         self.url, self.host, self.has_tls = parts.geturl(), parts.hostname, parts.scheme == "https"
         self.port = parts.port or (443 if self.has_tls else 80)
-        self._authority, self._prefix = parts.netloc, parts.path.rstrip("/")
+        self._authority, self._prefix = parts.netloc, parts.path.rstrip("/").removesuffix("/v1")
 
     def encode(self, request: Request, token: str | None) -> bytes:
         head = f"{request.route.method} {self._prefix}{request.path} HTTP/1.1\r\n"

@@ -13,8 +13,9 @@ from ._types import Answer, Status
 
 RESOLVE = Route("POST", "/v1/reservations/{id}/resolve")
 CANCEL = Route("POST", "/v1/reservations/{id}/cancel")
-DENIED = {"unauthenticated", "forbidden"}
-ERRORS = {"invalid", "too_old", "maybe_forgotten", "full", *DENIED}
+# These say nothing about an earlier copy of the request.
+DENIED = {"unauthenticated", "forbidden", "full"}
+ERRORS = {"invalid", "too_old", "maybe_forgotten", *DENIED}
 # After these answers to a resolve, no copy of a request has taken units or can take any.
 EMPTY = {"tombstone", "refused", "too_old", "maybe_forgotten", "invalid"}
 DONE = {"reserved", "confirmed", "done"}
@@ -97,12 +98,7 @@ def _resolve(
 
 
 def _ask_in_doubt(cluster: Cluster, request: Request, deadline: float) -> Steps[Answer]:
-    try:
-        reply = yield from cluster.retry(request, deadline)
-    except OutcomeUnknown:
-        raise
-    except SluiceError as error:
-        raise unknown(request, "no node could be reached for a resolve") from error
-    if reply.code == 429 or reply.answer.status in {"full", *DENIED}:
+    reply = yield from cluster.retry(request, deadline, in_doubt=True)
+    if reply.answer.status in DENIED:
         raise unknown(request, f"a resolve was {reply.answer.status}")
     return reply.answer

@@ -41,6 +41,8 @@ class Route:
 def _segment(name: str, value: object) -> str:
     if value is None:
         raise TypeError(f"{name} is None")
+    if value == "":
+        raise ValueError(f"{name} is empty")
     # Proxies remove these two segments.
     return f",{value}" if value in (".", "..") else quote(str(value), safe="")
 

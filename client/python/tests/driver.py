@@ -10,6 +10,7 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import sluice
 
@@ -43,6 +44,15 @@ def handler_of(n: int, fail_id: str = "", fail_times: int = 0, handler_ms: int =
     return wait if IS_ASYNC else block
 
 
+def on_gap_of(n: int, gap_ms: int | None, fails: bool) -> object:
+    handler = handler_of(n, "gap", int(fails), gap_ms)
+
+    def on_gap(first: int, last: int) -> object:
+        return handler(SimpleNamespace(id="gap", sequence=0, first=first, last=last))
+
+    return None if gap_ms is None else on_gap
+
+
 async def execute(n: int, client: str, call: str, **fields: object) -> dict:
     if call == "open":
         for name in ("timeout", "attempt_timeout", "resolve_timeout"):
@@ -57,7 +67,9 @@ async def execute(n: int, client: str, call: str, **fields: object) -> dict:
     if call == "new_id":
         return {"id": opened.new_id()}
     if call == "consume":
+        on_gap = on_gap_of(n, fields.pop("gap_ms", None), fields.get("fail_id") == "gap")
         fields = {"group": fields.pop("group"), "handler": handler_of(n, **fields), "stop": stop}
+        fields["on_gap"] = on_gap
     if "items" in fields:
         fields["items"] = ((item["product"], item["quantity"]) for item in fields["items"])
     method = getattr(opened, call)
