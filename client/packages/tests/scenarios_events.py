@@ -149,3 +149,19 @@ async def on_gap_outlasts_the_session_timeout(stage: Stage) -> None:
         await worker.cancel("cancelled", id=order)
         await asyncio.sleep(0.5)
     await finish(stage, worker, loop, (await worker.reserve("reserved"))["id"])
+
+
+@scenario(http_only=True)
+async def a_redriven_event_outlasts_the_session_timeout(stage: Stage) -> None:
+    orders = await prepare(stage, 2, "--max-attempts=1", "--session-timeout=2s")
+    worker = await stage.client()
+    loop = consume(stage, worker, fail_id=orders[0], fail_times=99)
+    assert (await finish(stage, worker, loop, orders[-1]))["dead_letters"] == 1
+    await stage.nodes[0].command("dead", "redrive", stage.name, "--all")
+    worker = await stage.client()
+    loop = consume(stage, worker, handler_ms=4000)
+    while (await stage.ask("GET", f"groups/{stage.name}"))["dead_letters"]:
+        assert len(worker.events) < 6, "the event comes again for ever"
+        await asyncio.sleep(0.2)
+    await worker.stop()
+    await loop

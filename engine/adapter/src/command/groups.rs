@@ -167,9 +167,8 @@ pub(super) async fn poll(context: &AdapterContext, input: &PollInput) -> Adapter
 pub(super) async fn ack(client: &Client, input: &AckInput) -> AdapterResult {
     let (receipt, upto) = (input.receipt.get(), input.upto.get().unwrap_or(u64::MAX));
     find_with_receipt(client, input.group, receipt).await?;
-    if receipt.is_for_dead_letter() && upto < receipt.upto {
-        return Ok(success(ReportStatus::Done).into());
-    }
+    // No dead letter has the sequence 0, so its acknowledgement only renews the session.
+    let upto = if receipt.is_for_dead_letter() && upto < receipt.upto { 0 } else { upto };
     let DeliveryReceipt { member, epoch, partitions, .. } = receipt;
     let item = AckItem::new(member, epoch, partitions, upto.min(receipt.upto));
     let answer = member_requests::ack(client, item).await?;

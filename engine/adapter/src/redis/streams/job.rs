@@ -60,11 +60,11 @@ impl StreamJob {
                 if !options.block.is_zero() =>
             {
                 tokio::select! {
-                                    replies = self.answer(request) => Some(replies),
-                                    () = self.blocking.client_has_left.notified() => None,
-                                    () = self.context.node.drain.closing() => None,
-                () = self.await_dismissal() => None,
-                                }
+                    replies = self.answer(request) => Some(replies),
+                    () = self.blocking.client_has_left.notified() => None,
+                    () = self.context.node.drain.closing() => None,
+                    () = self.await_dismissal() => None,
+                }
             }
             [request] => Some(self.answer(request).await),
             _ => {
