@@ -9,6 +9,7 @@
 //! - `moment`: points in time
 //! - `word`: flags and names
 //! - `path`: paths
+//! - `pattern`: the forms of names in Redis
 //! - `text_file`: the encodings and line endings of files
 //! - `list`: the rows and cells of lists
 //! - [`spreadsheet`]: CSV that a spreadsheet opens unharmed
@@ -25,6 +26,7 @@ mod measure;
 mod moment;
 mod number;
 mod path;
+mod pattern;
 pub mod spreadsheet;
 mod text_file;
 mod word;
@@ -38,5 +40,6 @@ pub use moment::{
 };
 pub use number::{plain_digits, read_count, read_id};
 pub use path::read_path;
+pub use pattern::NamePattern;
 pub use text_file::{TextReader, decode, read_pem_file, read_secret, read_text_file};
 pub use word::{NEW_NAME_RULE, is_usable_name, read_flag};

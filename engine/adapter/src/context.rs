@@ -9,6 +9,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use sluice_access::Access;
 use sluice_client::member_requests::FetchConnection;
 use sluice_client::{Client, LineCache, SaleName};
+use sluice_input::NamePattern;
 use sluice_protocol::ticket::TicketKey;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -92,8 +93,8 @@ pub struct AdapterNode {
     pub ticket_key: TicketKeyLookup,
     /// The units for display.
     pub stock: Arc<StockFigures>,
-    /// The texts before and after the product, for each form of the keys of `GET`.
-    pub stock_keys: Vec<(String, String)>,
+    /// The forms of the keys of `GET`.
+    pub stock_keys: Vec<NamePattern>,
     /// The Redis ports of the cluster.
     pub sentinel: Arc<SentinelState>,
     /// The only key of the stream. With `None`, each key names it.

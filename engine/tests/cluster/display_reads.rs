@@ -48,7 +48,8 @@ async fn start_with_front(flags: &str) -> (ClusterHarness, sluice_launcher::Fron
 fn each_node_and_each_port_has_the_same_figures() {
     run(async {
         let (harness, front) =
-            start_with_front("--redis-stock-keys stock:{product},{*}:left").await;
+            start_with_front("--redis-stock-keys stock:{product},{{product}}:left,s*:{product}")
+                .await;
         let changes = "7 PUT 5,007 PUT 3,GRÜN PUT 0,HALL PUT 9,PAIR PUT UNLIMITED,KID PUT 2,\
             ANY PUT UNLIMITED,PAIR SETDRAWS ITEM HALL 2 ITEM ANY 3,KID SETDRAWS ITEM HALL 1,\
             OLD PUT 4,OLD RETIRE,OLD REUSE 6";
@@ -60,7 +61,7 @@ fn each_node_and_each_port_has_the_same_figures() {
         outcome(front.port_address("redis"), "SLUICE.RESERVE PAIR A-1 ada 1").await;
         let long = "x".repeat(500);
         let keys =
-            format!("7 stock:007 {{GRÜN}}:left HALL PAIR KID ANY OLD 0 8 07 stock: a\0 {long}");
+            format!("7 stock:007 {{GRÜN}}:left s*:HALL PAIR KID ANY OLD 0 8 07 stock: a\0 {long}");
         let known = [5, 3, 0, 7, 3, 2, 1_u64 << 40, 6].map(|it| RespValue::Bulk(it.to_string()));
         let expected = [&known[..], &vec![RespValue::Null; 6]].concat();
         let ports = ["redis", "http"];

@@ -5,6 +5,7 @@ use std::time::Instant;
 use sluice_access::accounts::Login;
 use sluice_access::role::Permission;
 use sluice_client::ProductKey;
+use sluice_input::NamePattern;
 
 use super::catalog::{CatalogEntry, RedisVerb};
 use super::encoder::ReplyForm;
@@ -40,8 +41,7 @@ pub(super) fn known_figures(
     node?.stock.get(products, Instant::now())
 }
 
-fn product_of(key: &[u8], patterns: &[(String, String)]) -> Option<ProductKey> {
-    let key = str::from_utf8(key).ok()?;
-    let inner = |(before, after): &(String, String)| key.strip_prefix(before)?.strip_suffix(after);
-    patterns.iter().find_map(inner).unwrap_or(key).parse().ok()
+fn product_of(key: &[u8], patterns: &[NamePattern]) -> Option<ProductKey> {
+    let name = patterns.iter().find_map(|pattern| pattern.find(key)).unwrap_or(key);
+    str::from_utf8(name).ok()?.parse().ok()
 }

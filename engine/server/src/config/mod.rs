@@ -43,7 +43,6 @@ pub use settings::{
     OpsConfig, PeersConfig, StreamConfig, TimeConfig, TlsConfig,
 };
 pub use source::{ConfigArgs, FrontConfigArgs};
-pub(crate) use value::split_key_pattern;
 pub use value::{AdapterAddress, IoChoice, SettingValue};
 
 use settings::{SETTINGS, SettingDeclaration};

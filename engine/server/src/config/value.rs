@@ -287,19 +287,14 @@ impl SettingKind {
     }
 }
 
-/// Returns the texts before and after the product.
-pub(crate) fn split_key_pattern(pattern: &str) -> Option<(String, String)> {
-    let pattern = pattern.replace("{product}", "*");
-    let (before, after) = pattern.split_once('*').filter(|(_, after)| !after.contains('*'))?;
-    Some((before.to_owned(), after.to_owned()))
-}
-
 fn parse_key_patterns(text: &str) -> Option<SettingValue> {
     if trim(text).eq_ignore_ascii_case(OFF) {
         return Some(SettingValue::Off);
     }
     let patterns: Vec<_> = text.split(',').map(trim).collect();
-    let is_valid = patterns.iter().all(|pattern| split_key_pattern(pattern).is_some());
+    let is_valid = patterns.iter().all(|pattern| {
+        sluice_input::NamePattern::of_product(pattern).is_ok_and(|it| !it.is_fixed())
+    });
     is_valid.then(|| SettingValue::Text(patterns.join(",")))
 }
 

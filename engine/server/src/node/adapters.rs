@@ -20,7 +20,7 @@ use sluice_protocol::ProductKey;
 
 use super::NodeError;
 use super::redis_topology::own_address;
-use crate::config::{AdapterAddress, Config, LimitsConfig, split_key_pattern};
+use crate::config::{AdapterAddress, Config, LimitsConfig};
 use crate::listener;
 use crate::metrics::Metrics;
 use crate::ops::server::OpsServer;
@@ -124,7 +124,7 @@ pub(super) fn adapter_node(
             .adapters
             .redis_stock_keys
             .iter()
-            .filter_map(|it| split_key_pattern(it))
+            .filter_map(|it| sluice_input::NamePattern::of_product(it).ok())
             .collect(),
         sentinel: new_sentinel(config),
         stream_key: Some(config.adapters.stream_key.clone()).filter(|key| key != "*"),

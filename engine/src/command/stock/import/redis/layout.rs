@@ -2,6 +2,7 @@
 
 use clap::Args;
 use sluice_client::ProductKey;
+use sluice_input::NamePattern;
 
 use crate::command::input::arguments::{parse_product_key, parse_quantity};
 use crate::command::input::file::usage_error;
@@ -10,17 +11,17 @@ use crate::command::output::CommandError;
 #[derive(Debug, Args)]
 pub(super) struct RedisLayoutArgs {
     /// Read the unsold units from these keys, such as 'stock:{product}'
-    #[arg(long, value_name = "PATTERN", value_parser = parse_product_pattern)]
+    #[arg(long, value_name = "PATTERN", value_parser = NamePattern::of_product)]
     pub(super) stock_key: NamePattern,
     /// Read this field of these keys, which are hashes, such as stock or '{product}'
-    #[arg(long, value_name = "PATTERN", value_parser = parse_product_pattern)]
+    #[arg(long, value_name = "PATTERN", value_parser = NamePattern::of_product)]
     pub(super) stock_field: Option<NamePattern>,
     /// Subtract this field, if --stock-field includes the sold units
-    #[arg(long, value_name = "PATTERN", value_parser = parse_product_pattern)]
+    #[arg(long, value_name = "PATTERN", value_parser = NamePattern::of_product)]
     #[arg(requires = "stock_field")]
     pub(super) sold_field: Option<NamePattern>,
     /// Read the buyers from these sets, or hashes of their units, such as 'buyers:{product}'
-    #[arg(long, value_name = "PATTERN", value_parser = parse_product_pattern)]
+    #[arg(long, value_name = "PATTERN", value_parser = NamePattern::of_product)]
     #[arg(required_unless_present = "no_buyers")]
     pub(super) buyers_key: Option<NamePattern>,
     /// Import only the stock, so that earlier buyers can buy again
@@ -60,56 +61,7 @@ impl RedisLayoutArgs {
     }
 }
 
-/// A key, a field or a member, with at most one placeholder.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct NamePattern {
-    start: String,
-    /// The text after the placeholder, if there is one.
-    end: Option<String>,
-}
-
-impl NamePattern {
-    pub(super) fn is_fixed(&self) -> bool {
-        self.end.is_none()
-    }
-
-    pub(super) fn fill(&self, name: &[u8]) -> Vec<u8> {
-        match &self.end {
-            Some(end) => [self.start.as_bytes(), name, end.as_bytes()].concat(),
-            None => self.start.clone().into(),
-        }
-    }
-
-    /// What the placeholder stands for in this text.
-    pub(super) fn find<'a>(&self, text: &'a [u8]) -> Option<&'a [u8]> {
-        let rest = text.strip_prefix(self.start.as_bytes())?;
-        match &self.end {
-            Some(end) => rest.strip_suffix(end.as_bytes()),
-            None => rest.is_empty().then_some(rest),
-        }
-    }
-
-    /// The argument of `MATCH`.
-    pub(super) fn glob(&self) -> String {
-        let escape = |text: String, c: char| text.replace(c, &format!("\\{c}"));
-        let parts = [&self.start].into_iter().chain(&self.end);
-        Vec::from_iter(parts.map(|part| "\\*?[".chars().fold(part.clone(), escape))).join("*")
-    }
-}
-
-fn parse_pattern(text: &str, placeholder: &str) -> Result<NamePattern, String> {
-    let mut parts = text.split(placeholder).map(str::to_owned);
-    match [parts.next(), parts.next(), parts.next()] {
-        [Some(start), end, None] => Ok(NamePattern { start, end }),
-        _ => Err(format!("write {placeholder} only once")),
-    }
-}
-
-fn parse_product_pattern(text: &str) -> Result<NamePattern, String> {
-    parse_pattern(text, "{product}")
-}
-
 fn parse_user_pattern(text: &str) -> Result<NamePattern, String> {
-    let pattern = Some(parse_pattern(text, "{user}")?).filter(|it| !it.is_fixed());
+    let pattern = Some(NamePattern::parse(text, "{user}")?).filter(|it| !it.is_fixed());
     pattern.ok_or_else(|| "write {user} in the place of the user".to_owned())
 }

@@ -4,11 +4,12 @@
 use std::cmp::Reverse;
 
 use sluice_client::{ProductKey, UserId, UserKey};
+use sluice_input::NamePattern;
 use sluice_protocol::limits::QUANTITY_MAX;
 
 use super::super::progress::ImportProgress;
 use super::connection::{SCAN_COUNT, SourceConnection, SourceReply, command, integer};
-use super::layout::{NamePattern, RedisLayoutArgs};
+use super::layout::RedisLayoutArgs;
 use super::watch::FoundProducts;
 use crate::command::input::file::usage_error;
 use crate::command::output::{CommandError, count_of, grouped};

@@ -3,11 +3,12 @@
 //! `WATCH` notices even a change that was undone, and a second search notices new products. All
 //! watches begin before the first read and end after the last, so the reads show one moment.
 
+use sluice_input::NamePattern;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::connection::{RedisSource, SCAN_COUNT, SourceConnection, SourceReply, command};
-use super::layout::{NamePattern, RedisLayoutArgs};
+use super::layout::RedisLayoutArgs;
 use crate::command::input::file::usage_error;
 use crate::command::output::{CommandError, grouped, printer};
 
