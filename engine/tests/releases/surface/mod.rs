@@ -7,8 +7,8 @@
 //!
 //! Each release has a folder in `data/surface/`. Its `*.steps` say what a user of this release
 //! does. Its `*.txt` list what the real binary has shown then, one item in each line. These files
-//! never change. The folder `unreleased` has what was added since. For a new command, add steps
-//! there.
+//! never change. From the third release on, a folder has only what its release has added. The
+//! folder `unreleased` has what was added since. For a new command, add steps there.
 
 mod help;
 mod items;
@@ -23,7 +23,9 @@ use std::{env, fs, thread};
 type Items = BTreeSet<String>;
 
 /// The released commits. Each has a folder.
-const RELEASES: [&str; 2] = ["cfa2960", "71fa258f"];
+const RELEASES: [&str; 3] = ["cfa2960", "71fa258f", "856d6e24"];
+/// So many lists stand alone, because the second release cannot run the steps of the first.
+const STANDING_ALONE: usize = 2;
 const UNRELEASED: &str = "unreleased";
 
 /// The two parts of the surface: one needs only the binary, the other also PostgreSQL and NATS.
@@ -53,13 +55,17 @@ fn the_lists_of_a_release_are_those_of_its_binary() {
     };
     let release = variable("SLUICE_RELEASE");
     let binary = fs::canonicalize(variable("SLUICE_RELEASE_BINARY")).unwrap();
+    let nth = RELEASES.iter().position(|known| *known == release).expect("add it to RELEASES");
+    let first = if nth < STANDING_ALONE { nth } else { 0 };
     for part in [NODE, SERVICES] {
-        let found = collect(&binary, part, &[&release], &Items::new());
+        let earlier: Items =
+            RELEASES[first..nth].iter().flat_map(|release| recorded(release, part)).collect();
+        let found = &promised(collect(&binary, part, &RELEASES[first..=nth], &earlier)) - &earlier;
         let list = path(&release, part, "txt");
         if !list.exists() {
             write_list(&list, &found);
         }
-        let recorded = read_list(&list);
+        let recorded = promised(read_list(&list));
         let different: Vec<_> = recorded.symmetric_difference(&found).collect();
         assert!(different.is_empty(), "{} differs in {different:#?}", list.display());
     }
