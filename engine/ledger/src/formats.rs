@@ -40,10 +40,13 @@ impl Formats {
     /// pretends to be a later version, for tests of upgrades. Its formats have higher numbers and
     /// the same layout.
     pub const NEWEST: Self = if cfg!(feature = "next-formats") {
-        Self { entries: 3, snapshots: 3, messages: 2 }
+        Self { entries: Self::LATEST_RULES + 1, snapshots: Self::LATEST_RULES + 1, messages: 2 }
     } else {
-        Self { entries: 2, snapshots: 2, messages: 1 }
+        Self { entries: Self::LATEST_RULES, snapshots: Self::LATEST_RULES, messages: 1 }
     };
+
+    /// The last format of entries and snapshots that has changed a rule or a layout.
+    pub const LATEST_RULES: u8 = 3;
 
     /// The first format of entries in which an id whose time is not plausible has no time.
     pub const RANDOM_IDS_FROM: u8 = 2;

@@ -301,7 +301,7 @@ impl Ledger {
 
     /// Records that an entry or an image of this format has contributed to the state.
     fn require_format(&mut self, format: u8) {
-        self.format_min = self.format_min.max(format.min(Formats::RANDOM_IDS_FROM));
+        self.format_min = self.format_min.max(format.min(Formats::LATEST_RULES));
     }
 
     /// The oldest format of entries and snapshots that a node with this state may write.

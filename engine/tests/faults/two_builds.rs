@@ -56,16 +56,16 @@ async fn the_leader_writes_only_what_all_members_read() {
     sell().await;
     replace_binary(&mut cluster, 1, older).await;
 
-    // The leader starts to write entries in format 3 only after the last member is upgraded.
+    // The leader starts to write entries in format 4 only after the last member is upgraded.
     for node in [1, 2] {
         replace_binary(&mut cluster, node, newer).await;
     }
     make_leader(&cluster, 1).await;
     sell().await;
     wait_for_page(&cluster, 3, "/stats", "\"held\":2").await;
-    wait_for_page(&cluster, 1, "/metrics", "sluice_entry_format 2").await;
-    replace_binary(&mut cluster, 3, newer).await;
     wait_for_page(&cluster, 1, "/metrics", "sluice_entry_format 3").await;
+    replace_binary(&mut cluster, 3, newer).await;
+    wait_for_page(&cluster, 1, "/metrics", "sluice_entry_format 4").await;
     sell().await;
     wait_for_page(&cluster, 3, "/stats", "\"held\":3").await;
 

@@ -60,7 +60,7 @@ impl Replica {
 
     /// Answers the requests that not all members understand. Nothing was done for them.
     fn reject_newer_commands(&mut self, actions: &mut ReplicaActions) {
-        if self.applied.ledger().format_min() >= Formats::LATE_CONFIRM_SETTING_FROM {
+        if self.applied.ledger().format_min() >= Formats::LATEST_RULES {
             return;
         }
         let format = self.shared_formats().entries;
