@@ -1,9 +1,9 @@
-//! Checks that the public API of the client, protocol, PostgreSQL and relay crates only grows.
+//! Checks that the public API of the client, protocol, sink and relay crates only grows.
 //!
-//! `data/71fa258f/rust-api.txt` lists the API of that release. `data/cfa2960/rust-api.txt` lists
-//! the aliases for the names of the first release. The test writes all newer lines to
-//! `target/tmp/rust-api/unreleased.txt`. For a release, copy that file to
-//! `data/<commit>/rust-api.txt`, and add it to [`RELEASED`].
+//! `data/71fa258f/rust-api.txt` lists the API of that release, and the file of each later release
+//! what it has added. `data/cfa2960/rust-api.txt` lists the aliases for the names of the first
+//! release. The test writes all newer lines to `target/tmp/rust-api/unreleased.txt`. For a release,
+//! copy that file to `data/<commit>/rust-api.txt`, and add it to [`RELEASED`].
 
 mod listing;
 
@@ -16,12 +16,21 @@ use sluice_client::{EventKind, ProductTerms, Status};
 
 use self::listing::ApiListing;
 
-const RELEASED: &[&str] =
-    &[include_str!("data/cfa2960/rust-api.txt"), include_str!("data/71fa258f/rust-api.txt")];
+const RELEASED: &[&str] = &[
+    include_str!("data/cfa2960/rust-api.txt"),
+    include_str!("data/71fa258f/rust-api.txt"),
+    include_str!("data/856d6e24/rust-api.txt"),
+];
 
 /// In the order of their dependencies.
-const PACKAGES: &[&str] =
-    &["sluice-protocol", "sluice-client", "sluice-sink", "sluice-postgres", "sluice-relay"];
+const PACKAGES: &[&str] = &[
+    "sluice-protocol",
+    "sluice-client",
+    "sluice-sink",
+    "sluice-postgres",
+    "sluice-mysql",
+    "sluice-relay",
+];
 
 #[test]
 #[ignore = "needs Rust 1.95, and runs rustdoc in its own target directory"]
