@@ -66,7 +66,7 @@ impl Client {
     }
 
     /// Like [`Self::decide_or_resolve`], for many requests.
-    async fn decide_or_resolve_each<R: IdempotentRequest, O: Outcome>(
+    pub(crate) async fn decide_or_resolve_each<R: IdempotentRequest, O: Outcome>(
         &self,
         orders: &[R],
     ) -> Vec<Result<O, Error>> {

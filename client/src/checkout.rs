@@ -16,7 +16,7 @@ use crate::client::Client;
 use crate::client::retry_loop::outcome_of;
 use crate::error::Error;
 use crate::outcome::{
-    ConfirmOutcome, DrawsOutcome, Itemised, Outcome, ReserveOutcome, ReturnOutcome,
+    ConfirmOutcome, DrawsOutcome, Itemised, Outcome, OutcomeDetails, ReserveOutcome, ReturnOutcome,
 };
 use crate::request::{Basket, IdempotentRequest, Return};
 use crate::view::{NamedReservation, Product, WholeOrder};
@@ -51,7 +51,14 @@ impl Client {
     /// arrive: send it again with [`Basket::with_id`], or send a higher version.
     pub async fn reserve_basket(&self, basket: &Basket) -> Result<Itemised<ReserveOutcome>, Error> {
         basket.check()?;
-        self.decide_items(basket, &basket.items).await
+        let mut result = self.decide_items(basket, &basket.items).await?;
+        for failed in &mut result.failed_items {
+            if let Some(position) = failed.refusing_draw {
+                failed.drawn_product =
+                    Box::pin(self.drawn_product(&failed.product, position)).await;
+            }
+        }
+        Ok(result)
     }
 
     /// Calls [`Client::reserve_basket`] for all baskets at once, so that they share frames. The
@@ -182,6 +189,17 @@ impl Client {
         self.read_named(RequestItems::ListDraws(&item), decode_draw).await
     }
 
+    /// The product at this position among the draws of another, for
+    /// [`OutcomeDetails::refusing_draw`](crate::OutcomeDetails::refusing_draw). The client reads
+    /// each list at most once a second. `None` if this read has failed.
+    pub async fn drawn_product(&self, product: &ProductKey, position: usize) -> Option<ProductKey> {
+        let read = async {
+            let draws = self.draws(product).await.ok().flatten().unwrap_or_default();
+            draws.iter().map(|(source, _)| source.key()).collect()
+        };
+        self.draw_names().get(product, position, read).await
+    }
+
     async fn decide_items<O: Outcome>(
         &self,
         request: &impl IdempotentRequest,
@@ -189,7 +207,8 @@ impl Client {
     ) -> Result<Itemised<O>, Error> {
         let (id, reply) = (request.id(), self.reply_or_resolve(request).await?);
         let outcome = outcome_of(request, reply.answer().ok_or(Error::Unresolved { id })?)?;
-        Ok(Itemised::new(outcome, id, items, reply.rows()))
+        let details = reply.answer().map(|answer| OutcomeDetails::from_answer(&answer));
+        Ok(Itemised::new((outcome, details.unwrap_or_default()), id, items, reply.rows()))
     }
 }
 

@@ -18,6 +18,7 @@ use sluice_protocol::{ClusterId, TraceParent};
 
 use crate::connection::{ConnectionHandle, Route};
 use crate::connection_context::ConnectionContext;
+use crate::draw_names::DrawNames;
 use crate::read_router::ReadRouter;
 use crate::server_failure::ServerAttempt;
 use crate::url::ServerAddress;
@@ -63,9 +64,14 @@ struct ClientShared {
     resolve_budget: Duration,
     /// Whether a call has found no leader, and a task still searches for one.
     has_outage: AtomicBool,
+    draw_names: DrawNames,
 }
 
 impl Client {
+    pub(crate) fn draw_names(&self) -> &DrawNames {
+        &self.shared.draw_names
+    }
+
     pub(crate) fn start(
         context: ConnectionContext,
         connection_count: usize,
@@ -87,6 +93,7 @@ impl Client {
                 next_connection: AtomicUsize::new(0),
                 resolve_budget,
                 has_outage: AtomicBool::new(false),
+                draw_names: DrawNames::default(),
             }),
             deadline,
             trace: None,
@@ -146,6 +153,7 @@ impl Client {
             next_connection: AtomicUsize::new(0),
             resolve_budget: self.shared.resolve_budget,
             has_outage: AtomicBool::new(false),
+            draw_names: DrawNames::default(),
         };
         Self { shared: Arc::new(shared), fails_fast: false, ..*self }
     }

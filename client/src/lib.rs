@@ -122,6 +122,7 @@ mod connection_loop;
 #[doc(hidden)]
 pub mod connector;
 pub mod consume;
+mod draw_names;
 mod error;
 mod first_release;
 mod frame_pacer;
@@ -149,6 +150,7 @@ mod reply_channel;
 mod request;
 mod restore;
 mod retry_policy;
+mod return_terms;
 mod router;
 mod sales;
 mod send_queues;
@@ -182,11 +184,11 @@ pub use line_cache::LineCache;
 pub use lines::Wish;
 pub use lookup::{Lookup, ReservationPage};
 pub use outcome::{
-    BanOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, DeadLetterOutcome, DrawsOutcome,
-    ExtendOutcome, FailedItem, GroupOutcome, HoldOutcome, InvalidField, Itemised, JoinLineOutcome,
-    LeaveLineOutcome, LedgerPosition, LimitsOutcome, LineOutcome, PutProductOutcome, PutReport,
-    ReserveOutcome, Resolution, RetireOutcome, ReturnOutcome, SaleOutcome, SaleProductOutcome,
-    SealOutcome, StockChangeOutcome, TierOutcome,
+    BanOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, DeadLetterOutcome, Detailed,
+    DrawsOutcome, ExtendOutcome, FailedItem, GroupOutcome, HoldOutcome, InvalidField, Itemised,
+    JoinLineOutcome, LeaveLineOutcome, LedgerPosition, LimitsOutcome, LineOutcome, OutcomeDetails,
+    PutProductOutcome, PutReport, ReserveOutcome, Resolution, RetireOutcome, ReturnOutcome,
+    SaleOutcome, SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use products::Products;
 pub use read_router::ReadFrom;
@@ -204,6 +206,7 @@ pub use sluice_protocol::line::{
 pub use sluice_protocol::request::{ProductTerms, TermsChange};
 pub use sluice_protocol::response::ExistingStock;
 pub use sluice_protocol::restore::RestoreStatus;
+pub use sluice_protocol::returns::ReturnTerms;
 pub use sluice_protocol::sale::{
     KeyView, NOT_SCHEDULED, RateLimit, RateScope, SaleChange, SaleName, SaleSettings,
 };

@@ -3,6 +3,7 @@
 use std::borrow::Borrow;
 
 use sluice_protocol::ReservationKey;
+use sluice_protocol::basket::VersionItem;
 use sluice_protocol::hold::ExtendItem;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ReservationIdItem;
@@ -12,7 +13,7 @@ use crate::client::Client;
 use crate::client::retry_loop::outcome_about;
 use crate::error::{Error, check_remembered};
 use crate::outcome::{
-    CancelOutcome, ConfirmOutcome, ExtendOutcome, Outcome, ReserveOutcome, Resolution,
+    CancelOutcome, ConfirmOutcome, Detailed, ExtendOutcome, Outcome, ReserveOutcome, Resolution,
 };
 use crate::request::{NamedReserve, id_texts};
 use crate::view::NamedReservation;
@@ -43,10 +44,23 @@ impl Client {
     /// As [`Client::reserve_with`]. [`Error::InvalidSetting`] if a text is invalid, and
     /// [`Error::NeedsUpgrade`] while a node runs a release without texts.
     pub async fn reserve_order(&self, order: &NamedReserve) -> Result<ReserveOutcome, Error> {
+        self.reserve_order_as(order).await
+    }
+
+    /// Like [`Client::reserve_order`], with its errors. The details say which draw has caused a
+    /// refusal, and what has come back of an order that was sold earlier.
+    pub async fn reserve_with_details(
+        &self,
+        order: &NamedReserve,
+    ) -> Result<Detailed<ReserveOutcome>, Error> {
+        self.reserve_order_as(order).await
+    }
+
+    async fn reserve_order_as<O: Outcome>(&self, order: &NamedReserve) -> Result<O, Error> {
         order.check()?;
         match (self.decide_or_resolve(order).await, order) {
             (Err(Error::NeedsUpgrade), _) if let Some(old) = order.as_before_texts() => {
-                self.reserve_with(old).await
+                self.decide_or_resolve(&old).await
             }
             (result, _) => result,
         }
@@ -57,6 +71,13 @@ impl Client {
         &self,
         orders: &[impl Borrow<NamedReserve>],
     ) -> Vec<Result<ReserveOutcome, Error>> {
+        self.reserve_orders_as(orders).await
+    }
+
+    pub(crate) async fn reserve_orders_as<O: Outcome>(
+        &self,
+        orders: &[impl Borrow<NamedReserve>],
+    ) -> Vec<Result<O, Error>> {
         let checked = (0..orders.len()).map(|nth| {
             let order: &NamedReserve = orders[nth].borrow();
             order.check().map(|()| order)
@@ -66,7 +87,7 @@ impl Client {
             if let Err(Error::NeedsUpgrade) = result
                 && let Some(old) = order.borrow().as_before_texts()
             {
-                *result = self.reserve_with(old).await;
+                *result = self.decide_or_resolve(&old).await;
             }
         }
         results
@@ -91,6 +112,24 @@ impl Client {
         self.decide_order(&id, RequestItems::Confirm(&[ReservationIdItem::new(id.id())])).await
     }
 
+    /// Like [`Client::confirm_order`], or with a version like [`Client::confirm_version`], with
+    /// their errors. The details of a repeated confirm say whether units have come back since, so a
+    /// payment callback that arrives again does not ship a returned order.
+    pub async fn confirm_with_details(
+        &self,
+        id: impl Into<ReservationKey>,
+        version: Option<u16>,
+    ) -> Result<Detailed<ConfirmOutcome>, Error> {
+        let id = id.into();
+        match version.map(|version| VersionItem::new(id.id(), version)) {
+            Some(item) => self.decide_order(&id, RequestItems::ConfirmVersion(&[item])).await,
+            None => {
+                self.decide_order(&id, RequestItems::Confirm(&[ReservationIdItem::new(id.id())]))
+                    .await
+            }
+        }
+    }
+
     /// Like [`Client::cancel`], with its errors, for an id that can be a text.
     pub async fn cancel_order(
         &self,
@@ -104,6 +143,16 @@ impl Client {
 
     /// Like [`Client::resolve`], with its errors, for an id that can be a text.
     pub async fn resolve_order(&self, id: impl Into<ReservationKey>) -> Result<Resolution, Error> {
+        let id = id.into();
+        self.decide_order(&id, RequestItems::Resolve(&[ReservationIdItem::new(id.id())])).await
+    }
+
+    /// Like [`Client::resolve_order`], with its errors. The details say what has come back of a
+    /// sold order, and whether a return was unverified.
+    pub async fn resolve_with_details(
+        &self,
+        id: impl Into<ReservationKey>,
+    ) -> Result<Detailed<Resolution>, Error> {
         let id = id.into();
         self.decide_order(&id, RequestItems::Resolve(&[ReservationIdItem::new(id.id())])).await
     }

@@ -6,10 +6,14 @@ use sluice_protocol::operation::RequestItems;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationId};
 
+use crate::client::Client;
 use crate::client::retry_loop::outcome_about;
 use crate::error::Error;
-use crate::outcome::Outcome;
+use crate::outcome::{Detailed, Outcome, ReserveOutcome};
 use crate::request::{IdempotentRequest, NamedReserve, Reserve};
+
+/// The result of a reserve, as a port needs it.
+pub type ReserveResult = Result<Detailed<ReserveOutcome>, Error>;
 
 /// Passes the unmarked item of a request to `visit`.
 #[inline]
@@ -32,4 +36,19 @@ pub fn visit_order(order: &NamedReserve, visit: impl FnOnce(RequestItems<'_>, Te
 #[inline]
 pub fn outcome<O: Outcome>(id: ReservationId, answer: Answer) -> Result<O, Error> {
     outcome_about(id, Ok(answer))
+}
+
+/// Like [`Client::reserve_with`].
+pub async fn reserve(client: &Client, request: &Reserve) -> ReserveResult {
+    client.decide_or_resolve(request).await
+}
+
+/// Like [`Client::reserve_many`].
+pub async fn reserve_many(client: &Client, requests: &[Reserve]) -> Vec<ReserveResult> {
+    client.decide_or_resolve_each(requests).await
+}
+
+/// Like [`Client::reserve_orders`].
+pub async fn reserve_orders(client: &Client, orders: &[&NamedReserve]) -> Vec<ReserveResult> {
+    client.reserve_orders_as(orders).await
 }

@@ -132,6 +132,8 @@ pub struct Reservation {
     pub returned: u32,
     /// The application-defined reason of a cancellation.
     pub reason: u32,
+    /// Why the request was refused, if the state is `Refused`. An older server does not say it.
+    pub refusal: Option<Status>,
     /// The sequence of the event that led to this state.
     pub sequence: u64,
     /// The deadline of the hold, in ledger milliseconds. 0 if the units are not held.
@@ -155,6 +157,10 @@ impl Reservation {
             quantity: view.quantity,
             returned: reply.answer.numbers()[0] as u32,
             reason: view.reason,
+            refusal: reply
+                .answer
+                .refused_with()
+                .filter(|_| reply.answer.state() == ReservationState::Refused),
             sequence: view.sequence,
             deadline_ms: view.deadline_ms,
             ended_ms: view.ended_ms,

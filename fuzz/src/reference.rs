@@ -10,7 +10,7 @@
 mod kinds;
 pub mod texts;
 
-pub use kinds::{KINDS, KINDS_OF_VERSION_2, KindRow, kind};
+pub use kinds::{KINDS, KINDS_OF_VERSION_2, KINDS_OF_VERSION_3, KindRow, kind};
 
 /// Length of a frame header, in bytes.
 pub const HEADER_LEN: usize = 32;
@@ -73,7 +73,7 @@ pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>
     }
     let Some(row) = kind(bytes[8], version) else { return Err(BAD_KIND) };
     let length = number(&bytes[4..8]) as usize;
-    let has_reply_texts = version == 2
+    let has_reply_texts = version >= 2
         && matches!(
             row.kind,
             0x94 | 0x95 | 0x99 | 0xa4 | 0xac | 0xb8 | 0xbb | 0xc7 | 0xce | 0xe1 | 0xe4 | 0xe5
@@ -88,7 +88,7 @@ pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>
         count: number(&bytes[10..12]) as u16,
         budget_ms: number(&bytes[12..16]) as u32,
         correlation: number(&bytes[16..24]),
-        allows_texts: version == 2 && texts::allowed(row.kind) != [false; 5],
+        allows_texts: version >= 2 && texts::allowed(row.kind) != [false; 5],
     }))
 }
 
@@ -175,7 +175,7 @@ pub fn parse_hello(body: &[u8]) -> Result<String, u16> {
         return Err(BAD_LENGTH);
     }
     let name = String::from_utf8(body[8..8 + name_len].to_vec()).map_err(|_| BAD_TEXT)?;
-    if !(body[0]..=body[1]).any(|version| version == 1 || version == 2) {
+    if !(body[0]..=body[1]).any(|version| (1..=3).contains(&version)) {
         return Err(NO_COMMON_VERSION);
     }
     Ok(name)
@@ -217,7 +217,7 @@ pub fn parse_stream(bytes: &[u8]) -> Vec<(usize, ClientMessage)> {
             Ok(Some((len, message))) => {
                 if version == 0 {
                     // The message is a hello. Its second byte is the client's highest version.
-                    version = bytes[at + HEADER_LEN + 1].min(2);
+                    version = bytes[at + HEADER_LEN + 1].min(3);
                 }
                 at += len;
                 messages.push((at, message));

@@ -83,7 +83,7 @@ layouts! {
             const FLAG_WRITE_OFF: u8 = 1;
             /// The units still count towards the limits of their user.
             const FLAG_KEEP_LIMIT: u8 = 2;
-            /// `user` is the buyer. A folded order needs this.
+            /// `user` is the buyer. An unverified return needs this.
             const FLAG_HAS_USER: u8 = 4;
         },
         reserved: [u8; 2] as WireForm::Reserved,
@@ -282,21 +282,31 @@ pub struct ReturnedUnits {
     pub keeps_limit: bool,
     /// The line of the order that has sold them. 0 if the order is folded.
     pub order_line: u16,
+    /// The ledger had no record of the order, and has checked only the sums of the product.
+    pub is_unverified: bool,
 }
+
+/// The bit in the detail of a return whose order was folded, but had a purchase record.
+const HAD_PURCHASE_RECORD: u64 = 8;
 
 #[doc(hidden)]
 impl ReturnedUnits {
     pub fn new(item: &ReturnItem, order_line: u16) -> Self {
-        Self { is_written_off: item.writes_off(), keeps_limit: item.keeps_limit(), order_line }
+        let (is_written_off, keeps_limit) = (item.writes_off(), item.keeps_limit());
+        Self { is_written_off, keeps_limit, order_line, is_unverified: order_line == 0 }
     }
 
     pub fn from_detail(detail: u64) -> Self {
         let [is_written_off, keeps_limit] = [1, 2].map(|bit| detail & bit != 0);
-        Self { is_written_off, keeps_limit, order_line: (detail >> 16) as u16 }
+        let order_line = (detail >> 16) as u16;
+        let is_unverified = order_line == 0 && detail & HAD_PURCHASE_RECORD == 0;
+        Self { is_written_off, keeps_limit, order_line, is_unverified }
     }
 
     pub fn detail(self) -> u64 {
+        let had_purchase_record = self.order_line == 0 && !self.is_unverified;
         u64::from(self.order_line) << 16
+            | if had_purchase_record { HAD_PURCHASE_RECORD } else { 0 }
             | u64::from(self.keeps_limit) << 1
             | u64::from(self.is_written_off)
     }
@@ -332,8 +342,9 @@ impl Answer {
     }
 
     /// A return has taken these units back, without those that its lines draw.
-    pub fn returned(at: LedgerPosition, sequence: u64, units: u64, is_folded: bool) -> Self {
-        Self::new(Status::Done, at).with_numbers(sequence, units, is_folded.into())
+    pub fn returned(at: LedgerPosition, sequence: u64, units: u64, is_unverified: bool) -> Self {
+        let answer = Self::new(Status::Done, at).with_unverified(is_unverified);
+        answer.with_numbers(sequence, units, is_unverified.into())
     }
 
     /// The order has only `returnable` sold units of the product that have not come back.
@@ -341,7 +352,7 @@ impl Answer {
         Self::new(Status::WrongPhase, at).with_numbers(returnable, 0, 0)
     }
 
-    /// The ledger may have folded the order, so the return must name its user and its lines.
+    /// The ledger may have forgotten the order, so the return must name its user and its lines.
     pub fn order_folded(at: LedgerPosition) -> Self {
         Self::new(Status::Gap, at)
     }

@@ -282,7 +282,8 @@ layouts! {
         quantity: U64,
         /// `Reserved` and `Extended`: the deadline. `Cancelled`: the reason. `Joined`: the id of
         /// the line. `Counted`: its moment. `Returned`: bit 0 = written off, bit 1 = keeps the
-        /// limit, bits 16 to 31 = the line of the order, or 0 if it is folded. Otherwise 0.
+        /// limit, bit 3 = the folded order had a purchase record, bits 16 to 31 = the line of the
+        /// order, or 0 if it is folded. With neither, the return is unverified. Otherwise 0.
         detail: U64,
         /// The [`EventType`].
         kind: u8,

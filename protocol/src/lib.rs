@@ -22,6 +22,7 @@
 //! - [`sale`], [`ticket`], [`tier`], [`ban`]: the rules on who may buy
 //! - [`line`](mod@line): the waiting room of a sale
 //! - [`restore`]: how a restored cluster catches up
+//! - [`returns`]: the return terms of a product
 //! - [`event`]: committed changes, as consumers receive them
 //! - [`group`], [`consumer_request`]: the requests for consumer groups
 //! - [`consumer_response`]: the replies to these requests
@@ -67,6 +68,7 @@ pub mod report;
 pub mod request;
 pub mod response;
 pub mod restore;
+pub mod returns;
 pub mod sale;
 mod status;
 pub mod stock;
@@ -94,8 +96,8 @@ pub use text::{
 /// supports it.
 pub const PROTOCOL_VERSION: u8 = 1;
 
-/// The newest version of the protocol. It adds texts, and kinds of requests and of events.
-pub const PROTOCOL_VERSION_MAX: u8 = 2;
+/// The newest version of the protocol. Later versions add texts, requests and kinds of events.
+pub const PROTOCOL_VERSION_MAX: u8 = 3;
 
 /// The default port of a server for client connections.
 pub const DEFAULT_PORT: u16 = 7400;

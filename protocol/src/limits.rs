@@ -89,6 +89,9 @@ limits! {
     /// The longest retention time of outcomes, in milliseconds: ten years.
     pub const RETENTION_MS_MAX: u64 = 3650 * 24 * 3600 * 1000;
 
+    /// The longest return period of a product, in milliseconds: ten years.
+    pub const RETURN_PERIOD_MS_MAX: u64 = RETENTION_MS_MAX;
+
     /// The longest time budget that a request may have, in milliseconds.
     pub const BUDGET_MS_MAX: u32 = 60_000;
 

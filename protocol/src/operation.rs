@@ -41,6 +41,7 @@ use crate::request::{
 };
 use crate::response::{Answer, ProductReply, ReservationReply};
 use crate::restore::{RestoreReply, ResumeItem, TakeOverItem};
+use crate::returns::ReturnTermsItem;
 use crate::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply};
 use crate::stock::{BuyerItem, CountItem, ListReservationsItem};
 use crate::ticket::{SignTicketItem, TicketReserveItem};
@@ -260,4 +261,10 @@ operations! {
     /// Reads a page of the pending events of a pool.
     ListPending = 0x65, since 2: SelectionItem, 1 => PendingReply, Page(ITEMS_MAX);
         [Consume, Observe], ReadStream, texts NOTE => NOTE;
+
+    /// Changes the return period of a product, and whether it allows unverified returns.
+    SetReturnTerms = 0x70, since 3: [ReturnTermsItem], ITEMS_MAX => Answer, Each;
+        [Operate], Write(AllRequests);
+    /// Reads the return terms of a product.
+    QueryReturnTerms = 0x71, since 3: [ProductIdItem], ITEMS_MAX => Answer, Each; [Buy], Read;
 }

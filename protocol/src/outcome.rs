@@ -23,6 +23,7 @@
 
 mod access;
 mod declaration;
+mod details;
 mod invalid_field;
 mod products;
 mod reservations;
@@ -33,6 +34,7 @@ pub use self::access::{
 };
 #[doc(hidden)]
 pub use self::declaration::{Outcome, ReceivedAnswer};
+pub use self::details::{Detailed, OutcomeDetails};
 pub use self::invalid_field::InvalidField;
 pub use self::products::{
     DeadLetterOutcome, DrawsOutcome, GroupOutcome, LimitsOutcome, PutProductOutcome, RetireOutcome,

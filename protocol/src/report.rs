@@ -45,6 +45,15 @@ impl NumberOrText {
     }
 }
 
+impl std::fmt::Display for NumberOrText {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Number(number) => number.fmt(f),
+            Self::Text(text) => text.fmt(f),
+        }
+    }
+}
+
 /// The report of a request after which the state is what it has asked for.
 #[inline]
 pub fn success(status: ReportStatus) -> Report {
@@ -75,6 +84,9 @@ macro_rules! report_fields {
             /// The id of the request, if the outcome has it. A port does not send it back.
             #[cfg_attr(feature = "json", serde(skip))]
             pub id: Option<ReservationId>,
+            /// The position of the draw that has caused a refusal. A read turns it into a name.
+            #[cfg_attr(feature = "json", serde(skip))]
+            pub refusing_draw: Option<usize>,
             $(
                 #[doc = $help]
                 #[cfg_attr(feature = "json", serde(skip_serializing_if = "Option::is_none"))]
@@ -87,7 +99,8 @@ macro_rules! report_fields {
             /// Creates a report without fields.
             #[inline]
             pub fn succeeds_if(self, is_success: bool) -> Report {
-                Report { status: self, is_success, at: None, id: None, $($field: None,)* }
+                let (at, id, refusing_draw) = (None, None, None);
+                Report { status: self, is_success, at, id, refusing_draw, $($field: None,)* }
             }
         }
 
@@ -252,10 +265,14 @@ report_fields! {
     returnable: u64,
     /// The units that have come back.
     returned: u64,
-    /// Whether the ledger has forgotten the order, and so could not check its items.
+    /// In the first answer to a return, the same as `unverified`, and present if it is false.
     folded: bool,
     /// The items for which the basket or the return was refused.
     failed_items: Vec<ItemReport>,
+    /// True if the ledger had no record of the returned order, and so could not check its items.
+    unverified: bool,
+    /// The product that lacks the units or has the limit, if the ordered one draws on it.
+    drawn_product: NumberOrText,
 }
 
 /// Why one item of a basket or of a return was refused.
@@ -277,12 +294,25 @@ pub struct ItemReport {
     /// The sold units that can still come back.
     #[cfg_attr(feature = "json", serde(skip_serializing_if = "Option::is_none"))]
     pub returnable: Option<u64>,
+    /// The product that lacks the units or has the limit, if this item draws on it.
+    #[cfg_attr(feature = "json", serde(skip_serializing_if = "Option::is_none"))]
+    pub drawn_product: Option<NumberOrText>,
 }
 
 impl Report {
     /// An explanation for people.
     pub fn explanation(&self) -> &str {
         self.detail.as_deref().unwrap_or(self.status.description())
+    }
+
+    /// Adds the product that has caused the refusal, and on which the ordered one draws.
+    #[must_use]
+    pub fn with_drawn_product(self, ordered: &NumberOrText, drawn: NumberOrText) -> Self {
+        let cause = match self.status {
+            ReportStatus::LimitReached => "whose limit for each user this request would exceed",
+            _ => "which has too few units for this request",
+        };
+        self.detail(format!("{ordered} draws on {drawn}, {cause}.")).drawn_product(drawn)
     }
 
     /// Adds when the outcome was true.

@@ -43,6 +43,8 @@ layouts! {
             const FLAG_FINAL_EXPIRY: u8 = 1;
             /// This item of a basket or of a return is a cause of its refusal.
             const FLAG_FAILED_LINE: u8 = 2;
+            /// The answer is about a return, and the ledger has no record of its order.
+            const FLAG_UNVERIFIED: u8 = 4;
         },
         aux: U32,
         /// The answer is true at this log index. 0 if it says nothing about the ledger.
@@ -424,7 +426,7 @@ impl Answer {
         self.aux.get()
     }
 
-    /// The status with which the id was refused earlier (for `Already` with the state `Refused`).
+    /// The status with which the id was refused earlier (for the state `Refused`).
     pub fn refused_with(&self) -> Option<Status> {
         u8::try_from(self.aux.get()).ok().and_then(Status::from_byte)
     }

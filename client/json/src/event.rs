@@ -95,6 +95,9 @@ pub struct EventJson {
     /// The W3C `traceparent` of the request that has caused the event.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub traceparent: Option<String>,
+    /// Whether the ledger had no record of the returned order, and so could not check its items.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unverified: Option<bool>,
 }
 
 impl EventJson {
@@ -138,6 +141,7 @@ impl EventJson {
             written_off: returned.map(|units| units.is_written_off),
             keeps_limit: returned.map(|units| units.keeps_limit),
             traceparent: texts.traceparent().map(|trace| trace.to_string()),
+            unverified: returned.map(|units| units.is_unverified),
         }
     }
 }

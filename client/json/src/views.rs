@@ -3,9 +3,9 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use sluice_client::{
-    Beacon, Client, Group, KeyView, Line, Name, NamedReservation, Product, REASON_CHANGED,
-    REASON_SHORTFALL, RateLimit, ReservationId, ReservationPage, ReservationState, Sale, Texts,
-    TierProgress, WholeOrder,
+    Beacon, Client, Group, KeyView, Line, Name, NamedReservation, Product, ProductKey,
+    REASON_CHANGED, REASON_SHORTFALL, RateLimit, ReservationId, ReservationPage, ReservationState,
+    ReturnTerms, Sale, Texts, TierProgress, WholeOrder,
 };
 use sluice_protocol::report::{NumberOrText, Report, ReportStatus, count, refusal, success};
 
@@ -88,6 +88,18 @@ views! {
     DrawListJson from |draws: &Vec<(Product, u32)>| {
         /// The products on which it draws.
         draws: Vec<DrawJson> = draws.iter().map(Into::into).collect(),
+    }
+
+    /// The return terms of a product.
+    ReturnTermsJson from |terms: &ReturnTerms| {
+        /// How long after its confirm the return of an order is checked against it.
+        period_ms: u64 = terms.period_ms,
+        /// Whether units can come back although their order is forgotten.
+        allow_unverified: bool = terms.allows_unverified,
+        /// The sold units whose orders the ledger remembers.
+        verifiable: u64 = terms.verifiable_units,
+        /// The other sold units. Unverified returns can bring back at most this many.
+        unverifiable: u64 = terms.unverifiable_units,
     }
 
     /// One product in an order.
@@ -303,6 +315,7 @@ pub fn reservation_report(found: &NamedReservation) -> Report {
             .product(NumberOrText::new(found.product.0, found.texts.product()))
             .user(NumberOrText::new(found.user.0, found.texts.user()))
             .quantity(found.quantity);
+    report.refusal = found.refusal.map(|status| ReportStatus::of_refusal(status).name());
     if let Some(part) = found.texts.order() {
         report = report.order(part.id.to_string()).version(part.version).drawn(part.is_drawn);
         report = report.item(part.line).item_count(part.lines);
@@ -334,6 +347,16 @@ pub async fn basket_report(
         return report.version(version);
     }
     with_cause(client, id, with_finality(client, id, report).await).await
+}
+
+/// If a draw of the product has caused the refusal of a reserve, names the drawn product.
+pub async fn with_drawn_product(client: &Client, product: &ProductKey, report: Report) -> Report {
+    let Some(position) = report.refusing_draw else { return report };
+    let named = |key: &ProductKey| NumberOrText::new(key.id().0, key.text());
+    match Box::pin(client.drawn_product(product, position)).await {
+        Some(drawn) => report.with_drawn_product(&named(product), named(&drawn)),
+        None => report,
+    }
 }
 
 /// The fields `note` and `note_base64`. At most one of them has the note.

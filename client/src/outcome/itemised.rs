@@ -1,7 +1,7 @@
 //! The outcome of a basket or of a return, with the items that have caused a refusal.
 
-use sluice_protocol::outcome::Outcome;
-use sluice_protocol::report::{ItemReport, NumberOrText, Report};
+use sluice_protocol::outcome::{Outcome, OutcomeDetails};
+use sluice_protocol::report::{ItemReport, NumberOrText, Report, ReportStatus};
 use sluice_protocol::{Answer, ProductKey, ReservationId};
 
 /// The outcome of a request with several items.
@@ -14,6 +14,8 @@ pub struct Itemised<O> {
     /// Each item that has caused a refusal. Empty if the cause is no item, such as a ban, and if
     /// the servers only remember that an earlier attempt was refused.
     pub failed_items: Vec<FailedItem<O>>,
+    /// Whether a return was unverified, and what has come back of a repeated basket.
+    pub details: OutcomeDetails,
 }
 
 /// An item for which its basket or its return was refused.
@@ -29,34 +31,85 @@ pub struct FailedItem<O> {
     /// The most units that it could have. `None` if the product is unlimited or unknown, and in a
     /// return.
     pub free: Option<u64>,
+    /// The product that lacks the units or has the limit, if this item draws on it.
+    pub drawn_product: Option<ProductKey>,
+    pub(crate) refusing_draw: Option<usize>,
+    quantity: u32,
 }
 
 impl<O: Outcome> Itemised<O> {
     pub(crate) fn new(
-        outcome: O,
+        (outcome, details): (O, OutcomeDetails),
         id: ReservationId,
         items: &[(ProductKey, u32)],
         answers: &[Answer],
     ) -> Self {
         let numbered = answers.iter().zip(items).zip(1u16..);
         let failed = numbered.filter(|((answer, _), _)| answer.is_failed_line());
-        let failed = failed.filter_map(|((answer, (product, _)), item)| {
+        let failed = failed.filter_map(|((answer, (product, quantity)), item)| {
             let (outcome, free) = (O::from_answer_about(id, answer)?, answer.free_units_of_line());
-            Some(FailedItem { item, product: product.clone(), outcome, free })
+            Some(FailedItem {
+                item,
+                product: product.clone(),
+                outcome,
+                free,
+                drawn_product: None,
+                refusing_draw: answer.refusing_draw(),
+                quantity: *quantity,
+            })
         });
-        Self { outcome, failed_items: failed.collect() }
+        Self { outcome, failed_items: failed.collect(), details }
     }
 
     #[doc(hidden)]
     pub fn report(&self) -> Report {
-        let items = self.failed_items.iter().map(|failed| {
-            let Report { status, limit, returnable, .. } = failed.outcome.report();
-            let product = NumberOrText::new(failed.product.id().0, failed.product.text());
-            ItemReport { item: failed.item, product, status, free: failed.free, limit, returnable }
-        });
-        let failed_items = (!self.failed_items.is_empty()).then(|| items.collect());
-        Report { failed_items, ..self.outcome.report() }
+        let mut report = self.details.add_to(self.outcome.report());
+        report.refusing_draw = None;
+        if let Some(first) = self.failed_items.first() {
+            report.failed_items = Some(self.failed_items.iter().map(FailedItem::report).collect());
+            report = first.explain(report);
+        }
+        report
     }
+}
+
+impl<O: Outcome> FailedItem<O> {
+    fn report(&self) -> ItemReport {
+        let Report { status, limit, returnable, .. } = self.outcome.report();
+        let (item, product, free) = (self.item, as_named(&self.product), self.free);
+        let drawn_product = self.drawn_product.as_ref().map(as_named);
+        ItemReport { item, product, status, free, limit, returnable, drawn_product }
+    }
+
+    /// Adds to the report of the whole request what its status and its numbers do not show.
+    fn explain(&self, report: Report) -> Report {
+        let (own, product) = (self.outcome.report(), as_named(&self.product));
+        if let Some(drawn) = &self.drawn_product {
+            return report.with_drawn_product(&product, as_named(drawn));
+        }
+        if let (Some("hold_ms"), Some(asked_ms), Some(most_ms)) =
+            (own.field.as_deref(), own.value, own.max)
+        {
+            return report.detail(format!(
+                "The hold time of {asked_ms} ms exceeds the maximum age of a hold of {product}, \
+                {most_ms} ms. Lower the one, or raise the other."
+            ));
+        }
+        let would_fit_alone = self.free >= Some(self.quantity.into());
+        if own.status == ReportStatus::Insufficient
+            && would_fit_alone
+            && self.refusing_draw.is_none()
+        {
+            return report.detail(format!(
+                "{product} has too few units for all items that name it or draw on it together."
+            ));
+        }
+        report
+    }
+}
+
+fn as_named(product: &ProductKey) -> NumberOrText {
+    NumberOrText::new(product.id().0, product.text())
 }
 
 impl<O> std::ops::Deref for Itemised<O> {

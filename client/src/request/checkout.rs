@@ -216,7 +216,7 @@ impl Return {
 
     item_list_methods!();
 
-    /// Names the buyer. An order that the ledger has folded needs this, and the items.
+    /// Names the buyer. A return after the return period needs this, and the items.
     pub fn user(self, user: impl Into<UserKey>) -> Self {
         Self { user: Some(user.into()), ..self }
     }

@@ -100,6 +100,8 @@ pub enum ReplicaOperation {
     ListTiers(ProductId),
     /// Reads the products on which a product draws.
     ListDraws(ProductId),
+    /// Reads the return terms of products.
+    ReadReturnTerms(Vec<ProductId>),
     /// Reads a page of bans.
     ListBans(ListBansItem),
     /// Reads the line of a sale.
@@ -272,7 +274,9 @@ impl ReplicaRequest {
                 batch.len()
             }
             ReplicaOperation::ReadReservations(ids) => ids.len(),
-            ReplicaOperation::ReadProducts(ids) | ReplicaOperation::ReadRestore(ids) => ids.len(),
+            ReplicaOperation::ReadProducts(ids)
+            | ReplicaOperation::ReadRestore(ids)
+            | ReplicaOperation::ReadReturnTerms(ids) => ids.len(),
             ReplicaOperation::ListProducts { .. }
             | ReplicaOperation::ListReservations(_)
             | ReplicaOperation::ListGroups(_)

@@ -29,6 +29,7 @@ use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::line::JoinLineItem;
 use sluice_protocol::request::{PUT_FORBID_LATE_CONFIRMS, PUT_UNLIMITED, PutProductItem};
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
+use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::stock::{BuyerItem, CountItem};
 use sluice_protocol::tier::PutTierItem;
 use thiserror::Error;
@@ -155,6 +156,10 @@ pub enum CommandBatch {
     CreatePool(Vec<PutGroupCommand>),
     /// Acknowledge events of pools.
     AckEvents(Vec<PoolAckCommand>),
+    /// Change the return terms of products.
+    SetReturnTerms(#[rkyv(with = Map<WireBytes<24>>)] Vec<ReturnTermsItem>),
+    /// Memory is short. Each item is a number of purchase records to forget early.
+    ForgetPurchases(Vec<u32>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.
@@ -403,6 +408,8 @@ command_lists! {
     Resume: ResumeItem,
     CreatePool: ArchivedPutGroupCommand,
     AckEvents: ArchivedPoolAckCommand,
+    SetReturnTerms: ReturnTermsItem,
+    ForgetPurchases: u32,
     ReuseName: Archived<(PutProductCommand, u32)>,
 }
 
@@ -438,6 +445,7 @@ impl CommandBatch {
                 Formats::OWN_DEADLINES_FROM
             }
             Self::Texts(_) | Self::SetCount(_) | Self::ReuseName(_) => Formats::TEXTS_FROM,
+            Self::SetReturnTerms(_) | Self::ForgetPurchases(_) => Formats::PURCHASES_FROM,
             Self::TakeOver(_) | Self::Resume(_) => Formats::RESTORES_FROM,
             Self::Wish(_) | Self::LeaveLine(_) | Self::ImportBuyers(_) => Formats::ORDERS_FROM,
             Self::CreatePool(_) | Self::AckEvents(_) => Formats::POOLS_FROM,

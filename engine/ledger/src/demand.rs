@@ -181,12 +181,18 @@ impl BasketDemand {
         if self.parts(nth).any(|(part, _)| part.offer.is_none()) {
             return Some(Answer::status_only(at, Status::UnknownProduct));
         }
-        let excess = || self.parts(nth).find_map(|(part, _)| part.excess);
-        self.products[nth].obstacle.or_else(excess).or_else(|| {
-            let offer = self.parts(nth).find(|(part, _)| part.lacks_units())?.0.offer?;
-            let sealed = offer.sealed && offer.free == 0;
-            Some(ProductState { free: self.free_units(nth)?, sealed, ..offer }.shortage_answer(at))
-        })
+        if let Some(obstacle) = self.products[nth].obstacle {
+            return Some(obstacle);
+        }
+        let parts = || self.parts(nth).map(|(part, _)| part).enumerate();
+        if let Some((draw, excess)) = parts().find_map(|(draw, part)| Some((draw, part.excess?))) {
+            return Some(excess.with_refusing_draw(draw));
+        }
+        let (draw, part) = parts().find(|(_, part)| part.lacks_units())?;
+        let offer = part.offer?;
+        let sealed = offer.sealed && offer.free == 0;
+        let shortage = ProductState { free: self.free_units(nth)?, sealed, ..offer };
+        Some(shortage.shortage_answer(at).with_refusing_draw(draw))
     }
 
     fn free_units(&self, nth: usize) -> Option<u64> {

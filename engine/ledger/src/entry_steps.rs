@@ -84,6 +84,16 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 self.later_texts = texts;
                 0
             }
+            ArchivedCommandBatch::SetReturnTerms(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, it| applier.set_return_terms(&read_item(it)),
+            ),
+            ArchivedCommandBatch::ForgetPurchases(items) => self.apply_each(
+                items,
+                |_, _| (),
+                |applier, it| applier.shed_purchases(it.to_native()),
+            ),
             batch => self.apply_later_batch(batch),
         }
     }

@@ -18,6 +18,8 @@
 //! | 2 | A claim can name products. In a large sale, a plain claim relies on the last step. |
 //! | 2 | A ledger can be restored: it skips sequences, pauses, and takes orders over. |
 //! | 2 | A consumer group can be a pool. |
+//! | 3 | A folded order leaves a purchase record, and products have return terms. |
+//! | 3 | A change shortens a hold that is too long for a new item. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -78,6 +80,12 @@ impl Formats {
 
     /// The first format of entries and snapshots with pools.
     pub const POOLS_FROM: u8 = 2;
+
+    /// The first format of entries and snapshots with purchase records and return terms.
+    pub const PURCHASES_FROM: u8 = 3;
+
+    /// The first format of entries in which a change can make a deadline earlier.
+    pub const SHORTENING_CHANGES_FROM: u8 = 3;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -3,7 +3,7 @@
 //! ```text
 //! 0 1 version    IMAGE_FORMAT
 //! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups,
-//!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds
+//!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds, 9 return terms
 //! 2 1 appendix   1 if the archive is followed by an appendix and its length (4 bytes), else 0
 //! 3 1 reserved   zero
 //! 4 4 length     bytes after these twelve
@@ -13,6 +13,7 @@
 //!
 //! The order of the sections is: header, sales, lines, products, records, bans, consumer groups.
 //! If a product has a maximum age of holds, its section is followed by the ages of all its rows.
+//! Their return terms and queues of purchases follow in the same way.
 //!
 //! The *appendix* has what format 1 lacks, unless no row has any: the texts of records, bans and
 //! dead letters, and archives with the extras of products and, in the header, the restores. For a
@@ -82,6 +83,7 @@ pub(super) enum SectionKind {
     Bans = 6,
     Lines = 7,
     HoldAges = 8,
+    Returns = 9,
 }
 
 /// The whole state except rows and groups.
@@ -276,7 +278,7 @@ fn line_sections(format: u8, index: u64, lines: Vec<LineRow>) -> impl Iterator<I
     })
 }
 
-/// The one or two sections for a chunk of products.
+/// The one to three sections for a chunk of products.
 fn product_sections(
     format: u8,
     index: u64,
@@ -293,6 +295,11 @@ fn product_sections(
     if ages.iter().any(|age_ms| *age_ms != 0) {
         let section = RowSection { index, first, rows: &ages };
         sections.push(encode_section(SectionKind::HoldAges, format, &section));
+    }
+    let returns: Vec<_> = rows.iter().map(|it| it.stored_returns.as_deref().copied()).collect();
+    if returns.iter().any(Option::is_some) {
+        let section = RowSection { index, first, rows: &returns };
+        sections.push(encode_section(SectionKind::Returns, format, &section));
     }
     sections
 }

@@ -1,5 +1,7 @@
 //! Checks the lists and the counters of a loaded image against its records.
 
+use std::collections::BTreeSet;
+
 use sluice_protocol::ReservationState;
 use sluice_protocol::limits::HOLD_MS_MAX;
 
@@ -61,6 +63,7 @@ impl Ledger {
             listed +=
                 self.check_list(product.buyer_totals, |row| is_own(row) && row.is_buyer_total())?;
         }
+        listed += self.check_purchase_queues()?;
         if listed != self.records.rows.len() {
             return Err(Damaged("a record is in no list"));
         }
@@ -70,6 +73,25 @@ impl Ledger {
             return Err(Damaged("it has more records than its settings allow"));
         }
         Ok(())
+    }
+
+    /// Checks that the queues of purchases have whole orders, and returns the number of their rows.
+    fn check_purchase_queues(&self) -> Result<u32, ImageError> {
+        let (mut heads, mut listed) = (BTreeSet::new(), 0);
+        for queue in self.products.rows.iter().map(|product| product.returns().queue) {
+            let continues_order = |row: &OutcomeRecord| {
+                let before = self.checked_row(row.prev);
+                before.is_ok_and(|before| (before.id, before.user) == (row.id, row.user))
+            };
+            listed += self.check_list(queue, |row| {
+                row.is_purchase() && (row.purchase_line().is_first || continues_order(row))
+            })?;
+            // Unlike the rows of other lists, a purchase does not name the owner of its queue.
+            if queue.len > 0 && !heads.insert(queue.head) {
+                return Err(Damaged("two products have the same queue of purchases"));
+            }
+        }
+        Ok(listed)
     }
 
     /// Checks a list of records that are not held, and returns its length.
@@ -154,6 +176,23 @@ impl Ledger {
                 || product.sold().checked_sub(product.folded_sold()) != Some(sold)
         }) {
             return Err(Damaged("the counters of a product do not match its reservations"));
+        }
+        self.check_purchase_sums()
+    }
+
+    fn check_purchase_sums(&self) -> Result<(), ImageError> {
+        let mut sums = vec![(0_u64, 0_u64); self.products.len() as usize];
+        for row in self.records.rows.iter().filter(|row| row.is_purchase()) {
+            sums[row.product as usize].0 += u64::from(row.quantity);
+            sums[row.product as usize].1 += u64::from(row.purchased_units());
+        }
+        let mut products = self.products.rows.iter().zip(sums);
+        if products.any(|(product, (units, sold))| {
+            (product.returns().recorded_units, product.returns().recorded_sold) != (units, sold)
+                || units > product.folded.units
+                || sold > product.folded_sold()
+        }) {
+            return Err(Damaged("the counters of a product do not match its purchase records"));
         }
         Ok(())
     }

@@ -7,7 +7,8 @@
 //!
 //! Deliberately not here: the layout of the bytes (`image`), and files.
 
-use sluice_protocol::limits::{NAME_MAX, QUANTITY_MAX, STOCK_MAX};
+use rkyv::{deserialize, rancor};
+use sluice_protocol::limits::{NAME_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX, STOCK_MAX};
 use sluice_protocol::{ReservationState, Status};
 
 use super::Ledger;
@@ -22,6 +23,7 @@ use crate::image_section::{access_archive, open_section, read_header, read_produ
 use crate::join::{Join, in_sequence};
 use crate::product::LedgerProduct;
 use crate::product_commands::first_out_of_range;
+use crate::product_returns::ProductReturns;
 use crate::record_row::{IdUse, OutcomeRecord};
 use crate::settings::PRODUCTS_MAX;
 
@@ -94,6 +96,7 @@ impl Ledger {
                     ledger.load_products(access_archive(archive)?, appendix)?;
                 }
                 SectionKind::HoldAges => ledger.load_hold_ages(access_archive(archive)?)?,
+                SectionKind::Returns => ledger.load_returns(access_archive(archive)?)?,
                 SectionKind::Records => ledger.load_records(access_archive(archive)?, appendix)?,
             }
         }
@@ -110,6 +113,7 @@ impl Ledger {
         ledger.check_counters()?;
         ledger.finish_products()?;
         ledger.load_sales_history();
+        ledger.load_purchases();
         ledger.finish_access_rules(&header)?;
         ledger.load_sale_quotas();
         ledger.groups.set_skipped(&restore.skipped);
@@ -195,6 +199,28 @@ impl Ledger {
         Ok(())
     }
 
+    /// Loads the return terms and the queues of purchases for the products that were loaded last.
+    fn load_returns(
+        &mut self,
+        section: &ArchivedRowSection<'_, Option<ProductReturns>>,
+    ) -> Result<(), ImageError> {
+        let first = section.first.to_native();
+        let end = first.saturating_add(section.rows.len() as u32);
+        check_section_position(self.index, self.products.len(), section.index.to_native(), end)?;
+        for (slot, row) in (first..).zip(section.rows.iter()) {
+            let returns = deserialize::<Option<ProductReturns>, rancor::Failure>(row)
+                .map_err(|_| Damaged("the return terms of a product are invalid"))?;
+            let product = self.products.get_mut(slot);
+            if product.stored_returns.is_some()
+                || returns.is_some_and(|it| it.period_ms > RETURN_PERIOD_MS_MAX)
+            {
+                return Err(Damaged("a return period is out of range, or occurs twice"));
+            }
+            product.stored_returns = returns.map(Box::new);
+        }
+        Ok(())
+    }
+
     fn finish_products(&mut self) -> Result<(), ImageError> {
         if !self.products.rows.iter().all(LedgerProduct::has_valid_flags) {
             return Err(Damaged("the flags of a product are invalid"));
@@ -226,9 +252,7 @@ impl Ledger {
             if !self.is_valid_record(&record) {
                 return Err(Damaged("the fields of a record contradict its state"));
             }
-            if self.records.rows.len()
-                == self.settings.records_max.saturating_add(self.settings.refusals_max())
-            {
+            if self.records.rows.len() == self.settings.rows_max() {
                 return Err(Damaged("it has more records than its settings allow"));
             }
             if let Some(length_ms) = record.own_length_ms() {
@@ -243,6 +267,7 @@ impl Ledger {
                     (self.products.get_mut(record.product), self.records.rows.len());
                 self.deadlines.add_own_hold(product, (&mut record, slot), length_ms);
             }
+            self.records.purchases += u32::from(record.is_purchase());
             self.records.rows.push(record);
         }
         Ok(())
@@ -283,6 +308,9 @@ impl Ledger {
         let texts = self.records.texts.get(self.records.rows.len());
         if record.has_state(ReservationState::None) {
             return *record == OutcomeRecord::free_row(record.next) && texts.is_empty();
+        }
+        if record.is_purchase() {
+            return record.is_valid_purchase() && record.product < self.products.len();
         }
         if record.is_buyer_total() {
             let mut expected = OutcomeRecord::buyer_total(record.product, record.user);

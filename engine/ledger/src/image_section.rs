@@ -60,6 +60,7 @@ pub(super) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8], &[u8])
         6 => SectionKind::Bans,
         7 => SectionKind::Lines,
         8 => SectionKind::HoldAges,
+        9 => SectionKind::Returns,
         _ => return Err(Damaged("the kind of a section is unknown")),
     };
     if prefix[2] == 0 {

@@ -30,6 +30,7 @@
 //! - `lines`: the waiting rooms of sales
 //! - [`groups`]: consumer groups and their cursors
 //! - `product`: terms and counters; `product_holds`: its queues of holds; `product_table`
+//! - `purchases`: what is kept of a folded order; `product_returns`: a product's part of this
 //! - `user_units`: what counts towards the limits of a user; `quota`: its table
 //! - `imported_buyers`: units that users have bought in another system
 //! - `expiry`: deadlines; `grace`: delays them after an outage
@@ -101,7 +102,9 @@ pub mod prefetch_batch;
 mod product;
 mod product_commands;
 mod product_holds;
+mod product_returns;
 mod product_table;
+mod purchases;
 mod quota;
 mod record_list;
 mod record_row;
@@ -142,6 +145,7 @@ use id_horizon::IdHorizon;
 use lines::LineTable;
 use outcome_records::OutcomeRecords;
 use product_table::ProductTable;
+use purchases::PurchaseIndex;
 use quota::Quotas;
 use restore_state::RestoreState;
 use sales::SaleTable;
@@ -155,6 +159,7 @@ use crate::hash_key::HashKey;
 pub use busiest::BusiestProducts;
 pub use hold_ages::{HOLD_AGE_BOUNDS_MS, HoldAges};
 pub use image::{Image, ImageError};
+pub use purchases::PURCHASE_BYTES;
 pub use sales::LedgerSale;
 pub use stored_outcome::IdLookup;
 pub use tiers::ProductTiers;
@@ -182,6 +187,7 @@ pub struct Ledger {
     deadlines: DeadlineIndex,
     earlier_hold_times: EarlierHoldTimes,
     sales_history: SalesHistory,
+    purchases: PurchaseIndex,
     groups: ConsumerGroups,
     sales: SaleTable,
     bans: BanTable,
@@ -232,6 +238,7 @@ impl Ledger {
             deadlines: DeadlineIndex::default(),
             earlier_hold_times: EarlierHoldTimes::default(),
             sales_history: SalesHistory::default(),
+            purchases: PurchaseIndex::default(),
             groups: ConsumerGroups::default(),
             sales: SaleTable::default(),
             bans: BanTable::new(hash_key),

@@ -1,8 +1,8 @@
 //! Outcome records: one row of 64 bytes for each id that has an outcome. Records are found by id.
 //!
 //! Each record is in exactly one list. A hold is in the queue of its product and hold time
-//! ([`crate::expiry`]). Stock changes and buyer totals are in lists of their product. [`ListHeads`]
-//! has all other lists.
+//! ([`crate::expiry`]). Stock changes, buyer totals and purchases are in lists of a product.
+//! [`ListHeads`] has all other lists.
 //!
 //! The number of a row is its *slot*. Slots are part of the replicated state: all replicas reuse
 //! free rows in the same order, last in, first out. The table that maps ids to slots is not part of
@@ -12,6 +12,7 @@
 //!
 //! Deliberately not here: the effects of a state on products and users.
 
+use std::cell::RefCell;
 use std::hash::BuildHasher;
 
 use rkyv::{Archive, Deserialize, Serialize};
@@ -91,6 +92,8 @@ pub(super) struct OutcomeRecords {
     /// Number of tombstones and pinned refusals. It is not part of an image, and is counted again
     /// when the records are loaded.
     tombstones: u32,
+    /// Number of lines in purchase records. It is not part of an image either.
+    pub(super) purchases: u32,
 }
 
 impl OutcomeRecords {
@@ -103,6 +106,7 @@ impl OutcomeRecords {
             ids: ShardedTable::with_capacity(SHARD_BITS, capacity, hash_key),
             hashes: HashMemo::new(hash_key),
             tombstones: 0,
+            purchases: 0,
         }
     }
 
@@ -111,9 +115,10 @@ impl OutcomeRecords {
         self.tombstones
     }
 
-    /// Number of records that count towards `records_max`: all except evictable refusals.
+    /// Number of records that count towards `records_max`: all except evictable refusals and
+    /// purchases, which give way to others.
     pub(super) fn len(&self) -> u32 {
-        self.rows.len() - self.list_heads.free_len - self.list_heads.refused.len
+        self.rows.len() - self.list_heads.free_len - self.list_heads.refused.len - self.purchases
     }
 
     pub(super) fn free_bytes(&self) -> u64 {
@@ -163,10 +168,28 @@ impl OutcomeRecords {
             |entry| entry.hash_part == hash_part,
             |entry| {
                 let row = self.rows.get(entry.slot);
-                row.id == id && row.is_buyer_total() == is_buyer_total
+                row.id == id && row.is_buyer_total() == is_buyer_total && !row.is_purchase()
             },
         );
         entry.map(|entry| entry.slot)
+    }
+
+    /// The first lines of all purchases with the id of this order, the newest first. There are
+    /// several if a shop has used the id again after the retention time.
+    pub(super) fn find_purchases(&self, order: u128) -> Vec<u32> {
+        let (key, found) = (OutcomeRecord::purchase_key(order), RefCell::new(Vec::new()));
+        let collect = |entry: &RecordSlot| {
+            let row = self.rows.get(entry.slot);
+            if row.id == key && row.is_purchase() {
+                found.borrow_mut().push(entry.slot);
+            }
+            false
+        };
+        let hash = self.hash(key);
+        self.ids.find(hash, |entry| entry.hash_part == position_hash(hash), collect);
+        let mut found = found.into_inner();
+        found.sort_unstable_by_key(|slot| std::cmp::Reverse((self.get(*slot).time_ms, *slot)));
+        found
     }
 
     #[inline]
@@ -192,7 +215,9 @@ impl OutcomeRecords {
                 slot
             }
         };
-        self.add_to_index(record.id, slot);
+        if record.is_indexed() {
+            self.add_to_index(record.id, slot);
+        }
         if let (Some(index), true) = (&mut self.index, record.has_state(ReservationState::Held)) {
             index.add(&self.rows, slot, ReservationState::Held);
         }
@@ -232,8 +257,8 @@ impl OutcomeRecords {
         let hash_key = self.hashes.hash_key();
         let job = move || {
             let is_indexed = |row: &OutcomeRecord| {
-                !(row.has_state(ReservationState::None)
-                    || fault::is_on(Mutant::IdsNotInSnapshot) && row.user_units() == 0)
+                let is_lost = fault::is_on(Mutant::IdsNotInSnapshot) && row.user_units() == 0;
+                !row.has_state(ReservationState::None) && row.is_indexed() && !is_lost
             };
             let slots = (0..).zip(rows.iter()).filter(|(_, row)| is_indexed(row));
             let slots = slots.map(|(slot, row)| {
@@ -250,7 +275,9 @@ impl OutcomeRecords {
                         let hash_part = position_hash(hash);
                         let is_same = |entry: &RecordSlot| {
                             let (row, other) = (rows.get(slot), rows.get(entry.slot));
-                            other.id == row.id && other.is_buyer_total() == row.is_buyer_total()
+                            other.id == row.id
+                                && other.is_buyer_total() == row.is_buyer_total()
+                                && !(row.is_purchase() || other.is_purchase())
                         };
                         match ids.find(hash, |entry| entry.hash_part == hash_part, is_same) {
                             Some(_) => are_unique = false,
@@ -306,8 +333,10 @@ impl OutcomeRecords {
     pub(super) fn free(&mut self, slot: u32) -> OutcomeRecord {
         let record = *self.get(slot);
         self.tombstones -= u32::from(record.counts_as_tombstone());
-        let removed = self.ids.remove(self.hash(record.id), |entry| entry.slot == slot);
-        assert!(removed.is_some(), "a record is missing in the id table");
+        if record.is_indexed() {
+            let removed = self.ids.remove(self.hash(record.id), |entry| entry.slot == slot);
+            assert!(removed.is_some(), "a record is missing in the id table");
+        }
         *self.rows.get_mut(slot) = OutcomeRecord::free_row(self.list_heads.free);
         self.texts.remove(slot);
         self.list_heads.free = slot;

@@ -17,6 +17,7 @@ use sluice_protocol::sale::SaleSettings;
 use crate::fault::{self, Mutant};
 use crate::grace::GracePeriod;
 use crate::product_holds::ProductHolds;
+use crate::product_returns::ProductReturns;
 use crate::record_list::RecordList;
 use crate::record_row::OutcomeRecord;
 use crate::tiers::ProductTiers;
@@ -27,6 +28,7 @@ const NO_LATE_CONFIRMS: u8 = 2;
 const HAS_HOLD_AGE: u8 = 4;
 const POSTDATES_NAMES: u8 = 8;
 const HAS_IMPORTED_BUYERS: u8 = 16;
+const HAS_RETURNS: u8 = 128;
 
 /// What only some products have. An image has it in the appendix of their section.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -97,6 +99,9 @@ pub(super) struct LedgerProduct {
     pub(super) tiers: ProductTiers,
     #[rkyv(with = Skip)]
     pub(super) extras: Option<Box<ProductExtras>>,
+    /// An image has it in a section of its own.
+    #[rkyv(with = Skip)]
+    pub(super) stored_returns: Option<Box<ProductReturns>>,
 }
 
 /// The layout of [`FoldedSales`] in an image.
@@ -207,6 +212,25 @@ impl LedgerProduct {
         self.folded.units - self.extras.as_ref().map_or(0, |extras| extras.returned_folded)
     }
 
+    /// Those of them whose orders have no purchase record.
+    pub(super) fn unverifiable_units(&self) -> u64 {
+        self.folded_sold() - self.returns().recorded_sold
+    }
+
+    /// Whether it has ever sold an order of which the ledger has no record any more.
+    pub(super) fn has_forgotten_orders(&self) -> bool {
+        self.folded.units > self.returns().recorded_units
+    }
+
+    pub(super) fn returns(&self) -> ProductReturns {
+        self.stored_returns.as_deref().copied().unwrap_or_default()
+    }
+
+    pub(super) fn returns_mut(&mut self) -> &mut ProductReturns {
+        self.flags |= HAS_RETURNS;
+        self.stored_returns.get_or_insert_default()
+    }
+
     /// Whether any unit is held or was ever sold, also in another system.
     pub(super) fn has_buyers(&self) -> bool {
         self.held > 0 || self.ever_sold() > 0 || self.flags & HAS_IMPORTED_BUYERS != 0
@@ -280,8 +304,9 @@ impl LedgerProduct {
 
     pub(super) fn has_valid_flags(&self) -> bool {
         let hold_age = if self.hold_age_setting_ms == 0 { 0 } else { HAS_HOLD_AGE };
+        let returns = if self.stored_returns.is_some() { HAS_RETURNS } else { 0 };
         self.flags & !(UNLIMITED | NO_LATE_CONFIRMS | POSTDATES_NAMES | HAS_IMPORTED_BUYERS)
-            == hold_age
+            == hold_age | returns
     }
 
     /// Whether a user of this tier can take this many units at this ledger time.
@@ -301,6 +326,11 @@ impl LedgerProduct {
     /// Whether the product, its sale or one of its tiers has a per-user limit.
     pub(super) fn is_limited_per_user(&self) -> bool {
         self.per_user_limit != 0 || self.is_sale_limited || self.tiers.has_limit()
+    }
+
+    /// Whether the units of a folded reservation go into the buyer total of its user.
+    pub(super) fn keeps_buyers(&self) -> bool {
+        !self.retired && self.is_limited_per_user() && !fault::is_on(Mutant::FoldReleasesLimit)
     }
 
     /// The opening and closing time for users without a tier. The product is open while both its

@@ -29,6 +29,8 @@ pub(super) struct ProductTable {
     slots_by_id: BTreeMap<u64, u32>,
     /// For each name, the slot of the newest product that has it.
     slots_by_name: BTreeMap<Box<[u8]>, u32>,
+    /// For each product that has taken a name over, the slot of the one that had it before.
+    predecessors: BTreeMap<u32, u32>,
     /// Slots of the products whose state may have changed since the last call of `drain_changed`.
     /// Each occurs once.
     changed: Vec<u32>,
@@ -43,6 +45,7 @@ impl ProductTable {
             hashes: HashMemo::new(hash_key),
             slots_by_id: BTreeMap::new(),
             slots_by_name: BTreeMap::new(),
+            predecessors: BTreeMap::new(),
             changed: Vec::new(),
             is_changed: Vec::new(),
         }
@@ -57,7 +60,9 @@ impl ProductTable {
         let tree_bytes = self.slots_by_id.len() * size_of::<(u64, u32)>();
         let extras = self.rows.iter().filter_map(|product| product.extras.as_deref());
         let extra_bytes: usize = extras.map(|it| 2 * (size_of_val(it) + it.name.len())).sum();
-        self.rows.memory_bytes() + self.ids.memory_bytes() + (tree_bytes + extra_bytes) as u64
+        let returns = self.rows.iter().filter_map(|product| product.stored_returns.as_deref());
+        let boxed_bytes = extra_bytes + returns.map(size_of_val).sum::<usize>();
+        self.rows.memory_bytes() + self.ids.memory_bytes() + (tree_bytes + boxed_bytes) as u64
     }
 
     /// The most cache lines that a lookup reads: see [`ShardedTable::longest_search`].
@@ -82,6 +87,12 @@ impl ProductTable {
         self.slots_by_name.get(name).copied()
     }
 
+    /// The retired products that had the name of this one, the newest first.
+    pub(super) fn predecessors(&self, slot: u32) -> impl Iterator<Item = &LedgerProduct> {
+        let slots = std::iter::successors(Some(slot), |it| self.predecessors.get(it).copied());
+        slots.skip(1).map(|slot| self.get(slot))
+    }
+
     #[inline]
     pub(super) fn get(&self, slot: u32) -> &LedgerProduct {
         self.rows.get(slot)
@@ -98,7 +109,8 @@ impl ProductTable {
     pub(super) fn insert(&mut self, product: LedgerProduct) -> u32 {
         let id = product.id;
         if !product.name().is_empty() {
-            self.slots_by_name.insert(product.name().into(), self.rows.len());
+            let earlier = self.slots_by_name.insert(product.name().into(), self.rows.len());
+            self.predecessors.extend(earlier.map(|earlier| (self.rows.len(), earlier)));
         }
         let slot = self.rows.push(product);
         self.ids.insert(self.ids.hash(id), KeySlot { key: id, slot });

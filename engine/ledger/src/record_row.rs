@@ -1,4 +1,5 @@
-//! One row of the record table: an id with its outcome, or the folded units of one buyer.
+//! One row of the record table: an id with its outcome, the folded units of one buyer, or a line
+//! of a purchase record.
 //!
 //! Deliberately not here: the table and its lists (`outcome_records`).
 
@@ -16,6 +17,16 @@ const USE_MASK: u8 = IS_ANCHOR - 1;
 
 /// The bit in the detail of a return whose request has named no lines.
 const IS_WHOLE_RETURN: u32 = 4;
+
+/// What a line of a purchase record knows besides its user, its product and its units.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct PurchaseLine {
+    /// Only the first line of an order is in the id table. The others follow it in its list.
+    pub(super) is_first: bool,
+    pub(super) is_drawn: bool,
+    /// Whether its sold units are in the buyer total of its user.
+    pub(super) is_in_total: bool,
+}
 
 /// What an id was used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,10 +46,12 @@ pub(super) enum IdUse {
     Count = 5,
     /// A line of a return.
     Return = 6,
+    /// The row has no id. It is a line of a folded order: see `purchases`.
+    Purchase = 7,
 }
 
 impl IdUse {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::None,
         Self::Reserve,
         Self::Restock,
@@ -46,6 +59,7 @@ impl IdUse {
         Self::BuyerTotal,
         Self::Count,
         Self::Return,
+        Self::Purchase,
     ];
 
     /// The fewest units that a request of this kind may name.
@@ -86,18 +100,20 @@ pub(super) struct OutcomeRecord {
     /// The product's slot: the number of its row in the table of products. [`NO_ROW`] for refusals,
     /// tombstones and free rows.
     pub(super) product: u32,
-    /// For a buyer total, those of its units that have come back.
+    /// For a buyer total, those of its units that no unverified return may take: they have come
+    /// back already, or have a purchase record.
     pub(super) quantity: u32,
     /// An anchor is in no list, and stores the slot of its head here.
     pub(super) next: u32,
     /// A hold with its own deadline is in no list, and stores [`NO_ROW`] minus its length here.
     pub(super) prev: u32,
     /// For a cancellation, its reason code, which the shop defines. For a hold, how many of its
-    /// units were set aside for its tier. For a sale, how many have come back. For a return, the
-    /// detail of its event. For a buyer total, its imported units. Otherwise 0.
+    /// units were set aside for its tier. For a sale or a purchase, how many have come back. For a
+    /// return, the detail of its event. For a buyer total, its imported units. Otherwise 0.
     detail: u32,
     state: u8,
-    /// For a refusal, its status. For a reservation, the tier of its ticket. Otherwise 0.
+    /// For a refusal, its status. For a reservation, the tier of its ticket. For a purchase, the
+    /// bits of its [`PurchaseLine`]. Otherwise 0.
     code: u8,
     kind: u8,
     /// 1 if the hold cannot be confirmed after its expiry, or if a refusal is pinned.
@@ -239,7 +255,8 @@ impl OutcomeRecord {
     }
 
     pub(super) fn add_returned(&mut self, units: u32) {
-        assert!(units <= self.sold_units(), "no more comes back than was sold");
+        let sold = if self.is_purchase() { self.purchased_units() } else { self.sold_units() };
+        assert!(units <= sold, "no more comes back than was sold");
         self.detail += units;
     }
 
@@ -301,6 +318,65 @@ impl OutcomeRecord {
     #[inline]
     pub(super) fn is_buyer_total(&self) -> bool {
         self.kind == IdUse::BuyerTotal as u8
+    }
+
+    /// Whether this is the outcome of an id.
+    #[inline]
+    pub(super) fn has_id(&self) -> bool {
+        !self.has_state(ReservationState::None) && !self.is_buyer_total() && !self.is_purchase()
+    }
+
+    /// The key of the purchases of an order. It differs from the id, so that a net thread does not
+    /// take a folded order for a known one.
+    pub(super) fn purchase_key(order: u128) -> u128 {
+        !order
+    }
+
+    /// What remains of this confirmed line of an order.
+    pub(super) fn to_purchase(self, order: u128, line: PurchaseLine) -> Self {
+        let Self { user, time_ms, product, quantity, detail, .. } = self;
+        let PurchaseLine { is_first, is_drawn, is_in_total } = line;
+        Self {
+            id: Self::purchase_key(order),
+            user,
+            time_ms,
+            product,
+            quantity,
+            detail,
+            state: ReservationState::Applied as u8,
+            code: u8::from(is_first) | u8::from(is_drawn) << 1 | u8::from(is_in_total) << 2,
+            kind: IdUse::Purchase as u8,
+            ..Self::default()
+        }
+    }
+
+    #[inline]
+    pub(super) fn is_purchase(&self) -> bool {
+        self.kind == IdUse::Purchase as u8
+    }
+
+    /// The bits of a purchase.
+    pub(super) fn purchase_line(&self) -> PurchaseLine {
+        let [is_first, is_drawn, is_in_total] = [1, 2, 4].map(|bit| self.code & bit != 0);
+        PurchaseLine { is_first, is_drawn, is_in_total }
+    }
+
+    /// The units of a purchase that have not come back.
+    pub(super) fn purchased_units(&self) -> u32 {
+        self.quantity - self.detail
+    }
+
+    /// Whether a loaded purchase has only the fields of one.
+    pub(super) fn is_valid_purchase(&self) -> bool {
+        let rebuilt = self.to_purchase(Self::purchase_key(self.id), self.purchase_line());
+        *self == Self { next: self.next, prev: self.prev, ..rebuilt }
+            && self.quantity >= self.detail.max(1)
+    }
+
+    /// Whether the id table has an entry for this row, which is not free.
+    #[inline]
+    pub(super) fn is_indexed(&self) -> bool {
+        !self.is_purchase() || self.purchase_line().is_first
     }
 
     /// The units of a buyer total that were bought in another system.

@@ -4,7 +4,8 @@
 //!   retention time. The oldest refusal is evicted earlier if there are too many, unless pinned.
 //! - A confirmed reservation is *folded* into the sums of its product after the retention time, if
 //!   no consumer group needs its events. If the product or its sale has a per-user limit, the units
-//!   of the reservation are added to the user's *buyer total*.
+//!   of the reservation are added to the user's *buyer total*. A purchase record remains for the
+//!   return period: see `purchases`.
 //! - Buyer totals, restocks, write-offs and returns stay until their product is retired.
 //!
 //! During a grace period, no record reaches the end of its retention time, because clients retry
@@ -14,13 +15,12 @@
 
 use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::limits::{RECORDS_MAX, RETENTION_MS_MAX};
-use sluice_protocol::{Answer, RefusedField, ReservationId};
+use sluice_protocol::{Answer, RefusedField, ReservationId, ReservationState};
 
 use super::Ledger;
 use crate::command::ArchivedRaiseLimitsCommand;
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
-use crate::fault::{self, Mutant};
 use crate::formats::Formats;
 use crate::outcome_records::ListHeads;
 use crate::prefetch_batch::PREFETCH_BATCH;
@@ -34,6 +34,7 @@ impl Ledger {
     pub fn has_due_records(&self) -> bool {
         let lists = &self.records.list_heads;
         lists.retired_totals.len > 0
+            || self.has_due_purchases()
             || (self.bans.sweep.is_running() && !self.is_paused())
             || self.is_first_due(lists.ended, u64::MAX)
             || self.is_first_due(lists.refused, u64::MAX)
@@ -69,6 +70,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             let total = self.ledger.records.pop(|lists| &mut lists.retired_totals);
             self.release_user_units(total.user, total.product, total.user_units());
         }
+        self.ledger.forget_old_purchases();
     }
 
     /// Stores a refusal. Evicts the oldest one if there are too many.
@@ -132,8 +134,13 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             }
             let record = *self.ledger.records.get(remaining.head);
             self.report_forgotten(&record);
+            let is_sale = record.has_state(ReservationState::Confirmed);
+            let purchase = if is_sale { self.purchase_of(remaining.head) } else { None };
             self.ledger.records.pop(&list);
             on_forgotten(self, &record);
+            if let Some(purchase) = purchase {
+                self.ledger.keep_purchase(purchase);
+            }
         }
     }
 
@@ -164,10 +171,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         } else {
             self.ledger.sales_history.is_dated = false;
         }
-        if product.retired
-            || !product.is_limited_per_user()
-            || fault::is_on(Mutant::FoldReleasesLimit)
-        {
+        if !product.keeps_buyers() {
             product.has_forgotten_buyers = true;
             return self.release_user_units(sale.user, sale.product, sale.user_units());
         }

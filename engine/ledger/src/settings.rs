@@ -73,7 +73,7 @@ pub struct LedgerSettings {
     /// The largest number of records: reservations, restocks, write-offs, tombstones and buyer
     /// totals. If there are this many, a request that needs a new one is answered with `Full`.
     /// Refusals count only if a cancel or a resolve has pinned them. The ledger also stores at
-    /// most this many bans.
+    /// most this many bans. Purchase records use the space that remains.
     pub records_max: u32,
     /// How long the outcome of an id is remembered, in ledger milliseconds. The time starts when a
     /// reservation is confirmed, cancelled, expired or refused, or when the id becomes a tombstone.
@@ -91,6 +91,12 @@ impl LedgerSettings {
     /// The largest number of refusals that are not pinned. A further one evicts the oldest.
     pub fn refusals_max(&self) -> u32 {
         self.records_max.div_ceil(2).max(1)
+    }
+
+    /// The largest number of rows. Purchase records give way to other records only at the end of
+    /// an entry, so for a moment both can have `records_max`.
+    pub fn rows_max(&self) -> u32 {
+        self.records_max.saturating_mul(2).saturating_add(self.refusals_max())
     }
 
     /// How far the time in a new id may be ahead of ledger time, in milliseconds. When the ledger

@@ -5,6 +5,7 @@
 //!
 //! Deliberately not here: the changes of a reservation (`reservation`).
 
+use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationState, Status};
 
@@ -96,6 +97,16 @@ impl Ledger {
                 record.sequence,
                 record.time_ms,
             ),
+            state @ ReservationState::Confirmed => {
+                let (returned, still_sold) = self.returned_and_sold(record);
+                Answer::already(self.position(), state, record.sequence, 0)
+                    .with_order_returns(returned, still_sold)
+            }
+            state @ ReservationState::Applied if record.kind() == IdUse::Return => {
+                let units = ReturnedUnits::from_detail(record.return_detail());
+                Answer::already(self.position(), state, record.sequence, 0)
+                    .with_unverified(units.is_unverified)
+            }
             state => Answer::already(self.position(), state, record.sequence, 0)
                 .with_final_expiry(self.forbids_late_confirm(record)),
         }

@@ -134,6 +134,10 @@ pub struct LedgerTotals {
     pub tombstones: u64,
     /// The number of remembered refusals that are not pinned.
     pub refusals: u64,
+    /// The number of lines in purchase records.
+    pub purchases: u64,
+    /// Those that this process has forgotten before the end of their return period.
+    pub purchases_forgotten_early: u64,
     /// The number of sales.
     pub sales: u64,
     /// The number of stored bans.
@@ -265,7 +269,11 @@ impl Ledger {
         let record = self.records.get(slot);
         let (state, view) = self.state_and_view(record);
         let is_final = state == ReservationState::Expired && self.forbids_late_confirm(record);
-        let found = Answer::reservation_found(self.position(), state).with_final_expiry(is_final);
+        let mut found =
+            Answer::reservation_found(self.position(), state).with_final_expiry(is_final);
+        if state == ReservationState::Refused {
+            found = found.with_refusal(record.refusal_status());
+        }
         match state.took_nothing() {
             true => (self.horizon.add_to_answer(found, record.id), Some(view)).into(),
             false => (found.with_returned(record.returned_units().into()), Some(view)).into(),
@@ -405,6 +413,8 @@ impl Ledger {
             records,
             tombstones: self.records.tombstones().into(),
             refusals: self.records.list_heads.refused.len.into(),
+            purchases: self.records.purchases.into(),
+            purchases_forgotten_early: self.purchases.forgotten_early,
             sales: self.sales.len() as u64,
             bans: self.bans.rows.len().into(),
             memory: LedgerMemory {
@@ -452,8 +462,6 @@ impl Ledger {
 
     /// Each id that has an outcome.
     pub fn known_ids(&self) -> impl Iterator<Item = ReservationId> + Send {
-        let has_id =
-            |row: &&OutcomeRecord| !row.has_state(ReservationState::None) && !row.is_buyer_total();
-        self.records.rows.iter().filter(has_id).map(|record| ReservationId(record.id))
+        self.records.rows.iter().filter(|row| row.has_id()).map(|record| ReservationId(record.id))
     }
 }

@@ -57,3 +57,57 @@ fn an_order_shows_its_items_and_what_has_come_back() {
         shop.expect(&format!("sluice {command}"), 2, "usage");
     }
 }
+
+#[test]
+fn a_refusal_names_the_product_that_has_caused_it() {
+    let shop = TestShop::start();
+    shop.run(
+        "sluice product put HALL --stock 2; sluice product put PAD --stock 9 --per-user-limit 1
+        sluice product put ADULT --stock 9; sluice product put CHILD --stock 9
+        sluice product put HOT --stock 9 --hold 2m
+        sluice product draw ADULT HALL; sluice product draw CHILD PAD HALL",
+    );
+    let refused = shop.expect("sluice basket ADULT=2 CHILD --user ada", 1, "insufficient");
+    for item in refused["failed_items"].as_array().unwrap() {
+        assert_eq!(item["drawn_product"], "HALL", "{refused}");
+    }
+    for (command, outcome, drawn) in [
+        ("reserve ADULT --quantity 3", "insufficient", "HALL"),
+        ("reserve ADULT --quantity 3 --id A-1", "insufficient", "HALL"),
+        ("basket CHILD=2", "limit_reached", "PAD"),
+    ] {
+        let refused = shop.expect(&format!("sluice {command} --user ada"), 1, outcome);
+        assert_eq!(refused["drawn_product"], drawn, "{refused}");
+    }
+    let twice = shop.expect("sluice basket HALL=2 HALL --user ada", 1, "insufficient");
+    assert!(twice["detail"].as_str().unwrap().contains("together"), "{twice}");
+    let too_long = shop.expect("sluice basket ADULT HOT --user ada --hold 10m", 1, "invalid");
+    assert_eq!(too_long["failed_items"][0]["product"], "HOT");
+}
+
+#[test]
+fn a_cart_takes_an_item_with_a_shorter_hold() {
+    let shop = TestShop::start();
+    shop.run(
+        "sluice product put TEE --stock 9 --hold 15m; sluice product put HOT --stock 9 --hold 2m",
+    );
+    shop.run("sluice basket TEE --user ada --id A-1");
+    let changed =
+        shop.expect("sluice change A-1 TEE HOT --user ada --order-version 2", 0, "reserved");
+    let left_ms =
+        changed["deadline_ms"].as_u64().unwrap() - changed["ledger_time_ms"].as_u64().unwrap();
+    assert_eq!(left_ms, 120_000);
+}
+
+#[test]
+fn a_refused_id_shows_its_cause() {
+    let shop = TestShop::start();
+    shop.run("sluice product put TEE --stock 9 --per-user-limit 1");
+    shop.expect("sluice reserve TEE --quantity 2 --user ada --id A-1", 1, "limit_reached");
+    shop.expect("sluice return B-1 --id R-1", 1, "unknown_reservation");
+    for (id, cause) in [("A-1", "limit_reached"), ("R-1", "unknown_reservation")] {
+        assert_eq!(shop.expect(&format!("sluice show {id}"), 0, "reservation")["refusal"], cause);
+        let text = shop.run(&format!("sluice show {id}"));
+        assert!(text.contains(cause) && !text.contains("reason"), "{text}");
+    }
+}

@@ -34,6 +34,7 @@ mod input_values;
 mod line_verify;
 mod lines;
 mod names;
+mod old_returns;
 mod order_store;
 mod postgres_standby;
 mod python_client;

@@ -28,20 +28,25 @@ pub struct TestShop {
 
 impl TestShop {
     pub fn start() -> Self {
+        Self::start_with(&[])
+    }
+
+    /// Only the first start has these flags.
+    pub fn start_with(flags: &[&str]) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        Self { server: start_server(dir.path()), dir }
+        Self { server: start_server(dir.path(), flags), dir }
     }
 
     /// Stops the server, so that it writes a snapshot, and starts it again.
     pub fn restart(self) -> Self {
         assert_eq!(self.server.stop(Signal::TERM), 0);
-        Self { server: start_server(self.dir.path()), dir: self.dir }
+        Self { server: start_server(self.dir.path(), &[]), dir: self.dir }
     }
 
     /// Kills the server and starts it again, so that it must replay its log.
     pub fn kill_and_restart(self) -> Self {
         drop(self.server);
-        Self { server: start_server(self.dir.path()), dir: self.dir }
+        Self { server: start_server(self.dir.path(), &[]), dir: self.dir }
     }
 
     /// Runs a script that stops at its first failure.
@@ -91,12 +96,12 @@ impl TestShop {
     }
 }
 
-fn start_server(dir: &Path) -> ServingProcess {
+fn start_server(dir: &Path, flags: &[&str]) -> ServingProcess {
     let log = fs::File::options().create(true).append(true).open(dir.join("server.log")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_sluice"));
     command.args(["serve", "--data", "data", "--disk-free-min", "0"]).args(FREE_PORTS);
     // A test searches the log for secrets, so it contains all messages.
-    command.args(["--log-filter", "trace"]);
+    command.args(["--log-filter", "trace"]).args(flags);
     command.current_dir(dir).stdout(Stdio::piped()).stderr(log);
     ServingProcess::wait_until_ready(command.spawn().unwrap())
 }

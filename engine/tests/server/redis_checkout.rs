@@ -78,3 +78,25 @@ fn a_pipeline_takes_the_units_that_its_earlier_commands_have_freed() {
         assert_eq!(client.receive().unwrap().status(), status, "{line}");
     }
 }
+
+#[test]
+fn answers_say_what_has_come_back_and_which_draw_refuses() {
+    let (_server, mut client) = start_with_stock(2);
+    run_script(
+        &mut client,
+        r#"SLUICE.PRODUCT ADULT PUT 9 -> done
+        SLUICE.PRODUCT ADULT SETDRAWS ITEM 7 1 -> done
+        SLUICE.RESERVE ADULT A-0 ada 3 -> insufficient drawn_product=7
+        SLUICE.ORDER B-0 RESERVE ada ITEM ADULT 3 -> insufficient drawn_product=7
+        SLUICE.RESERVE 7 A-1 ada 2 -> reserved
+        SLUICE.CONFIRM 7 A-1 -> confirmed
+        SLUICE.ORDER A-1 RETURN R-1 ITEM 7 1 -> done
+        SLUICE.CONFIRM 7 A-1 -> confirmed repeated=1 returned=1 returnable=1
+        SLUICE.RESERVE 7 A-1 ada 2 -> confirmed returned=1
+        SLUICE.RESOLVE 7 A-1 -> confirmed returned=1
+        SLUICE.ORDER NEVER RETURN R-2 -> unknown_reservation
+        SLUICE.SHOW 7 R-2 -> refused refusal=unknown_reservation
+        SLUICE.PRODUCT 7 SETRETURNS PERIOD_MS 45d ALLOW_UNVERIFIED 0 -> done
+        SLUICE.PRODUCT 7 RETURNS -> done period_ms=3888000000 allow_unverified=0 verifiable=1"#,
+    );
+}

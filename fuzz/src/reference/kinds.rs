@@ -197,8 +197,17 @@ pub const KINDS_OF_VERSION_2: [KindRow; 52] = [
     row(0xe5, 80, (0, 1024), REPLY_BODY_MAX, &[]),
 ];
 
+/// The kinds that version 3 adds.
+pub const KINDS_OF_VERSION_3: [KindRow; 4] = [
+    row(0x70, 24, (1, 1024), REQUEST_BODY_MAX, &[(17, 24)]),
+    row(0xf0, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0x71, 8, (1, 1024), REQUEST_BODY_MAX, &[]),
+    row(0xf1, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+];
+
 /// Returns the specification of a kind in a version of the protocol.
 pub fn kind(number: u8, version: u8) -> Option<KindRow> {
-    let later = KINDS_OF_VERSION_2.into_iter().filter(|_| version == 2);
-    KINDS.into_iter().chain(later).find(|row| row.kind == number)
+    let second = KINDS_OF_VERSION_2.into_iter().filter(|_| version >= 2);
+    let third = KINDS_OF_VERSION_3.into_iter().filter(|_| version >= 3);
+    KINDS.into_iter().chain(second).chain(third).find(|row| row.kind == number)
 }

@@ -87,6 +87,7 @@ sources! { received, answer;
     returnable: u64 = answer.numbers()[0];
     returned: u64 = answer.numbers()[1];
     folded: bool = answer.numbers()[2] != 0;
+    unverified: () = answer.is_unverified().then_some(())?;
     free: u64 = answer.free();
     held: u64 = if answer.status()? == Status::InUse { answer.numbers()[0] } else { answer.held() };
     earliest_return_ms: u64 = answer.earliest_return_ms();

@@ -55,8 +55,8 @@ outcomes! {
     /// The result of a return.
     #[must_use = "only Done and Repeated mean that the units have come back"]
     ReturnOutcome {
-        /// The units have come back. If the order is `folded`, the ledger could not check them
-        /// against its items.
+        /// The units have come back. If `folded` is true, the return is *unverified*: the ledger
+        /// had no record of the order, and could not check its items.
         Done { id: ReservationId, sequence: u64, returned: u64, folded: bool, at: LedgerPosition }
             = (Done, _) => success(Is::Done).repeated(false);
         /// An earlier request with this id has taken the units back.
@@ -64,7 +64,10 @@ outcomes! {
             = (Already, State::Applied) => success(Is::Done).repeated(true);
         /// The order has only `returnable` sold units that have not come back.
         NotSold { returnable: u64, at: LedgerPosition } = (WrongPhase, _) => refusal(Is::NotSold);
-        /// The ledger may have folded the order. Nothing was done: send the same id again, with
+        /// The ledger has no record of the order, and a product forbids unverified returns. Nothing
+        /// was done, and the id is still unused.
+        Unverifiable { at: LedgerPosition } = (Gap, _) if unverified => refusal(Is::Unverifiable);
+        /// The ledger may have forgotten the order. Nothing was done: send the same id again, with
         /// the user and the items.
         Folded { at: LedgerPosition } = (Gap, _) => refusal(Is::Folded);
         /// There is no such order, or it belongs to another user.
@@ -74,8 +77,11 @@ outcomes! {
         /// The product is sealed, so its units can only be written off. Use a new id for this.
         Sealed { at: LedgerPosition } = (Sealed, _) => refusal(Is::Sealed)
             .detail("The product is sealed. Return its units as a write-off, with a new id.");
-        /// The product is retired, and can never change again.
-        Retired { at: LedgerPosition } = (Retired, _) => refusal(Is::Retired);
+        /// The product that the order has bought is retired. Its name may have a new product.
+        Retired { at: LedgerPosition } = (Retired, _) => refusal(Is::Retired).detail(
+            "The product of this order is retired, so its units cannot come back. If a new product \
+            sells the same goods, restock that one."
+        );
         /// The product does not exist.
         UnknownProduct { at: LedgerPosition } = (UnknownProduct, _) => refusal(Is::UnknownProduct);
         /// An earlier request with this id was refused. This is final, so use a new id.

@@ -140,7 +140,8 @@ outcomes! {
     /// The outcome of a confirm request.
     #[must_use = "only Confirmed means that the units are sold"]
     ConfirmOutcome {
-        /// The units are sold. This is final.
+        /// The order was sold. This is final. If it is `repeated`, a return may have taken units
+        /// back since: see [`OutcomeDetails`](super::OutcomeDetails).
         Confirmed { sequence: u64, repeated: bool, at: LedgerPosition }
             = (Confirmed, _) | (Already, State::Confirmed) => success(Is::Confirmed);
         /// The hold had expired, and a late confirm was not possible. This is final.

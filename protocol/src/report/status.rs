@@ -91,6 +91,8 @@ statuses! {
     NotSold: Decided,
     /// The order may be too old to be remembered. Send the return with its user and its items.
     Folded: Decided,
+    /// The ledger has no record of the order, and a product forbids unverified returns.
+    Unverifiable: Decided,
     /// A product cannot both draw and be drawn on, and cannot draw on one product twice.
     Nested: Decided,
     /// The product does not exist.

@@ -1,11 +1,14 @@
-//! Details that an answer has beside its status: whether its state is final, the stock that a put
-//! has not set, and why the server is busy.
+//! Details that an answer has beside its status: whether its state is final, what has come back
+//! of an order, what has caused a refusal, the stock that a put has not set, and why the server is
+//! busy.
 //!
 //! An older server sends zeros in their place. So zero never promises anything.
 
 use zerocopy::little_endian::U64;
 
-use super::{Answer, FLAG_FAILED_LINE, FLAG_FINAL_EXPIRY, ReservationState, Status};
+use super::{
+    Answer, FLAG_FAILED_LINE, FLAG_FINAL_EXPIRY, FLAG_UNVERIFIED, ReservationState, Status,
+};
 
 /// The bits of the number `c` in the answer to a put.
 const PRODUCT_EXISTED: u64 = 1;
@@ -67,6 +70,57 @@ impl Answer {
     /// Whether this is the result of [`Answer::for_failed_line`].
     pub fn is_failed_line(&self) -> bool {
         self.flags[0] & FLAG_FAILED_LINE != 0
+    }
+
+    /// Adds whether a return was, or would be, unverified.
+    #[must_use]
+    pub fn with_unverified(mut self, is_unverified: bool) -> Self {
+        self.flags[0] |= if is_unverified { FLAG_UNVERIFIED } else { 0 };
+        self
+    }
+
+    /// Whether this answers a return whose order has no record in the ledger.
+    pub fn is_unverified(&self) -> bool {
+        self.flags[0] & FLAG_UNVERIFIED != 0
+    }
+
+    /// Adds to `Already` with the state `Confirmed` how many ordered units have come back, and how
+    /// many are still sold. It adds nothing if none has come back.
+    #[must_use]
+    pub fn with_order_returns(mut self, returned: u64, still_sold: u64) -> Self {
+        if returned > 0 {
+            self.c = U64::new(returned);
+            self = self.with_aux(still_sold.try_into().unwrap_or(u32::MAX));
+        }
+        self
+    }
+
+    /// The numbers of [`Answer::with_order_returns`]. `None` if no unit has come back.
+    pub fn order_returns(&self) -> Option<(u64, u64)> {
+        let is_sale =
+            self.status() == Some(Status::Already) && self.state() == ReservationState::Confirmed;
+        (is_sale && self.c.get() > 0).then(|| (self.c.get(), self.aux().into()))
+    }
+
+    /// Adds to a refusal which product lacks the units or has the limit: 0 for the ordered one, or
+    /// the position from 1 of one on which it draws.
+    #[must_use]
+    pub fn with_refusing_draw(self, position: usize) -> Self {
+        self.with_aux(position as u32)
+    }
+
+    /// The position from 1 among the draws of the ordered product, if this is the result of
+    /// [`Answer::with_refusing_draw`] for a draw.
+    pub fn refusing_draw(&self) -> Option<usize> {
+        use Status::{Insufficient, LimitReached, SoldOut};
+        let has_draw = matches!(self.status(), Some(Insufficient | LimitReached | SoldOut));
+        (has_draw && self.aux() != 0).then(|| self.aux() as usize)
+    }
+
+    /// Adds the status of the refusal to the answer beside a refused id.
+    #[must_use]
+    pub fn with_refusal(self, status: Status) -> Self {
+        self.with_aux(status as u32)
     }
 
     /// Adds the present stock to the answer to a put that has named the stock of an existing

@@ -15,3 +15,4 @@ mod reference;
 mod texts;
 mod tickets;
 mod version_2;
+mod version_3;

@@ -14,8 +14,8 @@ use sluice_protocol::report::ReportStatus;
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use super::reserve::{HoldValue, two_notes};
 use super::values::{
-    FlagValue, IdValue, InputValue, ListValue, NoteBase64Value, NoteValue, ProductValue,
-    QuantityValue, TicketValue, TraceValue, UserValue, VersionValue,
+    FlagValue, IdValue, InputValue, ListValue, NoteBase64Value, NoteValue, PeriodValue,
+    ProductValue, QuantityValue, TicketValue, TraceValue, UserValue, VersionValue,
 };
 
 type ItemsValue = ListValue<ItemInput, 1, BASKET_LINES_MAX>;
@@ -96,7 +96,7 @@ pub struct ReturnInput {
     order: IdValue,
     /// What comes back. Default: all units that are left.
     items: Option<ItemsValue>,
-    /// The buyer. An order that the ledger has folded needs this, and `items`.
+    /// The buyer. A return after the return period needs this, and `items`.
     user: Option<UserValue>,
     /// Whether the units leave the stock, instead of being sold again.
     write_off: Option<FlagValue>,
@@ -115,6 +115,24 @@ impl ReturnInput {
             .write_off(self.write_off.get() == Some(true))
             .keep_limit(self.keep_limit.get() == Some(true));
         self.user.iter().map(|user| &user.0).fold(request, Return::user)
+    }
+}
+
+/// The return terms that a product gets. The others do not change.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct ReturnTermsInput {
+    product: ProductValue,
+    /// How long after its confirm the return of an order is checked against it.
+    period_ms: Option<PeriodValue>,
+    /// Whether units can come back although their order is forgotten.
+    allow_unverified: Option<FlagValue>,
+}
+
+impl ReturnTermsInput {
+    pub(super) async fn set(&self, client: &Client) -> AdapterResult {
+        let period = self.period_ms.get().map(Duration::from_millis);
+        let outcome = client.set_return_terms(&self.product.0, period, self.allow_unverified.get());
+        Ok(outcome.await?.report().into())
     }
 }
 

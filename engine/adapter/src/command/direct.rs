@@ -5,7 +5,7 @@
 //! reserve is unmarked in all its attempts, so only the doubt must travel with it.
 
 use sluice_client::passed_on::{outcome, visit_order, visit_reserve};
-use sluice_client::{CancelOutcome, ConfirmOutcome, HoldOutcome, ReserveOutcome};
+use sluice_client::{CancelOutcome, ConfirmOutcome, Detailed};
 use sluice_protocol::basket::VersionItem;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::outcome::Outcome;
@@ -24,7 +24,7 @@ pub(crate) enum CommandProgress {
     Open,
     /// An attempt may have been executed, or may still be.
     InDoubt,
-    /// The command has an outcome, but its reply needs a read of the reservation.
+    /// The command has an outcome, but its reply needs a read.
     NeedsRead(Box<Report>),
     Answered(BatchReply),
 }
@@ -67,15 +67,16 @@ impl AdapterCommand {
             (Some(Status::Busy | Status::Full | Status::NotLeader), _) => return Open,
             (Some(Status::OutcomeUnknown) | None, _) => return InDoubt,
             (_, Self::Reserve(it)) => {
-                return match outcome(it.id(), answer) {
-                    Ok(ended @ ReserveOutcome::HoldEnded { outcome: HoldOutcome::Expired, .. }) => {
-                        NeedsRead(Box::new(ended.report()))
-                    }
-                    result => Answered(result.into()),
+                let reply = BatchReply::from(outcome(it.id(), answer));
+                return match reply.incomplete_report() {
+                    Some(report) => NeedsRead(report),
+                    None => Answered(reply),
                 };
             }
             (_, Self::Confirm(it)) => {
-                match outcome::<ConfirmOutcome>(it.id.0.id(), answer).map(|it| it.report()) {
+                match outcome::<Detailed<ConfirmOutcome>>(it.id.0.id(), answer)
+                    .map(|it| it.report())
+                {
                     Ok(it) if it.status == ReportStatus::Cancelled => return NeedsRead(it.into()),
                     result => result,
                 }

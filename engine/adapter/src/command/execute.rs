@@ -5,10 +5,8 @@ use futures_util::future::{join_all, join3};
 use sluice_access::AUDIT_TARGET;
 use sluice_access::accounts::Login;
 use sluice_access::role::{ALL_GROUPS, Account, Permission};
-use sluice_client::{Client, HoldOutcome, ReserveOutcome, TraceParent};
-use sluice_json::views::with_finality;
+use sluice_client::{Client, TraceParent, passed_on};
 use sluice_protocol::operation::Operation;
-use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus;
 
 use super::declaration::CommandBasis;
@@ -117,8 +115,8 @@ pub(super) async fn execute_all(
     // The futures for orders are in boxes, so that a shop with numbers does not move their bytes.
     let mut replies = if let [command] = commands {
         vec![match reserve_of(command, may_buy) {
-            Some(Plain(reserve)) => client.reserve_with(*reserve).await.into(),
-            Some(Named(order)) => Box::pin(client.reserve_order(order)).await.into(),
+            Some(Plain(reserve)) => passed_on::reserve(client, reserve).await.into(),
+            Some(Named(order)) => Box::pin(client.reserve_with_details(order)).await.into(),
             _ => BatchReply::Other(execute_with(context, client, account, command).await),
         }]
     } else {
@@ -134,10 +132,11 @@ pub(super) async fn execute_all(
         let ordered = async {
             match orders.is_empty() {
                 true => Vec::new(),
-                false => Box::pin(client.reserve_orders(&orders)).await,
+                false => Box::pin(passed_on::reserve_orders(client, &orders)).await,
             }
         };
-        let results = join3(client.reserve_many(&reserves), ordered, join_all(others)).await;
+        let results =
+            join3(passed_on::reserve_many(client, &reserves), ordered, join_all(others)).await;
         let (mut reserved, mut ordered, mut others) =
             (results.0.into_iter(), results.1.into_iter(), results.2.into_iter());
         let next_reply = |command| match reserve_of(command, may_buy) {
@@ -148,19 +147,17 @@ pub(super) async fn execute_all(
         let replies = commands.iter().map(next_reply);
         replies.map(|reply| reply.expect("each command has a reply")).collect()
     };
-    let mut expiries = Vec::new();
+    let mut reads = Vec::new();
     for (command, reply) in commands.iter().zip(&mut replies) {
-        if let (AdapterCommand::Reserve(input), &mut BatchReply::Reserve(outcome)) =
-            (command, &mut *reply)
-            && matches!(outcome, ReserveOutcome::HoldEnded { outcome: HoldOutcome::Expired, .. })
+        if let AdapterCommand::Reserve(input) = command
+            && let Some(report) = reply.incomplete_report()
         {
-            expiries.push(async move {
-                let report = with_finality(client, input.id(), outcome.report()).await;
-                *reply = BatchReply::Other(report.into());
+            reads.push(async move {
+                *reply = BatchReply::Other(input.complete(client, *report).await.into());
             });
         }
     }
-    join_all(expiries).await;
+    join_all(reads).await;
     replies
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use sluice_access::accounts::Login;
 use sluice_client::{Client, Error};
-use sluice_json::views::{with_cause, with_finality};
+use sluice_json::views::with_cause;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{Report, ReportStatus, StatusClass};
 
@@ -76,7 +76,7 @@ impl ForwardedBatch {
 
 async fn read_rest(client: &Client, command: &AdapterCommand, report: Report) -> BatchReply {
     let report = match command {
-        AdapterCommand::Reserve(input) => with_finality(client, input.id(), report).await,
+        AdapterCommand::Reserve(input) => input.complete(client, report).await,
         AdapterCommand::Confirm(input) => with_cause(client, input.id.0.id(), report).await,
         _ => report,
     };

@@ -3,15 +3,18 @@
 use std::fmt::Display;
 
 use serde::Serialize;
-use sluice_client::{Error, ReserveOutcome, Utc, last_server_time_ms};
+use sluice_client::passed_on::ReserveResult;
+use sluice_client::{Error, HoldOutcome, ReserveOutcome, Utc, last_server_time_ms};
 use sluice_json::port::{
     AvailableJson, BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson,
     ProductPageJson, SaleListJson, TakenEventsJson,
 };
 use sluice_json::views::{
-    DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, SaleJson,
+    DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, ReturnTermsJson,
+    SaleJson,
 };
 use sluice_protocol::operation::Operation;
+use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
 use sluice_protocol::{FrameKind, RefusedField};
 
@@ -34,6 +37,22 @@ pub enum BatchReply {
     Other(AdapterReply),
 }
 
+impl BatchReply {
+    /// The report of a reserve that is complete only after a read.
+    #[inline]
+    pub(super) fn incomplete_report(&self) -> Option<Box<Report>> {
+        match self {
+            Self::Reserve(
+                ended @ ReserveOutcome::HoldEnded { outcome: HoldOutcome::Expired, .. },
+            ) => Some(ended.report().into()),
+            Self::Other(reply) if reply.report.refusing_draw.is_some() => {
+                Some(reply.report.clone())
+            }
+            _ => None,
+        }
+    }
+}
+
 /// What a command has read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
@@ -47,6 +66,7 @@ pub(super) enum ReplyView {
     Reservations(ReservationPageJson),
     Items(OrderItemsJson),
     Draws(DrawListJson),
+    ReturnTerms(ReturnTermsJson),
     Bans(BanPageJson),
     Sale(SaleJson),
     Sales(SaleListJson),
@@ -154,11 +174,12 @@ impl From<Error> for AdapterReply {
     }
 }
 
-impl From<Result<ReserveOutcome, Error>> for BatchReply {
+impl From<ReserveResult> for BatchReply {
     #[inline]
-    fn from(result: Result<ReserveOutcome, Error>) -> Self {
+    fn from(result: ReserveResult) -> Self {
         match result {
-            Ok(outcome) => Self::Reserve(outcome),
+            Ok(found) if found.details.is_empty() => Self::Reserve(found.outcome),
+            Ok(found) => Self::Other(found.report().into()),
             Err(error) => Self::Other(AdapterReply::from(error).explain_full(Operation::Reserve)),
         }
     }

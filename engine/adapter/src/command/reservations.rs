@@ -65,16 +65,13 @@ pub struct CancelInput {
 
 pub(super) async fn confirm(client: &Client, input: &ConfirmInput) -> AdapterResult {
     let id = checked_id(client, &input.id, input.product.as_ref()).await?;
-    let report = match input.version.get() {
-        Some(version) => client.confirm_version(id, version).await?.report(),
-        None => client.confirm_order(id).await?.report(),
-    };
+    let report = client.confirm_with_details(id, input.version.get()).await?.report();
     Ok(with_cause(client, id.id(), report).await.into())
 }
 
 pub(super) async fn resolve(client: &Client, input: &ReservationInput) -> AdapterResult {
     let id = checked_id(client, &input.id, input.product.as_ref()).await?;
-    let report = client.resolve_order(id).await?.report();
+    let report = client.resolve_with_details(id).await?.report();
     Ok(with_finality(client, id.id(), report).await.into())
 }
 

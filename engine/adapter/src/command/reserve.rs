@@ -9,13 +9,13 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sluice_client::{
-    Client, NamedReserve, ProductKey, ReservationId, Reserve, TraceParent, UserKey,
+    Client, NamedReserve, ProductKey, ReservationId, Reserve, TraceParent, UserKey, passed_on,
 };
 use sluice_input::plain_digits;
-use sluice_json::views::with_finality;
+use sluice_json::views::{with_drawn_product, with_finality};
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
 use sluice_protocol::outcome::Outcome;
-use sluice_protocol::report::{ReportStatus, refusal};
+use sluice_protocol::report::{Report, ReportStatus, refusal};
 
 use super::reply::{AdapterReply, AdapterResult};
 use super::values::{
@@ -81,6 +81,15 @@ impl ReserveInput {
             Self::Plain(reserve) => Some((reserve.user().into(), reserve.product().into())),
             Self::Named(order) => Some((order.user().clone(), order.product().clone())),
             Self::TwoNotes(_) => None,
+        }
+    }
+
+    /// Reads what the answer lacks: whether an expiry is final, or the name of a drawn product.
+    pub(super) async fn complete(&self, client: &Client, report: Report) -> Report {
+        let report = with_finality(client, self.id(), report).await;
+        match self.user_and_product() {
+            Some((_, product)) => with_drawn_product(client, &product, report).await,
+            None => report,
         }
     }
 
@@ -167,11 +176,11 @@ impl From<ReserveFields> for ReserveInput {
 
 pub(super) async fn reserve(client: &Client, input: &ReserveInput) -> AdapterResult {
     let outcome = match input {
-        ReserveInput::Plain(reserve) => client.reserve_with(*reserve).await?,
-        ReserveInput::Named(order) => Box::pin(client.reserve_order(order)).await?,
+        ReserveInput::Plain(reserve) => passed_on::reserve(client, reserve).await?,
+        ReserveInput::Named(order) => Box::pin(client.reserve_with_details(order)).await?,
         ReserveInput::TwoNotes(_) => return Err(two_notes()),
     };
-    Ok(with_finality(client, input.id(), outcome.report()).await.into())
+    Ok(input.complete(client, outcome.report()).await.into())
 }
 
 pub(super) fn two_notes() -> AdapterReply {

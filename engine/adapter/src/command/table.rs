@@ -8,7 +8,8 @@ use sluice_json::port::{
     ProductPageJson, SaleListJson, TakenEventsJson,
 };
 use sluice_json::views::{
-    DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, SaleJson,
+    DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, ReturnTermsJson,
+    SaleJson,
 };
 use sluice_protocol::operation::Operation as Op;
 use sluice_protocol::outcome::Outcome;
@@ -60,9 +61,15 @@ pub(crate) const RESERVATION: ReplyShape = report(
         "drawn",
         "version",
         "returned",
+        "returnable",
+        "unverified",
+        "detail",
     ],
 );
-const BASKET: ReplyShape = report(&["sequence", "repeated", "version"], &["deadline_ms"]);
+const BASKET: ReplyShape = report(
+    &["sequence", "repeated", "version"],
+    &["deadline_ms", "returned", "returnable", "detail"],
+);
 const ORDER: ReplyShape = ReplyShape {
     always: &["sequence", "user", "final", "order", "version"],
     sometimes: &["deadline_ms", "reason", "note", "note_base64", "cause"],
@@ -131,7 +138,7 @@ commands! { |context, client, it|
         call show_order(client, &it.id).await?;
     /// Take sold units back
     ReturnUnits(Box<ReturnInput>): Sends(Op::Return);
-        http "POST /v1/returns" => report(&["sequence", "repeated"], &["returned", "folded"]);
+        http "POST /v1/returns" => report(&["sequence", "repeated"], &["returned", "folded", "unverified", "detail"]);
         redis "ORDER order RETURN id [ITEM items: product quantity]... [USER user] \
             [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
         call client.return_units(&it.to_return()).await?.report();
@@ -214,6 +221,19 @@ commands! { |context, client, it|
         http "GET /v1/products/{product}/draws" => view::<DrawListJson>();
         redis "PRODUCT product DRAWS";
         call ReplyView::Draws((&client.draws(&it.product.0).await?.ok_or(UnknownProduct)?).into());
+    /// Change how long the returns of a product are checked
+    SetReturnTerms(ReturnTermsInput): Sends(Op::SetReturnTerms);
+        http "PATCH /v1/products/{product}/return-terms" => SEQUENCE;
+        redis "PRODUCT product SETRETURNS [PERIOD_MS period_ms] \
+            [ALLOW_UNVERIFIED allow_unverified]";
+        call it.set(client).await?;
+    /// Read the return terms of a product
+    ShowReturnTerms(ProductInput): Sends(Op::QueryReturnTerms);
+        http "GET /v1/products/{product}/return-terms" => view::<ReturnTermsJson>();
+        redis "PRODUCT product RETURNS";
+        call ReplyView::ReturnTerms(
+            (&client.return_terms(&it.product.0).await?.ok_or(UnknownProduct)?).into()
+        );
     /// List the reservations of a product
     ListProductReservations(LookupInput<(), ProductValue>): Sends(Op::ListReservations);
         http "GET /v1/products/{product}/reservations?state&cursor&limit&format" => LOOKUP;

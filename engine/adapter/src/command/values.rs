@@ -12,7 +12,7 @@ use sluice_client::{
     BeaconSource, Bytes32, EventType, GroupName, KeySecret, Place, ProductKey, ReservationKey,
     ReservationState, SaleName, Ticket, TraceParent, UserKey,
 };
-use sluice_protocol::limits::{BASKET_VERSION_MAX, NOTE_MAX, QUANTITY_MAX};
+use sluice_protocol::limits::{BASKET_VERSION_MAX, NOTE_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX};
 
 use super::arguments::Argument;
 use super::receipt::DeliveryReceipt;
@@ -127,6 +127,8 @@ values! {
     CountValue<LOW, HIGH>(u32) = NumberRule::Count(LOW.into(), HIGH.into());
     /// A duration in milliseconds.
     MillisValue<LOW, HIGH>(u32) = NumberRule::Millis(LOW.into(), HIGH.into());
+    /// A duration in milliseconds.
+    PeriodValue(u64) = NumberRule::Millis(0, RETURN_PERIOD_MS_MAX);
     /// A time in milliseconds since 1970.
     TimeValue(u64) = NumberRule::Time;
     /// The units of a new product.

@@ -7,6 +7,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use sluice_ledger::command::{BasketLine, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::{BasketItem, DrawsItem, ReturnItem};
 use sluice_protocol::request::ReserveItem;
+use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ProductId, Texts};
@@ -108,6 +109,11 @@ pub(crate) fn return_command(items: &[ReturnItem], texts: &[Texts]) -> LogComman
 
 pub(crate) fn draws_command(item: &DrawsItem) -> LogCommand {
     LogCommand::new(CommandKind::SetDraws, item.product().0.into(), [hash_of(item.as_bytes())])
+}
+
+pub(crate) fn return_terms_command(item: &ReturnTermsItem) -> LogCommand {
+    let product = item.product().0.into();
+    LogCommand::new(CommandKind::SetReturnTerms, product, [hash_of(item.as_bytes())])
 }
 
 /// The number of a named product does not count, because the server has chosen it.

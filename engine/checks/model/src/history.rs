@@ -18,6 +18,7 @@ use sluice_protocol::request::{
     ReservationIdItem, ReserveItem, StockChangeItem,
 };
 use sluice_protocol::response::{ProductReply, ReservationReply};
+use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::SaleReply;
 use sluice_protocol::stock::{CountItem, ListReservationsItem};
 use sluice_protocol::ticket::{Ticket, TicketReserveItem};
@@ -27,6 +28,7 @@ use sluice_protocol::{Answer, Status, Texts};
 use crate::access_operation::{AccessOperation, AccessQuery};
 use crate::checkout_request::{
     BasketRequest, RunItems, basket_command, basket_line, draws_command, return_command,
+    return_terms_command,
 };
 use crate::group_operation::GroupOperation;
 use crate::line_request::LineRequest;
@@ -53,6 +55,8 @@ pub enum RecordedRequest {
     Return(ReturnItem, RunItems),
     /// Set the products on which a product draws.
     SetDraws(DrawsItem),
+    /// Set the return terms of a product.
+    SetReturnTerms(ReturnTermsItem),
     /// Move the deadline of a hold.
     Extend(ExtendItem),
     /// Change the maximum age of holds. Some checkers do not see other changes in this request.
@@ -213,6 +217,7 @@ impl RecordedRequest {
                 RecordedCall::new(0, 0, *self, 0).log_command()?
             }
             Self::SetDraws(item) => draws_command(item),
+            Self::SetReturnTerms(item) => return_terms_command(item),
             Self::ConfirmVersion(item) => {
                 LogCommand::new(kind, item.id().0, [item.version().into()])
             }
@@ -346,6 +351,7 @@ impl RecordedRequest {
             Self::ConfirmVersion(_) => CommandKind::ConfirmVersion,
             Self::Return(..) => CommandKind::Return,
             Self::SetDraws(_) => CommandKind::SetDraws,
+            Self::SetReturnTerms(_) => CommandKind::SetReturnTerms,
             Self::Confirm(_) => CommandKind::Confirm,
             Self::Cancel(_) => CommandKind::Cancel,
             Self::Resolve(_) => CommandKind::Resolve,

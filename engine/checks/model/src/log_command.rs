@@ -24,6 +24,10 @@ pub enum CommandKind {
     LaterItem,
     /// Sets the products on which a product draws.
     SetDraws,
+    /// Sets the return terms of a product.
+    SetReturnTerms,
+    /// Forgets purchase records early. No client sends it.
+    ForgetPurchases,
     /// Cancels a reservation.
     Cancel,
     /// Resolves the outcome of an id.

@@ -51,6 +51,7 @@ impl Frontend {
             R::PutProductWithHoldAge(items) => puts(items, Batch::PutProductWithHoldAge),
             R::ReuseName(items) => puts(items, Batch::ReuseName),
             R::SetCount(_) | R::SetDraws(_) | R::ImportBuyers(_) => Commands(stock_batch(request)),
+            R::SetReturnTerms(items) => Commands(Batch::SetReturnTerms(items.to_vec())),
             R::Restock(items) => Commands(Batch::Restock(each(items, stock_change))),
             R::WriteOff(items) => Commands(Batch::WriteOff(each(items, stock_change))),
             R::Seal(items) => Commands(Batch::Seal(each(items, |item| item.product().0))),
@@ -76,6 +77,7 @@ impl Frontend {
             R::QueryProduct(ids) => ReplicaOperation::ReadProducts(each(ids, |id| id.product())),
             R::ListReservations(item) => ReplicaOperation::ListReservations(*item),
             R::ListProducts(_) | R::ListTiers(_) | R::ListDraws(_) => product_read(request),
+            R::QueryReturnTerms(_) => product_read(request),
             R::ListGroups(_) | R::ListMembers(_) | R::ListDeadLetters(_) => group_read(request),
             R::ListSales(item) => ReplicaOperation::ListSales(*item),
             R::ListSaleProducts(item) => ReplicaOperation::ListSaleProducts(*item),
@@ -196,6 +198,7 @@ fn product_read(request: R<'_>) -> ReplicaOperation {
     match request {
         R::ListProducts(item) => product_page(item),
         R::ListTiers(item) => ReplicaOperation::ListTiers(item.product()),
+        R::QueryReturnTerms(ids) => ReplicaOperation::ReadReturnTerms(each(ids, |id| id.product())),
         R::ListDraws(item) => ReplicaOperation::ListDraws(item.product()),
         _ => unreachable!("the request lists products or their parts"),
     }

@@ -54,6 +54,9 @@ pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
         }
         ReplicaOperation::ListTiers(product) => tiers(ledger, *product),
         ReplicaOperation::ListDraws(product) => draws(ledger, *product),
+        ReplicaOperation::ReadReturnTerms(ids) => {
+            ReplyItems::Answers(ids.iter().map(|id| ledger.return_terms(*id)).collect())
+        }
         ReplicaOperation::ListBans(item) => bans(ledger, item),
         ReplicaOperation::ReadLine(name) => match ledger.line(*name) {
             Some(view) => ReplyItems::from_rows([LineReply::new(Answer::done(at, 0), Some(&view))]),

@@ -10,6 +10,7 @@ use super::{ENTRY_BYTES_MAX, Replica, ReplicaActions};
 use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
 use crate::ledger::command::{CommandBatch, EntryPayload, TicketVerdict};
+use crate::ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
 use crate::published::WriteLevel;
 use crate::request::ReplicaRequest;
 use crate::time::Moment;
@@ -33,6 +34,7 @@ impl Replica {
             }
             return;
         };
+        self.propose_shedding(clock_ms, actions);
         let mut proposed = 0;
         while proposed < ENTRIES_PER_LOG_STEP_MAX && self.proposal_queue.has_next_entry() {
             let is_disk_idle = self.durability.is_idle();
@@ -55,6 +57,26 @@ impl Replica {
             && self.needs_time_entry(clock_ms)
         {
             self.propose_entry(clock_ms, Vec::new(), Vec::new(), actions);
+        }
+    }
+
+    /// Makes a leader forget this many lines of purchase records, so that new reservations get
+    /// their memory. The number replaces that of an earlier call.
+    pub fn shed_purchases(&mut self, lines: u32) {
+        self.purchases_to_shed = if self.is_gate_open() { lines } else { 0 };
+    }
+
+    /// A ledger has purchases only if all members know them.
+    fn propose_shedding(&mut self, clock_ms: u64, actions: &mut ReplicaActions) {
+        if self.purchases_to_shed == 0 || !self.applied.ledger().has_purchases() {
+            return;
+        }
+        let may_write = self.applied.published().write_level() >= WriteLevel::ExistingReservations;
+        if may_write && self.durability.is_idle() {
+            let lines = self.purchases_to_shed.min(FORGOTTEN_PER_ENTRY_MAX as u32);
+            self.purchases_to_shed -= lines;
+            let batches = vec![CommandBatch::ForgetPurchases(vec![lines])];
+            self.propose_entry(clock_ms, batches, Vec::new(), actions);
         }
     }
 

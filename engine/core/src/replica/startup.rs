@@ -119,6 +119,7 @@ impl Replica {
             stop_after_log_step: None,
             stop_reason: None,
             session_timeouts: SessionTimeouts::default(),
+            purchases_to_shed: 0,
         }
     }
 }

@@ -365,7 +365,7 @@ fn the_row_of_each_refusal_is_its_answer_and_zeros() {
     for &operation in Operation::ALL.iter().filter(|operation| **operation != Operation::Ping) {
         let mut row = Answer::busy(1).as_bytes().to_vec();
         row.resize(operation.declaration().row_len, 0);
-        for version in operation.declaration().since..=2 {
+        for version in operation.declaration().since..=3 {
             let refusal = ReplyItems::Answers(vec![Answer::busy(1)]);
             assert_eq!(reply_body(version, operation, &refusal), row, "{operation:?}");
         }

@@ -5,7 +5,7 @@ use std::mem::take;
 
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id, split_run};
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationState, Status, Texts};
+use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
 
 use super::assessment::{OldLine, ticket_units};
 use super::texts_of;
@@ -14,6 +14,7 @@ use crate::demand::BasketDemand;
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::EntryApplier;
 use crate::fault::{self, Mutant};
+use crate::formats::Formats;
 use crate::prefetch_batch::PREFETCH_BATCH;
 use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
 use crate::sales::NO_SALE;
@@ -24,6 +25,8 @@ enum BasketFailure {
     Whole(Answer),
     /// The reason of the first failed item. The demand knows the others.
     Items(Answer),
+    /// The basket names a hold time that some of its products do not allow.
+    HoldTime(Answer),
 }
 
 impl From<Answer> for BasketFailure {
@@ -64,6 +67,13 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 Err(BasketFailure::Items(_)) => {
                     demand.refusals(self.at).into_iter().for_each(|it| self.effects.on_answer(it));
                 }
+                Err(BasketFailure::HoldTime(_)) => {
+                    let hold_ms = items[start].hold_ms;
+                    let refusal = |nth: usize| {
+                        self.check_hold_time(demand.products[nth].known_slot(), hold_ms)
+                    };
+                    demand.answers(refusal).into_iter().for_each(|it| self.effects.on_answer(it));
+                }
             }
             start += len;
         }
@@ -80,7 +90,11 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 self.report_taken(&demand, 1);
                 answer
             }
-            Err(BasketFailure::Whole(answer) | BasketFailure::Items(answer)) => answer,
+            Err(
+                BasketFailure::Whole(answer)
+                | BasketFailure::Items(answer)
+                | BasketFailure::HoldTime(answer),
+            ) => answer,
         };
         self.demand = demand;
         answer
@@ -173,13 +187,13 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         items: &[BasketLine],
         old: &[OldLine],
         demand: &BasketDemand,
-    ) -> Result<HoldTerms, Answer> {
+    ) -> Result<HoldTerms, BasketFailure> {
         let (ledger, first) = (&*self.ledger, &items[0]);
         let mut growing = demand.products.iter().filter(|it| it.units() > it.replaced);
         let lags =
             |product: u64| ledger.groups.any_exceeds_lag_limit(product.into(), ledger.sequence);
         if growing.clone().any(|wanted| lags(wanted.product)) {
-            return Err(Answer::queueing());
+            return Err(Answer::queueing().into());
         }
         let terms = self.hold_terms(first, old, demand)?;
         self.check_line_ids(first.reserve.id, first.version, demand.lines().len())?;
@@ -193,7 +207,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         });
         match can_count && self.has_capacity_for(demand.lines().len()) {
             true => Ok(terms),
-            false => Err(self.full_answer()),
+            false => Err(self.full_answer().into()),
         }
     }
 
@@ -202,31 +216,52 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         first: &BasketLine,
         old: &[OldLine],
         demand: &BasketDemand,
-    ) -> Result<HoldTerms, Answer> {
+    ) -> Result<HoldTerms, BasketFailure> {
         let slots = demand.products.iter().filter(|it| it.ordered > 0).map(|it| it.known_slot());
         let product = |slot: u32| self.ledger.products.get(slot);
         let allows_late_confirm = slots.clone().all(|slot| product(slot).allows_late_confirms());
         if let Some(head) = old.first().map(|line| self.ledger.records.get(line.slot)) {
             let (length_ms, deadline_ms) = (self.ledger.length_ms(head), head.time_ms);
-            // Otherwise a long hold of one product would keep any other as long.
-            let left_ms =
-                deadline_ms.saturating_sub(self.at.time_ms).clamp(1, length_ms.into()) as u32;
-            let mut growing =
-                demand.products.iter().filter(|it| it.ordered > 0 && it.units() > it.replaced);
-            let refusal = growing.find_map(|it| self.check_hold_time(it.known_slot(), left_ms));
-            return refusal
-                .map_or(Ok(HoldTerms { length_ms, deadline_ms, allows_late_confirm }), Err);
+            let kept = HoldTerms { length_ms, deadline_ms, allows_late_confirm };
+            return Ok(self.changed_hold_terms(kept, demand)?);
         }
         let length_ms = match first.reserve.hold_ms.or(Some(first.hold_ms).filter(|ms| *ms != 0)) {
             Some(own_ms) => {
                 let strictest = slots.min_by_key(|slot| product(*slot).hold_age_ms_max());
                 let refusal = strictest.and_then(|slot| self.check_hold_time(slot, own_ms));
-                refusal.map_or(Ok(own_ms), Err)?
+                refusal.map(BasketFailure::HoldTime).map_or(Ok(own_ms), Err)?
             }
             None => slots.map(|slot| product(slot).terms().hold_ms).fold(u32::MAX, u32::min),
         };
         let deadline_ms = self.at.time_ms.saturating_add(length_ms.into());
         Ok(HoldTerms { length_ms, deadline_ms, allows_late_confirm })
+    }
+
+    /// A change keeps the terms of its hold, unless more time is left than a growing product ever
+    /// allows. Otherwise a long hold of one product would keep any other as long. The hold then
+    /// ends when a new one of that product would.
+    fn changed_hold_terms(
+        &self,
+        kept: HoldTerms,
+        demand: &BasketDemand,
+    ) -> Result<HoldTerms, Answer> {
+        let HoldTerms { length_ms, deadline_ms, .. } = kept;
+        let left_ms = deadline_ms.saturating_sub(self.at.time_ms).clamp(1, length_ms.into()) as u32;
+        let growing =
+            demand.products.iter().filter(|it| it.ordered > 0 && it.units() > it.replaced);
+        let products = growing.map(|it| self.ledger.products.get(it.known_slot()));
+        let mut too_short = products.filter(|product| product.hold_age_ms_max() < left_ms);
+        let Some(first) = too_short.next() else { return Ok(kept) };
+        if self.format < Formats::SHORTENING_CHANGES_FROM {
+            let high = first.hold_age_ms_max().into();
+            return Err(Answer::invalid(self.at, RefusedField::HoldMs, left_ms.into(), 1, high));
+        }
+        let hold_ms = too_short.map(|it| it.terms().hold_ms).fold(first.terms().hold_ms, u32::min);
+        Ok(HoldTerms {
+            length_ms: length_ms - left_ms + hold_ms,
+            deadline_ms: self.at.time_ms + u64::from(hold_ms),
+            ..kept
+        })
     }
 
     /// Checks that no client has used the id of a later line. The caller has checked the first.

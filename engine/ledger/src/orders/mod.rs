@@ -9,7 +9,7 @@
 //! - `assessment`: what the products offer to a basket
 //! - `basket`: reserves or replaces all lines
 //! - `ending`: confirms, cancels, expires and forgets all lines
-//! - `returns`: takes sold units back
+//! - `returns`: takes sold units back; `sold_order`: finds their order, and checks them against it
 //! - `draws`: products that draw on others
 
 mod assessment;
@@ -18,6 +18,7 @@ mod draws;
 mod ending;
 mod repeat;
 mod returns;
+mod sold_order;
 
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
 use sluice_protocol::text::TextFields;
@@ -58,6 +59,17 @@ impl Ledger {
     pub(crate) fn lines_of(&self, head: u32) -> Vec<u32> {
         let link = self.link_of(head);
         (1..=link.lines()).filter_map(|line| self.find_line(head, link, line)).collect()
+    }
+
+    /// The ordered units of this confirmed head's order that have come back, and the others.
+    pub(crate) fn returned_and_sold(&self, head: &OutcomeRecord) -> (u64, u64) {
+        let units = |line: &OutcomeRecord| (line.returned_units().into(), line.sold_units().into());
+        let Some(slot) = self.records.find(head.id).filter(|_| head.is_line()) else {
+            return units(head);
+        };
+        let ordered = self.lines_of(slot).into_iter().filter(|it| !self.link_of(*it).is_drawn());
+        let lines = ordered.map(|slot| units(self.records.get(slot)));
+        lines.fold((0, 0), |sums, line| (sums.0 + line.0, sums.1 + line.1))
     }
 
     /// Another line of the order in this slot, or of the return whose head it is.

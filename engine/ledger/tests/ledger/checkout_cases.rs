@@ -1,6 +1,8 @@
 //! Single cases of a checkout with their expected answers. The model must agree with each.
 
-use sluice_ledger::command::{BasketLine, CancelCommand, CommandBatch as Batch, SaleCommand};
+use sluice_ledger::command::{
+    BasketLine, CancelCommand, CommandBatch as Batch, PutProductCommand, SaleCommand,
+};
 use sluice_ledger::effect::LedgerChange;
 use sluice_protocol::basket::{DrawsItem, REASON_CHANGED, ReturnItem, SaleLimitItem};
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
@@ -104,4 +106,17 @@ fn a_repeated_return_changes_nothing_after_one_of_its_products_was_retired() {
         shop.0.apply_step(&ModelStep::Reload);
         assert!(shop.expect(half.clone(), later).events.is_empty());
     }
+}
+
+#[test]
+fn a_change_shortens_a_hold_that_is_too_long_for_a_new_item() {
+    let mut shop = TicketShop::new();
+    let hot = PutProductCommand { stock: None, ..put_command(CHILD, 0, 10) };
+    shop.expect(Batch::PutProduct(vec![hot]), Status::Done);
+    let reserved = shop.expect(basket(1, 1, &[ADULT]), Status::Reserved).answers[0];
+    shop.wait(30);
+    let changed = shop.expect(basket(1, 2, &[ADULT, CHILD]), Status::Reserved).answers[0];
+    assert_eq!(changed.deadline_ms(), reserved.as_of().time_ms + 30 + 10);
+    shop.0.apply_step(&ModelStep::Reload);
+    shop.expect(Batch::Extend(vec![(1, reserved.deadline_ms())]), Status::Invalid);
 }

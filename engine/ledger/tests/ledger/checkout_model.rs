@@ -16,6 +16,7 @@ use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::basket::{DrawsItem, OrderLink, ReturnItem, SaleLimitItem, line_id};
 use sluice_protocol::group::GroupSettings;
 use sluice_protocol::limits::{BASKET_VERSION_MAX, QUANTITY_MAX};
+use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::text::{TextFields, TraceParent};
@@ -25,7 +26,9 @@ use sluice_protocol::{ProductId, ReservationId, ReservationState, UserId};
 use crate::ledger_support::commands::{
     put_command, put_group, remove_group, reserve_command, texts_batch,
 };
-use crate::ledger_support::model_comparison::{ModelComparison, ModelStep, PagedLookup, USERS};
+use crate::ledger_support::model_comparison::{
+    ModelComparison, ModelStep, PagedLookup, SETTINGS, USERS,
+};
 
 /// At first, 1 to 3 are in one sale and 5 in another. 3 draws on 1, and 4 on 1 and 5.
 const PRODUCTS: [u64; 7] = [1, 2, 3, 4, 5, UNLIMITED, NAMED];
@@ -71,6 +74,7 @@ impl RandomShop {
             ]));
         }
         batches.extend([draws(3, &[(1, 1)]), draws(4, &[(5, 2), (1, 1)])]);
+        batches.extend(PRODUCTS.map(|product| shop.return_terms(product)));
         shop.apply(&ModelStep::Entry(0, batches));
         shop
     }
@@ -250,6 +254,15 @@ impl RandomShop {
         }
     }
 
+    /// The periods end before the folding, soon after it, or not within a run.
+    fn return_terms(&mut self, product: u64) -> Batch {
+        let retention_ms = SETTINGS.retention_ms;
+        let period_ms = self.pick(&[None, Some(0), Some(0), Some(retention_ms + 300), Some(9000)]);
+        let period_ms = self.mostly(period_ms, &[Some(u64::MAX)]);
+        let allows = self.pick(&[None, Some(true), Some(false)]);
+        Batch::SetReturnTerms(vec![ReturnTermsItem::new(product.into(), period_ms, allows)])
+    }
+
     fn change_stock(&mut self) -> Batch {
         let (id, product, now_ms) = (self.new_id(), self.product(), self.now_ms());
         let quantity = self.below(9) as u32;
@@ -314,6 +327,10 @@ impl RandomShop {
             58..72 => self.take_back(),
             72..82 => vec![self.change_stock()],
             82..88 => vec![self.change_access()],
+            88..90 => {
+                let (product, lines) = (self.product(), self.below(3) as u32);
+                vec![self.return_terms(product), Batch::ForgetPurchases(vec![lines])]
+            }
             _ => {
                 let position = self.recent(self.sent.len());
                 self.sent[position].clone()

@@ -35,6 +35,7 @@ mod product_scripts;
 mod reservation_scripts;
 mod restore;
 mod retention_scripts;
+mod return_periods;
 mod sale_scripts;
 mod table_growth;
 mod text_model;

@@ -288,6 +288,10 @@ metrics! {
     ledger_fill_ratio: Gauge<f64, AtomicU64> = "sluice_ledger_fill_ratio",
     /// Refusals that the ledger remembers.
     ledger_refusals: UnsignedGauge = "sluice_ledger_refusals",
+    /// Items of sold orders that the ledger keeps to check their returns.
+    purchase_records: UnsignedGauge = "sluice_ledger_purchase_records",
+    /// Those that it has forgotten within their return period, since this node loaded its ledger.
+    purchases_forgotten_early: UnsignedGauge = "sluice_ledger_purchase_records_forgotten_early",
     /// The newest format of log entries that all members read. The leader writes it.
     entry_format: UnsignedGauge = "sluice_entry_format",
     /// Estimated memory of the ledger's tables.

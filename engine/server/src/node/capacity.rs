@@ -30,11 +30,24 @@ pub(super) fn report_capacity(shared: &NodeShared, totals: &LedgerTotals, limits
     let (percent, name, advice) = fills.into_iter().max().expect("there are tables");
     shared.metrics.ledger_fill_ratio.set(percent as f64 / 100.0);
     shared.metrics.ledger_refusals.set(totals.refusals);
+    report_purchases(shared, totals);
     let warning = (percent >= WARNING_PERCENT)
         .then(|| format!("The ledger has used {percent} % of its {name}. {advice}."));
     match (shared.health.replace_warning(warning.clone()), warning) {
         (None, Some(warning)) => tracing::warn!("{warning}"),
         (Some(_), None) => tracing::info!("the ledger has enough space again"),
         _ => {}
+    }
+}
+
+fn report_purchases(shared: &NodeShared, totals: &LedgerTotals) {
+    shared.metrics.purchase_records.set(totals.purchases);
+    let before = shared.metrics.purchases_forgotten_early.set(totals.purchases_forgotten_early);
+    if before == 0 && totals.purchases_forgotten_early > 0 {
+        tracing::warn!(
+            "the ledger needs its space for new reservations, and forgets sold orders within their \
+            return period, so their returns will be unverified. Raise `sluice limits --records-max` \
+            or `limits.memory_max`, or shorten periods with `sluice product returns`"
+        );
     }
 }

@@ -12,7 +12,7 @@ use crate::command::input::time::HumanDuration;
 
 /// The fields of a report that only programs need.
 const NOT_IN_TEXT: &[&str] =
-    &["changed", "detail", "group_id", "opens_in_ms", "scheduled", "status"];
+    &["changed", "detail", "folded", "group_id", "opens_in_ms", "scheduled", "status"];
 
 /// A status, a subject, and what a user of the command line can do. The subject is the command, or
 /// the fault, the field or the phase in the report. An empty one matches all.
@@ -24,7 +24,7 @@ const ADVICE: &[(Is, &str, &str)] = &[
         Count again, or correct --taken-at.",
     ),
     (Is::BadTicket, "too_many_units", "Use a lower --quantity."),
-    (Is::Folded, "", "The ledger may have folded the order. Name its items, and add --user."),
+    (Is::Folded, "", "The ledger may have forgotten the order. Name its items, and add --user."),
     (
         Is::Insufficient,
         "product tier set",
@@ -56,6 +56,12 @@ const ADVICE: &[(Is, &str, &str)] = &[
         "The sale does not exist, or has no line. `sluice line put` creates a line.",
     ),
     (Is::UnknownSale, "line put", "Create the sale first with `sluice sale put`."),
+    (
+        Is::Unverifiable,
+        "",
+        "The ledger has no record of this order, and the product forbids unverified returns. To \
+        allow them, use `sluice product returns PRODUCT --unverified allow`.",
+    ),
     (Is::WrongPhase, "awaiting_draw", "The early list has closed."),
     (Is::WrongPhase, "gathering", "The early list is still open."),
 ];
@@ -96,8 +102,10 @@ impl CommandOutput {
             // The numbers of the report are those of the first row.
             output = output.hide(&["failed_items", "free", "limit", "returnable"]);
             output = output.table("failed_items", items.iter().map(|item| json!(item)));
+            let has_draw = items.iter().any(|item| item.drawn_product.is_some());
             output = output.columns(match command {
                 "return" => &["item", "product", "status", "returnable"],
+                _ if has_draw => &["item", "product", "status", "free", "limit", "drawn_product"],
                 _ => &["item", "product", "status", "free", "limit"],
             });
         }
@@ -147,7 +155,9 @@ fn exit_of(report: &Report) -> Exit {
 fn notes(command: &str, report: &Report) -> Vec<String> {
     let subjects = [Some(""), Some(command), report.fault, report.field.as_deref(), report.phase];
     let advice = ADVICE.iter().filter(|(status, subject, _)| {
-        *status == report.status && subjects.contains(&Some(subject))
+        // Units of a retired product cannot come back to a new one.
+        let is_about_sold_goods = (*status, command) == (Is::Retired, "return");
+        *status == report.status && subjects.contains(&Some(subject)) && !is_about_sold_goods
     });
     // This detail is about a field that the text omits.
     let detail = report.detail.as_deref().filter(|_| report.scheduled != Some(false));

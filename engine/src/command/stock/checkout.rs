@@ -129,7 +129,7 @@ pub struct ReturnArgs {
     /// effect only once [default: a new id]
     #[arg(long, value_parser = parse_reservation_key)]
     id: Option<ReservationKey>,
-    /// Name the buyer. An order that the ledger has folded needs this, and the items
+    /// Name the buyer. A return after the return period needs this, and the items
     #[arg(long, value_name = "USER", value_parser = parse_user_key)]
     user: Option<UserKey>,
     /// Remove the units from the stock, instead of selling them again

@@ -3,6 +3,7 @@
 //! - `product`: `sluice product`, with `tier` for `sluice product tier`
 //! - `change`: `sluice product restock`, `write-off` and `count`
 //! - `checkout`: `sluice basket`, `change`, `return` and `product draw`
+//! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
 //! - `lookup`: `sluice reservations`
 //! - `reservation`: `sluice reserve`, `extend`, `confirm`, `cancel`, `resolve` and `show`
@@ -14,4 +15,5 @@ mod import;
 pub(super) mod lookup;
 pub(super) mod product;
 pub(super) mod reservation;
+mod return_terms;
 mod tier;

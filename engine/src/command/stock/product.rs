@@ -18,6 +18,7 @@ use super::checkout::ProductDrawArgs;
 use super::export::ProductExportArgs;
 use super::import::ProductImportArgs;
 use super::import::redis::RedisImportArgs;
+use super::return_terms::ProductReturnsArgs;
 use super::tier::{TierSubcommand, with_tiers};
 use crate::command::input::arguments::{
     parse_count, parse_product_key, parse_stock, parse_user_limit,
@@ -66,6 +67,8 @@ pub enum ProductCommand {
     Count(ProductCountArgs),
     /// Let each unit also take units of other products, such as the parts of a bundle
     Draw(ProductDrawArgs),
+    /// Show or change how long returns are checked against their orders
+    Returns(ProductReturnsArgs),
     /// Create the products of a stock file, and set their counts
     Import(ProductImportArgs),
     /// Take over the stock and the buyers of a sale that runs in Redis
@@ -89,6 +92,7 @@ impl ProductCommand {
             }),
             Self::Show(args) => args.remote.run(async |client| show(&client, &args.product).await),
             Self::Draw(args) => args.run(),
+            Self::Returns(args) => args.run(),
             Self::Import(args) => args.run(),
             Self::ImportRedis(args) => args.run(),
             Self::Export(args) => args.run(),

@@ -10,7 +10,9 @@ use sluice_client::{
     Client, Error, Lookup, NamedReservation, NamedReserve, ProductKey, ReservationKey,
     ReservationState, Ticket, UserKey,
 };
-use sluice_json::views::{OrderItemJson, reservation_report, with_cause, with_finality};
+use sluice_json::views::{
+    OrderItemJson, reservation_report, with_cause, with_drawn_product, with_finality,
+};
 use sluice_protocol::report::{Report, ReportStatus};
 
 use super::product::as_stored;
@@ -82,7 +84,7 @@ impl ReserveArgs {
         client: &Client,
         order: &NamedReserve,
     ) -> Result<CommandOutput, CommandError> {
-        let (id, report) = (order.key(), client.reserve_order(order).await?.report());
+        let (id, report) = (order.key(), client.reserve_with_details(order).await?.report());
         let fields = json!({
             "id": id.to_string(),
             "product": product_json(&as_stored(client, &self.product).await),
@@ -90,6 +92,7 @@ impl ReserveArgs {
             "quantity": self.quantity,
         });
         let report = with_details(client, &id, report).await;
+        let report = with_drawn_product(client, &self.product, report).await;
         let mut output = CommandOutput::of("reserve", fields, &report)?;
         if report.status == ReportStatus::LimitReached {
             output = self.with_own_reservations(client, output, &report).await;
@@ -167,10 +170,7 @@ impl ConfirmArgs {
         let ReservationArgs { id, remote } = &self.reservation;
         decide(remote, id, "confirm", async |client, id| {
             let client = &self.trace.apply(client);
-            let outcome = match self.version {
-                Some(version) => client.confirm_version(id, version).await?,
-                None => client.confirm_order(id).await?,
-            };
+            let outcome = client.confirm_with_details(id, self.version).await?;
             Ok(with_cause(client, id.id(), outcome.report()).await)
         })
     }
@@ -243,7 +243,7 @@ pub struct ResolveArgs {
 impl ResolveArgs {
     pub(crate) fn run(&self) -> Exit {
         decide(&self.remote, &self.id, "resolve", async |client, id| {
-            Ok(with_details(client, id, client.resolve_order(id).await?.report()).await)
+            Ok(with_details(client, id, client.resolve_with_details(id).await?.report()).await)
         })
     }
 }
@@ -304,8 +304,22 @@ pub(crate) fn reservation_output(found: &NamedReservation) -> Result<CommandOutp
         "reason": found.reason,
         "sequence": found.sequence,
     });
-    let output =
-        CommandOutput::of("show", fields, &reservation_report(found))?.named("reservation");
+    let report = reservation_report(found);
+    let mut output = CommandOutput::of("show", fields, &report)?.named("reservation");
+    // JSON keeps these fields with the value 0, which means that they do not apply.
+    for (name, applies) in [
+        ("reason", found.state == ReservationState::Cancelled),
+        ("product", found.product.0 != 0 || found.texts.product().is_some()),
+        ("quantity", found.quantity > 0 || found.state == ReservationState::Applied),
+        ("user", found.user.0 != 0 || found.texts.user().is_some()),
+    ] {
+        if !applies {
+            output = output.hide(&[name]);
+        }
+    }
+    if let Some(status) = found.refusal {
+        output = output.note_if(true, ReportStatus::of_refusal(status).description());
+    }
     Ok(match found.texts.product() {
         Some(_) => output.json_only(json!({ "product_number": found.product.0 })),
         None => output,

@@ -114,9 +114,10 @@ fn a_ticket_buys_one_of_five_sizes_and_a_return_allows_another() {
 }
 
 #[tokio::test]
-async fn a_folded_order_comes_back_with_its_user_and_its_items() {
+async fn a_forgotten_order_comes_back_unverified_with_its_user_and_its_items() {
     let (_server, http) = start_with(|config| config.with("cluster.outcome_retention", "1s"));
     http.done(r#"PUT /v1/products/A {"stock":2,"per_user_limit":1}"#);
+    http.done(r#"PATCH /v1/products/A/return-terms {"period_ms":0,"allow_unverified":false}"#);
     let buy = request("POST /v1/baskets", &[("A", 1)], json!({ "confirm": true }));
     with_id(&http, "A-1").expect(&buy, 200, "confirmed");
     until("the folding", async || {
@@ -130,8 +131,12 @@ async fn a_folded_order_comes_back_with_its_user_and_its_items() {
     let take_back = request("POST /v1/returns", &[("A", 1)], json!({ "order": "A-1" }));
     with_id(&http, "R-1").expect(&take_back.replace("ada", "eve"), 409, "not_sold");
     with_id(&http, "R-2").expect(r#"POST /v1/returns {"order":"A-1"}"#, 409, "folded");
-    assert_eq!(with_id(&http, "R-2").done(&take_back)["folded"], true);
-    assert_eq!(with_id(&http, "R-2").done(&take_back)["repeated"], true);
+    with_id(&http, "R-2").expect(&take_back, 409, "unverifiable");
+    assert_eq!(http.done("GET /v1/products/A/return-terms")["unverifiable"], "1");
+    http.done(r#"PATCH /v1/products/A/return-terms {"allow_unverified":true}"#);
+    let [first, repeat] = [(); 2].map(|()| with_id(&http, "R-2").done(&take_back));
+    assert_eq!([&first["folded"], &first["unverified"]], [true, true]);
+    assert_eq!([&repeat["repeated"], &repeat["unverified"]], [true, true]);
     with_id(&http, "R-3").expect(&take_back, 409, "not_sold");
     let product = http.done("GET /v1/products/A");
     assert_eq!([&product["stock"], &product["free"], &product["sold"]], ["2", "2", "0"]);

@@ -146,7 +146,9 @@ fn matches_read(state: &ModelState, call: &SequentialCall) -> bool {
                 None => (Answer::status_only(at, Status::UnknownReservation), None).into(),
                 Some(record) => {
                     let (state, view) = record.view(item.id().0, call.time_ms);
-                    (Answer::reservation_found(at, state), Some(view)).into()
+                    let found = Answer::reservation_found(at, state);
+                    let found = record.refused_with.map_or(found, |it| found.with_refusal(it));
+                    (found, Some(view)).into()
                 }
             };
             without_log_position(&expected.answer) == without_log_position(&received.answer)

@@ -203,6 +203,7 @@ impl Timeline {
         let (state, view) = record.view(id, self.cutoff_ms(at.index));
         let is_final = record.is_final || shop.is_discontinued(record);
         let found = Answer::reservation_found(at, state).with_final_expiry(is_final);
+        let found = record.refused_with.map_or(found, |status| found.with_refusal(status));
         let answer = match state.took_nothing() {
             true => found.with_id_horizon(shop.horizon().remembered_from_ms(at, id)),
             false => found.with_returned(record.returned.into()),

@@ -266,6 +266,7 @@ impl<'a> ModelApplier<'a> {
             changed_to: None,
             returned: 0,
             return_terms: [false; 3],
+            is_unverified: false,
         }
     }
 

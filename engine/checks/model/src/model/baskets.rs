@@ -11,7 +11,7 @@ use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
 
 use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
-use super::order_plan::{OrderPlan, depends_on_holds};
+use super::order_plan::{OrderPlan, depends_on_holds, refusal_answers};
 use super::order_record::ModelLink;
 use super::shop_state::{StoredLine, named_items};
 use super::state::{ModelRecord, RecordKind};
@@ -36,9 +36,23 @@ impl ModelApplier<'_> {
         if let Some(refusals) = plan.refusals(self.shop(), items) {
             return Ok(refusals);
         }
-        let reserved = self.hold_lines(&plan, items, &texts[0])?;
+        let reserved = match self.hold_lines(&plan, items, &texts[0]) {
+            Err(answer) if version == 1 && is_about_hold_time(&answer) => {
+                return Ok(self.hold_time_answers(items));
+            }
+            result => result?,
+        };
         self.note(CheckoutCase::ConfirmedAtOnce, confirms);
         Ok(vec![if confirms { self.confirm(id) } else { reserved }; items.len()])
+    }
+
+    /// The answers to a basket whose own hold time is too long for some of its products.
+    fn hold_time_answers(&self, items: &[BasketLine]) -> Vec<Answer> {
+        let reason = |item: &BasketLine| {
+            let allowed = 1..=self.state.products[&item.reserve.product].longest_hold_ms();
+            self.check_range(RefusedField::HoldMs, item.hold_ms.into(), allowed).err()
+        };
+        refusal_answers(&items.iter().map(reason).collect::<Vec<_>>()).expect("one is too long")
     }
 
     /// Executes a plain reserve with an unused id as a basket of one item.
@@ -116,7 +130,10 @@ impl ModelApplier<'_> {
         if let Some((nth, reason)) = (0..).zip(reasons).find_map(|(nth, it)| Some((nth, it?))) {
             self.store_failure(items, texts, nth, reason);
             let of_sale = plan.sale_limit(self.shop(), items[nth].reserve.product);
-            self.note(CheckoutCase::SaleLimitReached, of_sale == Some(reason));
+            self.note(
+                CheckoutCase::SaleLimitReached,
+                of_sale == Some(reason.with_refusing_draw(0)),
+            );
             self.note(CheckoutCase::LaterItemFailed, nth > 0);
             self.note(CheckoutCase::ChangeRefused, items[0].version > 1);
         }
@@ -171,8 +188,12 @@ impl ModelApplier<'_> {
             (record.began_ms, record.deadline_ms) = (old.began_ms, old.deadline_ms);
             let left_ms = old.deadline_ms.saturating_sub(self.at.time_ms).max(1);
             for (item, product) in items.iter().zip(products) {
-                if plan.growth(|line| line.product == item.reserve.product) > 0 {
+                let grows = plan.growth(|line| line.product == item.reserve.product) > 0;
+                if grows && self.format < 3 {
                     self.check_range(RefusedField::HoldMs, left_ms, 1..=product.longest_hold_ms())?;
+                } else if grows && left_ms > product.longest_hold_ms() {
+                    let own_end_ms = self.at.time_ms + u64::from(product.terms.hold_ms);
+                    record.deadline_ms = record.deadline_ms.min(own_end_ms);
                 }
             }
         } else {
@@ -221,6 +242,7 @@ impl ModelApplier<'_> {
         if version > 1 {
             self.keep_record(order).changed_to = Some(version);
             self.note(CheckoutCase::Changed, true);
+            self.note(CheckoutCase::HoldShortened, shared.deadline_ms < old[0].1.deadline_ms);
         }
         old.iter().for_each(|(_, line)| self.pay_shortfall(line.product));
         let with_ticket = plan.lines.iter().filter(|line| plan.ticket_units(line.sale) > 0);
@@ -228,6 +250,11 @@ impl ModelApplier<'_> {
         sales.into_values().for_each(|product| self.use_line_ticket(product, user));
         Ok(Answer::reserved(self.at, sequence, shared.deadline_ms))
     }
+}
+
+fn is_about_hold_time(answer: &Answer) -> bool {
+    answer.status() == Some(Status::Invalid)
+        && answer.refused_field().is_some_and(|(field, ..)| field == RefusedField::HoldMs)
 }
 
 fn is_single_use(items: &[BasketLine]) -> bool {

@@ -49,6 +49,14 @@ cases! {
     ReturnRepeated,
     /// A return has named more units than could come back.
     NotSold,
-    /// Units of a folded order have come back.
+    /// Units of a folded order have come back, and its purchase record has shown them.
     FoldedReturned,
+    /// Units of a forgotten order have come back.
+    UnverifiedReturned,
+    /// A product has forbidden this.
+    UnverifiedForbidden,
+    /// A purchase record was forgotten within its period, because the ledger needed the space.
+    PurchaseForgottenEarly,
+    /// A change has made a deadline earlier.
+    HoldShortened,
 }

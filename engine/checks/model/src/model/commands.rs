@@ -11,6 +11,7 @@ use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
 use sluice_protocol::limits::BASKET_LINES_MAX;
 use sluice_protocol::request::PUT_MUST_EXIST;
+use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, RefusedField, Texts, UserId};
@@ -18,7 +19,9 @@ use zerocopy::transmute;
 
 use super::applier::{CommandAnswer, ModelApplier};
 use crate::access_operation::AccessOperation;
-use crate::checkout_request::{basket_command, draws_command, return_command};
+use crate::checkout_request::{
+    basket_command, draws_command, return_command, return_terms_command,
+};
 use crate::group_operation::GroupOperation;
 use crate::history::count_command;
 use crate::line_request::LoggedLineCommand;
@@ -56,6 +59,10 @@ pub(super) enum ModelCommand {
     Line(LoggedLineCommand),
     /// A command that sets draws.
     Draws(DrawsItem),
+    /// A command that sets return terms.
+    ReturnTerms(ReturnTermsItem),
+    /// A command that forgets this many lines of purchase records.
+    ForgetPurchases(u32),
     /// The items of a batch of baskets, with their texts.
     Baskets(Vec<BasketLine>, Vec<Texts>),
     /// The items of a batch of returns, with their texts.
@@ -164,6 +171,10 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
         Batch::SetCount(items) => each(items, count),
         Batch::ReuseName(items) => each(items, |it| reuse(&it.0, it.1.into())),
         Batch::SetDraws(items) => each(items, |bytes| ModelCommand::Draws(transmute!(*bytes))),
+        Batch::SetReturnTerms(items) => {
+            each(items, |it| ModelCommand::ReturnTerms(transmute!(*it)))
+        }
+        Batch::ForgetPurchases(items) => each(items, |it| ModelCommand::ForgetPurchases(it.into())),
         Batch::ConfirmVersion(items) => each(items, |item| {
             let version = item.1.to_native().into();
             Stock(LogCommand::new(CommandKind::ConfirmVersion, item.0.into(), [version]))
@@ -274,6 +285,13 @@ impl ModelApplier<'_> {
             ModelCommand::Draws(ref item) => {
                 (draws_command(item), self.set_draws(item).unwrap_or_else(|refusal| refusal))
             }
+            ModelCommand::ReturnTerms(ref item) => {
+                (return_terms_command(item), self.set_return_terms(item).unwrap_or_else(|it| it))
+            }
+            ModelCommand::ForgetPurchases(lines) => {
+                let command = LogCommand::new(CommandKind::ForgetPurchases, 0, [lines.into()]);
+                (command, self.shed_purchases(lines))
+            }
             ModelCommand::Baskets(..) | ModelCommand::Returns(..) => {
                 unreachable!("runs have several answers")
             }
@@ -350,6 +368,8 @@ impl ModelApplier<'_> {
             | CommandKind::Return
             | CommandKind::LaterItem
             | CommandKind::SetDraws
+            | CommandKind::SetReturnTerms
+            | CommandKind::ForgetPurchases
             | CommandKind::Line
             | CommandKind::Group
             | CommandKind::LeaveGroup => {

@@ -12,6 +12,7 @@
 //! - `baskets`, `returns`: the commands of `docs/reference/checkout.md`. `order_plan` finds the
 //!   lines that fail. `shop_state` reads orders, `order_record` has their parts, and
 //!   `checkout_case` lists rare cases. `run_answers` checks the replies.
+//! - `purchases`: the return terms, and the orders that stay known after their folding
 //! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
 //!   and `tier_commands` change them. `ticket` verifies tickets.
 //! - `lines`: the commands about lines. `line_state` is one line, `line_waves` chooses its users,
@@ -46,6 +47,7 @@ mod lookups;
 mod names;
 mod order_plan;
 mod order_record;
+mod purchases;
 mod reservation;
 mod retention;
 mod returns;

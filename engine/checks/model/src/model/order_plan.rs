@@ -145,7 +145,11 @@ impl OrderPlan {
             let free = self.most_units(shop, product).filter(|_| !offer.has_free(units))?;
             Some(offer.with_free(free).shortage_answer(shop.at()))
         };
-        parts(shop, product).find_map(limit).or_else(|| parts(shop, product).find_map(shortage))
+        let first = |reason: &dyn Fn((u64, u64)) -> Option<Answer>| {
+            let mut numbered = parts(shop, product).enumerate();
+            numbered.find_map(|(draw, part)| Some(reason(part)?.with_refusing_draw(draw)))
+        };
+        first(&limit).or_else(|| first(&shortage))
     }
 
     /// The refusal if the lines exceed the limit of the sale of this product.

@@ -1,6 +1,11 @@
 //! What the model stores about an order, beside the records of its lines.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use sluice_protocol::basket::OrderLink;
+use sluice_protocol::returns::RETURN_PERIOD_MS_DEFAULT;
+
+use super::names::StoredTexts;
 
 /// Where a line of an order or of a return belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -30,4 +35,51 @@ pub(super) struct BuyerTotal {
     pub(super) sold: u64,
     /// Units that have come back, and keep the limit.
     pub(super) kept: u64,
+}
+
+/// One line of a folded order that is still known.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct PurchasedLine {
+    pub(super) product: u64,
+    pub(super) is_drawn: bool,
+    /// The units that have not come back.
+    pub(super) sold: u32,
+    /// Whether the buyer total of the user has these units.
+    pub(super) is_in_total: bool,
+}
+
+/// A folded order that is still known.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct ModelPurchase {
+    pub(super) order: u128,
+    pub(super) user: u64,
+    pub(super) texts: StoredTexts,
+    pub(super) confirmed_ms: u64,
+    /// The product whose return period it has.
+    pub(super) timed_by: u64,
+    pub(super) lines: Vec<PurchasedLine>,
+}
+
+/// All that the model knows for the returns of folded orders.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct ModelPurchases {
+    /// In the order in which they have got their present `timed_by`.
+    pub(super) known: Vec<ModelPurchase>,
+    pub(super) periods_ms: BTreeMap<u64, u64>,
+    /// The products that forbid unverified returns.
+    pub(super) strict: BTreeSet<u64>,
+    /// The products that were in a sold order which is no longer known.
+    pub(super) with_forgotten_orders: BTreeSet<u64>,
+}
+
+impl ModelPurchases {
+    pub(super) fn period_ms(&self, product: u64) -> u64 {
+        self.periods_ms.get(&product).copied().unwrap_or(RETURN_PERIOD_MS_DEFAULT)
+    }
+
+    /// The sold units in the lines that `counts` selects by their user and their fields.
+    pub(super) fn sold(&self, counts: impl Fn(u64, &PurchasedLine) -> bool) -> u64 {
+        let lines = self.known.iter().flat_map(|it| it.lines.iter().map(|line| (it.user, line)));
+        lines.filter(|(user, line)| counts(*user, line)).map(|(_, it)| u64::from(it.sold)).sum()
+    }
 }

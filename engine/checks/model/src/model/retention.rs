@@ -207,6 +207,9 @@ impl ModelApplier<'_> {
         };
         for id in self.due(self.state.confirmed.iter().take_while(is_unneeded)) {
             self.state.confirmed.pop_front();
+            if self.state.records[&id].link.is_none_or(|link| link.line == 1) {
+                self.remember_purchase(&self.shop().lines(id));
+            }
             let record = self.forget(id);
             self.fold(&record);
         }
@@ -216,6 +219,7 @@ impl ModelApplier<'_> {
             };
             self.return_units(total.product, total.user, total.sold + total.kept);
         }
+        self.forget_old_purchases();
     }
 
     /// Takes ids from the start of `ids` as long as their retention time has passed. Returns at
@@ -229,14 +233,21 @@ impl ModelApplier<'_> {
         ids.copied().take_while(is_due).enumerate().take_while(fits).map(|(_, id)| id).collect()
     }
 
-    fn fold(&mut self, record: &ModelRecord) {
-        let (id, user, units) = (record.product, record.user, u64::from(record.sold()));
+    /// Whether folded units of this product stay in buyer totals.
+    pub(super) fn keeps_buyers(&self, id: u64) -> bool {
+        let product = &self.state.products[&id];
         let has_other_limit = self.state.access.sale_limit(id) != 0
             || self.state.tiers(id).iter().any(|tier| tier.terms.per_user_limit != 0);
+        !product.retired && (product.terms.per_user_limit != 0 || has_other_limit)
+    }
+
+    fn fold(&mut self, record: &ModelRecord) {
+        let (id, user, units) = (record.product, record.user, u64::from(record.sold()));
+        let keeps_buyers = self.keeps_buyers(id);
         let product = self.state.products.get_mut(&id).expect("the product exists");
         product.folded_sold += units;
         product.knows_sales_from_ms = record.ended_ms.saturating_add(1);
-        if product.retired || (product.terms.per_user_limit == 0 && !has_other_limit) {
+        if !keeps_buyers {
             product.has_forgotten_buyers = true;
             return self.return_units(id, user, units);
         }

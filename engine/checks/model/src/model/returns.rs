@@ -9,7 +9,7 @@ use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
 use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
 use super::order_plan::{PlannedLine, parts, plan_lines, refusal_answers, sum_units};
-use super::order_record::ModelLink;
+use super::order_record::{ModelLink, PurchasedLine};
 use super::shop_state::{NamedItem, StoredLine};
 use super::state::{ModelRecord, RecordKind};
 
@@ -18,15 +18,48 @@ struct PastOrder {
     user: u64,
     /// The texts of its user and its id.
     texts: Texts,
-    /// `None` if it may be folded.
-    lines: Option<Vec<StoredLine>>,
+    lines: PastLines,
+}
+
+enum PastLines {
+    Stored(Vec<StoredLine>),
+    /// It is folded. The number is its position among the known purchases.
+    Purchased(usize, Vec<PurchasedLine>),
+    Forgotten,
 }
 
 impl PastOrder {
-    fn line(&self, product: u64, is_drawn: bool) -> Option<StoredLine> {
-        let mut lines = self.lines.iter().flatten().copied();
-        lines.find(|(_, line)| (line.product, line.is_drawn()) == (product, is_drawn))
+    /// The product of each line, whether it is drawn, and its units that can come back.
+    fn units(&self) -> Vec<(u64, bool, u32)> {
+        match &self.lines {
+            PastLines::Stored(lines) => {
+                lines.iter().map(|(_, it)| (it.product, it.is_drawn(), it.sold())).collect()
+            }
+            PastLines::Purchased(_, lines) => {
+                lines.iter().map(|it| (it.product, it.is_drawn, it.sold)).collect()
+            }
+            PastLines::Forgotten => Vec::new(),
+        }
     }
+
+    fn position(&self, product: u64, is_drawn: bool) -> Option<usize> {
+        self.units().iter().position(|line| (line.0, line.1) == (product, is_drawn))
+    }
+
+    fn is_forgotten(&self) -> bool {
+        matches!(self.lines, PastLines::Forgotten)
+    }
+
+    fn is_unpaid(&self) -> bool {
+        matches!(&self.lines, PastLines::Stored(it) if it[0].1.state != ReservationState::Confirmed)
+    }
+}
+
+/// The lines that a return would have for one order, and why each item fails.
+struct TriedReturn {
+    order: PastOrder,
+    lines: Vec<PlannedLine>,
+    reasons: Vec<Option<Answer>>,
 }
 
 impl ModelApplier<'_> {
@@ -45,21 +78,19 @@ impl ModelApplier<'_> {
         }
         self.unusable_id(id).map_or(Ok(()), Err)?;
         let unknown = Answer::status_only(self.at, Status::UnknownReservation);
-        let order = self.past_order(first, sent).ok_or_else(|| self.refuse_return(id, unknown))?;
-        let wanted: Vec<(u64, u32)> = match (&order.lines, &named[..], first.user()) {
-            (None, [], _) | (None, _, None) => return Err(Answer::order_folded(self.at)),
-            (Some(lines), [], _) => {
-                let left = lines.iter().filter(|(_, line)| !line.is_drawn() && line.sold() > 0);
-                left.map(|(_, line)| (line.product, line.sold())).collect()
-            }
-            _ => named.iter().map(|(product, _, units)| (*product, *units)).collect(),
-        };
-        let lines = plan_lines(self.shop(), &wanted)?;
-        let reason = |(product, _): &_| self.return_reason(first, &order, &lines, *product);
-        let mut reasons: Vec<_> = wanted.iter().map(reason).collect();
-        reasons.extend(wanted.is_empty().then_some(Some(Answer::not_sold(self.at, 0))));
+        let orders = self.past_orders(first, sent);
+        let tried = orders.into_iter().map(|order| self.try_return(first, &named, order));
+        let tried: Vec<TriedReturn> = tried.collect::<Result<_, _>>()?;
+        let rank =
+            |it: &TriedReturn| (it.reasons.iter().any(Option::is_some), it.order.is_unpaid());
+        let best = tried.into_iter().min_by_key(rank);
+        let TriedReturn { order, lines, reasons } =
+            best.ok_or_else(|| self.refuse_return(id, unknown))?;
         if let Some(reason) = reasons.iter().flatten().next() {
-            self.refuse_return(id, *reason);
+            match reason.status() {
+                Some(Status::Gap) => self.note(CheckoutCase::UnverifiedForbidden, true),
+                _ => _ = self.refuse_return(id, *reason),
+            }
             return refusal_answers(&reasons).filter(|_| !named.is_empty()).ok_or(*reason);
         }
         self.check_line_ids(id, 1, lines.len())?;
@@ -67,7 +98,10 @@ impl ModelApplier<'_> {
         self.check_can_record(id, false).or(self.check_space(records)).map_or(Ok(()), Err)?;
         let (sequence, units) = (self.state.sequence + 1, sum_units(&lines, |it| !it.is_drawn));
         let id_text = self.texts.clone();
-        let version = order.lines.as_ref().map_or(0, |lines| lines[0].1.version());
+        let version = match &order.lines {
+            PastLines::Stored(lines) => lines[0].1.version(),
+            _ => 0,
+        };
         for (line, planned) in (1..).zip(&lines) {
             let (lines, is_drawn) = (lines.len() as u16, planned.is_drawn);
             let link = ModelLink { order: first.order().0, version, line, lines, is_drawn };
@@ -77,7 +111,7 @@ impl ModelApplier<'_> {
         for (line, planned) in (1..).zip(&lines).filter(|_| !first.writes_off()) {
             self.restock_line(line_id(first.id(), 1, line).0, planned);
         }
-        Ok(vec![Answer::returned(self.at, sequence, units, order.lines.is_none()); items.len()])
+        Ok(vec![Answer::returned(self.at, sequence, units, order.is_forgotten()); items.len()])
     }
 
     /// The units that a return names. Empty if it means all that are left.
@@ -132,31 +166,69 @@ impl ModelApplier<'_> {
         self.shop().outcome(id)
     }
 
-    /// `None` if there has never been such an order of this user.
-    fn past_order(&self, item: &ReturnItem, sent: TextFields<'_>) -> Option<PastOrder> {
+    /// The orders of this user that have had the id, the newest first.
+    fn past_orders(&self, item: &ReturnItem, sent: TextFields<'_>) -> Vec<PastOrder> {
         let (id, name) = (item.order().0, sent.link().map_or(&[][..], |(_, name)| name));
-        let user = item.user().map(|user| user.0);
-        match self.state.records.get(&id).filter(|record| !record.state.took_nothing()) {
-            Some(record) => {
-                let is_order = record.kind == RecordKind::Reservation && record.order(id) == id;
-                let is_own = user.is_none_or(|user| user == record.user)
-                    && !self.state.is_other_text(record, name);
-                (is_order && is_own).then(|| PastOrder {
-                    user: record.user,
-                    texts: self.state.texts(record.texts).into(),
-                    lines: Some(self.shop().lines(id)),
-                })
-            }
-            None => {
-                let horizon_ms = self.state.horizon.unknown_answer(self.at, id).remembers_from_ms();
-                let texts = TextFields { id: name, ..sent }.into();
-                (horizon_ms > 0).then_some(PastOrder {
-                    user: user.unwrap_or(0),
-                    texts,
-                    lines: None,
-                })
-            }
+        let (user, purchases) = (item.user().map(|user| user.0), &self.state.purchases);
+        let record = self.state.records.get(&id).filter(|record| !record.state.took_nothing());
+        let mut folded: Vec<_> =
+            (0..).zip(&purchases.known).filter(|it| it.1.order == id).collect();
+        if record.is_none() && folded.is_empty() {
+            let horizon_ms = self.state.horizon.unknown_answer(self.at, id).remembers_from_ms();
+            let is_possible = self.format < 3 || !purchases.with_forgotten_orders.is_empty();
+            let (user, texts) = (user.unwrap_or(0), TextFields { id: name, ..sent }.into());
+            let order = PastOrder { user, texts, lines: PastLines::Forgotten };
+            return Vec::from_iter((horizon_ms > 0 && is_possible).then_some(order));
         }
+        let stored = record.filter(|record| {
+            (record.kind, record.order(id)) == (RecordKind::Reservation, id)
+                && !self.state.is_other_text(record, name)
+        });
+        let stored = stored.map(|record| PastOrder {
+            user: record.user,
+            texts: self.state.texts(record.texts).into(),
+            lines: PastLines::Stored(self.shop().lines(id)),
+        });
+        folded.sort_by_key(|(_, purchase)| std::cmp::Reverse(purchase.confirmed_ms));
+        let folded = folded.into_iter().map(|(nth, purchase)| PastOrder {
+            user: purchase.user,
+            texts: TextFields { id: name, ..self.state.texts(purchase.texts) }.into(),
+            lines: PastLines::Purchased(nth, purchase.lines.clone()),
+        });
+        stored
+            .into_iter()
+            .chain(folded)
+            .filter(|it| user.is_none_or(|user| user == it.user))
+            .collect()
+    }
+
+    /// `Err` contains an answer that is no outcome.
+    fn try_return(
+        &self,
+        item: &ReturnItem,
+        named: &[NamedItem<'_>],
+        order: PastOrder,
+    ) -> Result<TriedReturn, Answer> {
+        if order.is_forgotten() && (named.is_empty() || item.user().is_none()) {
+            return Err(Answer::order_folded(self.at));
+        }
+        let ordered: Vec<_> = order.units().into_iter().filter(|line| !line.1).collect();
+        let bought = |name: &[u8]| {
+            let has_name = |id: &u64| !name.is_empty() && self.state.product_name(*id) == name;
+            ordered.iter().map(|line| line.0).find(has_name).filter(|_| self.format >= 3)
+        };
+        let wanted: Vec<(u64, u32)> = match named {
+            [] => ordered.iter().filter(|line| line.2 > 0).map(|line| (line.0, line.2)).collect(),
+            _ => named
+                .iter()
+                .map(|(id, name, units)| (bought(name).unwrap_or(*id), *units))
+                .collect(),
+        };
+        let lines = plan_lines(self.shop(), &wanted)?;
+        let reason = |(product, _): &_| self.return_reason(item, &order, &lines, *product);
+        let mut reasons: Vec<_> = wanted.iter().map(reason).collect();
+        reasons.extend(wanted.is_empty().then_some(Some(Answer::not_sold(self.at, 0))));
+        Ok(TriedReturn { order, lines, reasons })
     }
 
     /// Why the ordered units of one product cannot come back with these lines.
@@ -168,27 +240,54 @@ impl ModelApplier<'_> {
         product: u64,
     ) -> Option<Answer> {
         let (products, parts) = (&self.state.products, || parts(self.shop(), product));
+        let refusal = |status| Some(Answer::status_only(self.at, status));
         if !products.contains_key(&product) {
-            return Some(Answer::status_only(self.at, Status::UnknownProduct));
+            return refusal(Status::UnknownProduct);
         }
-        let sold = |id: u64| match order.lines {
-            Some(_) => order.line(id, id != product).map_or(0, |(_, line)| line.sold().into()),
-            None if products[&id].has_forgotten_buyers || products[&id].retired => {
-                products[&id].folded_sold
-            }
-            None => self.folded_units(id, order.user),
+        let forgetful = &self.state.purchases.with_forgotten_orders;
+        if order.is_forgotten() && self.format >= 3 && !forgetful.contains(&product) {
+            let name = self.state.product_name(product);
+            let had_name = |id: &u64| {
+                let is_older = products[id].creation_order < products[&product].creation_order;
+                is_older && !name.is_empty() && self.state.product_name(*id) == name
+            };
+            let may_be_older = forgetful.iter().any(had_name);
+            return refusal(if may_be_older {
+                Status::Retired
+            } else {
+                Status::UnknownReservation
+            });
+        }
+        let sold = |id: u64| match order.is_forgotten() {
+            true => self.unverifiable_units(id, order.user),
+            false => order.position(id, id != product).map_or(0, |nth| order.units()[nth].2.into()),
         };
-        // The ordered and the drawn units of a folded order count together.
+        // The ordered and the drawn units of a forgotten order count together.
         let wanted = |id: u64| {
-            let is_alike = |is_drawn| order.lines.is_none() || is_drawn == (id != product);
+            let is_alike = |is_drawn| order.is_forgotten() || is_drawn == (id != product);
             sum_units(lines, |line| line.product == id && is_alike(line.is_drawn))
         };
         if parts().any(|(id, _)| wanted(id) > sold(id)) {
             return Some(Answer::not_sold(self.at, parts().map(|(id, it)| sold(id) / it).min()?));
         }
-        let is_sealed = !item.writes_off() && parts().any(|(id, _)| products[&id].sealed);
-        let retired = products[&product].retired.then_some(Status::Retired);
-        Some(Answer::status_only(self.at, retired.or(is_sealed.then_some(Status::Sealed))?))
+        if products[&product].retired {
+            return refusal(Status::Retired);
+        }
+        if !item.writes_off() && parts().any(|(id, _)| products[&id].sealed) {
+            return refusal(Status::Sealed);
+        }
+        let is_strict = parts().any(|(id, _)| self.state.purchases.strict.contains(&id));
+        (order.is_forgotten() && is_strict).then(|| Answer::unverifiable(self.at))
+    }
+
+    /// The sold units of forgotten orders that this user can have.
+    fn unverifiable_units(&self, id: u64, user: u64) -> u64 {
+        let product = &self.state.products[&id];
+        let of_all = product.folded_sold - self.state.purchases.sold(|_, line| line.product == id);
+        match product.has_forgotten_buyers || product.retired {
+            true => of_all,
+            false => of_all.min(self.folded_units(id, user)),
+        }
     }
 
     fn refuse_return(&mut self, id: u128, reason: Answer) -> Answer {
@@ -209,7 +308,9 @@ impl ModelApplier<'_> {
         let order_line = self.unsell(line, order, keeps_limit);
         let (id_text, fifth) = (std::mem::take(&mut self.texts), link.text(names.id));
         self.texts = TextFields { user: names.user, order: &fifth, ..id_text.fields() }.into();
-        let detail = u64::from(writes_off) + 2 * u64::from(keeps_limit) + (order_line << 16);
+        let is_purchase = matches!(order.lines, PastLines::Purchased(..));
+        let bits = u64::from(writes_off) + 2 * u64::from(keeps_limit) + 8 * u64::from(is_purchase);
+        let detail = bits + (order_line << 16);
         let sequence =
             self.record_event(EventType::Returned, product, (id, order.user), (units, detail));
         if !self.state.products[&product].terms.unlimited {
@@ -217,7 +318,9 @@ impl ModelApplier<'_> {
         }
         let record = self.new_record(RecordKind::Return, product, order.user, units as u32);
         let (state, link) = (ReservationState::Applied, Some(link));
-        self.store_record(id, ModelRecord { state, sequence, link, return_terms, ..record });
+        let is_unverified = order.is_forgotten();
+        let record = ModelRecord { state, sequence, link, return_terms, is_unverified, ..record };
+        self.store_record(id, record);
         self.texts = Texts::default();
     }
 
@@ -235,29 +338,43 @@ impl ModelApplier<'_> {
     /// that has sold them, or 0 if it is folded.
     fn unsell(&mut self, line: &PlannedLine, order: &PastOrder, keeps_limit: bool) -> u64 {
         let PlannedLine { product, units, is_drawn, .. } = *line;
-        let (user, sold_line) = (order.user, order.line(product, is_drawn));
+        let (user, nth) = (order.user, order.position(product, is_drawn).unwrap_or(0));
         self.product_mut(product).sold -= units;
         self.product_mut(product).returned += units;
-        let mut user_units = units;
-        if let Some((id, _)) = sold_line {
-            self.record_mut(id).returned += units as u32;
-        } else {
-            self.product_mut(product).folded_sold -= units;
-            user_units = units.min(self.folded_units(product, user));
-        }
+        let (user_units, order_line) = match &order.lines {
+            PastLines::Stored(lines) => {
+                self.record_mut(lines[nth].0).returned += units as u32;
+                (units, nth as u64 + 1)
+            }
+            PastLines::Purchased(purchase, lines) => {
+                self.state.purchases.known[*purchase].lines[nth].sold -= units as u32;
+                self.note(CheckoutCase::FoldedReturned, true);
+                (if lines[nth].is_in_total { units } else { 0 }, 0)
+            }
+            PastLines::Forgotten => {
+                self.note(CheckoutCase::UnverifiedReturned, true);
+                (units.min(self.folded_units(product, user)), 0)
+            }
+        };
+        let is_folded = order_line == 0;
+        self.product_mut(product).folded_sold -= if is_folded { units } else { 0 };
         self.change_total(product, user, |total| {
-            total.sold -= if sold_line.is_none() { user_units } else { 0 };
+            total.sold -= if is_folded { user_units } else { 0 };
             total.kept += if keeps_limit { user_units } else { 0 };
         });
         self.return_units(product, user, if keeps_limit { 0 } else { user_units });
         self.note(CheckoutCase::DrawnUnitsReturned, is_drawn);
         self.note(CheckoutCase::LimitKept, keeps_limit);
-        self.note(CheckoutCase::FoldedReturned, sold_line.is_none());
-        sold_line.map_or(0, |(_, line)| line.link.map_or(1, |link| link.line.into()))
+        order_line
     }
 
+    /// The sold units in a buyer total whose orders are forgotten.
     fn folded_units(&self, product: u64, user: u64) -> u64 {
         let mut totals = self.state.buyer_totals.iter();
-        totals.find(|it| (it.product, it.user) == (product, user)).map_or(0, |total| total.sold)
+        let total = totals.find(|it| (it.product, it.user) == (product, user));
+        let is_known = |buyer, line: &PurchasedLine| {
+            (buyer, line.product, line.is_in_total) == (user, product, true)
+        };
+        total.map_or(0, |total| total.sold - self.state.purchases.sold(is_known))
     }
 }

@@ -77,9 +77,14 @@ impl dyn ShopState + '_ {
 
     /// The answer to a repeated request with an id that has a record.
     pub(super) fn outcome(&self, id: u128) -> Answer {
-        let (_, first) = self.lines(id)[0];
-        let horizon_ms = self.horizon().remembered_from_ms(self.at(), id);
-        first.outcome(self.at(), horizon_ms, self.is_discontinued(&first))
+        let lines = self.lines(id);
+        let (first, horizon_ms) = (lines[0].1, self.horizon().remembered_from_ms(self.at(), id));
+        let ordered = lines.iter().map(|(_, line)| line).filter(|line| !line.is_drawn());
+        let returned = ordered.clone().map(|line| u64::from(line.returned)).sum();
+        let still_sold = ordered.map(|line| u64::from(line.sold())).sum();
+        (first.outcome(self.at(), horizon_ms, self.is_discontinued(&first)))
+            .with_order_returns(returned, still_sold)
+            .with_unverified(first.is_unverified)
     }
 
     /// The answer to a basket that no state allows.

@@ -19,7 +19,7 @@ use super::groups::ModelGroup;
 use super::horizon::ModelHorizon;
 use super::line_state::ModelLine;
 use super::names::{StoredTexts, TextStore};
-use super::order_record::{BuyerTotal, ModelLink};
+use super::order_record::{BuyerTotal, ModelLink, ModelPurchases};
 
 /// A product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -172,6 +172,8 @@ pub struct ModelRecord {
     pub(super) returned: u32,
     /// Whether a return has named no lines, has written its units off, and has kept the limit.
     pub(super) return_terms: [bool; 3],
+    /// Whether the order of a return was forgotten.
+    pub(super) is_unverified: bool,
 }
 
 impl ModelRecord {
@@ -266,6 +268,7 @@ pub struct ModelState {
     pub(super) buyer_totals: Vec<BuyerTotal>,
     /// The buyer totals of retired products. Each entry of the log deletes some of them.
     pub(super) released_totals: VecDeque<BuyerTotal>,
+    pub(super) purchases: ModelPurchases,
     pub(super) horizon: ModelHorizon,
     pub(super) products: BTreeMap<u64, ModelProduct>,
     pub(super) records: BTreeMap<u128, ModelRecord>,
@@ -341,6 +344,7 @@ impl ModelState {
             confirmed: VecDeque::new(),
             buyer_totals: Vec::new(),
             released_totals: VecDeque::new(),
+            purchases: ModelPurchases::default(),
             horizon: ModelHorizon::default(),
             products: BTreeMap::new(),
             records: BTreeMap::new(),

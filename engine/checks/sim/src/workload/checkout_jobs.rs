@@ -14,6 +14,7 @@ use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::request::{
     ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
 };
+use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::{RateLimit, SaleChange, SaleName, SalePageItem, SaleProductItem};
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
@@ -136,6 +137,11 @@ impl CheckoutUser<'_> {
                 (later_us, sale_request(SaleCommand::Open(sale()))),
             ],
             4 => vec![(0, Request::QueryProduct(ProductIdItem::new(product)))],
+            5 => {
+                let (period_ms, allows) = (u64::from(units % 4) * 4000, units % 3 > 0);
+                let terms = ReturnTermsItem::new(product, Some(period_ms), Some(allows));
+                vec![(0, Request::SetReturnTerms(terms))]
+            }
             _ => vec![(0, self.restock(product, units))],
         };
         self.add_job(0, steps);

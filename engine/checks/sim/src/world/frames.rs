@@ -96,6 +96,7 @@ fn encode_request(request: RecordedRequest) -> EncodedFrame {
         RecordedRequest::ConfirmVersion(item) => encode(R::ConfirmVersion(&[item])),
         RecordedRequest::Return(shared, items) => encode(R::Return(&items.to_return(shared))),
         RecordedRequest::SetDraws(item) => encode(R::SetDraws(&item)),
+        RecordedRequest::SetReturnTerms(item) => encode(R::SetReturnTerms(&[item])),
         RecordedRequest::Extend(item) => encode(R::Extend(&[item])),
         RecordedRequest::PutHoldAge(item) => encode(R::PutProductWithHoldAge(&[item])),
         RecordedRequest::ReuseName(item) => encode(R::ReuseName(&[item])),

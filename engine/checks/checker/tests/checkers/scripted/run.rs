@@ -336,6 +336,7 @@ pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
         | RecordedRequest::ConfirmVersion(_)
         | RecordedRequest::Return(..)
         | RecordedRequest::SetDraws(_)
+        | RecordedRequest::SetReturnTerms(_)
         | RecordedRequest::PutHoldAge(_) => panic!("{request:?} is not supported here"),
         RecordedRequest::QueryReservation(_)
         | RecordedRequest::QueryProduct(_)

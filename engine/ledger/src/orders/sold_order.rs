@@ -1,0 +1,270 @@
+//! Finds the order of a return, and checks which of its units can come back. Nothing here changes
+//! the ledger.
+//!
+//! The ledger knows an order by its reservations, and after their folding by its purchase record.
+//! Of a forgotten order it knows only that it cannot have more units than all forgotten ones.
+
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, ReservationState, Status, Texts};
+
+use crate::Ledger;
+use crate::command::TicketVerdict;
+use crate::demand::{BasketDemand, ProductDemand};
+use crate::formats::Formats;
+use crate::product::LedgerProduct;
+use crate::record_row::OutcomeRecord;
+
+/// The product, its name and the quantity of each item. Empty if all units come back.
+pub(super) type NamedUnits<'a> = [(u64, &'a [u8], u32)];
+
+/// What the ledger knows about the order of a return.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Evidence {
+    /// Its reservations are in a state other than confirmed.
+    Unpaid,
+    Reservations,
+    PurchaseRecord,
+    /// Nothing, so the return is unverified.
+    Forgotten,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct SoldLine {
+    pub(super) slot: u32,
+    /// Its number in the order. 0 if it is folded.
+    pub(super) number: u16,
+    product: u32,
+    is_drawn: bool,
+    /// The units that were sold, and have not come back.
+    units: u32,
+}
+
+/// The order whose units come back.
+pub(super) struct SoldOrder {
+    pub(super) evidence: Evidence,
+    pub(super) user: u64,
+    /// The names of the user and of the order.
+    pub(super) names: Texts,
+    /// 0 if it is folded.
+    pub(super) version: u16,
+    lines: Vec<SoldLine>,
+}
+
+impl SoldOrder {
+    pub(super) fn line(&self, product: u32, is_drawn: bool) -> Option<SoldLine> {
+        self.lines.iter().copied().find(|it| (it.product, it.is_drawn) == (product, is_drawn))
+    }
+}
+
+/// A return as one order would take it.
+pub(super) struct ReturnPlan {
+    pub(super) order: SoldOrder,
+    pub(super) demand: BasketDemand,
+    /// For each ordered product of the demand, why its units cannot come back.
+    pub(super) failures: Vec<Option<Answer>>,
+}
+
+impl ReturnPlan {
+    pub(super) fn refusal(&self) -> Option<Answer> {
+        self.failures.iter().find_map(|failure| *failure)
+    }
+}
+
+fn names(user: &[u8], id: &[u8]) -> Texts {
+    Texts::from(TextFields { user, id, ..TextFields::NONE })
+}
+
+impl Ledger {
+    /// All orders that a return can mean, the newest first. There are several only if the shop has
+    /// sent a request with the id of a folded order. Empty if the user has certainly had none.
+    pub(super) fn find_sold_orders(
+        &self,
+        item: &ReturnItem,
+        texts: TextFields<'_>,
+        format: u8,
+    ) -> Vec<SoldOrder> {
+        let (id, name) = (item.order().0, texts.link().map_or(&[][..], |(_, name)| name));
+        // A late cancel or reserve can have left a tombstone or a refusal for a folded order.
+        let record =
+            self.records.find(id).filter(|it| !self.records.get(*it).state().took_nothing());
+        let purchases = self.records.find_purchases(id);
+        if record.is_none() && purchases.is_empty() {
+            return Vec::from_iter(self.forgotten_order(item, names(texts.user, name), format));
+        }
+        let reserved = record.and_then(|slot| self.reserved_order(slot, name));
+        let purchased = purchases.into_iter().map(|first| self.purchased_order(first, name));
+        let is_own = |order: &SoldOrder| item.user().is_none_or(|user| user.0 == order.user);
+        reserved.into_iter().chain(purchased).filter(is_own).collect()
+    }
+
+    fn reserved_order(&self, slot: u32, name: &[u8]) -> Option<SoldOrder> {
+        let (record, stored) = (self.records.get(slot), self.records.texts.get(slot));
+        let is_order = record.has_taken_units() && self.link_of(slot).order().0 == record.id;
+        if !is_order || self.belongs_to_other_text(record.id, name) {
+            return None;
+        }
+        let head = self.head_of(slot);
+        let line = |slot| {
+            let (line, link) = (self.records.get(slot), self.link_of(slot));
+            let (number, is_drawn) = (link.line(), link.is_drawn());
+            SoldLine { slot, number, product: line.product, is_drawn, units: line.sold_units() }
+        };
+        let is_paid = self.records.get(head).has_state(ReservationState::Confirmed);
+        Some(SoldOrder {
+            evidence: if is_paid { Evidence::Reservations } else { Evidence::Unpaid },
+            user: record.user,
+            names: names(stored.user, stored.id),
+            version: self.link_of(head).version(),
+            lines: self.lines_of(head).into_iter().map(line).collect(),
+        })
+    }
+
+    fn purchased_order(&self, first: u32, name: &[u8]) -> SoldOrder {
+        let line = |slot| {
+            let line = self.records.get(slot);
+            let (is_drawn, units) = (line.purchase_line().is_drawn, line.purchased_units());
+            SoldLine { slot, number: 0, product: line.product, is_drawn, units }
+        };
+        SoldOrder {
+            evidence: Evidence::PurchaseRecord,
+            user: self.records.get(first).user,
+            names: names(self.records.texts.get(first).user, name),
+            version: 0,
+            lines: self.purchase_lines(first).into_iter().map(line).collect(),
+        }
+    }
+
+    /// `None` if the ledger cannot have forgotten a sold order with this id.
+    fn forgotten_order(&self, item: &ReturnItem, names: Texts, format: u8) -> Option<SoldOrder> {
+        if self.horizon.unknown_answer(self.position(), item.order().0).remembers_from_ms() == 0 {
+            return None;
+        }
+        if format >= Formats::PURCHASES_FROM && !self.purchases.has_forgotten_orders {
+            return None;
+        }
+        let user = item.user().unwrap_or_default().0;
+        Some(SoldOrder {
+            evidence: Evidence::Forgotten,
+            user,
+            names,
+            version: 0,
+            lines: Vec::new(),
+        })
+    }
+
+    pub(super) fn plan_return(
+        &self,
+        order: SoldOrder,
+        named: &NamedUnits<'_>,
+        writes_off: bool,
+        format: u8,
+    ) -> ReturnPlan {
+        let demand = self.returned_demand(&order, named, format);
+        let ordered = 0..demand.lines().filter(|(.., is_drawn)| !is_drawn).count();
+        let failure = |nth| self.return_failure(&order, &demand, nth, (writes_off, format));
+        let failures = match demand.products.len() {
+            0 => vec![Some(Answer::not_sold(self.position(), 0))],
+            _ => ordered.map(failure).collect(),
+        };
+        ReturnPlan { order, demand, failures }
+    }
+
+    fn returned_demand(
+        &self,
+        order: &SoldOrder,
+        named: &NamedUnits<'_>,
+        format: u8,
+    ) -> BasketDemand {
+        let ordered = order.lines.iter().filter(|line| !line.is_drawn);
+        let bought = ordered.map(|line| (self.products.get(line.product), line.units));
+        // A name means the product that the order has bought, even if it has a new one since.
+        let number_of = |number, name: &[u8]| {
+            let is_meant = |(product, _): &(&LedgerProduct, u32)| product.name() == name;
+            let has_rule = format >= Formats::PURCHASES_FROM && !name.is_empty();
+            bought.clone().find(is_meant).filter(|_| has_rule).map_or(number, |it| it.0.id)
+        };
+        let items: Vec<(u64, u32)> = match named {
+            [] => bought.clone().map(|(product, units)| (product.id, units)).collect(),
+            _ => named
+                .iter()
+                .map(|(number, name, units)| (number_of(*number, name), *units))
+                .collect(),
+        };
+        let items = items.into_iter().filter(|(_, units)| *units > 0);
+        let mut demand = BasketDemand::default();
+        demand.begin(items.map(|(product, units)| (product, units, TicketVerdict::Absent)));
+        self.find_products(&mut demand, true);
+        demand
+    }
+
+    /// Why the units of the ordered product at this position cannot come back.
+    fn return_failure(
+        &self,
+        order: &SoldOrder,
+        demand: &BasketDemand,
+        nth: usize,
+        (writes_off, format): (bool, u8),
+    ) -> Option<Answer> {
+        let (own, at) = (&demand.products[nth], self.position());
+        let Some(slot) = own.slot else {
+            return Some(Answer::status_only(at, Status::UnknownProduct));
+        };
+        if order.evidence == Evidence::Forgotten
+            && format >= Formats::PURCHASES_FROM
+            && !self.products.get(slot).has_forgotten_orders()
+        {
+            let may_be_older =
+                self.products.predecessors(slot).any(LedgerProduct::has_forgotten_orders);
+            let status = if may_be_older { Status::Retired } else { Status::UnknownReservation };
+            return Some(Answer::status_only(at, status));
+        }
+        let (mut returnable, mut is_sold) = (u64::MAX, true);
+        for (part, units) in demand.parts(nth) {
+            let (wanted, sold) = self.wanted_and_sold(order, part, part.product != own.product);
+            (returnable, is_sold) = (returnable.min(sold / units), is_sold && wanted <= sold);
+        }
+        if !is_sold {
+            return Some(Answer::not_sold(at, returnable));
+        }
+        let products = || demand.parts(nth).map(|(part, _)| self.products.get(part.known_slot()));
+        if products().any(|product| product.retired) {
+            return Some(Answer::status_only(at, Status::Retired));
+        }
+        if !writes_off && products().any(|product| product.sealed) {
+            return Some(Answer::status_only(at, Status::Sealed));
+        }
+        // The returns of a takeover have happened, so no term applies to them.
+        let is_checked = order.evidence == Evidence::Forgotten && !self.is_paused();
+        let is_forbidden = products().any(|product| !product.returns().allows_unverified);
+        (is_checked && is_forbidden).then(|| Answer::unverifiable(at))
+    }
+
+    /// The units of one line that should come back, and those that can. A forgotten order has lost
+    /// the difference between ordered and drawn units.
+    fn wanted_and_sold(
+        &self,
+        order: &SoldOrder,
+        part: &ProductDemand,
+        is_drawn: bool,
+    ) -> (u64, u64) {
+        let slot = part.known_slot();
+        if order.evidence != Evidence::Forgotten {
+            let sold = order.line(slot, is_drawn).map_or(0, |line| line.units);
+            return (if is_drawn { part.drawn } else { part.ordered }, sold.into());
+        }
+        let product = self.products.get(slot);
+        if product.has_forgotten_buyers || product.retired {
+            return (part.units(), product.unverifiable_units());
+        }
+        (part.units(), product.unverifiable_units().min(self.folded_units(slot, order.user)))
+    }
+
+    /// The units in the buyer total of a user that were sold here, have not come back, and have no
+    /// purchase record.
+    pub(super) fn folded_units(&self, product: u32, user: u64) -> u64 {
+        let slot = self.records.find_key(OutcomeRecord::buyer_total(product, user).id, true);
+        let total = slot.map(|slot| self.records.get(slot));
+        total.map_or(0, |it| it.sequence - u64::from(it.quantity) - u64::from(it.imported_units()))
+    }
+}

@@ -1,0 +1,113 @@
+//! Returns of orders that the ledger has folded, and the answers that follow a return.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::shop::TestShop;
+
+/// A shop whose ledger folds an order a second after its confirm.
+fn forgetful_shop() -> TestShop {
+    TestShop::start_with(&["--outcome-retention", "1s"])
+}
+
+fn wait_until_folded(shop: &TestShop, order: &str) {
+    for _ in 0..600 {
+        // Only a log entry moves ledger time.
+        shop.run("sluice product put OTHER --stock 1");
+        if !shop.shell(&format!("sluice show {order}")).status.success() {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    panic!("{order} is not folded");
+}
+
+fn returned_events(shop: &TestShop) -> Vec<Value> {
+    let lines = shop.run("sluice tail --from beginning --no-follow --json");
+    let events = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    events.filter(|event| event["kind"] == "returned").collect()
+}
+
+#[test]
+fn a_folded_order_comes_back_once_also_after_a_restart_and_its_name_is_reused() {
+    let shop = forgetful_shop();
+    shop.run(
+        "sluice product put TEE --stock 9; sluice product put OLD --stock 1
+        sluice reserve TEE --user cy --id C-1; sluice cancel C-1
+        sluice basket OLD --user dee --id D-1 --confirm
+        sluice product retire OLD; sluice product put OLD --stock 1 --reuse-name
+        sluice basket OLD --user eve --id E-1 --confirm
+        sluice basket TEE=2 --user ada@example.com --id A-1 --confirm
+        sluice basket TEE --user bob --id B-1 --confirm",
+    );
+    wait_until_folded(&shop, "B-1");
+    let shop = shop.restart();
+    let done = shop.expect("sluice return A-1 --id R-1", 0, "done");
+    assert_eq!((&done["returned"], &done["unverified"]), (&2.into(), &Value::Null));
+    shop.expect("sluice return A-1 TEE --user ada@example.com", 1, "not_sold");
+    shop.expect("sluice return NEVER-EXISTED TEE --user bob", 1, "unknown_reservation");
+    shop.expect("sluice return C-1 TEE --user cy", 1, "unknown_reservation");
+    shop.expect("sluice return D-1 OLD --user dee", 1, "retired");
+
+    shop.run("sluice reserve TEE --user bob --id B-1; sluice cancel B-1");
+    let shop = shop.kill_and_restart();
+    shop.expect("sluice return B-1 TEE --user bob", 0, "done");
+    assert_eq!(shop.expect("sluice product show TEE", 0, "product")["free"], 9);
+    assert_eq!(shop.expect("sluice product show OLD", 0, "product")["free"], 0);
+    let event = &returned_events(&shop)[0];
+    assert_eq!(
+        (&event["user"], &event["order"], &event["unverified"]),
+        (&"ada@example.com".into(), &"A-1".into(), &false.into())
+    );
+}
+
+#[test]
+fn a_return_after_the_period_is_marked_and_a_product_can_forbid_it() {
+    let shop = forgetful_shop();
+    shop.run("sluice product put TEE --stock 9");
+    let terms = shop.expect("sluice product returns TEE", 0, "done");
+    assert_eq!(terms["period_ms"], 90 * 86_400_000_u64);
+    shop.run(
+        "sluice product returns TEE --period 0s --unverified forbid
+        sluice basket TEE=2 --user ada --id A-1 --confirm",
+    );
+    wait_until_folded(&shop, "A-1");
+    assert_eq!(shop.expect("sluice product returns TEE", 0, "done")["unverifiable"], 2);
+    shop.expect("sluice return A-1 --id R-1", 1, "folded");
+
+    let command = "sluice return A-1 TEE --user ada --id R-1";
+    shop.expect(command, 1, "unverifiable");
+    let text = String::from_utf8(shop.shell(command).stdout).unwrap();
+    let advice = text.split('`').nth(1).unwrap().replace('\n', " ");
+    shop.run(&advice.replace("PRODUCT", "TEE"));
+    for command in [command, command, "sluice resolve R-1"] {
+        let output = shop.run(&format!("{command} --json"));
+        assert_eq!(serde_json::from_str::<Value>(&output).unwrap()["unverified"], true, "{output}");
+    }
+    assert_eq!(returned_events(&shop)[0]["unverified"], true);
+    shop.expect("sluice product returns TEE --period 3651d", 2, "usage");
+    shop.expect("sluice product returns CAP --period 1d", 1, "unknown_product");
+}
+
+#[test]
+fn each_repeated_request_says_that_its_order_was_returned() {
+    let shop = TestShop::start();
+    shop.run(
+        "sluice product put TEE --stock 1
+        sluice reserve TEE --user ada --id A-1; sluice confirm A-1; sluice return A-1
+        sluice reserve TEE --user bob --id B-1",
+    );
+    for command in [
+        "confirm A-1",
+        "confirm A-1 --order-version 1",
+        "resolve A-1",
+        "reserve TEE --user ada --id A-1",
+        "basket TEE --user ada --id A-1 --confirm",
+    ] {
+        let json: Value =
+            serde_json::from_str(&shop.run(&format!("sluice {command} --json"))).unwrap();
+        assert_eq!((&json["returned"], &json["returnable"]), (&1.into(), &0.into()), "{command}");
+        assert!(shop.run(&format!("sluice {command}")).contains("returned since"), "{command}");
+    }
+}

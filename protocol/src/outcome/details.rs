@@ -1,0 +1,96 @@
+//! What an answer says beyond its outcome. The variants of outcomes are released, so they cannot
+//! get further fields.
+
+use super::{Outcome, ReceivedAnswer};
+use crate::Answer;
+use crate::report::Report;
+
+const UNVERIFIED: &str = "The return is unverified: Sluice has no record of this order. Check in your \
+    own orders that these units were sold, and had not come back before.";
+
+/// What an answer says beyond its outcome. An older server says none of this.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OutcomeDetails {
+    /// For a repeated request about a sold order, its ordered units that have come back since.
+    pub returned_units: u64,
+    /// If any have come back, the ordered units that are still sold.
+    pub still_sold_units: u64,
+    /// For a return, whether the ledger had no record of its order.
+    pub is_unverified: bool,
+    /// For a refusal that a draw of the ordered product has caused, its position in the list of
+    /// draws, from 1.
+    pub refusing_draw: Option<usize>,
+}
+
+impl OutcomeDetails {
+    /// Reads the details of an answer.
+    #[inline]
+    pub fn from_answer(answer: &Answer) -> Self {
+        let (returned_units, still_sold_units) = answer.order_returns().unwrap_or_default();
+        Self {
+            returned_units,
+            still_sold_units,
+            is_unverified: answer.is_unverified(),
+            refusing_draw: answer.refusing_draw(),
+        }
+    }
+
+    /// Whether the outcome alone says everything.
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Adds the details to the report of their outcome.
+    #[doc(hidden)]
+    pub fn add_to(&self, mut report: Report) -> Report {
+        report.refusing_draw = self.refusing_draw;
+        if self.returned_units > 0 {
+            let detail = match self.still_sold_units {
+                0 => "The order was sold, but all its units have been returned since.",
+                _ => "The order was sold, but some of its units have been returned since.",
+            };
+            return report
+                .returned(self.returned_units)
+                .returnable(self.still_sold_units)
+                .detail(detail);
+        }
+        // A server of 856d6e24 marks a first answer only as folded.
+        if report.is_success && (self.is_unverified || report.folded == Some(true)) {
+            return report.unverified(true).detail(UNVERIFIED);
+        }
+        report
+    }
+}
+
+/// An outcome with its details.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use = "the request may have been refused"]
+#[non_exhaustive]
+pub struct Detailed<O> {
+    /// The outcome.
+    pub outcome: O,
+    /// What else its answer says.
+    pub details: OutcomeDetails,
+}
+
+impl<O: Outcome> Outcome for Detailed<O> {
+    #[inline]
+    fn decode(received: ReceivedAnswer<'_>) -> Option<Self> {
+        let details = OutcomeDetails::from_answer(received.answer);
+        Some(Self { outcome: O::decode(received)?, details })
+    }
+
+    fn report(&self) -> Report {
+        self.details.add_to(self.outcome.report())
+    }
+}
+
+impl<O> std::ops::Deref for Detailed<O> {
+    type Target = O;
+
+    fn deref(&self) -> &O {
+        &self.outcome
+    }
+}
