@@ -98,14 +98,38 @@ async def check_consumer(node: servers.Node, checkout: str) -> None:
     print(f"{language}: the consumer has got its order")
 
 
+async def check_released_shop(node: servers.Node, name: str, program: str) -> None:
+    """The shop of a release makes each call with today's package, and checks its answers."""
+    await node.ask("PUT", f"products/{name}", stock=10)
+    await node.ask("PUT", f"sales/{name}", requires_ticket=True)
+    await node.ask("PUT", f"sales/{name}/keys/1", secret="0123456789abcdef" * 4)
+    await node.ask("PUT", f"sales/{name}/products/{name}")
+    await node.ask("POST", f"sales/{name}/open")
+    await node.ask("PUT", f"sales/{name}-line", opens_ms=int(time.time() + 3600) * 1000)
+    await node.ask("PUT", f"products/{name}-line", stock=1)
+    await node.ask("PUT", f"sales/{name}-line/products/{name}-line")
+    await node.ask("PUT", f"sales/{name}-line/line")
+    await node.command("group", "create", name, f"--product={name}", "--kind=confirmed")
+    await servers.output([program], {"SLUICE_NODES": node.http, "SHOP": name})
+    product = await node.ask("GET", f"products/{name}")
+    assert (product["free"], product["held"], product["sold"]) == ("7", "0", "2"), product
+    print(f"{name}: the released shop works with today's package")
+
+
+def drivers_of(options: list[str]) -> list[Driver]:
+    return [Driver(name, [path]) for name, path in (it.split("=", 1) for it in options)]
+
+
 async def run(options: argparse.Namespace, folder: Path) -> bool:
-    drivers = [Driver(name, [path]) for name, path in (it.split("=", 1) for it in options.driver)]
+    current = drivers_of(options.driver)
+    drivers = current + drivers_of(options.released_driver)
     wrong = [mutants.driver_of(name, folder) for name in mutants.MUTANTS if options.mutants]
     cases = [
         (scenario, driver)
         for name, scenario in SCENARIOS.items()
         for driver in drivers
         if re.search(options.only, name) and not (scenario.http_only and driver.is_native)
+        if scenario.released or driver in current
     ] + [(SCENARIOS[mutants.MUTANTS[driver.name][0]], driver) for driver in wrong]
     assert cases, "no scenario is selected"
     async with asyncio.timeout(SECONDS_MAX):
@@ -130,6 +154,8 @@ async def run(options: argparse.Namespace, folder: Path) -> bool:
             await check_consumer(single, checkout)
         for program in options.program:
             print(await servers.output([program], {"SLUICE_NODES": single.http}), end="")
+        for shop in options.released_shop:
+            await check_released_shop(single, *shop.split("=", 1))
     return all(results)
 
 
@@ -138,6 +164,8 @@ async def main() -> bool:
     parser.add_argument("sluice", help="the path of the binary")
     many = {"action": "append", "default": []}
     parser.add_argument("--driver", metavar="NAME=PROGRAM", help="`rust` is native", **many)
+    parser.add_argument("--released-driver", metavar="NAME=PROGRAM", **many)
+    parser.add_argument("--released-shop", metavar="NAME=PROGRAM", **many)
     parser.add_argument("--checkout", metavar="LANGUAGE=PROGRAM", **many)
     parser.add_argument("--program", help="a further test, which gets SLUICE_NODES", **many)
     parser.add_argument("--only", default="", metavar="REGEX", help="a part of a scenario's name")

@@ -16,11 +16,14 @@ NUMBERS = itertools.count()
 PATIENT_MS = 60_000
 
 
-def scenario(http_only: bool = False, nodes: str = "single") -> Callable:
-    """`http_only` is for faults that the native protocol cannot have."""
+def scenario(http_only: bool = False, nodes: str = "single", released: bool = False) -> Callable:
+    """`http_only` is for faults that the native protocol cannot have.
+
+    The packages of each release also play a scenario with `released`, so it uses only their calls.
+    """
 
     def register(function: Callable) -> Callable:
-        function.http_only, function.nodes = http_only, nodes
+        function.http_only, function.nodes, function.released = http_only, nodes, released
         SCENARIOS[function.__name__] = function
         return function
 

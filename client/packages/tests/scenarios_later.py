@@ -1,0 +1,70 @@
+"""A later server, whose answers and events have fields, statuses and kinds that a package lacks."""
+
+from collections.abc import Callable
+
+import wire
+from proxy import Passage, deliver
+from scenarios_events import consume, finish, handled, prepare
+from stage import Stage, scenario
+
+FIELDS = {"later_flag": True, "later_units": str(2**64 - 1), "later_rows": [{"a": -1.5}, None]}
+
+
+def later(**words: str) -> Callable:
+    """Adds fields to each object of the real answer, and replaces these statuses and kinds."""
+
+    def change(value: object) -> object:
+        if isinstance(value, dict):
+            return FIELDS | {name: change(it) for name, it in value.items()}
+        if isinstance(value, list):
+            return [change(it) for it in value]
+        return words.get(value, value)
+
+    async def fault(passage: Passage) -> bytes:
+        reply = await deliver(passage)
+        return wire.response(int(reply.split()[1]), change(wire.document(reply)))
+
+    return fault
+
+
+@scenario(http_only=True, released=True)
+async def new_fields_change_no_answer(stage: Stage) -> None:
+    shop = await stage.client()
+    for kind in ("take", "confirm"):
+        stage.proxy.always(kind, later())
+    hold = await shop.reserve("reserved", quantity=3, ok=True)
+    await shop.confirm("confirmed", id=hold["id"], ok=True)
+    refused = await shop.basket("insufficient", user="ada", items=stage.items(8), ok=False)
+    assert [int(item["free"]) for item in refused["failed_items"]] == [7]
+    await shop.reserve("rejected:invalid", quantity=0)
+    returned = await shop.return_units("done", order=hold["id"], items=stage.items(1), ok=True)
+    assert int(returned["returned"]) == 1
+    await stage.stock(sold=2)
+
+
+@scenario(http_only=True, released=True)
+async def a_new_status_is_no_guess(stage: Stage) -> None:
+    """The client cannot tell a new yes from a new no, so it asks what the id has taken."""
+    shop = await stage.client()
+    stage.proxy.always("take", later(reserved="later", insufficient="later", not_sold="later"))
+    stage.proxy.always("resolve", later(insufficient="later", not_sold="later"))
+    stage.proxy.always("confirm", later(confirmed="later"))
+    hold = await shop.reserve("reserved", ok=True)
+    await shop.confirm("outcome_unknown", id=hold["id"])
+    refusals = [
+        await shop.reserve("later", "unknown", "aborted", quantity=10),
+        await shop.return_units("later", "unknown", order=hold["id"], items=stage.items(2)),
+    ]
+    assert not any(it.get("ok") for it in refusals), refusals
+    await stage.stock(sold=1)
+
+
+@scenario(http_only=True, released=True)
+async def new_fields_and_kinds_of_events_are_delivered(stage: Stage) -> None:
+    orders, worker = await prepare(stage, 2), await stage.client()
+    stage.proxy.always("poll", later(reserved="later"))
+    stage.proxy.always("ack", later())
+    group = await finish(stage, worker, consume(stage, worker), orders[-1])
+    assert (handled(worker), group["dead_letters"]) == (orders, 0)
+    # Java has the constant `UNKNOWN`.
+    assert {event["kind"] for event in worker.events} <= {"later", "unknown"}

@@ -1,0 +1,177 @@
+"""Checks that the public API of an installed package has all that a release has recorded.
+
+Each line of a listing is one fact on which a program may rely, so a compatible change only adds
+lines. The line with `requires` names all that a program must supply, so it changes if that grows.
+"""
+
+import argparse
+import dataclasses
+import dis
+import inspect
+import re
+import subprocess
+import sys
+import typing
+import zipfile
+from collections.abc import Iterator
+from pathlib import Path
+
+Facts = Iterator[str]
+PROTOCOLS = ("__init__", "__bool__", "__enter__", "__exit__", "__aenter__", "__aexit__")
+NODE_DECLARATION = re.compile(
+    r"^export (?:declare )?(?:abstract )?(class|interface|type) (\w+)(.*\n(?: .*\n)*)", re.MULTILINE
+)
+
+
+def output(*command: str | Path) -> str:
+    return subprocess.run(command, stdout=subprocess.PIPE, check=True, text=True).stdout
+
+
+def python(folder: Path) -> Facts:
+    [packages] = folder.glob("venv/lib/*/site-packages")
+    sys.path.insert(0, str(packages))
+    import sluice
+
+    exported = {name: getattr(sluice, name) for name in sluice.__all__}
+    literals = {name: it for name, it in exported.items() if typing.get_origin(it) is typing.Literal}
+    for name, value in exported.items():
+        yield f"export {name}"
+        if name in literals:
+            yield from (f"{name} has {it!r}" for it in typing.get_args(value))
+        elif inspect.isclass(value):
+            yield from (without_modules(fact, literals) for fact in python_class(value))
+        elif name != "__version__":
+            yield without_modules(f"{name} = {value}", literals)
+
+
+def without_modules(fact: str, literals: dict[str, object]) -> str:
+    """A type may move to another private module, and a `Literal` may get more values."""
+    for name, literal in literals.items():
+        fact = fact.replace("typing.", "").replace(str(literal).removeprefix("typing."), name)
+    return re.sub(r"\b(sluice\._\w+|collections\.abc)\.", "", fact)
+
+
+def python_class(cls: type) -> Facts:
+    name = cls.__name__
+    if issubclass(cls, Exception):
+        yield from (f"{name} is a {base.__name__}" for base in cls.__mro__[1:-1])
+    if dataclasses.is_dataclass(cls):
+        for field in dataclasses.fields(cls):
+            yield f"{name}.{field.name}: {inspect.formatannotation(field.type)}"
+    for member, function in inspect.getmembers(cls, inspect.isroutine):
+        is_public = member in PROTOCOLS or not member.startswith("_")
+        if not is_public or not getattr(function, "__code__", None):
+            continue
+        yield from python_function(f"{name}.{member}", function, result_of(cls))
+    constructors = [vars(base).get("__init__") for base in cls.__mro__]
+    for constructor in filter(inspect.isfunction, constructors):
+        stores = (it.argval for it in dis.get_instructions(constructor) if it.opname == "STORE_ATTR")
+        yield from (f"{name}.{it}" for it in stores if not it.startswith("_"))
+
+
+def result_of(cls: type) -> str:
+    """What the generated calls of a client return."""
+    for base in getattr(cls, "__orig_bases__", ()):
+        if base.__name__ == "Calls":
+            return inspect.formatannotation(typing.get_args(base)[0])
+    return ""
+
+
+def python_function(name: str, function: typing.Callable, result: str) -> Facts:
+    signature = inspect.signature(function)
+    parameters = [it for it in signature.parameters.values() if it.name != "self"]
+    for position, parameter in enumerate(parameters, 1):
+        yield f"{name}({'*' if parameter.kind == parameter.KEYWORD_ONLY else position}, {parameter})"
+    required = [it.name for it in parameters if it.default is it.empty]
+    yield f"{name} requires ({', '.join(required)})"
+    returned = inspect.formatannotation(signature.return_annotation).replace("~Result", result)
+    yield f"{name} {'awaits' if inspect.iscoroutinefunction(function) else 'returns'} {returned}"
+
+
+def node(folder: Path) -> Facts:
+    """Reads the declarations that tsc has written, which have one member in each line."""
+    package = folder / "node_modules/sluice-client"
+    values = output("node", "-p", "Object.keys(require(process.argv[1])).join(' ')", package)
+    yield from (f"export {name}" for name in values.split())
+    index = (package / "dist/index.d.ts").read_text()
+    for names, module in re.findall(r'export (?:type )?(\*|\{.*\}) from "(.*)\.js"', index):
+        text = (package / f"dist/{module}.d.ts").read_text()
+        text = re.sub(r"(?s)/\*\*.*?\*/\s*", "", text)
+        text = re.sub(r",\s+", ", ", text)
+        for kind, name, rest in NODE_DECLARATION.findall(text):
+            if names != "*" and name not in re.findall(r"\w+", names):
+                continue
+            yield f"{kind} {name}"
+            yield from node_alias(name, rest, text) if kind == "type" else node_members(name, rest)
+
+
+def node_alias(name: str, definition: str, module: str) -> Facts:
+    definition = definition.strip(" =;\n")
+    if constant := re.fullmatch(r"\(typeof (\w+)\)\[number\]", definition):
+        definition = re.search(rf"const {constant[1]}: readonly \[(.*)\]", module)[1]
+    yield from (f"{name} has {it}" for it in re.split(r" \| |, ", definition))
+
+
+def node_members(name: str, declaration: str) -> Facts:
+    heading, body = declaration.split("{", 1)
+    if heading.strip():
+        yield f"{name} {heading.strip()}"
+    required = []
+    for member in (line.strip(" ;") for line in body.splitlines()):
+        if not member or member.startswith(("#", "private ", "protected ")):
+            continue
+        if method := re.fullmatch(r"(\w+)\((.*)\)(?:: (.*))?", member):
+            yield from node_method(f"{name}.{method[1]}", method[2], method[3] or name)
+            continue
+        yield f"{name}: {member}"
+        required += re.findall(r"^(?:readonly )?(\w+):", member)
+    yield f"{name} requires ({', '.join(sorted(required))})"
+
+
+def node_method(name: str, parameters: str, returned: str) -> Facts:
+    # The comma of a callback is followed by its closing parenthesis.
+    split = re.split(r", (?![^(]*\))", parameters) if parameters else []
+    yield from (f"{name}({position}, {it})" for position, it in enumerate(split, 1))
+    yield f"{name} requires {sum('?' not in it.split(':')[0] for it in split)} arguments"
+    yield f"{name} returns {returned}"
+
+
+def java(folder: Path) -> Facts:
+    [jar] = folder.glob("sluice-client-*.jar")
+    with zipfile.ZipFile(jar) as archive:
+        classes = [it.removesuffix(".class") for it in archive.namelist() if it.endswith(".class")]
+    text = output("javap", "-protected", "-cp", jar, *(it for it in classes if "/" in it))
+    text = re.sub(r"\b(sluice\.client|java\.lang)\.", "", text)
+    heading = r"^public ([\w ]*(?:class|interface)) (\S+)(.*) \{\n((?:  .*\n)*)"
+    types = re.findall(heading, text, re.MULTILINE)
+    hidden = {Path(it).name for it in classes} - {name for _, name, _, _ in types}
+    for kind, name, supertypes, body in types:
+        yield f"{kind} {name}"
+        bases = set(supertypes.replace(",", " ").split()) - {"extends", "implements", *hidden}
+        yield from (f"{name} is a {base}" for base in bases)
+        members = [line.strip(" ;") for line in body.splitlines()]
+        yield from (f"{name}: {member}" for member in members)
+        if kind == "interface":
+            yield f"{name} requires {sum(' abstract ' in it for it in members)} methods"
+
+
+def main() -> None:
+    listings = {listing.__name__: listing for listing in (python, node, java)}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("language", choices=listings)
+    parser.add_argument("folder", type=Path, help="where its tests/install has installed it")
+    parser.add_argument("released", type=Path, nargs="*", help="without lists, print the listing")
+    options = parser.parse_args()
+    facts = set(listings[options.language](options.folder.resolve()))
+    if not options.released:
+        print(*sorted(facts), sep="\n")
+    for released in options.released:
+        promised = released.read_text().splitlines()
+        assert promised, f"{released} is empty"
+        if lost := [fact for fact in promised if fact not in facts]:
+            sys.exit("\n  ".join([f"the package has removed or changed a part of {released}:", *lost]))
+        print(f"{options.language}: the package has all {len(promised)} lines of {released.name}")
+
+
+if __name__ == "__main__":
+    main()
