@@ -1,6 +1,6 @@
 //! Restores the recorded backups, and recovers from the data directories of all releases.
 //!
-//! `recorder/record_backup.sh` shows what a backup contains.
+//! `recorder/record_backup.sh` and `recorder/record.sh` show what the backups contain.
 
 #[path = "../cluster/backups/site.rs"]
 mod site;
@@ -21,15 +21,36 @@ fn a_backup_of_format_1_opens_whole() {
         fs::copy(path("backups", "format-1.backup"), site.path("b")).unwrap();
         site.ok("restore b --data new --backup-key-file backup.key --trust-clock");
         let _node = site.serve("new", "").await;
-        for step in json_lines(&read("backups", "format-1.jsonl")) {
-            let command = step["command"].as_str().unwrap();
-            let mut lines = site.lines(0, command);
-            lines.retain(|line| line.get("gap").is_none());
-            assert_subset(&step["lines"], &json!(lines), command);
-        }
+        assert_answers(&site, &read("backups", "format-1.jsonl"));
         site.resume();
         site.ok(&site.reserve_with_ticket("drop.key"));
     });
+}
+
+#[test]
+fn the_backup_of_the_third_release_opens_whole() {
+    run(async {
+        let mut site = OperatorSite::new();
+        fs::copy(path("856d6e24", "whole.backup"), site.path("b")).unwrap();
+        site.ok("restore b --data new --backup-key-file backup.key --trust-clock");
+        let _node = site.serve("new", "--clock-sync-wait 0s").await;
+        assert_answers(&site, &read("856d6e24", "whole.jsonl"));
+        site.resume();
+        site.fails("reserve LIMITED --user ann --id N-1", 1, "limit_reached");
+        site.fails("reserve MOVED --user lea --id N-2", 1, "limit_reached");
+        site.ok("confirm CART-2; return CART-1 KIT --user gus --id N-3");
+        site.ok("return OLD-2 PLAIN --user bob --id N-4");
+    });
+}
+
+/// Repeats the commands that the old cluster has answered after its backup.
+fn assert_answers(site: &OperatorSite, recorded: &str) {
+    for step in json_lines(recorded) {
+        let command = step["command"].as_str().unwrap();
+        let mut lines = site.lines(0, command);
+        lines.retain(|line| line.get("gap").is_none());
+        assert_subset(&step["lines"], &json!(lines), command);
+    }
 }
 
 /// Recovers a directory, and returns the hash of the new cluster's stock.
@@ -44,15 +65,27 @@ async fn recover(site: &mut OperatorSite, old: &str, flags: &str) -> serde_json:
 
 #[test]
 fn each_directory_of_the_second_release_is_recovered() {
-    run(async {
-        for name in ["killed", "sled", "cluster"] {
-            let mut site = OperatorSite::within(unpack("71fa258f", &format!("{name}.tar.gz")));
-            site.fails("recover n1 --data n1.new", 2, "--trust-clock");
-            let steps = json_lines(&read("71fa258f", &format!("{name}.jsonl")));
-            let digest = steps.iter().find(|step| step["command"] == "digest --at 66").unwrap();
-            assert_eq!(recover(&mut site, "n1", "").await, digest["lines"][0]["hash"], "{name}");
-        }
-    });
+    run(recover_each_directory("71fa258f"));
+}
+
+#[test]
+fn each_directory_of_the_third_release_is_recovered() {
+    run(recover_each_directory("856d6e24"));
+}
+
+async fn recover_each_directory(release: &str) {
+    for name in ["killed", "sled", "cluster"] {
+        let mut site = OperatorSite::within(unpack(release, &format!("{name}.tar.gz")));
+        site.fails("recover n1 --data n1.new", 2, "--trust-clock");
+        let steps = json_lines(&read(release, &format!("{name}.jsonl")));
+        let is_digest = |command: &str| command.starts_with("digest --at");
+        let digest = steps.iter().find(|step| step["command"].as_str().is_some_and(is_digest));
+        assert_eq!(
+            recover(&mut site, "n1", "").await,
+            digest.unwrap()["lines"][0]["hash"],
+            "{name}"
+        );
+    }
 }
 
 #[test]

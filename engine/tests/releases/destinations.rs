@@ -1,9 +1,11 @@
-//! Continues the PostgreSQL tables and the NATS streams that the releases have written, each with
-//! the data directory that belongs to them.
+//! Continues the tables and the NATS streams that the releases have written, each with the
+//! data directory that belongs to them.
 //!
-//! In each recording, the sink has refused one event. It has stored two later events that its group
-//! has not acknowledged. The relay was killed while it had its lease. Neither has stored the last
-//! three events. Deliberately not here: the conversion of tables (`first_destinations`).
+//! In each recording, the sink for PostgreSQL has refused one event. It has stored two later events
+//! that its group has not acknowledged. The relay was killed while it had its lease. Neither has
+//! stored the last three events.
+//!
+//! Deliberately not here: the conversion of tables (`first_destinations`).
 
 use std::process::{Child, Stdio};
 
@@ -28,6 +30,50 @@ async fn the_sink_continues_the_tables_of_the_second_release() {
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn the_relay_continues_the_stream_of_the_second_release() {
     assert_relay_continues("71fa258f", "stopped").await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+async fn the_sink_continues_the_tables_of_the_third_release() {
+    let sink = RecordedSink::open("856d6e24", "stopped", "postgres-sink").await;
+    sink.assert_continues().await;
+    continue_orders(&sink.nodes);
+    sink.catch_up(0).await;
+    assert_has_all_orders(&sink.nodes.answer(&sink.line("reconcile")));
+}
+
+#[cfg(feature = "mysql")]
+#[tokio::test]
+#[ignore = "needs MariaDB: run `.ci/run only connector_servers`"]
+async fn the_sink_continues_the_mysql_tables_of_the_third_release() {
+    let database = sluice_testkit::MysqlServer::start(sluice_testkit::MysqlFlavour::Mariadb);
+    database.sql(&read("856d6e24", "mysql-sink.sql"));
+    let nodes = RecordedNodes::open("856d6e24", "stopped").await;
+    continue_orders(&nodes);
+    let flags = format!("--mysql {} --group mysql-sink", database.url());
+    let counts = consume(&nodes, &format!("mysql-sink {flags}"), "mysql-sink", 0).await;
+    assert_subset(&json!({ "duplicates": 0, "gaps": 0 }), &counts, "new events");
+    assert_has_all_orders(&nodes.answer(&format!("reconcile {flags}")));
+}
+
+#[tokio::test]
+#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+async fn the_relay_continues_the_stream_of_the_third_release() {
+    assert_relay_continues("856d6e24", "stopped").await;
+}
+
+/// Pays a recorded basket, and returns units of a paid order and of a folded one.
+fn continue_orders(nodes: &RecordedNodes) {
+    nodes.answer("confirm CART-2");
+    nodes.answer("return CART-1 SIZE-M --user gus --id NEW-1");
+    nodes.answer("return OLD-2 PLAIN --user bob --id NEW-2");
+}
+
+fn assert_has_all_orders(report: &Value) {
+    let equal = json!({
+        "ok": true, "missing": 0, "extra": 0, "different": 0, "returns": { "equal": 6 },
+    });
+    assert_subset(&equal, report, "reconcile");
 }
 
 /// A recorded node, and a PostgreSQL server with the tables that its sink has written.
@@ -69,8 +115,8 @@ impl RecordedSink {
     /// then equal those of the node.
     pub async fn assert_continues(&self) {
         // `xmin` changes if a row is written again, even with the same values.
-        let versions = "SELECT o::text || xmin FROM sluice_orders o WHERE user_id < 668 \
-                        ORDER BY reservation";
+        let versions = "SELECT o::text || xmin FROM sluice_orders o \
+                        WHERE user_id NOT BETWEEN 668 AND 671 ORDER BY reservation";
         let recorded = self.column(versions).await;
         sell(&self.nodes);
         let counts = self.catch_up(1).await;
@@ -80,8 +126,8 @@ impl RecordedSink {
         self.nodes.answer(&format!("dead redrive {} --all", self.group));
         let counts = self.catch_up(0).await;
         assert_subset(&json!({ "events": 1, "duplicates": 0 }), &counts, "the dead letter");
-        let new =
-            "SELECT user_id || ' ' || state FROM sluice_orders WHERE user_id >= 666 ORDER BY 1";
+        let new = "SELECT user_id || ' ' || state FROM sluice_orders \
+                   WHERE user_id BETWEEN 666 AND 671 ORDER BY 1";
         let expected = ["666 held", "667 sold", "668 held", "669 held", "670 held", "671 sold"];
         assert_eq!(self.column(new).await, expected);
         let equal = json!({

@@ -1,8 +1,8 @@
 //! Compiles the released examples with the current crates, and runs them with a real server.
 //!
-//! `data/<commit>/examples/` contains unchanged copies. They are modules of this test program,
-//! because a program for each of them takes longer to build. A test starts this program again with
-//! the arguments of the example, and the new process calls the `main` of the example.
+//! `data/<commit>/examples/` contains copies of those that a release has added or changed. They are
+//! modules of this test program, because a program for each of them takes longer to build. A test
+//! starts this program again with the arguments of the example, and the new process calls its `main`.
 
 use std::any::type_name;
 use std::error::Error;
@@ -19,6 +19,7 @@ use sluice_testkit::{PostgresServer, TestServer, until};
 use tempfile::NamedTempFile;
 
 use crate::harness::{TIMEOUT, run};
+use crate::recorded::read;
 use crate::wire::serving_server;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -42,6 +43,8 @@ const COPIES: &[(&str, u32)] = &[
     ("71fa258f/examples/quickstart.rs", 0xc987_b73c),
     ("71fa258f/examples/tickets.rs", 0x3cf2_256b),
     ("71fa258f/examples/waiting_room.rs", 0x730a_b20f),
+    ("856d6e24/examples/consumer.rs", 0xf2a0_465b),
+    ("856d6e24/examples/python_client.py", 0xe1ae_8b8b),
 ];
 
 /// Released examples that the test program `command_line` runs in their original place, with the
@@ -97,6 +100,7 @@ example!(second_orders, "data/71fa258f/examples", "orders.rs", 25);
 example!(second_quickstart, "data/71fa258f/examples", "quickstart.rs", 19);
 example!(second_tickets, "data/71fa258f/examples", "tickets.rs", 25);
 example!(second_waiting_room, "data/71fa258f/examples", "waiting_room.rs", 24);
+example!(third_consumer, "data/856d6e24/examples", "consumer.rs", 28);
 
 #[test]
 fn the_released_examples_are_unchanged() {
@@ -145,6 +149,11 @@ fn the_second_consumer_prints_a_sale() {
 }
 
 #[test]
+fn the_third_consumer_prints_a_sale() {
+    check_consumer(Example::new(the_third_consumer_prints_a_sale, third_consumer::MAIN));
+}
+
+#[test]
 #[ignore = "needs PostgreSQL"]
 fn the_first_order_system_stores_a_sale() {
     check_orders(Example::new(the_first_order_system_stores_a_sale, first_orders::MAIN));
@@ -189,24 +198,35 @@ fn the_waiting_room_sells_all_units() {
 #[test]
 #[ignore = "needs python3"]
 fn the_first_python_client_gets_the_answers_of_its_release() {
-    let server = serving_server();
-    let mut python = Command::new("python3");
-    python.arg(format!("{DATA}/cfa2960/examples/python_client.py"));
-    let output = python.arg(server.address().to_string()).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let lines = str::from_utf8(&output.stdout).unwrap().lines();
-    let lines = lines.map(|line| serde_json::from_str::<Value>(line).unwrap());
-    let answers: Vec<String> = lines
-        .filter_map(|line| {
-            Some(format!("{}/{}", line["status"].as_str()?, line["state"].as_str()?))
-        })
-        .collect();
     let expected = "Done/None Done/None StockDiffers/None Reserved/Held Already/Held \
         IdConflict/None Reserved/Held Insufficient/None Invalid/None Confirmed/Confirmed \
         Already/Confirmed Cancelled/Cancelled AlreadyConfirmed/Confirmed Fenced/Fenced \
         Fenced/Fenced Done/Confirmed Done/Cancelled Done/None Done/None Already/Applied Done/None \
         Done/None SoldOut/None Done/None Done/None";
-    assert_eq!(answers.join(" "), expected);
+    assert_eq!(python_answers("cfa2960").join(" "), expected);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn the_third_python_client_gets_the_answers_of_its_release() {
+    let recorded = read("856d6e24", "python-answers.txt");
+    assert_eq!(python_answers("856d6e24"), recorded.lines().collect::<Vec<_>>());
+}
+
+/// Runs the client for the native protocol. Returns the status and the state of each answer.
+fn python_answers(release: &str) -> Vec<String> {
+    let server = serving_server();
+    let mut python = Command::new("python3");
+    python.arg(format!("{DATA}/{release}/examples/python_client.py"));
+    let output = python.arg(server.address().to_string()).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let lines = str::from_utf8(&output.stdout).unwrap().lines();
+    let lines = lines.map(|line| serde_json::from_str::<Value>(line).unwrap());
+    lines
+        .filter_map(|line| {
+            Some(format!("{}/{}", line["status"].as_str()?, line["state"].as_str()?))
+        })
+        .collect()
 }
 
 fn check_quickstart(example: Example) {

@@ -105,7 +105,7 @@ fn a_new_leader_stops_reservations_for_the_disks_of_old_followers() {
 
 #[test]
 #[ignore = "needs the binary of a release: run `.ci/run thorough`"]
-fn a_request_with_a_trace_works_at_each_step_of_an_upgrade() {
+fn a_request_with_a_trace_works_at_each_step_from_the_second_release() {
     let (old, new) = binaries();
     run(async {
         let mut harness = ClusterHarness::start_with_binary(old.clone(), seed(), &[], &[]).await;
@@ -146,7 +146,7 @@ fn a_request_with_a_trace_works_at_each_step_of_an_upgrade() {
 
 #[test]
 #[ignore = "needs the binary of a release: run `.ci/run thorough`"]
-fn a_pool_needs_all_nodes_upgraded_and_the_release_can_list_it() {
+fn a_pool_needs_all_nodes_upgraded_and_the_second_release_can_list_it() {
     let (old, new) = binaries();
     run(async {
         let mut harness = ClusterHarness::start_with_binary(old.clone(), seed(), &[], &[]).await;

@@ -1,6 +1,6 @@
 //! Runs the sink and the relay of a release beside those of this build.
 //!
-//! The release knows no extensions, baskets or returns, so it must get stand-ins and go on.
+//! The second release knows no extensions, baskets or returns, so it must get stand-ins and go on.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -18,7 +18,7 @@ const PRODUCT: u64 = 7;
 
 #[tokio::test]
 #[ignore = "needs the binary of a release: run `.ci/run thorough`"]
-async fn released_connectors_get_stand_ins_and_new_ones_the_deadline() {
+async fn connectors_of_the_second_release_get_stand_ins_and_new_ones_the_deadline() {
     let (old, new) = binaries();
     let shop = ConnectedShop::open(new).await;
     // The relay of the release also accepts a group that lists all of its kinds.
@@ -50,7 +50,7 @@ async fn released_connectors_get_stand_ins_and_new_ones_the_deadline() {
 
 #[tokio::test]
 #[ignore = "needs the binary of a release: run `.ci/run thorough`"]
-async fn released_connectors_see_items_as_reservations_and_a_return_as_a_restock() {
+async fn the_second_release_sees_items_as_reservations_and_a_return_as_a_restock() {
     let (old, new) = binaries();
     let shop = ConnectedShop::open(new).await;
     let _sinks = [shop.start_sink(&old, "old"), shop.start_sink(new, "new")];
@@ -83,6 +83,24 @@ async fn released_connectors_see_items_as_reservations_and_a_return_as_a_restock
     let restock = stream.get_last_raw_message_by_subject("old.restocked.9").await.unwrap();
     assert_eq!(serde_json::from_slice::<Value>(&restock.payload).unwrap()["quantity"], 2);
     assert_eq!(repaired.code(), Some(1), "the released sink has written no returns");
+}
+
+#[tokio::test]
+#[ignore = "needs the binary of a release: run `.ci/run thorough`"]
+async fn connectors_of_the_third_release_store_baskets_and_returns() {
+    let (old, new) = binaries();
+    let shop = ConnectedShop::open(new).await;
+    let _sinks = [shop.start_sink(&old, "old"), shop.start_sink(new, "new")];
+    let _relay = shop.start_relay(&old, "old");
+    sample_checkout::sell_and_return(&shop.client).await;
+    shop.wait_for_groups(&["sink-old", "sink-new", "relay-old"]).await;
+    let (ops, url) = (shop.node.ops_address(), shop.node.url());
+    for (binary, name) in [(&*old, "old"), (&*old, "new"), (new, "old")] {
+        let line = format!("reconcile {} --ops {ops} --server {url}", shop.database_flags(name));
+        let equal = json!({ "ok": true, "equal": 7, "returns": { "equal": 5 } });
+        assert_subset(&equal, &answer(binary, line).await, name);
+    }
+    shop.assert_stream("old", &[], &[]).await;
 }
 
 #[test]

@@ -94,9 +94,12 @@ pack() { tar --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 -c -- * 
 # number N: a reservation id without a time.
 number() { printf '%032x' "$1"; }
 
+# timed N: a reservation id with the time of the binary's clock.
+timed() { printf '%012x70008%015x' "$(env "${clock[@]}" date +%s%3N)" "$1"; }
+
 start_postgres() {
-    local dir=$scratch/postgres user=()
-    mkdir "$dir"
+    local dir user=()
+    dir=$(mktemp -d -p "$scratch")
     if [ "$(id -u)" -eq 0 ]; then
         chown postgres "$dir"
         user=(setpriv --reuid=postgres --regid=postgres --clear-groups)
@@ -134,6 +137,20 @@ record_sink() {
     # Lines with a backslash are commands of psql.
     pg_dump --no-owner --no-privileges --rows-per-insert 100 "$database" | grep -v '^\(--\|\\\|SET \|$\)' >"$out/sink.sql"
     stop postgres INT
+}
+
+# Records mysql-sink.sql, with MariaDB. The sink has stored all events so far.
+record_mysql_sink() {
+    local dir=$scratch/mariadb
+    local server=(--no-defaults --datadir="$dir") client=(--no-defaults --user=root --socket="$dir/socket")
+    mariadb-install-db "${server[@]}" --auth-root-authentication-method=normal --skip-test-db >/dev/null
+    start mariadb /usr/sbin/mariadbd "${server[@]}" --user="$(id -un)" --skip-networking --socket="$dir/socket"
+    wait_until mariadb "${client[@]}" --execute 'CREATE DATABASE shop'
+    start sink env "${clock[@]}" "$binary" mysql-sink --mysql "mysql://root@localhost/shop?socket=$dir/socket" --json
+    wait_until is_consumed mysql-sink
+    stop sink TERM
+    mariadb-dump "${client[@]}" --hex-blob --skip-comments shop | grep -v 'sandbox mode' >"$out/mysql-sink.sql"
+    stop mariadb TERM
 }
 
 # record_relay FLAG: records nats.tar.gz, and kills the relay while it has its lease. FLAG is the

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Records the data directories, the sink's tables and the NATS stream of a release:
+# Records the data directories, a backup, the sinks' tables and the NATS stream of a release:
 #
 #     engine/tests/releases/recorder/record.sh BINARY engine/tests/releases/data/COMMIT
 #
-# It needs curl, faketime, jq, nats-server and postgresql, and never replaces a recording.
+# It needs the programs of `.ci/run only machine`, and mariadb-client. The binary needs the feature
+# `mysql`. It never replaces a recording.
 #
 # The clock of the binary is in the year 2200. Ledger time never goes back, so a node that opens the
 # data on an earlier date continues at the recorded time: no hold, ticket or ban has ended. Only the
@@ -16,6 +17,8 @@ here=$(dirname "$(realpath "$0")")
 source "$here/common.sh"
 # shellcheck source-path=SCRIPTDIR source=scenario.sh
 source "$here/scenario.sh"
+# shellcheck source-path=SCRIPTDIR source=orders.sh
+source "$here/orders.sh"
 
 export SLUICE_TOKEN_FILE=admin.token SLUICE_SERVER SLUICE_OPS SLUICE_CLUSTER
 
@@ -26,7 +29,7 @@ network=127.$((RANDOM % 200 + 20)).$((RANDOM % 200 + 20))
 node_flags() {
     flags=(--data "$1" --accounts accounts.toml --log-backend "$backend" --listen 127.0.0.1:0
         --ops-listen 127.0.0.1:0 --disk-free-min 0 --records-expected 1000 --stream-retention 365d
-        --outage-grace 0s --clock-sync-wait 0s --time-jump-max 36500d)
+        --outage-grace 0s --clock-sync-wait 0s --time-jump-max 36500d --backup-key-file backup.key)
     [ "$kind" != cluster ] || flags+=(--peer-listen "$network.${1#n}:14401")
 }
 
@@ -69,6 +72,8 @@ create() {
     change account add shop --role buy,issue --file accounts.toml
     field token >shop.token
     change account add mail --role consume,observe --group mail --file accounts.toml
+    printf 'b1%.0s' {1..32} >backup.key
+    chmod 600 backup.key
     node_flags n1
     if [ "$kind" = cluster ]; then change init "${flags[@]}"; else mkdir n1; fi
     start_nodes
@@ -77,6 +82,25 @@ create() {
     change node promote 2
     add_node 3
     change node promote 3
+}
+
+# Loses the node after a backup and some more sales. A new one catches up from the order table.
+lose_and_restore() {
+    start_postgres
+    start sink env "${clock[@]}" "$binary" postgres-sink --postgres "$database" --json
+    wait_until is_consumed postgres-sink
+    change backup "$out/whole.backup" --all-events
+    kind=whole report_backup
+    write_after_backup
+    wait_until is_consumed postgres-sink
+    stop sink TERM
+    stop_nodes KILL
+    rm -r n1
+    change restore "$out/whole.backup" "${flags[@]}"
+    start_nodes
+    change reconcile --catch-up --postgres "$database"
+    change resume --accept-risk --grace 1h
+    stop postgres INT
 }
 
 last_event() { sluice tail --from beginning --no-follow | jq -s '.[-1].sequence'; }
@@ -95,8 +119,10 @@ replace_node() {
 # Removes the fields that depend on the moment of a command, and the texts for people.
 steady='if has("kind") then . else del(.index, .time, .time_ms) end
     | if .repeated == false then del(.deadline, .deadline_ms) else . end
-    | del(.ledger_time_ms, .retry_after_ms, .wait_ms_min, .wait_ms_likely, .wait_ms_max, .message,
-        .problems, .acknowledged_per_second, .oldest_unacknowledged_ms)'
+    | del(.ledger_time_ms, .server_time_ms, .sales[]?.time_ms, .opens_in_ms, .retry_after_ms)
+    | del(.wait_ms_min, .wait_ms_likely, .wait_ms_max, .reservations)
+    | del(.acknowledged_per_second, .rate, .oldest_unacknowledged_ms, .oldest_ms)
+    | del(.message, .detail, .problems)'
 
 # step OUTCOME ARGUMENTS…: runs a command and records its answer. The outcome - stands for any.
 # The variable `only` is a further filter of jq. With `wait=true`, the test repeats the command
@@ -125,18 +151,21 @@ record() {
     set_clock "$3-01-01"
     create
     write_history
+    write_old_orders
     stop_nodes TERM
     set_clock "$3-01-03"
     start_nodes
     write_state
     case $kind in
         stopped)
+            record_mysql_sink
             change group create postgres-sink --max-attempts 1
             record_sink postgres-sink postgres-sink
             record_relay --nats ;;
         cluster)
             replace_node
             stop n2 TERM ;;
+        restored) lose_and_restore ;;
     esac
     last_sequence=$(last_event)
     stop_nodes "$4"
@@ -154,14 +183,16 @@ record() {
             wait_until shows '.leader == 4' node list
             only='{cluster, members: [.members[] | {node, role}]}' wait=true step - node list
             report ;;
+        restored) report_restored ;;
         *) report ;;
     esac
     stop_nodes KILL
 }
 
+record aged segments 2023 TERM
 record stopped segments 2200 TERM
 record killed segments 2200 KILL
 record sled sled 2200 KILL
 record cluster segments 2200 KILL
-record aged segments 2020 TERM
+record restored segments 2200 KILL
 finish

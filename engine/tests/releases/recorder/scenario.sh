@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # What a recorded data directory contains, and which commands show that it is whole. When a release
-# adds a kind of data, add it to `write_state` and to `report`.
+# adds a kind of data, add it to `write_state` and to `report`, or to their parts in orders.sh.
 
 # The ids, tickets and places of the scenario, by their names.
 declare -A kept
@@ -38,6 +38,7 @@ write_state() {
     write_sales
     write_bans
     write_lines
+    write_orders
     write_groups
 }
 
@@ -69,9 +70,10 @@ write_reservations() {
     buy late 6 7
     wait_until shows '.held == 0' product show 6
     change confirm "${kept[late]}"
-    expect limit_reached reserve 2 --user 4 --id "$(number 4)"
-    sluice cancel "$(number 5)" >/dev/null || true
-    sluice resolve "$(number 6)" >/dev/null || true
+    kept[refused]=$(timed 4) kept[cancelled_first]=$(timed 5) kept[resolved_first]=$(timed 6)
+    expect limit_reached reserve 2 --user 4 --id "${kept[refused]}"
+    sluice cancel "${kept[cancelled_first]}" >/dev/null || true
+    sluice resolve "${kept[resolved_first]}" >/dev/null || true
 }
 
 write_sales() {
@@ -159,7 +161,7 @@ write_lines() {
 
 # post PATH JSON: sends a request of a consumer to the HTTP port, and sets `answer`.
 post() {
-    answer=$(curl -sS --fail-with-body --oauth2-bearer "$(cat admin.token)" --json "$2" "${http:?}/v1/groups/$1") ||
+    answer=$(curl -sS --fail-with-body --oauth2-bearer "$(cat admin.token)" --json "$2" "${http:?}/v1/$1") ||
         fail "$1: $answer"
 }
 
@@ -169,12 +171,12 @@ write_groups() {
     change group create mail --kind reserved,confirmed --product 1 --product 2 --max-attempts 3 \
         --retry-delay 2s --session-timeout 1h --max-lag 100000 --max-backlog 200000
     while [ ${#letters[@]} -lt 4 ]; do
-        post mail/members/1/poll '{}'
+        post groups/mail/members/1/poll '{}'
         letters+=("$(field 'events[0].sequence')")
-        post mail/nak "$(jq -c '{receipt, sequence: .events[0].sequence, cause: 77, permanent: true}' <<<"$answer")"
+        post groups/mail/nak "$(jq -c '{receipt, sequence: .events[0].sequence, cause: 77, permanent: true}' <<<"$answer")"
     done
-    post mail/members/1/poll '{}'
-    post mail/ack "$(jq -c '{receipt, upto: .events[0].sequence}' <<<"$answer")"
+    post groups/mail/members/1/poll '{}'
+    post groups/mail/ack "$(jq -c '{receipt, upto: .events[0].sequence}' <<<"$answer")"
     change dead drop mail "${letters[0]}"
     change dead redrive mail "${letters[1]}"
     change group create audit --from end --dead-letter-cancel-reason 8
@@ -186,6 +188,7 @@ write_groups() {
 # Reads everything, repeats old requests, uses old tickets and places, and sells.
 report() {
     report_state
+    report_orders
     restart TERM
     report_retries
     report_access
@@ -194,6 +197,7 @@ report() {
     step - confirm "${kept[expired]}"
     step reserved reserve 1 --user 50 --id "$(number 50)" --token-file shop.token
     step - confirm "$(number 50)" --token-file shop.token
+    continue_orders
     restart KILL
     step - product list
     step - product show 10
@@ -229,9 +233,9 @@ report_retries() {
     step - reserve 1 --user 5 --id "${kept[cancelled]}"
     step - reserve 6 --user 6 --id "${kept[expired]}"
     step too_old reserve 1 --user 1 --id "${kept[forgotten]}"
-    step refused_earlier reserve 2 --user 4 --id "$(number 4)"
-    step - reserve 1 --user 8 --id "$(number 5)"
-    step - reserve 1 --user 8 --id "$(number 6)"
+    step refused_earlier reserve 2 --user 4 --id "${kept[refused]}"
+    step - reserve 1 --user 8 --id "${kept[cancelled_first]}"
+    step - reserve 1 --user 8 --id "${kept[resolved_first]}"
     step - product restock 1 20 --id "$(number 1)"
     step - product write-off 1 5 --id "$(number 2)"
 }

@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""Prints the frames between the command line of a release and its server.
+
+    engine/tests/releases/recorder/record_frames.py BINARY >engine/tests/releases/data/COMMIT/frames.txt
+
+No request may depend on the date or on a signature, because a test sends it again.
+"""
+
+import asyncio
+import json
+import subprocess
+import sys
+import tempfile
+from contextlib import closing, suppress
+
+COMMANDS = """
+product put SHOE --stock 9 --max-hold-age 2h
+product put KIT --stock 9
+product put PAD --stock 9
+product draw KIT PAD=2
+product show KIT
+sale put drop
+sale limit drop 5
+sale product add drop SHOE
+sale open drop
+sale show drop
+reserve SHOE --user ann --id A-1 --note gift --hold 1h
+basket SHOE KIT --user bob --id B-1
+change B-1 SHOE=2 KIT --user bob --order-version 2
+confirm B-1 --order-version 2 --traceparent 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
+return B-1 KIT --user bob --id R-1
+return B-1 --user bob --id R-2 --write-off --keep-limit
+cancel A-1 --reason 3
+show B-1
+reservations --user bob
+product count PAD 5 --id C-1
+ban add mallory
+product put OLD --stock 1 --closes 2020-01-01T00:00Z
+product retire OLD
+product put OLD --stock 2 --reuse-name
+group create packers --pool
+group show packers
+tail --from beginning --no-follow
+"""
+
+
+async def read_frame(reader: asyncio.StreamReader) -> bytes:
+    header = await reader.readexactly(32)
+    return header + await reader.readexactly(int.from_bytes(header[4:8], "little"))
+
+
+async def record(binary: str, address: str) -> None:
+    async def tap(requests: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
+        replies, server = await asyncio.open_connection(*address.split(":"))
+        with closing(client), closing(server), suppress(asyncio.IncompleteReadError):
+            while request := await read_frame(requests):
+                server.write(request)
+                reply = await read_frame(replies)
+                print(request.hex(), reply.hex())
+                client.write(reply)
+
+    async with await asyncio.start_server(tap, "127.0.0.1", 0) as listener:
+        server = "--server={}:{}".format(*listener.sockets[0].getsockname())
+        for line in COMMANDS.strip().splitlines():
+            print(f"# {line}")
+            command = await asyncio.create_subprocess_exec(binary, *line.split(), server, stdout=sys.stderr)
+            assert await command.wait() == 0, line
+
+
+def main(binary: str) -> None:
+    ports = [f"--{port}listen=127.0.0.1:0" for port in ("", "http-", "redis-", "ops-")]
+    with tempfile.TemporaryDirectory() as data:
+        serve = [binary, "serve", "--json", "--log-filter=error", f"--data={data}", *ports]
+        with subprocess.Popen(serve, stdout=subprocess.PIPE) as server:
+            try:
+                address = json.loads(server.stdout.readline())["url"].removeprefix("sluice://")
+                # A new node answers `Busy` until it commits.
+                subprocess.run([binary, "group", "list", f"--server={address}"], stdout=sys.stderr, check=True)
+                asyncio.run(record(binary, address))
+            finally:
+                server.kill()
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

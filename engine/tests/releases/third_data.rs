@@ -1,0 +1,61 @@
+//! Opens the data directories of the third release (856d6e24). Their ledger has format 2.
+//!
+//! `recorder/orders.sh` lists their orders. `stopped` has them in its snapshot, and `killed` in its
+//! log. In each directory, the release has folded these paid orders:
+//!
+//! | order | user | items | limit for each user |
+//! |---|---|---|---|
+//! | `OLD-1` | `ann` | 2 `LIMITED` | 2 |
+//! | `OLD-2` | `bob` | 2 `PLAIN` | none |
+//! | `OLD-3` | `cy` | 1 `LIMITED`, 1 `PLAIN` | of the first item |
+//! | `OLD-4` | `dan` | 3 `PLAIN`, of which `OLD-RETURN` has brought one back | none |
+//! | `OLD-6` | `fay` | 1 `SEASON`, whose name now belongs to a new product | none |
+
+use std::time::Duration;
+
+use crate::recorded_nodes::RecordedNodes;
+use crate::replay::replay;
+
+const RELEASE: &str = "856d6e24";
+
+#[tokio::test]
+async fn a_node_that_was_stopped_opens_whole() {
+    replay(RELEASE, "stopped").await;
+}
+
+#[tokio::test]
+async fn a_node_that_was_killed_opens_whole() {
+    replay(RELEASE, "killed").await;
+}
+
+#[tokio::test]
+async fn a_node_with_its_log_in_sled_opens_whole() {
+    replay(RELEASE, "sled").await;
+}
+
+#[tokio::test]
+async fn a_cluster_with_a_replaced_node_opens_whole() {
+    replay(RELEASE, "cluster").await;
+}
+
+#[tokio::test]
+async fn the_holds_of_a_node_that_was_down_for_years_expire() {
+    replay(RELEASE, "aged").await;
+}
+
+#[tokio::test]
+async fn a_node_that_was_restored_and_has_caught_up_opens_whole() {
+    replay(RELEASE, "restored").await;
+}
+
+#[tokio::test]
+async fn a_pool_delivers_only_what_it_had_not_acknowledged() {
+    for name in ["stopped", "killed"] {
+        let nodes = RecordedNodes::open(RELEASE, name).await;
+        let pool = nodes.client().await.pool("packers").unwrap();
+        let batch = pool.read("two", 10, Duration::from_secs(30)).await.unwrap();
+        let quantities: Vec<_> =
+            batch.events.iter().map(|it| it.record.event().unwrap().quantity).collect();
+        assert_eq!(quantities, [2, 1, 1, 3], "{name}: OLD-1, both items of OLD-3, and OLD-4");
+    }
+}
