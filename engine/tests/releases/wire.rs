@@ -1,19 +1,21 @@
 //! Checks the native protocol with the frames of the released example session, which has at least
-//! one request of every kind.
+//! one request of every kind of version 1, and with frames of version 2 that 856d6e24 has sent.
 //!
 //! Deliberately not here: the meaning of each byte. The tests of `sluice-protocol` compare the
 //! current `example_session.md` with the code, so it is enough that it still has these frames.
 
 use std::collections::BTreeSet;
+use std::io::Read;
 
 use sluice_client::Client;
-use sluice_protocol::{FrameHeader, FrameKind, Status};
+use sluice_protocol::{FrameHeader, FrameKind, HEADER_LEN, Status};
 use sluice_testkit::raw_client::RawClient;
 use sluice_testkit::{TestServer, until};
 
 use crate::harness::{TIMEOUT, run};
 
 const SESSION: &str = include_str!("data/71fa258f/session.txt");
+const FRAMES: &str = include_str!("data/856d6e24/frames.txt");
 const PAGE: &str = include_str!("../../../protocol/tests/wire_format/example_session.md");
 
 /// One line of the recorded session. The file explains the fields.
@@ -53,7 +55,8 @@ fn a_server_answers_the_released_requests_like_the_released_servers() {
     let server = serving_server();
     let mut client = RawClient::connect(server.address());
     for Exchange { name, result, request, documented_reply } in session() {
-        let (header, body) = ask(&mut client, &request);
+        let reply = ask(&mut client, &request);
+        let (header, body) = (FrameHeader::parse(&reply).unwrap().unwrap(), &reply[HEADER_LEN..]);
         let documented = FrameHeader::parse(&documented_reply).unwrap().unwrap();
         let identity = |header: &FrameHeader| (header.kind, header.version, header.correlation);
         assert_eq!(identity(&header), identity(&documented), "{name}");
@@ -69,15 +72,37 @@ fn a_server_answers_the_released_requests_like_the_released_servers() {
     }
 }
 
+/// `recorder/record_frames.py` has written the file: a command, and its requests with their replies.
+#[test]
+fn a_server_answers_the_command_line_of_the_third_release_like_its_server() {
+    let server = serving_server();
+    // The length, the kind, the version and the count, and the first status.
+    let outline = |frame: &[u8]| (frame[4..12].to_vec(), frame.get(HEADER_LEN).copied());
+    let commands: Vec<_> = FRAMES.split("# ").skip(1).collect();
+    assert_eq!(commands.len(), 27, "the number of recorded commands");
+    for (command, exchanges) in commands.iter().map(|text| text.split_once('\n').unwrap()) {
+        let mut client = RawClient::connect(server.address());
+        for (request, reply) in exchanges.lines().map(|line| line.split_once(' ').unwrap()) {
+            let found = ask(&mut client, &bytes_of(request));
+            assert_eq!(outline(&found), outline(&bytes_of(reply)), "{command}");
+        }
+    }
+}
+
 /// Sends a request, and repeats it while the answer is `Busy`, which says that nothing was done.
-fn ask(client: &mut RawClient, request: &[u8]) -> (FrameHeader, Vec<u8>) {
-    let mut reply = None;
+/// Returns the frame of the reply.
+fn ask(client: &mut RawClient, request: &[u8]) -> Vec<u8> {
+    let mut frame = Vec::new();
     run(until("another answer than Busy", async || {
         client.send(request);
-        let (_, body) = reply.insert(client.receive());
-        body.first() != Some(&(Status::Busy as u8))
+        frame = vec![0; HEADER_LEN];
+        client.stream.read_exact(&mut frame).unwrap();
+        let body_len = u32::from_le_bytes(frame[4..8].try_into().unwrap());
+        frame.resize(HEADER_LEN + usize::try_from(body_len).unwrap(), 0);
+        client.stream.read_exact(&mut frame[HEADER_LEN..]).unwrap();
+        frame.get(HEADER_LEN) != Some(&(Status::Busy as u8))
     }));
-    reply.unwrap()
+    frame
 }
 
 fn session() -> Vec<Exchange> {
