@@ -20,6 +20,7 @@
 //! | 2 | A consumer group can be a pool. |
 //! | 3 | A folded order leaves a purchase record, and products have return terms. |
 //! | 3 | A change shortens a hold that is too long for a new item. |
+//! | 3 | A pool remembers how far its events were delivered. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -86,6 +87,8 @@ impl Formats {
 
     /// The first format of entries in which a change can make a deadline earlier.
     pub const SHORTENING_CHANGES_FROM: u8 = 3;
+    /// The first format of entries and snapshots in which a pool has its last delivered event.
+    pub const POOL_DELIVERIES_FROM: u8 = 3;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

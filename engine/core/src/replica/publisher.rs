@@ -167,7 +167,7 @@ impl Publisher {
             gate.add(*product, Arc::clone(cell), initial_tokens(&state));
         }
         let gate = Arc::new(gate);
-        self.published.stream.inherit_pools(ledger.sequence());
+        self.published.stream.forget_pools();
         self.published.set_gate(Some(Arc::clone(&gate)));
         gate
     }

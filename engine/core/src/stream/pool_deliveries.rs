@@ -34,10 +34,10 @@ pub(crate) type WorkerName = Arc<[u8]>;
 #[derive(Debug)]
 pub(crate) struct PoolDeliveries {
     group: Arc<ConsumerGroup>,
-    /// Earlier leaders may have delivered the events up to this sequence.
-    inherited_upto: u64,
     scanned_upto: u64,
     last_delivered: u64,
+    /// The last delivery that this leader has proposed to record.
+    last_proposed: u64,
     /// The sequence after the last gap that the scan has met.
     gap_next: u64,
     /// Whether the ledger may lack the acknowledgement of a passed event.
@@ -99,16 +99,16 @@ impl OpenEvent {
 }
 
 impl PoolDeliveries {
-    pub(super) fn new(group: &Arc<ConsumerGroup>, inherited_upto: u64) -> Self {
+    pub(super) fn new(group: &Arc<ConsumerGroup>) -> Self {
         let scanned_upto = match acked_ranges(group).last() {
             Some((_, last)) if fault::is_on(Mutant::PoolSkipsOpenEvents) => *last,
             _ => group.min_cursor(),
         };
         Self {
             group: Arc::clone(group),
-            inherited_upto,
             scanned_upto,
             last_delivered: scanned_upto,
+            last_proposed: scanned_upto,
             gap_next: 0,
             has_passed: false,
             open: BTreeMap::new(),
@@ -125,7 +125,7 @@ impl PoolDeliveries {
         }
         if group.epoch() != self.group.epoch() {
             self.workers.values_mut().for_each(|worker| worker.pending = 0);
-            *self = Self { workers: std::mem::take(&mut self.workers), ..Self::new(group, 0) };
+            *self = Self { workers: std::mem::take(&mut self.workers), ..Self::new(group) };
         }
         let before = std::mem::replace(&mut self.group, Arc::clone(group));
         let mut known = acked_ranges(&before).iter().peekable();
@@ -313,17 +313,27 @@ impl PoolDeliveries {
 
     /// The command for an acknowledgement. It has no effect unless a worker may have the event.
     pub(super) fn ack(&self, sequence: u64) -> PoolAckCommand {
+        if sequence > self.last_delivered.max(self.group.delivered_upto()) {
+            return self.command(0, (0, 0));
+        }
         match self.open.get(&sequence) {
             Some(event) if event.worker.is_some() || event.receipt == 0 => {
                 let before = self.open.range(..sequence).next_back().map(|(other, _)| *other);
                 let last = self.open.range(sequence + 1..).next().map(|(next, _)| next - 1);
                 self.command(sequence, (before.unwrap_or(0), last.unwrap_or(self.scanned_upto)))
             }
-            _ if self.scanned_upto < sequence && sequence <= self.inherited_upto => {
-                self.command(sequence, (sequence - 1, sequence))
-            }
+            // An earlier leader has delivered it.
+            _ if self.scanned_upto < sequence => self.command(sequence, (sequence - 1, sequence)),
             _ => self.command(0, (0, 0)),
         }
+    }
+
+    /// The command from which the next leader learns that workers may have further events.
+    pub(super) fn record_of_deliveries(&mut self) -> Option<PoolAckCommand> {
+        let known = self.last_proposed.max(self.group.delivered_upto());
+        let (&sequence, _) = self.open.range(..=self.last_delivered).next_back()?;
+        self.last_proposed = known.max(sequence);
+        (sequence > known).then(|| self.command(sequence, (0, 0)))
     }
 
     pub(super) fn acks_of_passed_events(&mut self) -> Vec<PoolAckCommand> {

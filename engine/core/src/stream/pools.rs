@@ -1,7 +1,8 @@
 //! What the leader knows about all pools during its term. Net threads share it under one lock.
 //!
-//! The ledger stores only what is acknowledged, so a delivery costs no log entry. A new leader
-//! knows no deliveries, and delivers each unacknowledged event again.
+//! No delivery waits for the log. The ledger stores what is acknowledged, and learns a little later
+//! how far the events were delivered. A new leader accepts acknowledgements up to there, and
+//! delivers each unacknowledged event again.
 
 #![expect(
     clippy::disallowed_types,
@@ -39,14 +40,7 @@ impl LeaderPools {
 }
 
 impl EventStream {
-    /// Starts a term. Earlier leaders may have delivered the events up to `last`.
-    pub(crate) fn inherit_pools(&self, last: u64) {
-        let (mut pools, groups) = (self.pools.lock(), self.groups());
-        let inherited = groups.iter().filter(|group| group.is_pool());
-        *pools = inherited.map(|group| (group.id(), PoolDeliveries::new(group, last))).collect();
-    }
-
-    /// Frees the memory of a term that has ended.
+    /// Forgets all deliveries, at the start and at the end of a term.
     pub(crate) fn forget_pools(&self) {
         self.pools.lock().clear();
     }
@@ -85,14 +79,15 @@ impl EventStream {
         items.iter().map(command).collect()
     }
 
-    /// Ends the deliveries whose receipt is overdue. Returns the commands for the events that no
-    /// worker will acknowledge.
+    /// Ends the deliveries whose receipt is overdue. Returns the commands for new deliveries, and
+    /// for the events that no worker will acknowledge.
     pub(crate) fn check_pools(&self, now_ms: u64) -> Vec<PoolAckCommand> {
         let (mut pools, groups, mut commands) = (self.pools.lock(), self.groups(), Vec::new());
         pools.retain(|id, pool| {
             let Some(group) = groups.get(*id) else { return false };
             pool.follow(group);
             pool.expire_receipts(now_ms);
+            commands.extend(pool.record_of_deliveries());
             commands.extend(pool.acks_of_passed_events());
             true
         });
@@ -105,7 +100,7 @@ fn current<'a>(
     pools: &'a mut BTreeMap<u32, PoolDeliveries>,
     group: &Arc<ConsumerGroup>,
 ) -> &'a mut PoolDeliveries {
-    let pool = pools.entry(group.id()).or_insert_with(|| PoolDeliveries::new(group, 0));
+    let pool = pools.entry(group.id()).or_insert_with(|| PoolDeliveries::new(group));
     pool.follow(group);
     pool
 }

@@ -132,14 +132,14 @@ pub struct NakCommand {
 }
 
 /// Acknowledges a range of sequences in a pool. The leader extends the event of a worker by the
-/// neighbours that no worker has to acknowledge.
+/// neighbours that no worker has to acknowledge. With an empty range, it only records a delivery.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PoolAckCommand {
     /// The group's id.
     pub group_id: u32,
     /// The command has no effect if a seek has ended this epoch.
     pub epoch: u64,
-    /// The answer says whether the command has acknowledged this event. 0 = none.
+    /// A delivered event. The answer says whether the command has acknowledged it. 0 = none.
     pub sequence: u64,
     /// The sequence before the range.
     pub after: u64,

@@ -1,4 +1,4 @@
-//! The sequences after its cursor that a pool has acknowledged.
+//! The sequences after its cursor that a pool has acknowledged, and how far it has delivered.
 
 use sluice_protocol::limits::POOL_PENDING_MAX;
 
@@ -15,6 +15,8 @@ const MARK: &[u8] = b"pool";
 pub struct AckedRanges {
     ranges: Vec<(u64, u64)>,
     sequences: u64,
+    /// A pool delivers in order, so workers may have any event up to this one. 0 = unknown.
+    pub(super) delivered_upto: u64,
 }
 
 impl AckedRanges {
@@ -57,20 +59,24 @@ impl AckedRanges {
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(MARK);
         let bounds = self.ranges.iter().flat_map(|(after, last)| [*after, *last]);
-        out.extend(bounds.flat_map(u64::to_le_bytes));
+        let delivered = Some(self.delivered_upto).filter(|sequence| *sequence > 0);
+        out.extend(bounds.chain(delivered).flat_map(u64::to_le_bytes));
     }
 
     /// `None` unless these are the ranges of a pool with this cursor, in a stream up to `last`.
     pub(super) fn decode(bytes: &[u8], cursor: u64, last: u64) -> Option<Self> {
         let (words, []) = bytes.strip_prefix(MARK)?.as_chunks() else { return None };
-        let bounds: Vec<u64> = words.iter().copied().map(u64::from_le_bytes).collect();
+        let mut bounds: Vec<u64> = words.iter().copied().map(u64::from_le_bytes).collect();
+        let delivered = if bounds.len() % 2 == 1 { bounds.pop() } else { None };
         let (pairs, []) = bounds.as_chunks::<2>() else { return None };
         let is_valid = pairs.len() <= RANGES_MAX
+            && delivered.is_none_or(|sequence| (1..=last).contains(&sequence))
             && bounds.is_sorted_by(|bound, next| bound < next)
             && bounds.iter().all(|bound| cursor < *bound && *bound <= last);
         is_valid.then(|| Self {
             ranges: pairs.iter().map(|[after, last]| (*after, *last)).collect(),
             sequences: pairs.iter().map(|[after, last]| last - after).sum(),
+            delivered_upto: delivered.unwrap_or(0),
         })
     }
 }

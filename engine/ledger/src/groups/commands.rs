@@ -134,13 +134,30 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if last > self.ledger.sequence {
             return self.sequence_too_high_answer(last);
         }
-        if group.epoch() != command.epoch.to_native() || group.acked_after(after) >= last {
+        if group.epoch() != command.epoch.to_native() {
+            return Answer::done(self.at, 0);
+        }
+        self.record_delivery(id, sequence);
+        let group = self.existing_group(id);
+        if group.acked_after(after) >= last {
             return Answer::done(self.at, 0);
         }
         let is_new = sequence > group.min_cursor() && !group.is_acked_alone(sequence);
         match self.ledger.groups.get_mut(id).ack_range((after, last)) {
             Some(()) => Answer::done(self.at, is_new.into()),
             None => self.full_answer(),
+        }
+    }
+
+    /// Remembers that a pool has delivered this event, and therefore all earlier ones.
+    fn record_delivery(&mut self, id: u32, sequence: u64) {
+        let known = self.existing_group(id).delivered_upto();
+        if self.format >= Formats::POOL_DELIVERIES_FROM
+            && known < sequence
+            && sequence <= self.ledger.sequence
+            && let Some(acked) = &mut self.ledger.groups.get_mut(id).acked
+        {
+            acked.delivered_upto = sequence;
         }
     }
 

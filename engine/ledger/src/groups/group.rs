@@ -186,6 +186,11 @@ impl ConsumerGroup {
         self.acked.as_ref()
     }
 
+    /// The last event that a pool is known to have delivered since its last seek, or 0.
+    pub fn delivered_upto(&self) -> u64 {
+        self.acked.as_ref().map_or(0, |acked| acked.delivered_upto)
+    }
+
     /// Whether this sequence is in one of these ranges.
     #[inline]
     pub fn is_acked_alone(&self, sequence: u64) -> bool {

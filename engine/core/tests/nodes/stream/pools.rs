@@ -139,6 +139,7 @@ impl ModelledPool {
 
     /// The old leader still delivers, and gets an acknowledgement that it cannot commit.
     fn depose_leader(&mut self, sequence: u64) {
+        self.cluster.pass_ticks(5);
         let old = self.cluster.leader();
         self.cluster.isolated.insert(old);
         take(self.cluster.node(old), 0, 2, 0);
@@ -147,7 +148,7 @@ impl ModelledPool {
         self.cluster.isolated.clear();
         self.cluster.pass_ticks(TIMEOUT_TICKS);
         assert_ne!(status(self.cluster.node(old).answers(frame)[0]), Status::Done);
-        (self.delivered, self.pending) = (self.selected.clone(), BTreeMap::new());
+        self.pending.clear();
     }
 }
 
@@ -223,4 +224,17 @@ fn one_pending_event_does_not_stop_the_sale_and_survives_a_snapshot() {
     let answers = node.request(R::AckEvents(&[ack_item(open + 1), ack_item(open)]));
     assert_eq!((answers[0].numbers()[0], answers[1].numbers()[0]), (0, 1));
     assert_eq!(node.replica.ledger().groups().last_unneeded(0), taken[7]);
+}
+
+#[test]
+fn after_a_restart_only_a_delivered_event_can_be_acknowledged() {
+    let mut node = node_with_events(3);
+    let taken = take(&mut node, 0, 2, 0).1;
+    node.request(R::AckEvents(&[ack_item(taken[1])]));
+    node.replica.request_snapshot();
+    node.run_until_idle();
+    let mut node = node.crash();
+    let answers = node.request(R::AckEvents(&[ack_item(taken[1] + 1), ack_item(taken[0])]));
+    assert_eq!((answers[0].numbers()[0], answers[1].numbers()[0]), (0, 1));
+    assert_eq!(take(&mut node, 0, 9, 0).1, [taken[1] + 1]);
 }
