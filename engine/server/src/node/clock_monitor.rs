@@ -12,12 +12,17 @@ use crate::metrics::Metrics;
 
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
+/// How long a node may need to learn the present ledger time from a new leader.
+const CATCH_UP_MS: u64 = 5_000;
+
 /// Remembers which problems were logged, so that each is logged once. The replica thread owns it.
 #[derive(Debug, Default)]
 pub(super) struct ClockMonitor {
     wait: Option<ClockWait>,
     is_own_clock_wrong: bool,
     is_ledger_time_wrong: bool,
+    /// The leader, or 0, and the monotonic time since which it is known.
+    leader_since: (u64, u64),
 }
 
 impl ClockMonitor {
@@ -37,7 +42,10 @@ impl ClockMonitor {
 
     /// Sets the metrics, and logs when a clock becomes wrong or correct.
     pub(super) fn sample(&mut self, replica: &Replica, now: Moment, metrics: &Metrics) {
-        let status = replica.clock_status(now);
+        let mut status = replica.clock_status(now);
+        if self.may_lag(replica, now) {
+            status.ledger_lag_ms = status.ledger_lag_ms.min(0);
+        }
         let (offset_s, lag_s) = (seconds(status.own_offset_ms), seconds(status.ledger_lag_ms));
         metrics.ledger_lag.set(lag_s);
         metrics.clock_offset.set(offset_s);
@@ -68,6 +76,17 @@ impl ClockMonitor {
             Some(false) => tracing::info!("ledger time agrees with the clocks of the voters"),
             None => {}
         }
+    }
+
+    /// Whether a lag of ledger time is normal, because the ledger has no time yet, or because this
+    /// node is still getting the entries of a new leader.
+    fn may_lag(&mut self, replica: &Replica, now: Moment) -> bool {
+        let leader = replica.status().leader;
+        if self.leader_since.0 != leader || self.leader_since.1 == 0 {
+            self.leader_since = (leader, now.mono_ms);
+        }
+        let is_new = now.mono_ms < self.leader_since.1 + CATCH_UP_MS;
+        replica.ledger().now_ms() == 0 || is_new && !replica.is_gate_open()
     }
 }
 

@@ -51,11 +51,7 @@ pub(crate) fn find_problems(stats: &Stats) -> Vec<StatusProblem> {
     // The problems above can delay ledger time too. So its lag is reported only if there is no
     // other problem.
     if problems.is_empty() && stats.ledger.lag_seconds > DIFFERENCE_SECONDS_MAX {
-        problems.push(StatusProblem::warning(format!(
-            "Ledger time lags by {}, so sales open late. Check whether the disk is slow or full, \
-            or a clock was changed.",
-            duration(stats.ledger.lag_seconds)
-        )));
+        problems.push(lag_problem(stats));
     }
     if stats.ledger.lag_seconds < -DIFFERENCE_SECONDS_MAX {
         problems.push(StatusProblem::warning(format!(
@@ -111,6 +107,9 @@ fn unavailable_node(stats: &Stats) -> Option<StatusProblem> {
         "starting" => format!("The node is starting: {reason}. Wait until it is ready."),
         "stopping" => format!("Node {node} is stopping. To start it again, run `sluice serve`."),
         "poisoned" => format!("Node {node} has failed: {reason}. Read its log, and restart it."),
+        _ if stats.node.leader == 0 && !stats.cluster.members.iter().any(is_absent) => {
+            format!("Node {node} cannot serve clients: {reason}. Wait for the election.")
+        }
         _ if stats.node.leader == 0 => format!(
             "Node {node} cannot serve clients: {reason}. Start the other nodes, or repair the network \
             between the nodes."
@@ -120,12 +119,37 @@ fn unavailable_node(stats: &Stats) -> Option<StatusProblem> {
     Some(StatusProblem { exit: Exit::Unavailable, text })
 }
 
+/// Whether an attempt to connect to the member has failed.
+fn is_absent(member: &MemberStatus) -> bool {
+    !member.connected && !member.connection_error.is_empty()
+}
+
+fn lag_problem(stats: &Stats) -> StatusProblem {
+    let (node, leader) = (stats.node.node, stats.node.leader);
+    let lag = duration(stats.ledger.lag_seconds);
+    StatusProblem::warning(match leader == node {
+        true => format!(
+            "Ledger time lags by {lag}, so sales open late. Check whether the disk is slow or \
+            full, or a clock was changed."
+        ),
+        false => format!(
+            "Ledger time lags by {lag} on node {node}. If `sluice status` of node {leader} shows \
+            no lag, node {node} is still catching up."
+        ),
+    })
+}
+
 fn member_problem(stats: &Stats, member: &MemberStatus) -> Option<StatusProblem> {
     let node = member.node;
     if node == stats.node.node {
         return None;
     }
     let text = match &member.progress {
+        // A node that has just started has not tried yet. Only the leader needs all the others.
+        _ if !member.connected && !is_absent(member) => {
+            let is_leader = stats.node.leader == stats.node.node;
+            is_leader.then(|| format!("Node {node} is being connected. Wait a moment."))?
+        }
         // Replacing a node needs a leader, so this text does not suggest it.
         _ if !member.connected && stats.node.leader == 0 => {
             format!("Node {node} is not connected: {}. Start it.", member.connection_error)
@@ -260,6 +284,9 @@ mod tests {
         "not_ready".clone_into(&mut stats.node.condition);
         "no leader is known".clone_into(&mut stats.node.reason);
         stats.cluster.members[2].connected = false;
+        let [text] = &texts(&stats)[..] else { panic!("no connection has failed yet") };
+        assert!(text.ends_with("Wait for the election."), "{text}");
+        "refused".clone_into(&mut stats.cluster.members[2].connection_error);
         let problems = find_problems(&stats);
         assert_eq!(problems[0].exit, Exit::Unavailable);
         assert!(problems[0].text.contains("no leader is known. Start the other nodes"));
@@ -270,6 +297,7 @@ mod tests {
     fn lost_units_are_reported_before_other_problems() {
         let mut stats = stats(1);
         stats.cluster.members[1].connected = false;
+        "refused".clone_into(&mut stats.cluster.members[1].connection_error);
         stats.ledger.conservation_error = -2;
         let texts = texts(&stats);
         assert!(texts[0].starts_with("2 units were lost or created. Stop the sale"), "{texts:?}");

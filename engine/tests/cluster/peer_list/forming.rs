@@ -3,6 +3,7 @@
 use std::fs;
 
 use rustix::process::Signal;
+use sluice_server::metrics::stats::Stats;
 
 use super::hosts::{ALL, ListedHosts, OPS_PORT, PEER_PORT, SECRET, wait};
 
@@ -117,4 +118,20 @@ fn a_copy_of_a_directory_from_before_it_joined_gets_a_new_id() {
     fs::write(hosts.path(3, "data/JOIN"), early).unwrap();
     hosts.start(&[3]);
     assert_eq!(hosts.wait_until_formed().removed, [3]);
+}
+
+#[test]
+fn no_node_reports_a_lag_of_ledger_time_while_its_cluster_forms() {
+    let mut hosts = ListedHosts::new();
+    hosts.start(&ALL);
+    wait("a leader and its followers", || {
+        let conditions = ALL.map(|host| {
+            let stats: Stats =
+                serde_json::from_str(&hosts.http(host, OPS_PORT, "GET /stats").1).unwrap();
+            // A ledger starts in 1970, and has the present time only after its first entries.
+            assert!(stats.ledger.lag_seconds < 1e6, "a lag of {} s", stats.ledger.lag_seconds);
+            stats.node.condition
+        });
+        conditions.iter().all(|it| it == "ready" || it == "following").then_some(())
+    });
 }
