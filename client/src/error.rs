@@ -111,7 +111,7 @@ pub enum Error {
         cause: String,
     },
     /// The server closed the connection and sent a reason. Nothing was done.
-    #[error("{address} closed the connection with fault {code}: {text}; nothing was done")]
+    #[error("{address} closed the connection: {text}; nothing was done")]
     Fault {
         /// The address of the server.
         address: String,

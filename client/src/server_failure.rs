@@ -14,7 +14,7 @@ pub enum ServerFailure {
     #[error("{0}")]
     Io(String),
     /// The server closed the connection with an explanation.
-    #[error("fault {code}: {text}")]
+    #[error("{text}")]
     Fault {
         /// The number of a [`FaultCode`]. A later version of the server may send a number that this
         /// version does not know.

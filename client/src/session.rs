@@ -139,7 +139,7 @@ impl ClientSession {
                 Welcome::decode(body).map_err(|error| handshake_failure(error.to_string()))?
             }
             FrameType::Fault => return Err(fault_failure(body)),
-            other => return Err(handshake_failure(format!("expected a welcome, got {other:?}"))),
+            _ => return Err(handshake_failure("its first frame is no welcome".to_owned())),
         };
         if !(PROTOCOL_VERSION..=PROTOCOL_VERSION_MAX).contains(&welcome.version) {
             return Err(handshake_failure(format!(

@@ -3,6 +3,7 @@
 //! is [`sluice_protocol::report::Report`].
 //!
 //! - [`views`]: products, reservations, sales, lines and consumer groups
+//! - [`unmet`]: failures whose status looks like a success
 //! - [`event`]: committed changes
 //! - [`lookup`]: reservations as rows of CSV
 //! - [`port`]: how the ports write JSON, and the views that only they have
@@ -21,4 +22,5 @@ pub mod event;
 pub mod lookup;
 pub mod port;
 pub mod released;
+pub mod unmet;
 pub mod views;

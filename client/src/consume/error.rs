@@ -38,7 +38,7 @@ pub enum ConsumeError {
     },
     /// The server rejected a setting that is out of range. The consumer has ended or was not
     /// opened.
-    #[error("{:?} is {}, allowed are {} to {}", .0.field, .0.value, .0.low, .0.high)]
+    #[error("{} is {}, allowed are {} to {}", .0.field.name(), .0.value, .0.low, .0.high)]
     InvalidGroupSettings(InvalidField),
     /// Some acknowledgements were ignored, because their deliveries had been revoked.
     #[error(transparent)]

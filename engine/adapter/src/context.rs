@@ -121,6 +121,14 @@ pub(crate) struct AdapterContext {
 }
 
 impl AdapterContext {
+    /// Ends when a request must stop waiting for events.
+    pub(crate) async fn await_end_of_wait(&self) {
+        tokio::select! {
+            () = self.node.drain.closing() => {}
+            () = crate::input_end::await_input_end() => {}
+        }
+    }
+
     pub(crate) fn new(node: AdapterNode, line_cache: Arc<OnceLock<LineCache>>) -> Self {
         Self {
             node,

@@ -1,9 +1,9 @@
 //! Creates the products, the sale and its line. An operator does this with the command `sluice`.
 
-use std::fmt::Debug;
 use std::time::Duration;
 
 use clap::Args;
+use sluice_client::outcome::Outcome;
 use sluice_client::{Client, LineChange, ProductTerms, RateLimit, SaleChange};
 use sluice_engine::command::parse_stock;
 use sluice_engine::command::time::parse_duration;
@@ -82,9 +82,10 @@ impl SaleArgs {
     }
 }
 
-fn require(is_done: bool, what: &str, outcome: impl Debug) -> Result<(), ShopError> {
-    match is_done {
-        true => Ok(()),
-        false => Err(format!("Sluice refused {what}; change the flags: {outcome:?}").into()),
+fn require(is_done: bool, what: &str, outcome: impl Outcome) -> Result<(), ShopError> {
+    if is_done {
+        return Ok(());
     }
+    let report = outcome.report();
+    Err(format!("Sluice refused {what}; change the flags: {}", report.explanation()).into())
 }

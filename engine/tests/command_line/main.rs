@@ -36,6 +36,7 @@ mod lines;
 mod names;
 mod old_returns;
 mod order_store;
+mod plain_words;
 mod postgres_standby;
 mod python_client;
 mod readme;

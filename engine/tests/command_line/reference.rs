@@ -238,7 +238,7 @@ fn http_codes(status: ReportStatus) -> String {
         "confirmed" | "cancelled" | "expired" | "refused" | "tombstone" | "queueing" => {
             format!("200, {problem}")
         }
-        "invalid" => format!("400, 404, 405, {problem}, 413, 415"),
+        "invalid" => format!("400, 404, 405, {problem}, 413, 414, 415, 431"),
         _ => problem,
     }
 }

@@ -211,5 +211,5 @@ fn the_limit_for_the_bytes_of_a_request_applies_with_tls() {
         let credentials = OpsCredentials { token: "x".repeat(len), ..trusting(&certificates) };
         get(&ops, &credentials, "/healthz").map(|(status, _)| status).ok()
     };
-    assert_eq!((send(8 << 10), send(17 << 10)), (Some(200), None));
+    assert_eq!((send(8 << 10), send(17 << 10)), (Some(200), Some(431)));
 }

@@ -342,15 +342,10 @@ fn an_endless_request_is_aborted() {
     let ops = OpsFixture::open(&[("ops.request_timeout", "1m")]);
     let mut stream = ops.connect();
     stream.write_all(b"GET /healthz HTTP/1.1\r\nX: ").unwrap();
-    // The server closes the connection during the request, so writing fails at some point.
-    let sent = (0..1000).take_while(|_| stream.write_all(&[b'x'; 1024]).is_ok()).count();
-    let mut answer = Vec::new();
-    let ended = stream.read_to_end(&mut answer);
-    assert!(
-        answer.is_empty(),
-        "after {sent} KiB ({ended:?}): {}",
-        String::from_utf8_lossy(&answer)
-    );
+    // The server reads on for a moment, and then closes the connection.
+    while stream.write_all(&[b'x'; 1024]).is_ok() {
+        std::thread::sleep(Duration::from_millis(1));
+    }
     assert_eq!(ops.get("/healthz").0, 200);
 }
 

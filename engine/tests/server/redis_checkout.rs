@@ -100,3 +100,41 @@ fn answers_say_what_has_come_back_and_which_draw_refuses() {
         SLUICE.PRODUCT 7 RETURNS -> done period_ms=3888000000 allow_unverified=0 verifiable=1"#,
     );
 }
+
+#[test]
+fn a_failure_with_the_status_of_a_success_says_that_it_is_none() {
+    let (_server, mut client) = start_with_stock(9);
+    let script = "SLUICE.PRODUCT B PUT 9 -> done
+        SLUICE.ORDER paid RESERVE ann ITEM 7 1 CONFIRM 1 -> confirmed
+        SLUICE.ORDER held RESERVE ann ITEM 7 1 -> reserved
+        SLUICE.ORDER gone RESERVE ann ITEM 7 1 -> reserved
+        SLUICE.CANCEL 7 gone -> cancelled
+        SLUICE.CANCEL 7 never -> tombstone";
+    run_script(&mut client, script);
+    let until_ms =
+        answered(&mut client, "SLUICE.SHOW 7 held").field("deadline_ms").text().to_owned();
+    for (line, status, is_ok) in [
+        ("ORDER paid CHANGE ann 2 ITEM B 1 CONFIRM 1", "confirmed", false),
+        ("ORDER paid CHANGE ann 2 ITEM B 1", "confirmed", false),
+        ("ORDER paid RESERVE ann ITEM 7 1 CONFIRM 1", "confirmed", true),
+        ("ORDER held RESERVE ann ITEM 7 1 CONFIRM 1", "reserved", false),
+        ("ORDER gone CHANGE ann 2 ITEM B 1", "cancelled", false),
+        (&format!("EXTEND 7 paid {until_ms}"), "confirmed", false),
+        (&format!("EXTEND 7 held {until_ms}"), "reserved", true),
+        ("CANCEL 7 paid", "confirmed", false),
+        ("CANCEL 7 gone", "cancelled", true),
+        ("CONFIRM 7 gone", "cancelled", false),
+        ("CONFIRM 7 never", "tombstone", false),
+        ("RESERVE 7 gone ann 1", "cancelled", false),
+        ("PRODUCT 7 RESTOCK never 1", "tombstone", false),
+    ] {
+        let reply = answered(&mut client, &format!("SLUICE.{line}"));
+        let has_flag = reply.elements().iter().any(|word| word.status() == "ok");
+        assert_eq!((reply.status(), has_flag), (status, !is_ok), "{line}: {reply:?}");
+        assert!(
+            is_ok || reply.field("ok").text() == "0" && !reply.field("detail").text().is_empty()
+        );
+        let json = answered(&mut client, &format!("SLUICE.{line} JSON"));
+        assert_eq!(json.text().contains(r#""ok":false"#), !is_ok, "{line}: {json:?}");
+    }
+}

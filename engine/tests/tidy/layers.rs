@@ -81,6 +81,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-client",
             "sluice-postgres",
             "sluice-access",
+            "sluice-adapter",
             "sluice-launcher",
             "sluice-engine",
         ],

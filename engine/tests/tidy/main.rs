@@ -13,6 +13,7 @@ mod builds;
 mod commands;
 mod crates;
 mod layers;
+mod messages;
 mod modules;
 mod outcomes;
 mod scan;

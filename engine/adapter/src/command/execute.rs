@@ -12,6 +12,7 @@ use sluice_protocol::report::ReportStatus;
 use super::declaration::CommandBasis;
 use super::reserve::ReserveInput::{Named, Plain};
 use super::{AdapterCommand, AdapterReply, BatchReply, ReserveInput};
+use crate::audit_text::audit_text;
 use crate::context::AdapterContext;
 
 impl AdapterCommand {
@@ -56,8 +57,9 @@ async fn execute_with(
     // The first message remains if this node fails after the leader has executed the change.
     let is_logged = command.is_audited() && !context.node.access.accounts.is_open();
     let account = &account.name;
-    if is_logged {
-        tracing::info!(target: AUDIT_TARGET, %account, ?command, "an operator sent a change");
+    let change = is_logged.then(|| audit_text(command));
+    if let Some(command) = &change {
+        tracing::info!(target: AUDIT_TARGET, %account, %command, "an operator sent a change");
     }
     let traced = command.trace().map(|trace| client.traced(trace));
     let client = traced.as_ref().unwrap_or(client);
@@ -65,9 +67,9 @@ async fn execute_with(
     if let Some(operation) = command.basis().operation() {
         reply = reply.explain_full(operation);
     }
-    if is_logged {
+    if let Some(command) = &change {
         let status = reply.report.status.name();
-        tracing::info!(target: AUDIT_TARGET, %account, ?command, %status, "the node answered a change");
+        tracing::info!(target: AUDIT_TARGET, %account, %command, %status, "the node answered a change");
     }
     reply
 }

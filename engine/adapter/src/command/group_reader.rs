@@ -61,8 +61,8 @@ impl GroupReader {
         })
     }
 
-    /// Returns the first batch with events. At the time `end`, or when the port closes, returns an
-    /// empty batch.
+    /// Returns the first batch with events. At the time `end`, or when the port closes or the
+    /// client sends nothing more, returns an empty batch.
     pub(super) async fn poll(
         mut self,
         context: &AdapterContext,
@@ -78,7 +78,7 @@ impl GroupReader {
             let has_partitions = self.position.partitions != 0;
             let read = tokio::select! {
                 read = self.read(if may_join { Instant::now() } else { end }) => read,
-                () = context.node.drain.closing(), if has_partitions => break self.empty_batch(),
+                () = context.await_end_of_wait(), if has_partitions => break self.empty_batch(),
             };
             match read {
                 Ok(batches) if !batches.is_empty() => break batches.into_iter().next(),
@@ -189,7 +189,7 @@ pub(super) fn member_reply(answer: &Answer) -> AdapterReply {
         (_, Some(invalid)) => invalid.report().into(),
         _ => AdapterReply::error(
             ReportStatus::OutcomeUnknown,
-            format_args!("the leader has sent the unexpected answer {answer:?}"),
+            "the leader has sent an answer that this node does not know: ask another node",
         ),
     }
 }

@@ -64,18 +64,19 @@ pub(super) async fn create_pool(client: &Client, input: &NewPoolInput) -> Adapte
 }
 
 pub(super) async fn take_events(context: &AdapterContext, input: &TakeInput) -> AdapterResult {
-    let mut taken = claim_idle(&context.client().pool(input.group.as_str())?, input).await?;
+    let pool = context.client().pool(input.group.as_str())?;
+    let mut taken = claim_idle(&pool, input).await?;
     if taken.is_empty() {
+        taken = take_new(&pool, input, Duration::ZERO).await?;
+    }
+    let wait = Duration::from_millis(input.wait_ms.get().into());
+    if taken.is_empty() && !wait.is_zero() {
         let connection = context.take_fetch_connection();
         let pool = connection.client().pool(input.group.as_str())?;
-        let wait = Duration::from_millis(input.wait_ms.get().into());
         tokio::select! {
-            batch = pool.read(input.worker.0.as_str(), input.limit.get() as usize, wait) => {
-                let batch = batch?;
-                batch.receipt.confirm();
-                taken = batch.events;
-            }
-            () = context.node.drain.closing() => {}
+            biased;
+            () = context.await_end_of_wait() => {}
+            events = take_new(&pool, input, wait) => taken = events?,
         }
         context.keep_fetch_connection(connection);
     }
@@ -92,6 +93,12 @@ pub(super) async fn ack_events(client: &Client, input: &AckEventsInput) -> Adapt
     let sequences: Vec<_> = input.sequences.0.iter().map(|sequence| sequence.get()).collect();
     let count = client.pool(input.group.as_str())?.ack(&sequences).await?;
     Ok(success(ReportStatus::Done).changed(count > 0).into())
+}
+
+async fn take_new(pool: &Pool, input: &TakeInput, wait: Duration) -> AdapterResult<Vec<PoolEvent>> {
+    let batch = pool.read(input.worker.0.as_str(), input.limit.get() as usize, wait).await?;
+    batch.receipt.confirm();
+    Ok(batch.events)
 }
 
 async fn claim_idle(pool: &Pool, input: &TakeInput) -> AdapterResult<Vec<PoolEvent>> {

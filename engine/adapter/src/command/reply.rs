@@ -159,7 +159,11 @@ impl From<Error> for AdapterReply {
                     Utc(remembers_from_ms)
                 ),
             ),
-            Error::MaybeForgotten { .. } => Self::error(ReportStatus::MaybeForgotten, error),
+            // The error has only the hash of an order number.
+            Error::MaybeForgotten { id, .. } => Self::error(
+                ReportStatus::MaybeForgotten,
+                error.to_string().replace(&id.to_string(), "the id"),
+            ),
             Error::InvalidSetting { .. } => Self::error(ReportStatus::Invalid, error),
             Error::Forbidden { .. } => Self::error(
                 ReportStatus::Forbidden,

@@ -1,119 +1,166 @@
 //! Reads the requests of one connection with hyper, within limits on their size and their time.
+//! The HTTP port, the ops port and the reference shop share this.
 //!
 //! Deliberately not here: the meaning of a request.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
+use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use axum::Router;
 use axum::body::Body;
 use hyper::body::{Body as _, Bytes, Incoming};
-use hyper::header::{CONNECTION, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::server::conn::http1::Builder;
-use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode};
+use hyper::service::{Service, service_fn};
+use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::io::{AsyncRead, AsyncWrite};
+use hyper_util::service::TowerToHyperService;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-use super::problem::HttpProblem;
+use super::framing::RequestRules;
+use super::problem::{HttpProblem, PROBLEM_JSON};
 use super::timed_stream::TimedStream;
+use crate::input_end;
 
-/// The most bytes of the request line and the headers together.
-const HEAD_BYTES_MAX: usize = 16 * 1024;
+/// The rules of the HTTP port.
+pub(super) const PORT_RULES: RequestRules = RequestRules {
+    head_bytes_max: 16 * 1024,
+    // A basket with the longest names has about 45,000 if all characters outside ASCII are escaped.
+    body_bytes_max: 64 * 1024,
+    // Most load balancers close an idle connection after 60 seconds, so they do not send a request
+    // while this port closes.
+    idle_max: Duration::from_secs(75),
+    needs_host: true,
+    media_type: PROBLEM_JSON,
+    document: |fault| HttpProblem::invalid(fault.status, fault.detail).into_body(),
+};
 
-/// The most bytes of a request body. A basket with the longest names has about 45,000 if all
-/// characters outside ASCII are escaped.
-const BODY_BYTES_MAX: usize = 64 * 1024;
+/// The longest time for the last bytes of a connection.
+const CLOSE_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// How long a connection may be idle between two requests. Most load balancers close theirs after
-/// 60 seconds, so they do not send a request while this port closes.
-pub(super) const IDLE_MAX: Duration = Duration::from_secs(75);
+/// After this time without input, a refused request has probably ended.
+const QUIET_AFTER_REFUSAL: Duration = Duration::from_millis(250);
 
-/// The detail of the problem with a body that cannot be read.
-const INCOMPLETE_BODY: &str = "the body is incomplete or malformed: send the request again";
+/// What [`serve`] does when all responses are written and no further head has arrived.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum WhenIdle {
+    /// It returns the bytes that hyper has read but not used, and the stream.
+    GiveBack,
+    Wait,
+}
 
-/// The settings of hyper.
-pub(super) fn settings() -> Builder {
-    let mut settings = Builder::new();
-    settings.timer(TokioTimer::new()).header_read_timeout(IDLE_MAX).max_buf_size(HEAD_BYTES_MAX);
-    settings
+/// Answers the requests of one connection with these routes. Each request gets `extension`, and
+/// must be complete within `timeout`.
+pub async fn serve_routes(
+    rules: RequestRules,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    timeout: Duration,
+    routes: Router,
+    extension: impl Clone + Send + Sync + 'static,
+) {
+    let routes = TowerToHyperService::new(routes);
+    let respond = |mut head: Parts, body: Vec<u8>| {
+        head.extensions.insert(extension.clone());
+        let response = routes.call(Request::from_parts(head, Body::from(body)));
+        async { response.await.unwrap_or_else(|never: Infallible| match never {}) }
+    };
+    serve(&rules, stream, (timeout, Instant::now() + timeout), WhenIdle::Wait, respond).await;
 }
 
 /// Passes the head and the body of each request to `respond`. The first request must be complete at
-/// `deadline`, and each later one within `timeout`.
-///
-/// When all responses are written and no further head has arrived, returns the bytes that hyper has
-/// read but not used, and the stream. Returns `None` if the connection has ended.
+/// `deadline`, and each later one within `timeout`. Returns `None` if the connection has ended.
 pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin, F: Future<Output = Response<Body>>>(
-    settings: &Builder,
+    rules: &RequestRules,
     stream: S,
     (timeout, deadline): (Duration, Instant),
+    when_idle: WhenIdle,
     respond: impl Fn(Parts, Vec<u8>) -> F,
 ) -> Option<(Bytes, S)> {
     let (stream, flags) = TimedStream::new(stream, timeout, deadline.into());
-    let (respond, flags, is_answered) = (&respond, &flags, &AtomicBool::new(false));
+    let (respond, flags, has_refused) = (&respond, &flags, &AtomicBool::new(false));
     let answer = move |request: Request<Incoming>| async move {
-        let (head, body) = request.into_parts();
         // The stream does not notice the start of a request that hyper has already buffered. So
         // the body needs its own timeout.
-        let too_slow = |_| HttpProblem::invalid(StatusCode::BAD_REQUEST, INCOMPLETE_BODY);
-        let body = tokio::time::timeout(timeout, read_body(body)).await.map_err(too_slow);
-        Ok::<_, Infallible>(match body.flatten() {
-            Ok(body) => {
-                flags.is_receiving.store(false, Ordering::Relaxed);
+        let request = rules.read(request, timeout).await;
+        flags.is_receiving.store(false, Ordering::Relaxed);
+        Ok::<_, Infallible>(match request {
+            Ok((head, body)) => {
                 let response = respond(head, body).await;
                 // hyper keeps a connection with an event stream, whose end is not visible here.
-                is_answered.store(response.body().size_hint().exact().is_some(), Ordering::Relaxed);
+                let is_whole = response.body().size_hint().exact().is_some();
+                flags.is_answered.store(is_whole, Ordering::Relaxed);
                 response
             }
-            Err(problem) => {
-                let mut response = problem.into_response();
-                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-                response
+            Err(fault) => {
+                has_refused.store(true, Ordering::Relaxed);
+                rules.refusal(fault)
             }
         })
     };
     let service = service_fn(move |request| {
-        is_answered.store(false, Ordering::Relaxed);
-        answer(request)
+        flags.is_answered.store(false, Ordering::Relaxed);
+        flags.owes_response.store(true, Ordering::Relaxed);
+        input_end::scope(&flags.has_input_ended, answer(request))
     });
-    let mut connection = settings.serve_connection(TokioIo::new(stream), service);
-    let is_idle = poll_fn(|cx| {
+    let mut connection = settings(rules).serve_connection(TokioIo::new(stream), service);
+    let end = poll_fn(|cx| {
         // hyper may yield just before it closes the connection, so it must be idle twice.
         for _ in 0..2 {
             if let Poll::Ready(result) = Pin::new(&mut connection).poll(cx) {
-                tracing::debug!(?result, "an HTTP connection has ended");
-                return Poll::Ready(false);
+                return Poll::Ready(Some(result));
             }
-            if !is_answered.load(Ordering::Relaxed) || flags.is_sending.load(Ordering::Relaxed) {
+            if when_idle == WhenIdle::Wait || !flags.is_idle() {
                 return Poll::Pending;
             }
         }
-        Poll::Ready(true)
+        Poll::Ready(None)
     })
     .await;
-    let parts = is_idle.then(|| connection.into_parts())?;
-    Some((parts.read_buf, parts.io.into_inner().stream))
+    let (unread, timed) = {
+        let parts = connection.into_parts();
+        (parts.read_buf, parts.io.into_inner())
+    };
+    let Some(result) = end else { return Some((unread, timed.stream)) };
+    let is_cut_off =
+        |error: &hyper::Error| error.is_incomplete_message() && !unread.trim_ascii().is_empty();
+    let refusal = match result {
+        Err(error) if timed.has_dropped_refusal || is_cut_off(&error) => {
+            Some(rules.refusal_text(rules.fault_of_head(&error, &unread)))
+        }
+        _ if has_refused.load(Ordering::Relaxed) => Some(String::new()),
+        Ok(()) => None,
+        Err(error) => {
+            tracing::debug!(%error, "an HTTP connection has failed");
+            return None;
+        }
+    };
+    // An error here concerns only a client that has left.
+    let _ = tokio::time::timeout(CLOSE_TIME_MAX, close(timed.stream, refusal)).await;
+    None
 }
 
-async fn read_body(mut body: Incoming) -> Result<Vec<u8>, HttpProblem> {
-    let mut bytes = Vec::new();
-    loop {
-        // The hint is the rest of `Content-Length`, so a long body is refused before it arrives.
-        if body.size_hint().lower().saturating_add(bytes.len() as u64) > BODY_BYTES_MAX as u64 {
-            let detail = format!("the body must have at most {BODY_BYTES_MAX} bytes");
-            return Err(HttpProblem::invalid(StatusCode::PAYLOAD_TOO_LARGE, detail));
-        }
-        match poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
-            None => return Ok(bytes),
-            Some(Ok(frame)) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),
-            Some(Err(_)) => {
-                return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, INCOMPLETE_BODY));
-            }
-        }
-    }
+fn settings(rules: &RequestRules) -> Builder {
+    let mut settings = Builder::new();
+    settings.timer(TokioTimer::new()).header_read_timeout(rules.idle_max);
+    settings.max_header_size(rules.head_bytes_max).max_buf_size(rules.head_bytes_max);
+    settings
+}
+
+/// Sends what is left of a refusal, if there is one, and reads the rest of its request. Closing a
+/// socket with unread input resets the connection, and the client would not get the refusal.
+async fn close(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    refusal: Option<String>,
+) -> io::Result<()> {
+    let Some(refusal) = refusal else { return stream.shutdown().await };
+    stream.write_all(refusal.as_bytes()).await?;
+    stream.shutdown().await?;
+    let mut rest = vec![0; 16 * 1024];
+    while tokio::time::timeout(QUIET_AFTER_REFUSAL, stream.read(&mut rest)).await?? > 0 {}
+    Ok(())
 }

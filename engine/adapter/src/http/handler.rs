@@ -162,7 +162,7 @@ async fn run(context: Arc<AdapterContext>, login: Login, command: &AdapterComman
     }
     let command = command.clone();
     let executed = async move { execute(&context, login.account(), &command).await };
-    // hyper drops a request when its client disconnects. In a task, the change is still logged.
+    // hyper drops a request when its connection is reset. In a task, the change is still logged.
     tokio::spawn(executed).await.unwrap_or_else(|_| {
         AdapterReply::error(ReportStatus::OutcomeUnknown, "the node stops: send the request again")
     })

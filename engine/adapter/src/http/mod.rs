@@ -10,11 +10,13 @@
 //! - `text_forms`: texts in paths, queries and headers
 //! - `routes`: all routes, from the table of commands
 //! - `schema`: the schemas of requests and responses
-//! - `connection`: the limits of a connection; `timed_stream`: its timeouts
+//! - `connection`: runs hyper on a connection; `timed_stream`: its timeouts and its end
+//! - `framing`: the size and the form of a request
 //! - `problem`: the responses for errors and refusals
 
 mod connection;
 mod event_stream;
+mod framing;
 mod handler;
 mod hot_request;
 mod lookup_csv;
@@ -28,6 +30,8 @@ mod text_forms;
 mod timed_stream;
 mod tunnel;
 
+pub use self::connection::serve_routes;
+pub use self::framing::{RequestFault, RequestRules, explain_json};
 pub(crate) use self::handler::respond;
 pub use self::hot_request::parse_hot;
 pub use self::problem::HttpProblem;
@@ -37,7 +41,10 @@ pub(crate) use self::session::HttpSession;
 
 /// The response to a connection beyond the maximum.
 pub(crate) const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\n\
-    connection: close\r\nretry-after: 1\r\ncontent-length: 0\r\n\r\n";
+    connection: close\r\nretry-after: 1\r\ncontent-type: application/problem+json\r\n\
+    content-length: 177\r\n\r\n{\"type\":\"urn:sluice:problem:unavailable\",\
+    \"title\":\"unavailable\",\"status\":503,\"code\":\"unavailable\",\
+    \"detail\":\"this node has reached limits.connections_max: send the request again\"}";
 
 /// The response to a connection without TLS, if the port uses TLS. It ends with the connection.
 pub(crate) const TLS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\

@@ -8,6 +8,7 @@ use hyper::header::{
 };
 use hyper::{Response, StatusCode};
 use serde_json::Value as Json;
+use sluice_json::unmet::explanation;
 use sluice_protocol::report::{ReportStatus, StatusClass, refusal};
 
 use crate::command::{AdapterReply, ArgumentError};
@@ -41,7 +42,7 @@ impl HttpProblem {
     pub(super) fn into_body(mut self) -> String {
         use sluice_json::port::to_string;
         let report = &mut *self.reply.report;
-        let (code, detail) = (report.status.name(), to_string(report.explanation()));
+        let (code, detail) = (report.status.name(), to_string(explanation(report)));
         report.detail = None;
         let fields = to_string(report);
         // The report starts with its own field `status`, which is the code here.

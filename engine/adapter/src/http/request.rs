@@ -10,11 +10,14 @@ use hyper::{Method, Request, StatusCode};
 use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Map, Value as Json};
 
-use super::connection;
+use super::connection::{self, PORT_RULES, WhenIdle};
+use super::framing::RequestRules;
 use super::problem::HttpProblem;
 use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, TRACE_HEADER, path_field};
 use super::text_forms::{read_id_header, read_query_part, read_segment};
 use crate::command::{AdapterCommand, AdapterReply, ArgumentError, ReplyDelivery, check_names};
+
+const GZIP_START: &[u8] = b"\x1f\x8b";
 
 /// Parses the bytes of a whole connection as the port does, without a socket and without an engine.
 /// Returns the result of each complete request. The fuzz target `http_request` calls it.
@@ -29,9 +32,8 @@ pub fn parse_connection(bytes: &[u8]) -> Vec<Result<AdapterCommand, HttpProblem>
             .push(find_route(&head).and_then(|route| parse_request(route, &head, &body)));
         std::future::ready(Default::default())
     };
-    let mut settings = connection::settings();
-    // The end of the bytes must not cancel the last request.
-    settings.half_close(true);
+    // The parser of hot requests also leaves `Host` to its caller.
+    let rules = RequestRules { needs_host: false, ..PORT_RULES };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let runtime = runtime.expect("a runtime without I/O needs no resources");
     let (timeout, mut rest) = (Duration::from_secs(60), bytes.to_vec());
@@ -39,7 +41,8 @@ pub fn parse_connection(bytes: &[u8]) -> Vec<Result<AdapterCommand, HttpProblem>
         let stream = tokio::io::join(&rest[..], tokio::io::sink());
         let limits = (timeout, Instant::now() + timeout);
         // Malformed HTTP ends the connection. The results before it are valid.
-        let unused = runtime.block_on(connection::serve(&settings, stream, limits, respond));
+        let served = connection::serve(&rules, stream, limits, WhenIdle::GiveBack, respond);
+        let unused = runtime.block_on(served);
         rest = unused.map_or(Vec::new(), |(read, stream)| [&read[..], *stream.reader()].concat());
     }
     results.into_inner()
@@ -144,6 +147,10 @@ fn parse_body(body: &[u8]) -> Result<Map<String, Json>, HttpProblem> {
     }
     if let Ok(RequestObject(object)) = serde_json::from_slice(body) {
         return Ok(object);
+    }
+    if body.starts_with(GZIP_START) {
+        let detail = "the body is compressed: send it without Content-Encoding";
+        return Err(HttpProblem::invalid(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
     }
     // The body may be a file, with a byte order mark or in UTF-16.
     let text = sluice_input::decode(body)

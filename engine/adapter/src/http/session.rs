@@ -9,7 +9,7 @@ use hyper::StatusCode;
 use sluice_access::accounts::Login;
 use sluice_protocol::outcome::Outcome;
 
-use super::connection::IDLE_MAX;
+use super::connection::PORT_RULES;
 use super::handler::{bearer_token, problem_of};
 use super::hot_request::{self, HotMiss};
 use super::problem::{JSON, PROBLEM_JSON};
@@ -158,6 +158,6 @@ impl PortSession for HttpSession<'_> {
     }
 
     fn idle_max(&self) -> Option<Duration> {
-        Some(IDLE_MAX)
+        Some(PORT_RULES.idle_max)
     }
 }

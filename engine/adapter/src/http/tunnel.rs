@@ -10,7 +10,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio::io::{AsyncReadExt, AsyncWrite, DuplexStream};
 use tokio::task::JoinHandle;
 
-use super::connection;
+use super::connection::{self, PORT_RULES, WhenIdle};
 use super::handler::respond_on_port;
 use crate::link::PortLink;
 use crate::session::{SessionInput, SessionNeed};
@@ -40,7 +40,7 @@ impl HyperTunnel {
         let task = worker.runtime.spawn(async move {
             let limits = (context.node.limits.request_timeout, deadline);
             let answer = |head, body| respond_on_port(&context, is_late, head, body);
-            connection::serve(&connection::settings(), far_end, limits, answer).await
+            connection::serve(&PORT_RULES, far_end, limits, WhenIdle::GiveBack, answer).await
         });
         Self { stream, task, waker }
     }

@@ -6,9 +6,8 @@ use std::fmt::Error as NotScalar;
 use serde::ser::{Impossible, Serialize, SerializeMap, SerializeStruct, Serializer};
 
 use super::encoder::RespEncoder;
-use crate::command::AdapterReply;
 
-pub(super) fn write_array(out: &mut RespEncoder, reply: &AdapterReply) {
+pub(super) fn write_array(out: &mut RespEncoder, reply: &impl Serialize) {
     let start = out.bytes.len();
     let mut writer = ArrayWriter { out, len: 0 };
     reply.serialize(&mut writer).expect("a reply is a map whose keys are strings");

@@ -4,7 +4,9 @@
 
 use std::fmt::Display;
 
+use serde::Serialize;
 use sluice_client::ReserveOutcome;
+use sluice_json::unmet;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{ReportStatus, StatusClass};
 
@@ -28,6 +30,17 @@ pub(super) enum ReplyForm {
     Value,
 }
 
+/// A failure whose status is the success of another command. The HTTP port has 409 instead of `ok`.
+#[derive(Serialize)]
+struct UnmetReply<'a> {
+    #[serde(flatten)]
+    reply: &'a AdapterReply,
+    ok: bool,
+    /// `None` if the reply has this field already.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<&'a str>,
+}
+
 /// The replies of one connection that were not sent yet.
 #[derive(Debug, Default)]
 pub(super) struct RespEncoder {
@@ -48,8 +61,12 @@ impl RespEncoder {
                 self.reply(&reply.report.clone().detail(LOOKUP_ADVICE).into(), form);
             }
             _ if let Some(figures) = reply.figures() => self.figures(figures, form),
-            (_, ReplyForm::Json) => self.bulk(sluice_json::port::to_string(reply)),
-            (_, ReplyForm::Array | ReplyForm::Value) => write_array(self, reply),
+            _ if unmet::is_unmet(&reply.report) => {
+                let report = &reply.report;
+                let detail = report.detail.is_none().then(|| unmet::explanation(report));
+                self.fields(&UnmetReply { reply, ok: false, detail }, form);
+            }
+            _ => self.fields(reply, form),
         }
     }
 
@@ -154,6 +171,13 @@ impl RespEncoder {
     pub(super) fn pair(&mut self, name: &str, value: &str) {
         self.bulk(name);
         self.bulk(value);
+    }
+
+    fn fields(&mut self, reply: &impl Serialize, form: ReplyForm) {
+        match form {
+            ReplyForm::Json => self.bulk(sluice_json::port::to_string(reply)),
+            ReplyForm::Array | ReplyForm::Value => write_array(self, reply),
+        }
     }
 
     fn numbers(&mut self, status: ReportStatus, fields: &[(&str, u64)]) {

@@ -7,6 +7,7 @@
 //! The items are logged with `Debug`, which must hide their secrets and quote their names.
 
 use sluice_access::AUDIT_TARGET;
+use sluice_adapter::audit_text;
 use sluice_core::frontend::{FrameReply, ReplyTarget};
 use sluice_core::request::FrameTexts;
 use sluice_core::session::RequestItems;
@@ -39,10 +40,11 @@ impl ChangeAudit {
             _ => (&items, items.len()),
         };
         let texts: Vec<_> = (0..listed).map(|nth| texts.get(nth)).collect();
-        let texts =
-            texts.iter().any(|texts| !texts.is_empty()).then(|| tracing::field::debug(&texts));
+        let has_texts = texts.iter().any(|texts| !texts.is_empty());
+        let texts = has_texts.then(|| tracing::field::display(audit_text(&texts)));
+        let items = audit_text(items);
         tracing::info!(
-            target: AUDIT_TARGET, %account, request = ?operation, connection, correlation, ?items,
+            target: AUDIT_TARGET, %account, request = ?operation, connection, correlation, %items,
             texts,
             "an operator sent a change"
         );

@@ -134,8 +134,10 @@ fn warn_ignored_settings(ledger: &Ledger, config: &Config) {
     let (effective, configured) = (ledger.settings(), config.cluster.ledger_settings());
     if effective != configured {
         tracing::warn!(
-            ?effective,
-            ?configured,
+            records_max = effective.records_max,
+            retention_ms = effective.retention_ms,
+            configured_records_max = configured.records_max,
+            configured_retention_ms = configured.retention_ms,
             "the [cluster] settings in the configuration are ignored: the cluster has different \
             ones. To raise them, run `sluice limits`"
         );

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
+use axum::extract::rejection::JsonRejection;
 use axum::extract::{ConnectInfo, Extension, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::middleware::from_fn_with_state;
@@ -17,6 +18,7 @@ use axum::routing::{get, post};
 use serde::Deserialize;
 use serde_json::json;
 use sluice_access::role::{Account, Permission};
+use sluice_adapter::http::explain_json;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_blocking;
 
@@ -98,7 +100,14 @@ async fn backup(
     (content_type, Body::from_stream(PieceStream(body))).into_response()
 }
 
-async fn stored(State((source, _)): BackupState, Json(backup): Json<StoredBackup>) -> Response {
+async fn stored(
+    State((source, _)): BackupState,
+    body: Result<Json<StoredBackup>, JsonRejection>,
+) -> Response {
+    let backup = match body {
+        Ok(Json(backup)) => backup,
+        Err(error) => return error_response(error.status(), &explain_json(&error)),
+    };
     let Some(source) = source.get().cloned() else { return unavailable(NOT_LOADED) };
     if backup.cluster != source.identity.0.to_string() {
         return error_response(StatusCode::CONFLICT, "this node belongs to another cluster");

@@ -1,28 +1,50 @@
-//! Limits for the connections to the ops port: their number, the bytes that each client may send,
-//! and the time from accept to close.
+//! Limits for the connections to the ops port: their number, the size of a request, and the time
+//! from accept to close.
 //!
-//! Each connection has one request, so its limits are those of the request. They are checked when
+//! Each connection has one request, so its limits are those of the request. The time is checked when
 //! the HTTP library reads from the socket or writes to it. So the same deadline ends a connection
 //! whose client sends its headers slowly, and one whose client does not read the response. A
 //! handler can grant more time ([`TimeExtension`]) to a request that needs it.
 
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use axum::Router;
+use axum::extract::ConnectInfo;
 use axum::serve::Listener;
+use serde_json::json;
+use sluice_adapter::http::{RequestRules, serve_routes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep};
 
-/// The maximum size of a request, including its headers and the TLS handshake. A request for
-/// `/metrics` needs less than a quarter of it.
-pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024;
+/// Longer than any deadline of a [`BoundedStream`], so that only the deadline ends a connection.
+const NO_TIMEOUT: Duration = Duration::from_secs(365 * 86_400);
+
+const RULES: RequestRules = RequestRules {
+    head_bytes_max: 16 * 1024,
+    body_bytes_max: 16 * 1024,
+    idle_max: NO_TIMEOUT,
+    // The health checks of some load balancers have no `Host`.
+    needs_host: false,
+    media_type: "application/json",
+    document: |fault| json!({ "error": fault.detail, "code": "invalid" }).to_string(),
+};
+
+/// Answers the request on a [`BoundedStream`], or on TLS above it, in a new task.
+pub(super) fn spawn_connection(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    time_extension: TimeExtension,
+    routes: &Router,
+) {
+    let extension = ConnectInfo(time_extension);
+    tokio::spawn(serve_routes(RULES, stream, NO_TIMEOUT, routes.clone(), extension));
+}
 
 /// Accepts connections up to the maximum. Further connections wait in the kernel's backlog.
 #[derive(Debug)]
@@ -37,36 +59,17 @@ impl BoundedListener {
     pub(super) fn new(listener: TcpListener, connections_max: usize, lifetime: Duration) -> Self {
         Self { listener, connection_slots: Arc::new(Semaphore::new(connections_max)), lifetime }
     }
-}
 
-impl Listener for BoundedListener {
-    type Io = BoundedStream;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (BoundedStream, SocketAddr) {
+    pub(super) async fn accept(&mut self) -> BoundedStream {
         let slot = Arc::clone(&self.connection_slots)
             .acquire_owned()
             .await
             .expect("the semaphore is never closed");
         // After an error such as a lack of descriptors, axum's listener waits one second and tries
         // again.
-        let (stream, peer) = Listener::accept(&mut self.listener).await;
+        let (stream, _) = Listener::accept(&mut self.listener).await;
         let deadline = Box::pin(tokio::time::sleep_until(Instant::now() + self.lifetime));
-        let time_extension = TimeExtension::default();
-        (
-            BoundedStream {
-                stream,
-                deadline,
-                time_extension,
-                remaining_bytes: REQUEST_BYTES_MAX,
-                _slot: slot,
-            },
-            peer,
-        )
-    }
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
+        BoundedStream { stream, deadline, time_extension: TimeExtension::default(), _slot: slot }
     }
 }
 
@@ -85,14 +88,12 @@ impl TimeExtension {
     }
 }
 
-/// A connection that fails after its deadline or after too many bytes.
+/// A connection that fails after its deadline.
 #[derive(Debug)]
 pub(super) struct BoundedStream {
     stream: TcpStream,
     deadline: Pin<Box<Sleep>>,
     time_extension: TimeExtension,
-    /// How many bytes the client may still send.
-    remaining_bytes: usize,
     /// Counts this connection until it is dropped.
     _slot: OwnedSemaphorePermit,
 }
@@ -124,13 +125,7 @@ impl AsyncRead for BoundedStream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         self.check_deadline(context)?;
-        let before = buffer.filled().len();
-        let result = Pin::new(&mut self.stream).poll_read(context, buffer);
-        match self.remaining_bytes.checked_sub(buffer.filled().len() - before) {
-            Some(remaining) => self.remaining_bytes = remaining,
-            None => return Poll::Ready(Err(io::Error::other("the request is too long"))),
-        }
-        result
+        Pin::new(&mut self.stream).poll_read(context, buffer)
     }
 }
 

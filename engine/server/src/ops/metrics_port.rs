@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::http::header;
+use axum::http::{StatusCode, header};
 use axum::routing::get;
 
-use super::bounded::BoundedListener;
+use super::bounded::{BoundedListener, spawn_connection};
 use super::server::{OPENMETRICS, close_connection_after};
 
 const CONNECTIONS_MAX: usize = 32;
@@ -28,8 +28,15 @@ pub fn serve_metrics(
     let respond = move || std::future::ready(([(header::CONTENT_TYPE, OPENMETRICS)], render()));
     let router: Router = Router::new()
         .route("/metrics", get(respond))
+        .fallback((StatusCode::NOT_FOUND, "this port has only /metrics\n"))
         .layer(axum::middleware::map_response(close_connection_after));
-    let listener = BoundedListener::new(listener, CONNECTIONS_MAX, REQUEST_TIMEOUT);
-    tokio::spawn(axum::serve(listener, router).into_future());
+    let mut listener = BoundedListener::new(listener, CONNECTIONS_MAX, REQUEST_TIMEOUT);
+    tokio::spawn(async move {
+        loop {
+            let stream = listener.accept().await;
+            let time_extension = stream.time_extension();
+            spawn_connection(stream, time_extension, &router);
+        }
+    });
     Ok(address)
 }

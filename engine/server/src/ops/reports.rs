@@ -15,6 +15,7 @@ use axum::response::{IntoResponse, Json, Response};
 use axum::routing::{get, post};
 use serde_json::json;
 use sluice_access::role::{ALL_GROUPS, Permission};
+use sluice_adapter::http::explain_json;
 
 use super::guard::{self, OpsGuard};
 use crate::metrics::Metrics;
@@ -63,9 +64,9 @@ fn store<R>(
         }
         Ok(Err(error)) => (StatusCode::BAD_REQUEST, "invalid", error.to_string()),
         Err(error @ JsonRejection::MissingJsonContentType(_)) => {
-            (StatusCode::UNSUPPORTED_MEDIA_TYPE, "not_json", error.body_text())
+            (StatusCode::UNSUPPORTED_MEDIA_TYPE, "not_json", explain_json(&error))
         }
-        Err(error) => (StatusCode::BAD_REQUEST, "invalid", error.body_text()),
+        Err(error) => (StatusCode::BAD_REQUEST, "invalid", explain_json(&error)),
     };
     (status, Json(json!({ "error": error, "code": code }))).into_response()
 }

@@ -27,7 +27,7 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 
 use super::backup::BackupSourceSlot;
-use super::bounded::{BoundedListener, TimeExtension};
+use super::bounded::BoundedListener;
 use super::dashboard::Dashboard;
 use super::guard::{self, OpsGuard};
 use super::statement;
@@ -142,9 +142,8 @@ impl OpsServer {
                 .expect("the listener is open and non-blocking");
             let listener = BoundedListener::new(listener, limits.0, limits.1);
             let listener = OpsListener { listener, access, metrics };
-            let service = router.into_make_service_with_connect_info::<TimeExtension>();
             tokio::select! {
-                result = axum::serve(listener, service).into_future() => result.expect("the server never returns on its own"),
+                () = listener.serve(router) => {}
                 _ = stop_receiver => {}
             }
         };

@@ -36,6 +36,9 @@ use crate::statement::{
 /// Maximum time to wait for a future event.
 const WAIT_MAX: Duration = Duration::from_secs(600);
 
+/// A client that has closed its sending side may be gone, so it blocks others only for this time.
+const WAIT_AFTER_INPUT_END: Duration = Duration::from_millis(500);
+
 /// Maximum time to build and send a statement, in addition to the wait.
 const BUILD_TIME_MAX: Duration = Duration::from_secs(600);
 
@@ -166,7 +169,18 @@ async fn respond(
         }
     });
     let content_type = [(header::CONTENT_TYPE, "application/octet-stream")];
-    match result_receiver.await {
+    let has_left = async {
+        sluice_adapter::await_input_end().await;
+        tokio::time::sleep(WAIT_AFTER_INPUT_END).await;
+    };
+    let result = tokio::select! {
+        result = result_receiver => result,
+        () = has_left, if !request.wait.is_zero() => {
+            let error = "a request with wait_ms must keep both sides of its connection open";
+            return error_response(StatusCode::BAD_REQUEST, error);
+        }
+    };
+    match result {
         Ok(Ok(None)) => {
             (content_type, Body::from_stream(PieceStream(piece_receiver))).into_response()
         }

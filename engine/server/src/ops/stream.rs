@@ -1,22 +1,20 @@
 //! A connection to the ops port, with or without TLS.
 //!
 //! The TLS handshake runs during the first read, in the task of the connection. So a slow handshake
-//! does not delay other connections. TLS lies above the limits of `bounded`, so the bytes and the
-//! time of the handshake count towards them.
+//! does not delay other connections. TLS lies above the limits of `bounded`, so the time of the
+//! handshake counts towards them.
 
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use axum::extract::connect_info::Connected;
-use axum::serve::{IncomingStream, Listener};
+use axum::Router;
 use sluice_access::Access;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::{Accept, TlsAcceptor};
 
-use super::bounded::{BoundedListener, BoundedStream, TimeExtension};
+use super::bounded::{BoundedListener, BoundedStream, spawn_connection};
 use crate::metrics::Metrics;
 
 /// Accepts the connections of the ops port. Each one uses the current certificate of the node.
@@ -27,38 +25,28 @@ pub(super) struct OpsListener {
     pub(super) metrics: Arc<Metrics>,
 }
 
-impl Listener for OpsListener {
-    type Io = OpsStream;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (OpsStream, SocketAddr) {
-        let (stream, peer) = self.listener.accept().await;
-        let time_extension = stream.time_extension();
-        let state = match self.access.tls() {
-            None => OpsStreamState::Open(Box::pin(stream)),
-            Some(tls) => {
-                let handshake = TlsAcceptor::from(Arc::clone(&tls.server)).accept(stream);
-                OpsStreamState::Handshake(Box::pin(handshake))
-            }
-        };
-        (OpsStream { state, time_extension, metrics: Arc::clone(&self.metrics) }, peer)
-    }
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
-    }
-}
-
-impl Connected<IncomingStream<'_, OpsListener>> for TimeExtension {
-    fn connect_info(stream: IncomingStream<'_, OpsListener>) -> Self {
-        stream.io().time_extension.clone()
+impl OpsListener {
+    /// Serves these routes until the future is dropped.
+    pub(super) async fn serve(mut self, routes: Router) {
+        loop {
+            let stream = self.listener.accept().await;
+            let time_extension = stream.time_extension();
+            let state = match self.access.tls() {
+                None => OpsStreamState::Open(Box::pin(stream)),
+                Some(tls) => {
+                    let handshake = TlsAcceptor::from(Arc::clone(&tls.server)).accept(stream);
+                    OpsStreamState::Handshake(Box::pin(handshake))
+                }
+            };
+            let stream = OpsStream { state, metrics: Arc::clone(&self.metrics) };
+            spawn_connection(stream, time_extension, &routes);
+        }
     }
 }
 
 /// The unencrypted bytes of one connection.
-pub(super) struct OpsStream {
+struct OpsStream {
     state: OpsStreamState,
-    time_extension: TimeExtension,
     metrics: Arc<Metrics>,
 }
 

@@ -6,6 +6,7 @@ use axum::extract::rejection::JsonRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Json, Response};
 use serde_json::json;
+use sluice_client::outcome::Outcome;
 use thiserror::Error;
 
 use crate::settings::ShopError;
@@ -37,14 +38,15 @@ impl From<sluice_client::Error> for ApiError {
 
 impl From<JsonRejection> for ApiError {
     fn from(rejection: JsonRejection) -> Self {
-        Self::Invalid(rejection.body_text())
+        Self::Invalid(sluice_adapter::http::explain_json(&rejection))
     }
 }
 
 impl ApiError {
     /// The error for an outcome that the settings of this shop cannot cause.
-    pub(super) fn unexpected(outcome: impl std::fmt::Debug) -> Self {
-        Self::Unavailable(format!("unexpected answer of Sluice: {outcome:?}").into())
+    pub(super) fn unexpected(outcome: impl Outcome) -> Self {
+        let report = outcome.report();
+        Self::Unavailable(format!("unexpected answer of Sluice: {}", report.explanation()).into())
     }
 }
 

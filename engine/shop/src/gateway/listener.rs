@@ -4,12 +4,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use axum::Router;
-use hyper::Request;
-use hyper::server::conn::http1;
-use hyper::service::{Service, service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
-use hyper_util::service::TowerToHyperService;
+use serde_json::json;
 use sluice_access::tls::{NodeTls, TlsFiles};
+use sluice_adapter::http::{RequestRules, serve_routes};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::time::timeout;
@@ -17,8 +14,18 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::settings::{HttpsSettings, ShopError, ShopSettings};
 
-/// The time in which a client must complete its handshake, and send the head of its next request.
+/// The time in which a client must complete its handshake, and send its next request.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+const RULES: RequestRules = RequestRules {
+    // A browser also sends the cookies of other programs on the same host.
+    head_bytes_max: 64 * 1024,
+    body_bytes_max: 4096,
+    idle_max: IDLE_TIMEOUT,
+    needs_host: true,
+    media_type: "application/json",
+    document: |fault| json!({ "error": "invalid", "message": fault.detail }).to_string(),
+};
 
 /// The sender of a request. Each request has it as an extension.
 #[derive(Clone, Copy, Debug)]
@@ -72,13 +79,5 @@ async fn serve_connection(
     source: RequestSource,
     routes: Router,
 ) {
-    let routes = TowerToHyperService::new(routes);
-    let service = service_fn(move |mut request: Request<_>| {
-        request.extensions_mut().insert(source);
-        routes.call(request)
-    });
-    let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
-    // A broken connection concerns only its client.
-    _ = http.serve_connection(TokioIo::new(stream), service).await;
+    serve_routes(RULES, stream, IDLE_TIMEOUT, routes, source).await;
 }

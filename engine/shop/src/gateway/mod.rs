@@ -37,7 +37,7 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, State};
+use axum::extract::State;
 use axum::middleware::{from_fn_with_state, map_response};
 use axum::routing::{get, post};
 use sluice_client::{Client, LineCache, ProductId};
@@ -53,9 +53,6 @@ use proof_of_work::ProofOfWork;
 
 /// How long the gateway reuses the state of the line.
 const LINE_AGE_MAX: Duration = Duration::from_millis(200);
-
-/// The largest body of a request, in bytes.
-const BODY_BYTES_MAX: usize = 4096;
 
 /// What all requests share.
 struct ShopGateway {
@@ -125,7 +122,6 @@ fn routes(gateway: &Arc<ShopGateway>) -> Router {
         .route("/api/sale", get(pages::sale))
         .route(CALLBACK_PATH, post(payment::callback))
         .fallback(get(pages::file))
-        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(map_response(pages::add_headers))
         .with_state(Arc::clone(gateway))
 }

@@ -3,6 +3,7 @@
 //! Deliberately not here: the refund. A worker makes it from the event of the return.
 
 use axum::extract::State;
+use sluice_client::outcome::Outcome;
 use sluice_client::{Return, ReturnOutcome, Status};
 
 use super::buyer_state::{BuyerState, OrderCart};
@@ -32,7 +33,8 @@ pub(super) async fn take_back(
         outcome = gateway.return_rest(&cart, request("write-off").write_off(true)).await?;
     }
     if !outcome.is_done() {
-        tracing::warn!(order = cart.order, ?outcome, "Sluice has refused a return");
+        let status = outcome.report().status.name();
+        tracing::warn!(order = cart.order, status, "Sluice has refused a return");
         return Err(ApiError::Invalid("We cannot take this order back here.".to_owned()));
     }
     cart.items.iter_mut().for_each(|item| item.returned = item.quantity);

@@ -84,7 +84,10 @@ impl ShopGroup {
             for message in batch? {
                 match message {
                     ConsumerMessage::Event(delivery) => deliveries.push(delivery),
-                    notice => tracing::error!(group, ?notice, "the group has missed events"),
+                    _ => tracing::error!(
+                        group,
+                        "the group has missed events: run `sluice reconcile`"
+                    ),
                 }
             }
             while let Err(error) = self.process(&deliveries, shop).await {

@@ -100,7 +100,7 @@ pub(super) async fn reconcile_forever(
         let (result, differences, sequence, detail) = match outcome {
             Ok(comparison) => {
                 for difference in comparison.differences.iter().take(LOGGED_MAX) {
-                    tracing::error!(?difference, "the orders differ from the engine: {difference}");
+                    tracing::error!("the orders differ from the engine: {difference}");
                 }
                 is_different = !comparison.is_equal();
                 let result = if is_different { "different" } else { "equal" };

@@ -11,6 +11,8 @@ use sluice_shop::gateway;
 use sluice_shop::http_client::JsonClient;
 use sluice_shop::settings::{SALE, SKU, ShopError, ShopSettings, now_ms};
 use sluice_testkit::{BackgroundTask, TestServer, until};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 use crate::workers_fixture::{WorkersFixture, answer};
 
@@ -227,5 +229,27 @@ async fn a_page_of_another_site_cannot_call_the_gateway() {
         let send =
             async || http.send(fixture.shop.settings.local, "/api/time", &headers, None).await;
         assert_eq!(answer(send).await.status(), status);
+    }
+}
+
+#[tokio::test]
+async fn the_gateway_explains_each_request_that_it_cannot_read() {
+    let mut fixture = GatewayFixture::new("1h").await;
+    fixture.send("/api/time", None).await;
+    let login = "POST /api/login HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
+    for (request, status, text) in [
+        (format!("{login}Content-Length: 12\r\n\r\n{{\"name\":\"a\"}}"), 200, "state"),
+        (format!("{login}Content-Length: 1\r\n\r\n7"), 400, "integer `7`\""),
+        (format!("{login}Content-Length: 4097\r\n\r\n"), 413, "4096 bytes"),
+        (format!("{login}Host: b\r\n\r\n"), 400, "only once"),
+        (format!("{login}Cookie: {}\r\n\r\n", "a".repeat(70_000)), 431, "cookies"),
+    ] {
+        let mut socket = TcpStream::connect(fixture.shop.settings.local).await.unwrap();
+        socket.write_all(request.as_bytes()).await.unwrap();
+        socket.shutdown().await.unwrap();
+        let mut response = String::new();
+        socket.read_to_string(&mut response).await.unwrap();
+        assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{response}");
+        assert!(response.contains(text), "{response}");
     }
 }

@@ -265,8 +265,8 @@ impl ClusterArgs {
                     // After a change of the accounts, another node may still accept the token.
                     last_refusal = check_response(Ok(refusal)).err();
                 }
-                Ok(answer) => {
-                    last_error = format!("{address} sent an unexpected answer: {answer:?}");
+                Ok(_) => {
+                    last_error = format!("{address} did not answer with a list of the nodes");
                 }
                 Err(error) => {
                     mismatches += usize::from(TlsMismatch::is_cause_of(&error));

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use sluice_audit::InitialTerms;
+use sluice_client::outcome::Outcome;
 use sluice_client::{
     BanTerms, Client, ProductId, ProductTerms, RateLimit, SaleChange, SaleOutcome, Ticket,
     TicketIssuer, UserId, new_key_secret,
@@ -72,7 +73,7 @@ impl DemoSale {
         }
         let opened_ms = match client.open_sale(SALE).await? {
             SaleOutcome::Done { at, .. } => at.time_ms,
-            refusal => return Err(DemoError::Preparation(format!("{refusal:?}"))),
+            refusal => return Err(refused(&refusal)),
         };
         Ok(Self {
             terms: InitialTerms { stock, per_user_limit, hold_ms },
@@ -94,6 +95,10 @@ impl DemoSale {
     }
 }
 
-fn require(is_done: bool, outcome: &impl std::fmt::Debug) -> Result<(), DemoError> {
-    if is_done { Ok(()) } else { Err(DemoError::Preparation(format!("{outcome:?}"))) }
+fn require(is_done: bool, outcome: &impl Outcome) -> Result<(), DemoError> {
+    if is_done { Ok(()) } else { Err(refused(outcome)) }
+}
+
+fn refused(outcome: &impl Outcome) -> DemoError {
+    DemoError::Preparation(outcome.report().explanation().to_owned())
 }

@@ -3,6 +3,7 @@
 
 use serde_json::{Value as Json, json};
 use sluice_json::released::outcome_word;
+use sluice_json::unmet;
 use sluice_protocol::report::{Report, ReportStatus as Is, StatusClass, refusal};
 
 use super::command_output::CommandOutput;
@@ -96,8 +97,10 @@ impl CommandOutput {
             output = output.field("id", id.to_string());
         }
         output = output.fields(json!(report));
-        let has_no_event = |name: &str| name == "sequence" && report.sequence == Some(0);
-        output.text.fields.retain(|name| !NOT_IN_TEXT.contains(&&**name) && !has_no_event(name));
+        output
+            .text
+            .fields
+            .retain(|name| !NOT_IN_TEXT.contains(&&**name) && !is_filler(name, report));
         if let Some(items) = &report.failed_items {
             // The numbers of the report are those of the first row.
             output = output.hide(&["failed_items", "free", "limit", "returnable"]);
@@ -142,6 +145,17 @@ impl CommandError {
     }
 }
 
+/// Whether a field has a number that tells people nothing.
+fn is_filler(name: &str, report: &Report) -> bool {
+    match name {
+        "sequence" => report.sequence == Some(0),
+        // The field `cause` has the name of a reason that the ledger has chosen.
+        "reason" => report.reason.unwrap_or(0) == 0 || report.cause.is_some(),
+        "value" | "min" | "max" => report.max == Some(0) && report.detail.is_some(),
+        _ => false,
+    }
+}
+
 fn exit_of(report: &Report) -> Exit {
     match report.status.class() {
         StatusClass::Decided if report.is_success => Exit::Done,
@@ -170,7 +184,10 @@ fn notes(command: &str, report: &Report) -> Vec<String> {
         notes = vec![SHORTFALL];
     }
     if notes.is_empty() && !report.is_success && report.status.class() == StatusClass::Decided {
-        notes.push(report.status.description());
+        notes.push(match report.detail {
+            None => unmet::explanation(report),
+            Some(_) => report.status.description(),
+        });
     }
     notes.into_iter().map(str::to_owned).collect()
 }

@@ -11,7 +11,17 @@ impl CommandOutput {
     pub(crate) fn text(&self) -> String {
         match self.text.table {
             Some(name) if self.text.fields.is_empty() => self.table_text(name),
-            _ => format!("{}\n{}", self.outcome.replace('_', " "), self.details()),
+            _ => format!("{}\n{}", self.headline(), self.details()),
+        }
+    }
+
+    /// The outcome of a failed request can be the state of its order, which reads like a success.
+    fn headline(&self) -> String {
+        match self.outcome {
+            "reserved" | "confirmed" if !self.is_success() => {
+                format!("not done: {} before", self.outcome)
+            }
+            outcome => outcome.replace('_', " "),
         }
     }
 
@@ -19,7 +29,8 @@ impl CommandOutput {
     pub(crate) fn details(&self) -> String {
         let now_ms = self.at.map(|at| at.time_ms);
         let mut lines = Vec::new();
-        for name in &self.text.fields {
+        // The text has the name of a product, so only programs need its number.
+        for name in self.text.fields.iter().filter(|name| *name != "product_number") {
             lines.push((name.as_str(), format_value(&self.fields, name, now_ms)));
         }
         if let Some([before, after]) = &self.changes {

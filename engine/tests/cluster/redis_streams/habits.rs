@@ -147,3 +147,36 @@ fn each_name_of_a_group_has_its_own_pool() {
         client.expect(&format!("XGROUP CREATE s {pool} 0"), "BUSYGROUP");
     }
 }
+
+#[test]
+fn an_id_with_another_time_names_no_event() {
+    let (_server, mut client) = start(&[]);
+    client.prepare();
+    client.reserve(3);
+    let taken = read_ids(&client.call(READ));
+    let (time, sequence) = taken[1].split_once('-').unwrap();
+    let later = time.parse::<u64>().unwrap() + 1;
+    let wrong = format!("{later}-{sequence} 1-{sequence} 1700000000000-{sequence}");
+    assert_eq!(client.call(&format!("XCLAIM s g bob 0 {wrong} JUSTID")), Array(Vec::new()));
+    assert_eq!(client.call(&format!("XACK s g {wrong}")), Integer(0));
+    assert_eq!(ids(&client.call("XPENDING s g - + 9 ada")), taken);
+    assert_eq!(client.call(&format!("XACK s g {} {wrong} {}", taken[2], taken[0])), Integer(2));
+    // The event of a removed worker is not pending, but this worker may still finish it.
+    assert_eq!(client.call("XGROUP DELCONSUMER s g ada"), Integer(1));
+    assert_eq!(client.call(&format!("XACK s g {wrong}")), Integer(0));
+    assert_eq!(client.call(&format!("XACK s g {}", taken[1])), Integer(1));
+    client.expect(&format!("XCLAIM s none bob 0 {wrong}"), "NOGROUP");
+}
+
+#[test]
+fn a_read_that_need_not_block_answers_a_client_that_has_closed_its_sending_side() {
+    let (server, mut client) = start(&[]);
+    client.prepare();
+    client.reserve(1);
+    for line in ["XREAD BLOCK 0 STREAMS s 0", "XREADGROUP GROUP g ada BLOCK 0 STREAMS s >"] {
+        let mut reader = StreamClient::to(&server);
+        reader.0.send(&resp_command(line)).unwrap();
+        reader.0.socket().shutdown(Shutdown::Write).unwrap();
+        assert!(!read_ids(&reader.0.receive().unwrap()).is_empty(), "{line}");
+    }
+}

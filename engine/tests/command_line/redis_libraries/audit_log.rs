@@ -14,4 +14,6 @@ fn a_text_cannot_forge_a_line_of_the_audit_log() {
     let counts: Vec<_> = lines.iter().map(|line| line.matches(escaped).count()).collect();
     assert_eq!(counts, [1, 1, 2, 2], "{log}");
     assert!(lines.iter().all(|line| line.contains("account=operator")), "{log}");
+    let put = format!("command=PutProduct({{ product: {escaped}, stock: 1, per_user_limit: none,");
+    assert!(lines[0].contains(&put), "{log}");
 }

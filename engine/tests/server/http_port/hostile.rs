@@ -78,7 +78,7 @@ fn oversized_and_malformed_requests_end_their_connection() {
         socket.write_all(request.as_bytes()).unwrap();
         let response = read_until_closed(socket);
         assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{status}: {response}");
-        assert!(status != "413" || response.contains("application/problem+json"), "{response}");
+        assert!(response.contains("application/problem+json"), "{response}");
     }
     http.done(r#"PUT /v1/products/1 {"stock":"1"}"#);
 }

@@ -8,6 +8,7 @@ mod consumers;
 mod dashboard;
 mod dashboard_search;
 mod extensions;
+mod framing;
 mod gap;
 mod hostile;
 mod input;

@@ -51,9 +51,19 @@ pub(super) async fn first_from(client: &Client, id: EntryId) -> StreamResult<u64
         return Ok(u64::MAX);
     }
     client.group("-").await?;
-    let [start, end] = [0, 1].map(|ms| client.sequence_at(id.time_ms + ms));
+    let range = sequences_at(client, id.time_ms).await?;
+    Ok(id.sequence.max(range.start).min(range.end).max(1))
+}
+
+/// The sequences of the events with this time. An earlier call must have reached the leader.
+pub(super) async fn sequences_at(client: &Client, time_ms: u64) -> Result<Range<u64>, Error> {
+    let times = &TIME_RANGES_MS[1];
+    if !(*times.start()..*times.end()).contains(&time_ms) {
+        return Ok(0..0);
+    }
+    let [start, end] = [0, 1].map(|ms| client.sequence_at(time_ms + ms));
     let (start, end) = try_join(start, end).await?;
-    Ok(id.sequence.max(start).min(end).max(1))
+    Ok(start..end)
 }
 
 /// The sequences of the events from the first id to the second one.

@@ -26,6 +26,16 @@ impl StreamError {
         Self::Redis("ERR", text.into())
     }
 
+    /// One word for the audit log.
+    pub(super) fn code(&self) -> &'static str {
+        match self {
+            Self::Redis(code, _) => code,
+            Self::Port(reply) => reply.report.status.name(),
+            Self::NoGroup => "NOGROUP",
+            Self::TooManyPending => "FULL",
+        }
+    }
+
     /// Whether a blocked read goes on waiting.
     pub(super) fn is_temporary(&self) -> bool {
         match self {

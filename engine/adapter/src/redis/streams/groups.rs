@@ -1,14 +1,14 @@
 //! The commands about one pool that never wait for events. The caller has checked the permission.
 
-use sluice_client::pool::{Claim, Pending, PoolError, PoolEvent, PoolInfo};
+use sluice_client::pool::{Claim, Pending, Pool, PoolError, PoolEvent, PoolInfo};
 use sluice_client::{Client, GroupSettings, Start};
 use sluice_protocol::operation::Operation;
 
 use super::entries::{between, first_from, from_pool, write_entries};
 use super::error::{StreamError, StreamResult};
-use super::info;
 use super::names::EntryId;
 use super::request::PoolAction;
+use super::{info, known_ids};
 use crate::redis::encoder::RespEncoder;
 
 /// The request whose roles and audit messages an action has.
@@ -34,7 +34,7 @@ pub(super) async fn execute(
 ) -> StreamResult {
     let pool = client.pool(name)?;
     match action {
-        PoolAction::Ack(sequences) => match pool.ack(sequences).await {
+        PoolAction::Ack(ids) => match ack(client, &pool, ids).await {
             Err(PoolError::UnknownGroup) => out.integer(0),
             count => out.integer(count? as i64),
         },
@@ -68,8 +68,12 @@ pub(super) async fn execute(
             out.array(rows.len());
             rows.iter().for_each(|row| write_pending(out, row));
         }
-        PoolAction::Claim { worker, sequences, terms } => {
-            write_claimed(out, pool.claim(worker, sequences, terms).await?, terms)?;
+        PoolAction::Claim { worker, ids, terms } => {
+            let sequences = known_ids::pending(&pool, ids).await?;
+            if sequences.is_empty() {
+                pool.add_worker(worker).await?;
+            }
+            write_claimed(out, pool.claim(worker, &sequences, terms).await?, terms)?;
         }
         PoolAction::AutoClaim { worker, start, count, terms } => {
             let from = first_from(client, *start).await?;
@@ -82,6 +86,15 @@ pub(super) async fn execute(
         }
     }
     Ok(())
+}
+
+async fn ack(client: &Client, pool: &Pool, ids: &[EntryId]) -> Result<u64, PoolError> {
+    let mut sequences = known_ids::existing(client, pool, ids).await?;
+    if sequences.is_empty() {
+        // No event has the sequence 0. Its commit shows that the answers came from the leader.
+        sequences.push(0);
+    }
+    pool.ack(&sequences).await
 }
 
 fn write_summary(out: &mut RespEncoder, info: &PoolInfo) {

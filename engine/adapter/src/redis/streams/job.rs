@@ -20,6 +20,7 @@ use super::error::{StreamError, StreamResult};
 use super::names::{EntryId, pool_name};
 use super::request::{PoolAction, ReadOptions, StreamAction, StreamRequest};
 use super::{groups, info};
+use crate::audit_text::audit_text;
 use crate::command::AdapterReply;
 use crate::context::AdapterContext;
 use crate::redis::encoder::RespEncoder;
@@ -46,6 +47,9 @@ pub(super) struct StreamJob {
     pub(super) blocking: Arc<BlockingState>,
     pub(super) login: Login,
     pub(super) is_resp3: bool,
+    /// The first attempt of a read has found nothing. Until then, even a client that has closed its
+    /// sending side gets the reply.
+    pub(super) is_blocked: Notify,
 }
 
 /// Encoded replies, and the receipt for the new events in them.
@@ -59,9 +63,13 @@ impl StreamJob {
             [request @ StreamRequest { action: StreamAction::Read(options), .. }]
                 if !options.block.is_zero() =>
             {
+                let has_left = async {
+                    self.is_blocked.notified().await;
+                    self.blocking.client_has_left.notified().await;
+                };
                 tokio::select! {
                     replies = self.answer(request) => Some(replies),
-                    () = self.blocking.client_has_left.notified() => None,
+                    () = has_left => None,
                     () = self.context.node.drain.closing() => None,
                     () = self.await_dismissal() => None,
                 }
@@ -146,12 +154,14 @@ impl StreamJob {
         let (account, group) = (&self.login.account().name, pool_name(&request.group));
         let is_logged = groups::operation_of(command).declaration().is_audited()
             && !self.context.node.access.accounts.is_open();
-        if is_logged {
-            tracing::info!(target: AUDIT_TARGET, %account, %group, ?command, "an operator sent a change");
+        let change = is_logged.then(|| audit_text(command));
+        if let Some(command) = &change {
+            tracing::info!(target: AUDIT_TARGET, %account, %group, %command, "an operator sent a change");
         }
         let result = groups::execute(self.context.client(), group.as_str(), command, out).await;
-        if is_logged {
-            tracing::info!(target: AUDIT_TARGET, %account, %group, ?command, ?result, "the node answered a change");
+        if let Some(command) = &change {
+            let result = result.as_ref().map_or_else(StreamError::code, |()| "OK");
+            tracing::info!(target: AUDIT_TARGET, %account, %group, %command, %result, "the node answered a change");
         }
         result
     }
@@ -169,8 +179,8 @@ impl StreamJob {
             shared if options.block.is_zero() => shared,
             shared => self.blocking.upstream.get_or_init(|| FetchConnection::open(shared)).client(),
         };
+        let mut wait = Duration::ZERO;
         let (events, receipt) = loop {
-            let wait = time_left().min(WAIT_MAX);
             let result = match &options.worker {
                 Some(worker) => read_pool(client, request, options, worker, wait).await,
                 None => read_stream(client, options, &mut next, wait).await.map(|it| (it, None)),
@@ -186,6 +196,8 @@ impl StreamJob {
                 Err(error) if time_left().is_zero() || !error.is_temporary() => return Err(error),
                 Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
             }
+            self.is_blocked.notify_one();
+            wait = time_left().min(WAIT_MAX);
         };
         if !out.is_resp3 {
             out.array(1);

@@ -4,6 +4,7 @@
 //! - `queue`: the commands of one connection, on its net thread
 //! - `job`: runs them on an adapter thread, with their permissions and their waits
 //! - `groups`: the commands about one pool; `info`: `XINFO`
+//! - `known_ids`: checks the times in the ids of an acknowledgement or a claim
 //! - `entries`: reads events without a pool, and writes them
 //! - `request`: the syntax; `names`: ids and names of groups; `error`: the errors
 
@@ -12,6 +13,7 @@ mod error;
 mod groups;
 mod info;
 mod job;
+mod known_ids;
 mod names;
 mod queue;
 mod request;

@@ -79,7 +79,8 @@ impl<'a> StreamQueue<'a> {
     pub(in crate::redis) fn start(&mut self, login: &Login, is_resp3: bool) {
         let (context, blocking) = (Arc::clone(&self.worker.context), Arc::clone(&self.blocking));
         context.node.metrics.redis_requests.inc_by(self.len() as u64);
-        let job = StreamJob { context, blocking, login: login.clone(), is_resp3 };
+        let (login, is_blocked) = (login.clone(), Default::default());
+        let job = StreamJob { context, blocking, login, is_resp3, is_blocked };
         self.task = Some(self.worker.runtime.spawn(job.run(self.take())));
     }
 

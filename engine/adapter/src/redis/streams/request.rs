@@ -75,10 +75,10 @@ pub(super) enum PoolAction {
     Destroy,
     AddWorker(String),
     RemoveWorker(String),
-    Ack(Vec<u64>),
+    Ack(Vec<EntryId>),
     Summary,
     Pending { ids: [EntryId; 2], count: usize, worker: Option<String>, idle_ms_min: u64 },
-    Claim { worker: String, sequences: Vec<u64>, terms: Claim },
+    Claim { worker: String, ids: Vec<EntryId>, terms: Claim },
     AutoClaim { worker: String, start: EntryId, count: usize, terms: Claim },
     WorkersInfo,
 }
@@ -102,7 +102,7 @@ impl StreamRequest {
             ("xgroup" | "xinfo", [subcommand, rest @ ..]) => {
                 return Ok(Self::new(rest, parse_subcommand(name, subcommand, rest)?));
             }
-            ("xack", [_, _, _, ..]) => StreamAction::Pool(PoolAction::Ack(sequences(&words[2..])?)),
+            ("xack", [_, _, _, ..]) => StreamAction::Pool(PoolAction::Ack(entry_ids(&words[2..])?)),
             ("xpending", [_, _]) => StreamAction::Pool(PoolAction::Summary),
             ("xpending", [_, _, rest @ ..]) => StreamAction::Pool(parse_pending(rest)?),
             ("xclaim", [_, _, worker, idle, _, ..]) => {
@@ -120,7 +120,7 @@ impl StreamRequest {
                 }
             }
             ("xlen", [_]) => StreamAction::Len,
-            ("xdel", [_, _, ..]) => sequences(&words[1..]).map(|_| StreamAction::Delete)?,
+            ("xdel", [_, _, ..]) => entry_ids(&words[1..]).map(|_| StreamAction::Delete)?,
             ("xtrim", [_, _, b"~", _, ..]) => StreamAction::Delete,
             ("xtrim", [_, _, _, ..]) => Err("only retention deletes events: remove XTRIM or add \
                 `~`, and set stream.retention_bytes")?,
@@ -137,7 +137,7 @@ impl StreamRequest {
     /// About how much memory the command has.
     pub(super) fn byte_len(&self) -> usize {
         let ids = match &self.action {
-            StreamAction::Pool(PoolAction::Ack(sequences)) => size_of_val(&sequences[..]),
+            StreamAction::Pool(PoolAction::Ack(ids)) => size_of_val(&ids[..]),
             _ => 0,
         };
         size_of::<Self>() + self.key.len() + self.group.len() + ids
@@ -240,9 +240,8 @@ fn parse_pending(words: &[&[u8]]) -> StreamResult<PoolAction> {
 fn parse_claim(worker: String, idle: &[u8], words: &[&[u8]]) -> StreamResult<PoolAction> {
     let mut terms = Claim::default();
     terms.idle_ms_min = natural(idle, "Invalid min-idle-time argument for XCLAIM")?;
-    let ids = words.iter().map_while(|word| EntryId::parse(word, 0).ok());
-    let sequences: Vec<_> = ids.map(|id| id.sequence).collect();
-    let mut options = &words[sequences.len()..];
+    let ids: Vec<_> = words.iter().map_while(|word| EntryId::parse(word, 0).ok()).collect();
+    let mut options = &words[ids.len()..];
     while let Some(option) = options.split_off_first() {
         let mut value = |error| integer(options.split_off_first().ok_or(SYNTAX)?, error);
         match &option.to_ascii_uppercase()[..] {
@@ -265,7 +264,7 @@ fn parse_claim(worker: String, idle: &[u8], words: &[&[u8]]) -> StreamResult<Poo
             _ => Err(StreamError::new(format!("Unrecognized XCLAIM option {}", quote(option))))?,
         }
     }
-    Ok(PoolAction::Claim { worker, sequences, terms })
+    Ok(PoolAction::Claim { worker, ids, terms })
 }
 
 fn parse_auto_claim(
@@ -314,8 +313,8 @@ fn range(start: &[u8], end: &[u8]) -> StreamResult<[EntryId; 2]> {
     Ok([EntryId::parse_bound(start, false)?, EntryId::parse_bound(end, true)?])
 }
 
-fn sequences(ids: &[&[u8]]) -> StreamResult<Vec<u64>> {
-    ids.iter().map(|id| Ok(EntryId::parse(id, 0)?.sequence)).collect()
+fn entry_ids(words: &[&[u8]]) -> StreamResult<Vec<EntryId>> {
+    words.iter().map(|word| EntryId::parse(word, 0)).collect()
 }
 
 fn worker_name(word: &[u8]) -> StreamResult<String> {

@@ -1,0 +1,65 @@
+//! What the commands print for a shop with SKUs, e-mail addresses and order numbers.
+
+use crate::shop::TestShop;
+
+/// Refusals are part of it, so no command must succeed.
+const SESSION: &str = "\
+    product put SNK --stock 5 --per-user-limit 2
+    product put CAP --stock 5
+    product put KIT --unlimited
+    product draw KIT CAP=2
+    product restock KIT 1
+    group create orders --product SNK
+    reserve SNK --user ann@example.com --id A-1
+    reserve SNK --user ann@example.com --id A-2 --quantity 2
+    show A-1
+    basket KIT SNK --user bob@example.com --id B-1
+    product count CAP 0
+    confirm B-1
+    show B-1
+    watch B-1
+    reservations --user bob@example.com
+    product show KIT
+    product list
+    product retire SNK
+    ban add eve@example.com
+    ban list
+    group show orders
+    digest --product SNK";
+
+#[test]
+fn no_text_has_a_number_or_a_type_in_the_place_of_a_name() {
+    let shop = TestShop::start();
+    for command in SESSION.lines() {
+        let output = shop.shell(&format!("sluice {command}"));
+        assert!(matches!(output.status.code(), Some(0 | 1)), "{command}: {output:?}");
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let words: Vec<_> = text.split_whitespace().collect();
+        for word in &words {
+            // The numbers of named products and users, and the ledger's own reasons, are this long.
+            let is_code = (10..=20).contains(&word.len()) && word.parse::<u64>().is_ok();
+            let is_debug = word.contains(['{', '}']) || word.contains("Id(") || *word == "None";
+            assert!(!is_code && !is_debug, "{command}: {text}");
+        }
+        for filler in [["reason", "0"], ["max", "0"]] {
+            let is_shown = words.windows(2).any(|pair| pair == filler);
+            assert!(!is_shown, "{command}: {text}");
+        }
+    }
+}
+
+#[test]
+fn a_request_that_comes_after_the_confirm_does_not_read_like_a_sale() {
+    let shop = TestShop::start();
+    shop.run(
+        "sluice product put A --stock 1; sluice product put B --stock 1
+        sluice basket A --user ann --id A-1 --confirm",
+    );
+    for command in ["change A-1 B --user ann --order-version 2 --confirm", "extend A-1 --until +1m"]
+    {
+        shop.expect(&format!("sluice {command}"), 1, "confirmed");
+        let text = String::from_utf8(shop.shell(&format!("sluice {command}")).stdout).unwrap();
+        assert!(text.starts_with("not done: confirmed before\n"), "{text}");
+        assert!(text.contains("Nothing was done"), "{text}");
+    }
+}
