@@ -156,7 +156,8 @@ limits! {
     /// The largest number of tiers of a product.
     pub const PRODUCT_TIERS_MAX: usize = 16;
 
-    /// The largest number of different tiers in a line, including the users without a tier.
+    /// The most tiers that the state of a line lists, including the users without a tier. The line
+    /// itself takes any number.
     pub const LINE_TIERS_MAX: usize = PRODUCT_TIERS_MAX + 1;
 
     /// The largest number of joins or claims in one frame.
@@ -165,7 +166,8 @@ limits! {
     /// The largest number of tickets and applicants that a line has at the same time.
     pub const LINE_TICKETS_MAX: usize = 1 << 20;
 
-    /// The largest number of users whose wishes a line keeps at the same time.
+    /// The largest number of users whose wishes a line keeps at the same time. It also keeps the
+    /// places of as many users whose wishes it cannot grant.
     pub const LINE_WISHES_MAX: usize = 1 << 16;
 
     /// The largest number of items in a claim that names its products.

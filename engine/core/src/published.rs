@@ -17,7 +17,7 @@ use std::hash::BuildHasher;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
 
-use arc_swap::{ArcSwap, ArcSwapOption};
+use arc_swap::ArcSwapOption;
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::line::LineView;
 pub use sluice_protocol::operation::WriteLevel;
@@ -28,8 +28,8 @@ use sluice_protocol::{Answer, NodeId, ProductId, ProductKey, ReservationId};
 
 use crate::fault::{self, Mutant};
 use crate::gate::{
-    AppliedCell, AppliedPosition, BannedUsers, Gate, ProductStateCell, PublishedLines,
-    PublishedSale, UserBucket, UserBuckets,
+    AppliedCell, AppliedPosition, BannedUsers, Gate, ProductStateCell, PublishedLine,
+    PublishedLines, PublishedSale, UserBucket, UserBuckets,
 };
 use crate::hash_key::HashKey;
 use crate::ledger::key_reader::{KeyReader, LedgerKeys};
@@ -87,9 +87,9 @@ pub struct PublishedState {
     pub(crate) bans: BannedUsers,
     pub(crate) refusals: RefusalMemory,
     /// All sales. The HTTP port signs tickets with their keys.
-    sales: ArcSwap<Vec<Arc<LedgerSale>>>,
+    pub(crate) sales: papaya::HashMap<SaleName, Arc<LedgerSale>, HashKey>,
     /// The lines of these sales.
-    pub(crate) lines: ArcSwap<PublishedLines>,
+    pub(crate) lines: PublishedLines,
     user_buckets: UserBuckets,
     keys: ArcSwapOption<LedgerKeys>,
     /// The ledger may have forgotten ids that were created before this time.
@@ -132,8 +132,8 @@ impl PublishedState {
             products: papaya::HashMap::with_hasher(hash_key),
             bans: BannedUsers::new(hash_key),
             refusals: RefusalMemory::new(RefusalLimits::default(), hash_key),
-            sales: ArcSwap::default(),
-            lines: ArcSwap::default(),
+            sales: papaya::HashMap::with_hasher(hash_key),
+            lines: papaya::HashMap::with_hasher(hash_key),
             user_buckets: UserBuckets::with_capacity(capacity),
             keys: ArcSwapOption::empty(),
             hash_key,
@@ -308,22 +308,24 @@ impl PublishedState {
 
     /// Whether a sale exists, as of the applied index of this node.
     pub fn has_sale(&self, name: SaleName) -> bool {
-        self.sales.load().iter().any(|sale| sale.name == name)
+        self.sales.pin().contains_key(&name)
     }
 
     /// A key of a sale, as of the applied index of this node.
     pub fn ticket_key(&self, sale: SaleName, key_id: u32) -> Option<TicketKey> {
-        self.sales.load().iter().find_map(|entry| entry.issuing_key(sale, key_id))
+        self.sales.pin().get(&sale)?.issuing_key(sale, key_id)
     }
 
     /// The public state of all lines, as of the applied index of this node.
     pub fn line_views(&self) -> Vec<LineView> {
-        self.lines.load().values().map(|line| line.view.clone()).collect()
+        let mut views: Vec<_> = self.lines.pin().values().map(|line| line.view.clone()).collect();
+        views.sort_unstable_by_key(|view| view.name);
+        views
     }
 
-    /// Publishes all sales. Only the replica thread calls it.
-    pub(crate) fn set_sales(&self, sales: Vec<Arc<LedgerSale>>) {
-        self.sales.store(Arc::new(sales));
+    /// The line of a sale, as of the applied index of this node.
+    pub(crate) fn line(&self, name: SaleName) -> Option<Arc<PublishedLine>> {
+        self.lines.pin().get(&name).cloned()
     }
 
     /// The bucket of a user, if the sale has a limit for users.

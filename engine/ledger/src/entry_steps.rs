@@ -25,6 +25,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         self.expire_due(TIME_SWEEPS_PER_ENTRY_MAX);
         self.sweep_bans();
         self.forget_old_outcomes();
+        self.ledger.move_sale_units();
         commands
     }
 

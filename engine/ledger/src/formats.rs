@@ -21,6 +21,7 @@
 //! | 3 | A folded order leaves a purchase record, and products have return terms. |
 //! | 3 | A change shortens a hold that is too long for a new item. |
 //! | 3 | A pool remembers how far its events were delivered. |
+//! | 3 | A line keeps the place of each user who claims, and takes any number of tiers. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -89,6 +90,10 @@ impl Formats {
     pub const SHORTENING_CHANGES_FROM: u8 = 3;
     /// The first format of entries and snapshots in which a pool has its last delivered event.
     pub const POOL_DELIVERIES_FROM: u8 = 3;
+
+    /// The first format of entries and snapshots in which a line keeps the place of each user who
+    /// claims, takes any number of tiers, and counts as closed when all its products are.
+    pub const KEPT_PLACES_FROM: u8 = 3;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -13,8 +13,8 @@ use crate::fault::{self, Mutant};
 use crate::hash_key::{HashKey, HashMemo};
 use crate::outcome_records::{RecordSlot, hash_id};
 use crate::quota::{Quota, hash_buyer};
+use crate::sale_sums::{NO_SUM, sum_key};
 use crate::sharded_table::{TableReader, position_hash};
-use crate::user_units::sum_key;
 
 /// The tables of one ledger, which all threads can share.
 #[derive(Clone)]
@@ -40,7 +40,7 @@ impl Ledger {
         LedgerKeys {
             ids: self.records.ids.reader(),
             buyers: self.quotas.table.reader(),
-            sale_buyers: self.sale_quotas.sums.table.reader(),
+            sale_buyers: self.sale_sums.table.table.reader(),
             hash_key: self.quotas.hash_key(),
         }
     }
@@ -81,10 +81,15 @@ impl KeyReader {
         self.keys.buyers.may_contain(hash, |quota| quota.matches(user, slot))
     }
 
-    /// Whether the user may have units in the sums of a sale: see [`Ledger::lists_all_buyers`].
+    /// Whether the user may have units that count towards the limit of a sale. Each user may, while
+    /// the sums of the sale are incomplete.
     pub fn may_contain_sale_buyer(&self, sale: u64, user: u64) -> bool {
-        let hash = hash_buyer(&self.buyers, user, sum_key(sale));
-        self.keys.sale_buyers.may_contain(hash, |quota| quota.matches(user, sum_key(sale)))
+        let may_contain = |user: u64, key: u32| {
+            let hash = hash_buyer(&self.buyers, user, key);
+            self.keys.sale_buyers.may_contain(hash, |quota| quota.matches(user, key))
+        };
+        // In the other order, a pass could add the user and end between the two reads.
+        may_contain(sale, NO_SUM) || may_contain(user, sum_key(sale))
     }
 
     /// Starts to load the memory that [`Self::may_contain_id`] will read.

@@ -24,14 +24,15 @@
 //! - `product_commands`: put, restock, write-off, seal, retire
 //! - `count`: sets the unsold units, and pays a shortfall
 //! - `names`: the names of products; `text_table`: the texts of records and bans
-//! - `sales`, `sale_commands`: sets of products with a schedule, ticket keys and rate limits
+//! - `sales`, `sale_commands`: sets of products with a schedule, ticket keys and rate limits;
+//!   `sale_index`: finds certain products of a sale
 //! - `tiers`, `tier_commands`: early opening, own limits and set-aside units
 //! - `bans`, `ban_commands`: banned users, and the cancellation of their holds
 //! - `lines`: the waiting rooms of sales
 //! - [`groups`]: consumer groups and their cursors
 //! - `product`: terms and counters; `product_holds`: its queues of holds; `product_table`
 //! - `purchases`: what is kept of a folded order; `product_returns`: a product's part of this
-//! - `user_units`: what counts towards the limits of a user; `quota`: its table
+//! - `user_units`: what counts towards the limits of a user; `quota`, `sale_sums`: its tables
 //! - `imported_buyers`: units that users have bought in another system
 //! - `expiry`: deadlines; `grace`: delays them after an outage
 //! - `retention`: frees old records; `id_horizon`: recognises forgotten ids
@@ -113,6 +114,8 @@ mod restore;
 mod restore_state;
 mod retention;
 mod sale_commands;
+mod sale_index;
+mod sale_sums;
 mod sales;
 pub mod settings;
 mod shard_lines;
@@ -148,9 +151,9 @@ use product_table::ProductTable;
 use purchases::PurchaseIndex;
 use quota::Quotas;
 use restore_state::RestoreState;
+use sale_sums::SaleSums;
 use sales::SaleTable;
 use settings::LedgerSettings;
-use user_units::SaleQuotas;
 
 use crate::fault::Mutant;
 use crate::formats::Formats;
@@ -183,7 +186,7 @@ pub struct Ledger {
     records: OutcomeRecords,
     products: ProductTable,
     quotas: Quotas,
-    sale_quotas: SaleQuotas,
+    sale_sums: SaleSums,
     deadlines: DeadlineIndex,
     earlier_hold_times: EarlierHoldTimes,
     sales_history: SalesHistory,
@@ -234,7 +237,7 @@ impl Ledger {
             records: OutcomeRecords::with_capacity(records, hash_key),
             products: ProductTable::new(hash_key),
             quotas: Quotas::with_capacity(records, hash_key),
-            sale_quotas: SaleQuotas::new(hash_key),
+            sale_sums: SaleSums::new(hash_key),
             deadlines: DeadlineIndex::default(),
             earlier_hold_times: EarlierHoldTimes::default(),
             sales_history: SalesHistory::default(),

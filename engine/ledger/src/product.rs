@@ -93,9 +93,12 @@ pub(super) struct LedgerProduct {
     /// Whether it draws on a product of its limited sale. Then only the drawn units count.
     #[rkyv(with = Skip)]
     pub(super) counts_by_draws: bool,
-    /// The sale whose sums have its units, or 0: see `user_units`.
+    /// The sale whose sums have its units, or 0: see `sale_sums`.
     #[rkyv(with = Skip)]
     pub(super) summed_sale: u32,
+    /// The same for the units that the current pass has moved.
+    #[rkyv(with = Skip)]
+    pub(super) next_summed_sale: u32,
     pub(super) tiers: ProductTiers,
     #[rkyv(with = Skip)]
     pub(super) extras: Option<Box<ProductExtras>>,
@@ -252,6 +255,12 @@ impl LedgerProduct {
     /// The id of the sale whose limit covers it, or 0.
     pub(super) fn limiting_sale(&self) -> u64 {
         if self.is_sale_limited && !self.counts_by_draws { self.sale } else { 0 }
+    }
+
+    /// Whether the sums of any sale may have its units.
+    #[inline]
+    pub(super) fn is_summed(&self) -> bool {
+        self.summed_sale != 0 || self.next_summed_sale != 0
     }
 
     /// Whether a reserve depends on other products.

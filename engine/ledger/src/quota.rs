@@ -16,6 +16,7 @@ use crate::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
 /// The table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With
 /// ten million entries, a shard has about 5,000 of them.
 const SHARD_BITS: u32 = 11;
+pub(super) const QUOTA_SHARDS: usize = 1 << SHARD_BITS;
 
 /// Bits of the packed field that contain the number of units. The other bits contain the product's
 /// slot. So an entry has 16 bytes instead of 24.
@@ -152,26 +153,29 @@ impl Quotas {
     }
 
     /// Calls [`Self::add`] for each user, product and number of units, but is faster for many.
+    /// An error has the amounts that did not fit.
     pub(super) fn add_all(
         &mut self,
         amounts: impl Iterator<Item = (u64, u32, u64)>,
-    ) -> Result<(), QuotaOverflow> {
+    ) -> Result<(), Vec<(u64, u32, u64)>> {
         let hash_key = self.hashes.hash_key();
         let amounts = amounts.map(|(user, product, units)| {
             (hash_key.hash_one((user, product)), user, product, units)
         });
-        let mut has_overflow = false;
+        let mut too_large = Vec::new();
         insert_by_region(
             amounts,
             |(hash, ..)| region_of(*hash),
             |batch| {
                 batch.iter().for_each(|(hash, ..)| self.prefetch(*hash));
                 for (hash, user, product, units) in batch.iter().copied() {
-                    has_overflow |= self.add_with_hash(hash, user, product, units).is_err();
+                    if self.add_with_hash(hash, user, product, units).is_err() {
+                        too_large.push((user, product, units));
+                    }
                 }
             },
         );
-        if has_overflow { Err(QuotaOverflow) } else { Ok(()) }
+        if too_large.is_empty() { Ok(()) } else { Err(too_large) }
     }
 
     #[inline]
@@ -222,5 +226,14 @@ impl Quotas {
     /// undefined.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u64, u32, u64)> {
         self.table.iter().map(|quota| (quota.user, quota.product(), quota.units()))
+    }
+
+    /// The same for one shard. A quota never changes its shard.
+    pub(super) fn iter_shard(&self, shard: usize) -> impl Iterator<Item = (u64, u32, u64)> {
+        self.table.iter_shard(shard).map(|quota| (quota.user, quota.product(), quota.units()))
+    }
+
+    pub(super) fn shard_of(&self, user: u64, product: u32) -> usize {
+        self.table.shard_of(self.hash(user, product))
     }
 }

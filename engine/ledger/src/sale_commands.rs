@@ -75,15 +75,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// users nor closed. In an entry of an older format, this makes no difference.
     fn is_open_only_for_tiers(&self, sale: &LedgerSale) -> bool {
         let (SaleSettings { opens_ms, closes_ms, .. }, now_ms) = (sale.settings(), self.at.time_ms);
-        let slots = self.ledger.sales.products(sale.id).values();
-        let products = slots.map(|slot| self.ledger.products.get(*slot));
-        let mut tiers =
-            products.filter(|product| !product.retired).flat_map(|product| product.tiers.views());
+        let longest = self.ledger.sales.index(sale.id).early_accesses().next();
         self.format >= Formats::BUYER_PROTECTION_FROM
             && !fault::is_on(Mutant::CloseForgetsOpening)
             && (now_ms..NOT_SCHEDULED).contains(&opens_ms)
             && !(1..=now_ms).contains(&closes_ms)
-            && tiers.any(|view| view.terms.early_ms >= (opens_ms - now_ms).max(1))
+            && longest.is_some_and(|(early_ms, _)| early_ms >= opens_ms - now_ms)
     }
 
     fn set_settings(&mut self, mut sale: LedgerSale, settings: SaleSettings) -> Answer {
@@ -140,8 +137,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Removes a sale whose products are all retired. A product that is not retired would otherwise
     /// be open to all users, without the schedule and the tickets of the sale.
     fn remove_sale(&mut self, id: u64) -> Answer {
-        let slots = self.ledger.sales.products(id).values();
-        let in_use = slots.filter(|slot| !self.ledger.products.get(**slot).retired).count();
+        let in_use = self.ledger.sales.index(id).len();
         if in_use > 0 {
             return Answer::sale_in_use(self.at, in_use as u64);
         }

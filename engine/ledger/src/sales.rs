@@ -19,6 +19,8 @@ use sluice_protocol::sale::{
 use sluice_protocol::ticket::{KeySecret, SECRET_LEN, TicketKey};
 use zerocopy::IntoBytes;
 
+use crate::product::LedgerProduct;
+use crate::sale_index::SaleIndex;
 use crate::wire_bytes::WireBytes;
 
 /// The sale id of a product that belongs to no sale.
@@ -162,6 +164,7 @@ struct SaleEntry {
     sale: Arc<LedgerSale>,
     /// The slot of each product, by product id.
     products: BTreeMap<u64, u32>,
+    index: SaleIndex,
 }
 
 /// All sales. A sale is never changed in place: [`Self::put`] replaces it. So images and the
@@ -174,8 +177,8 @@ pub(super) struct SaleTable {
     windows: BTreeSet<(u64, u64)>,
     /// The last id that was assigned.
     pub(super) last_id: u64,
-    /// Increases with each change of a sale. It is not part of an image.
-    pub(super) version: u64,
+    /// The sales that must be published again. It is not part of an image.
+    pub(super) changed: BTreeSet<SaleName>,
 }
 
 impl SaleTable {
@@ -195,23 +198,27 @@ impl SaleTable {
 
     /// Adds a sale, or replaces the sale with the same id.
     pub(super) fn put(&mut self, sale: LedgerSale) {
-        let products = self.remove(sale.id);
+        let old = self.take(sale.id);
+        let (products, index) = old.map(|it| (it.products, it.index)).unwrap_or_default();
         self.windows.extend(sale.windows());
         self.ids.insert(sale.name, sale.id);
-        self.entries.insert(sale.id, SaleEntry { sale: Arc::new(sale), products });
+        self.changed.insert(sale.name);
+        self.entries.insert(sale.id, SaleEntry { sale: Arc::new(sale), products, index });
     }
 
     /// Removes a sale, and returns the slots of its products by product id.
     pub(super) fn remove(&mut self, id: u64) -> BTreeMap<u64, u32> {
-        self.version += 1;
-        let Some(SaleEntry { sale, products }) = self.entries.remove(&id) else {
-            return BTreeMap::new();
-        };
-        self.ids.remove(&sale.name);
-        for window in sale.windows() {
+        self.take(id).map(|entry| entry.products).unwrap_or_default()
+    }
+
+    fn take(&mut self, id: u64) -> Option<SaleEntry> {
+        let entry = self.entries.remove(&id)?;
+        self.ids.remove(&entry.sale.name);
+        self.changed.insert(entry.sale.name);
+        for window in entry.sale.windows() {
             self.windows.remove(&window);
         }
-        products
+        Some(entry)
     }
 
     /// Adds the next sale of an image. Returns `false` if it is invalid or not in order.
@@ -236,6 +243,21 @@ impl SaleTable {
         &mut self.entries.get_mut(&id).expect("the sale exists").products
     }
 
+    /// The index of an existing sale.
+    pub(super) fn index(&self, id: u64) -> &SaleIndex {
+        &self.entries[&id].index
+    }
+
+    /// Moves a product from the index of its sale to that of the sale `id`, which can be the same.
+    pub(super) fn index_product(&mut self, product: &LedgerProduct, slot: u32, id: u64) {
+        if let Some(entry) = self.entries.get_mut(&product.sale) {
+            entry.index.remove(product.id);
+        }
+        if let Some(entry) = self.entries.get_mut(&id).filter(|_| !product.retired) {
+            entry.index.insert(product, slot);
+        }
+    }
+
     /// The next opening or closing time after `now_ms`.
     pub(super) fn next_window_ms(&self, now_ms: u64) -> Option<u64> {
         self.windows.range((now_ms.checked_add(1)?, 0)..).next().map(|(time_ms, _)| *time_ms)
@@ -254,7 +276,7 @@ impl SaleTable {
     /// The sales from this name on, sorted by name.
     pub(super) fn views_from(&self, from: SaleName) -> impl Iterator<Item = SaleView> {
         self.ids.range(from..).map(|(_, id)| {
-            let SaleEntry { sale, products } = &self.entries[id];
+            let SaleEntry { sale, products, .. } = &self.entries[id];
             let keys = sale.own_keys();
             let keys = keys.map(|key| KeyView { id: key.id(), fingerprint: key.fingerprint() });
             SaleView {

@@ -204,6 +204,16 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
         self.shards().flat_map(TableShard::entries)
     }
 
+    /// The entries of the shard with this number.
+    pub(super) fn iter_shard(&self, number: usize) -> impl Iterator<Item = E> {
+        self.reader.shard(number).entries()
+    }
+
+    /// The number of the shard for a hash.
+    pub(super) fn shard_of(&self, hash: u64) -> usize {
+        self.reader.0.shard_of(hash)
+    }
+
     /// The most lines that a lookup of any entry reads.
     #[cfg(test)]
     pub(super) fn longest_search(&self) -> usize {

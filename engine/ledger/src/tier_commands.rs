@@ -45,6 +45,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         self.ledger.deadlines.remove_windows(slot, product);
         product.tiers.set_terms(tier, terms);
         self.ledger.deadlines.add_windows(slot, product);
+        let sale = product.sale;
+        self.ledger.assign_sale(slot, sale);
         Answer::done(self.at, self.emit_terms_changed(slot))
     }
 

@@ -1,11 +1,6 @@
 //! The units of each user: of a product, of a sale with a limit, and in buyer totals.
 //!
-//! A table has the sum for each user and limited sale, so the cost of a reserve does not grow with
-//! the products of its sale. The units of a product that has buyers cannot move to another sum in
-//! one step. So such a product becomes a *stray*, whose units each check adds or subtracts. Loading
-//! an image builds exact sums, so nodes can differ in their strays, but not in their results.
-
-use std::collections::BTreeSet;
+//! Deliberately not here: the tables (`quota`, `sale_sums`).
 
 use sluice_protocol::limits::SALE_USER_LIMIT_MAX;
 use sluice_protocol::sale::SaleName;
@@ -14,76 +9,37 @@ use sluice_protocol::{Answer, RefusedField, UserId};
 use super::Ledger;
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
-use crate::hash_key::HashKey;
-use crate::quota::Quotas;
 use crate::record_row::OutcomeRecord;
-use crate::sales::{LedgerSale, NO_SALE};
-use crate::settings::PRODUCTS_MAX;
-
-/// The sums of the sales. They are not part of an image.
-pub(super) struct SaleQuotas {
-    /// It has the id of a sale in the place of a product's slot.
-    pub(super) sums: Quotas,
-    /// A sale, and the slot of a product that its sums lack or should lack.
-    strays: BTreeSet<(u64, u32)>,
-    /// A sum was too large, so each check reads all products of its sale.
-    has_overflowed: bool,
-}
-
-impl SaleQuotas {
-    pub(super) fn new(hash_key: HashKey) -> Self {
-        Self {
-            sums: Quotas::with_capacity(0, hash_key),
-            strays: BTreeSet::new(),
-            has_overflowed: false,
-        }
-    }
-
-    pub(super) fn table_bytes(&self) -> u64 {
-        self.sums.table_bytes()
-    }
-
-    fn strays_of(&self, sale: u64) -> impl Iterator<Item = u32> {
-        self.strays.range((sale, 0)..=(sale, u32::MAX)).map(|(_, slot)| *slot)
-    }
-}
+use crate::sale_sums::sum_key;
+use crate::sales::LedgerSale;
 
 impl Ledger {
-    /// The units that count towards the limit of a sale for this user.
-    pub fn sale_units(&self, sale: u64, user: u64) -> u64 {
-        let counts = |slot: &u32| self.products.get(*slot).limiting_sale() == sale;
-        let (units, quotas) = (|slot| self.quotas.units(user, slot), &self.sale_quotas);
-        if quotas.has_overflowed {
-            return self.sales.products(sale).values().copied().filter(counts).map(units).sum();
-        }
-        let sum = quotas.sums.units(user, sum_key(sale));
-        let correct = |sum, slot| if counts(&slot) { sum + units(slot) } else { sum - units(slot) };
-        quotas.strays_of(sale).fold(sum, correct)
-    }
-
     /// The limit for each user of the sale with this name. 0 = none.
     pub fn limit_of_sale(&self, name: SaleName) -> u32 {
         self.sales.by_name(name).map_or(0, |sale| sale.per_user_limit())
-    }
-
-    /// Whether the sums have all buyers of this limited sale.
-    pub fn lists_all_buyers(&self, sale: u64) -> bool {
-        !self.sale_quotas.has_overflowed && self.sale_quotas.strays_of(sale).next().is_none()
     }
 
     pub(super) fn sale_limit(&self, sale: u64) -> u32 {
         self.sales.get(sale).map_or(0, |sale| sale.per_user_limit())
     }
 
-    /// Puts a product into a sale, or applies a new limit, new draws or its retirement.
+    /// Puts a product into a sale, or applies a new limit, new draws, new tiers or its retirement.
     pub(super) fn assign_sale(&mut self, slot: u32, sale: u64) {
         let product = self.products.get(slot);
         let (earlier, is_source) = (product.sale, product.drawn_by() > 0);
-        self.assign_sum(slot, sale, !product.has_buyers());
+        self.assign_product(slot, sale, !product.has_buyers());
         if is_source && earlier != sale {
             self.reassign_drawing(earlier, slot);
             self.reassign_drawing(sale, slot);
         }
+    }
+
+    /// Builds the indexes and the sums of the sales of a loaded image.
+    pub(super) fn load_sale_quotas(&mut self) {
+        for slot in 0..self.products.len() {
+            self.assign_product(slot, self.products.get(slot).sale, true);
+        }
+        self.build_sale_sums();
     }
 
     /// Updates the products of a sale that draw on a product which has joined or left it.
@@ -91,48 +47,26 @@ impl Ledger {
         if self.sale_limit(sale) == 0 {
             return;
         }
-        let draws = |slot: &u32| self.products.get(*slot).draws().iter().any(|it| it.0 == source);
-        let drawing: Vec<u32> = self.sales.products(sale).values().copied().filter(draws).collect();
-        for slot in drawing {
+        for slot in self.sales.index(sale).drawing_on(source).collect::<Vec<_>>() {
             self.assign_sale(slot, sale);
         }
-        if !self.lists_all_buyers(sale) {
-            self.sales.products(sale).values().for_each(|it| self.products.mark_changed(*it));
-        }
     }
 
-    fn assign_sum(&mut self, slot: u32, sale: u64, can_move: bool) {
-        let (is_limited, was_listed) = (self.sale_limit(sale) != 0, self.lists_all_buyers(sale));
-        let mut sources = self.products.get(slot).draws().iter();
+    /// `is_unsummed` says that no sum has units of the product, so that none must move.
+    fn assign_product(&mut self, slot: u32, sale: u64, is_unsummed: bool) {
+        let (product, is_limited) = (self.products.get(slot), self.sale_limit(sale) != 0);
+        let mut sources = product.draws().iter();
         let draws_in_sale = sources.any(|(source, _)| self.products.get(*source).sale == sale);
-        let (product, strays) = (self.products.get_mut(slot), &mut self.sale_quotas.strays);
-        for earlier in [product.sale, product.summed_sale.into()] {
-            strays.remove(&(earlier, slot));
-        }
-        (product.sale, product.is_sale_limited) = (sale, is_limited && !product.retired);
-        product.counts_by_draws = product.is_sale_limited && draws_in_sale;
-        if can_move {
-            product.summed_sale = sum_key(product.limiting_sale());
-        }
-        let sales = [product.limiting_sale(), product.summed_sale.into()];
-        if sales[0] != sales[1] {
-            strays.extend(sales.into_iter().filter(|it| *it != NO_SALE).map(|it| (it, slot)));
-        }
-        if is_limited && was_listed != self.lists_all_buyers(sale) {
-            self.sales.products(sale).values().for_each(|it| self.products.mark_changed(*it));
-        }
-    }
-
-    /// Builds the sums from the quotas of a loaded image.
-    pub(super) fn load_sale_quotas(&mut self) {
-        for slot in 0..self.products.len() {
-            self.assign_sum(slot, self.products.get(slot).sale, true);
-        }
-        if self.products.rows.iter().any(|product| product.summed_sale != 0) {
-            let summed = |(user, slot, units)| (user, self.products.get(slot).summed_sale, units);
-            let amounts = self.quotas.iter().map(summed).filter(|(_, sale, _)| *sale != 0);
-            self.sale_quotas.has_overflowed = self.sale_quotas.sums.add_all(amounts).is_err();
-        }
+        self.sales.index_product(product, slot, sale);
+        self.products.mark_changed(slot);
+        self.change_summed(slot, |product| {
+            (product.sale, product.is_sale_limited) = (sale, is_limited && !product.retired);
+            product.counts_by_draws = product.is_sale_limited && draws_in_sale;
+            if is_unsummed {
+                let key = sum_key(product.limiting_sale());
+                (product.summed_sale, product.next_summed_sale) = (key, key);
+            }
+        });
     }
 
     /// Adds units to a buyer total, and marks `returned` of its units as having come back.
@@ -173,8 +107,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if is_first {
             self.effects.on_buyer(product.id.into(), UserId(user), true);
         }
-        if product.summed_sale != 0 {
-            self.change_sale_sum(user, product.summed_sale, units, true);
+        if product.is_summed() {
+            self.change_sale_sum(user, product_slot, units, true);
         }
         true
     }
@@ -188,18 +122,17 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if self.ledger.quotas.release(user, product_slot, units) {
             self.effects.on_buyer(product.id.into(), UserId(user), false);
         }
-        if product.summed_sale != 0 {
-            self.change_sale_sum(user, product.summed_sale, units, false);
+        if product.is_summed() {
+            self.change_sale_sum(user, product_slot, units, false);
         }
     }
 
     #[inline(never)]
-    fn change_sale_sum(&mut self, user: u64, sale: u32, units: u64, adds: bool) {
-        let SaleQuotas { sums, has_overflowed, .. } = &mut self.ledger.sale_quotas;
-        match (*has_overflowed, adds) {
-            (true, _) => {}
-            (false, true) => *has_overflowed = sums.add(user, sale, units).is_err(),
-            (false, false) => _ = sums.release(user, sale, units),
+    fn change_sale_sum(&mut self, user: u64, product_slot: u32, units: u64, adds: bool) {
+        let key = self.ledger.sum_with(user, product_slot);
+        match adds {
+            true => self.ledger.sale_sums.add(user, key, units),
+            false => self.ledger.sale_sums.release(user, key, units),
         }
     }
 
@@ -225,9 +158,4 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         (limit != 0 && product.has_forgotten_buyers && !product.retired)
             .then(|| Answer::invalid(self.at, RefusedField::PerUserLimit, limit.into(), 0, 0))
     }
-}
-
-/// The key of a sale in the table. A sale whose id is too high has none, and only strays.
-pub(super) fn sum_key(sale: u64) -> u32 {
-    if sale < PRODUCTS_MAX as u64 { sale as u32 } else { 0 }
 }

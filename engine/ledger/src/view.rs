@@ -8,6 +8,7 @@
 //!
 //! Deliberately not here: the binary format (`image`).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use sluice_protocol::folded::FoldedSales;
@@ -345,9 +346,14 @@ impl Ledger {
         self.sales.get(self.products.get(self.products.find(product.0)?).sale)
     }
 
-    /// A number that changes when a sale of this ledger changes.
-    pub fn sales_version(&self) -> u64 {
-        self.sales.version
+    /// The names of the sales that were created, changed or removed since the last call.
+    pub fn take_changed_sales(&mut self) -> BTreeSet<SaleName> {
+        std::mem::take(&mut self.sales.changed)
+    }
+
+    /// The sale with this name.
+    pub fn sale_named(&self, name: SaleName) -> Option<&Arc<LedgerSale>> {
+        self.sales.by_name(name)
     }
 
     /// The sale with this id.
@@ -423,7 +429,7 @@ impl Ledger {
                     + self.deadlines.own_deadlines_bytes()
                     + self.sales_history.memory_bytes(),
                 ids: self.records.table_bytes(),
-                quotas: self.quotas.table_bytes() + self.sale_quotas.table_bytes(),
+                quotas: self.quotas.table_bytes() + self.sale_sums.table_bytes(),
                 products: self.products.memory_bytes(),
                 bans: self.bans.memory_bytes(),
                 reusable: self.records.free_bytes(),

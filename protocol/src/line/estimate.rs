@@ -5,6 +5,7 @@ use super::FULL_TURNOUT_PPM;
 use super::order::{EARLY_END, late_position, places_between};
 use super::place::PlaceClaims;
 use super::view::{LinePhase, LineView, TierProgress};
+use crate::limits::LINE_TIERS_MAX;
 use crate::sale::NOT_SCHEDULED;
 
 /// The assumed time from a call until its first user comes, in milliseconds. It covers a cache and
@@ -14,7 +15,8 @@ const REACTION_MS: u64 = 3000;
 /// Where a user stands. Durations are in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WaitEstimate {
-    /// Whether a claim can succeed now: the line has called or passed the position.
+    /// Whether a claim can succeed now: the line has called or passed the position, or its state
+    /// has too many tiers to say.
     pub should_claim: bool,
     /// The estimated number of places before this one that the line has not passed. It includes
     /// all tiers, and users who have left. `None` for an early user before the draw.
@@ -52,7 +54,8 @@ impl LineView {
         // All places before the threshold of this tier may be its own, and so be passed.
         let (_, ahead_min, _) = self.places_ahead(progress.passed_below, position);
         let ahead_min = ahead_min.min(ahead);
-        let should_claim = position < progress.called_below;
+        let is_unlisted = self.tier(tier).is_none() && self.tiers.len() >= LINE_TIERS_MAX;
+        let should_claim = position < progress.called_below || is_unlisted;
         let wave_ms = u64::from(self.settings.wave_ms);
         let rest_of_wave_ms = self.wave_ends_ms.saturating_sub(now_ms);
         let wait_ms_min = match (should_claim, self.wave_ends_ms) {

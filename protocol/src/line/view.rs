@@ -25,9 +25,10 @@ byte_enum! {
         Paused = 4,
         /// All remaining units are held, promised to tickets, or not open yet. They can return.
         AllTaken = 5,
-        /// All units are sold. Only a restock continues the line.
+        /// All units of the products that have not closed are sold. Only a restock continues the
+        /// line.
         NoStock = 6,
-        /// The sale has closed.
+        /// The sale has closed, or each of its products has.
         Closed = 7,
     }
 }
@@ -92,7 +93,8 @@ pub struct LineView {
     pub beacon_value: Option<Bytes32>,
     /// The ordering key, from the start on.
     pub ordering_key: Option<Bytes32>,
-    /// The tiers of the users who have joined, sorted by number.
+    /// The tiers of the users who have joined, sorted by number. A reply has the first
+    /// [`LINE_TIERS_MAX`].
     pub tiers: Vec<TierProgress>,
 }
 
@@ -114,7 +116,7 @@ impl LineView {
         called.map(|other| other.passed_below).fold(progress.passed_below, u64::min)
     }
 
-    /// The progress of one tier. `None` if no user of this tier has joined.
+    /// The progress of one tier. `None` if no user of this tier has joined, or it is not listed.
     pub fn tier(&self, tier: u8) -> Option<&TierProgress> {
         self.tiers.iter().find(|progress| progress.tier == tier)
     }
@@ -152,7 +154,7 @@ layouts! {
             /// `ordering_key` is present.
             const HAS_KEY: u8 = 4;
         },
-        /// The number of tiers whose users have joined.
+        /// The number of listed tiers: the lowest ones whose users have joined.
         tier_count: u8,
         reserved: [u8; 5] as WireForm::Reserved,
         numbers: [U64; 13] as LineNumbers::FORM,
@@ -232,7 +234,7 @@ impl LineReply {
             settings: view.settings.into(),
             phase: view.phase as u8,
             flags: optional.iter().filter_map(|(bytes, bit)| bytes.map(|_| bit)).sum(),
-            tier_count: view.tiers.len() as u8,
+            tier_count: view.tiers.len().min(LINE_TIERS_MAX) as u8,
             reserved: [0; 5],
             numbers: zerocopy::transmute!(numbers),
             hashes: [view.commitment, root, value, key],

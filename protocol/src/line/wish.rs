@@ -20,7 +20,7 @@ byte_enum! {
         AllTaken = 1,
         /// They are sold, or their product has closed. Only the shop can change this.
         NoStock = 2,
-        /// So many earlier users wait for the same that the line does not keep the place for it.
+        /// So many earlier users wait for the same that these units will hardly reach the user.
         Outnumbered = 3,
         /// A product is not in the sale.
         NotInSale = 4,

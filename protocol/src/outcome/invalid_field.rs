@@ -72,9 +72,10 @@ impl InvalidField {
                 "A product has at most {high} tiers. Remove one. It counts as long as its \
                 set-aside units are held or sold."
             ),
-            RefusedField::LineTiers => {
-                format!("A line has at most {high} different tiers. Use one that it has.")
-            }
+            RefusedField::LineTiers => format!(
+                "A line has at most {high} different tiers until all nodes are upgraded. Use one \
+                that it has."
+            ),
             RefusedField::BeaconSource => "The line has announced no beacon. Announce one before \
                 the early list closes."
                 .to_owned(),

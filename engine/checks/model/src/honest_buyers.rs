@@ -158,7 +158,9 @@ impl LineBuyers {
         };
         let was_called = answer.status() == Some(Status::Queueing)
             && claim.name == before.name
-            && before.tier(claim.tier).is_some_and(|it| claim.position < it.called_below);
+            && before
+                .tier(claim.tier)
+                .is_some_and(|it| (it.passed_below..it.called_below).contains(&claim.position));
         let applicants = self.promises.iter().filter(|it| it.latest_ms.is_none());
         let applicants = applicants.map(|it| (it.user, it.tier));
         let dropped = applicants.chain(was_called.then_some((claim.user, claim.tier))).find(

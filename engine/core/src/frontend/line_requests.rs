@@ -6,6 +6,8 @@
 //!
 //! Deliberately not here: the decision which users get tickets, which the ledger makes.
 
+use std::sync::Arc;
+
 use sluice_protocol::limits::RATE_PERIOD_MS_MAX;
 use sluice_protocol::line::order::places_between;
 use sluice_protocol::line::{
@@ -19,9 +21,10 @@ use sluice_protocol::{Answer, ProductId, Status, UserId};
 use super::pending_frames::NewFrame;
 use super::{FrameReply, Frontend, ReplyTarget};
 use crate::fault::{self, Mutant};
-use crate::gate::{PublishedLine, PublishedLines, UserBucket};
+use crate::gate::{PublishedLine, UserBucket};
 use crate::ledger::command::{ClaimCommand, CommandBatch, WishCommand};
 use crate::ledger::settings::{blocked_poll_ms, line_poll_ms};
+use crate::published::PublishedState;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 use crate::time::Moment;
 
@@ -34,9 +37,8 @@ const CLAIM_RATE: RateLimit = RateLimit { requests: 4, period_ms: 1000, burst: 1
 
 impl Frontend {
     pub(super) fn submit_joins(&mut self, frame: NewFrame, items: &[JoinLineItem], now: Moment) {
-        let lines = self.published.lines.load_full();
-        let decide = |item: &JoinLineItem| match lines.get(&item.name) {
-            Some(line) => self.take_join_tokens(line, item.user(), now).map(|()| *item),
+        let decide = |item: &JoinLineItem| match self.published.line(item.name) {
+            Some(line) => self.take_join_tokens(&line, item.user(), now).map(|()| *item),
             None => Ok(*item),
         };
         let decisions = items.iter().map(decide).collect();
@@ -44,16 +46,13 @@ impl Frontend {
     }
 
     pub(super) fn submit_claims(&mut self, frame: NewFrame, items: &[ClaimItem], now: Moment) {
-        let lines = self.published.lines.load_full();
-        let decisions =
-            items.iter().map(|item| self.check_claim(&lines, item, now, called_position));
+        let decisions = items.iter().map(|item| self.check_claim(item, now, called_position));
         self.send_line_commands(frame, decisions.collect(), CommandBatch::Claim);
     }
 
     pub(super) fn submit_wishes(&mut self, frame: NewFrame, items: &[WishItem], now: Moment) {
-        let lines = self.published.lines.load_full();
         let decide = |item: &WishItem| {
-            let claim = self.check_claim(&lines, &item.claim, now, |line, claims| {
+            let claim = self.check_claim(&item.claim, now, |line, claims| {
                 self.check_wish(line, claims, item)?;
                 called_position(line, claims)
             })?;
@@ -64,11 +63,10 @@ impl Frontend {
     }
 
     pub(super) fn submit_leaves(&mut self, frame: NewFrame, items: &[ClaimItem], now: Moment) {
-        let lines = self.published.lines.load_full();
         let position = |line: &PublishedLine, claims: &PlaceClaims| {
             Ok(line.draw.as_ref().map_or(ClaimCommand::BEFORE_DRAW, |draw| claims.position(draw)))
         };
-        let decisions = items.iter().map(|item| self.check_claim(&lines, item, now, position));
+        let decisions = items.iter().map(|item| self.check_claim(item, now, position));
         self.send_line_commands(frame, decisions.collect(), CommandBatch::LeaveLine);
     }
 
@@ -94,7 +92,6 @@ impl Frontend {
         else {
             unreachable!("joins and claims are commands");
         };
-        let lines = self.published.lines.load();
         let (target, unknown) = self.pending_frames.remove(key).into_parts();
         let mut replies: Vec<_> = unknown.into_iter().map(SignedReply::from).collect();
         for (item_index, answer) in &request.answered_early {
@@ -103,9 +100,9 @@ impl Frontend {
         for (at, (item_index, answer)) in request.item_indexes.iter().zip(answers).enumerate() {
             let reply = match batch {
                 _ if answer.status() != Some(Status::Done) => Some((*answer).into()),
-                CommandBatch::JoinLine(items) => sign_place(&lines, &items[at], answer),
-                CommandBatch::Claim(items) => sign_ticket(&lines, &items[at], answer),
-                CommandBatch::Wish(items) => sign_ticket(&lines, &items[at].claim, answer),
+                CommandBatch::JoinLine(items) => sign_place(&self.published, &items[at], answer),
+                CommandBatch::Claim(items) => sign_ticket(&self.published, &items[at], answer),
+                CommandBatch::Wish(items) => sign_ticket(&self.published, &items[at].claim, answer),
                 _ => unreachable!("the frame contains joins or claims"),
             };
             // If an operator has just removed the line, the outcome stays unknown.
@@ -146,7 +143,6 @@ impl Frontend {
     /// The command for a place. `position_of` can answer it without the log.
     fn check_claim(
         &self,
-        lines: &PublishedLines,
         item: &ClaimItem,
         now: Moment,
         position_of: impl Fn(&PublishedLine, &PlaceClaims) -> Result<u64, Answer>,
@@ -154,7 +150,7 @@ impl Frontend {
         let (name, user, quantity) = (item.name, item.user().0, item.quantity());
         // Only the log may say that a sale has no line.
         let unchecked = ClaimCommand { name, line_id: 0, user, position: 0, quantity, tier: 0 };
-        let Some(line) = lines.get(&name) else { return Ok(unchecked) };
+        let Some(line) = &self.published.line(name) else { return Ok(unchecked) };
         let claims = self.check_place(line, item)?;
         let position = match claims.line_id == line.view.id {
             true => position_of(line, &claims)?,
@@ -164,8 +160,8 @@ impl Frontend {
         Ok(ClaimCommand { line_id: line.view.id, position, tier: claims.tier, ..unchecked })
     }
 
-    /// Answers a wish that waiting cannot fulfil. A passed place goes to the log, because it may
-    /// have a ticket or a stored wish.
+    /// Answers a wish that waiting cannot fulfil. A called or passed place goes to the log, so
+    /// that the line keeps it while its user chooses something else.
     fn check_wish(
         &self,
         line: &PublishedLine,
@@ -175,7 +171,7 @@ impl Frontend {
         let at = self.published.applied();
         wanted.invalid_answer(at, claim.quantity()).map_or(Ok(()), Err)?;
         let progress = line.draw.as_ref().zip(line.view.tier(claims.tier));
-        if progress.is_some_and(|(draw, tier)| claims.position(draw) < tier.passed_below) {
+        if progress.is_some_and(|(draw, tier)| claims.position(draw) < tier.called_below) {
             return Ok(());
         }
         let bounds = |product| self.unsold_bounds(line, product, at.time_ms);
@@ -287,7 +283,11 @@ fn called_position(line: &PublishedLine, claims: &PlaceClaims) -> Result<u64, An
     }
 }
 
-fn sign_place(lines: &PublishedLines, item: &JoinLineItem, answer: &Answer) -> Option<SignedReply> {
+fn sign_place(
+    published: &PublishedState,
+    item: &JoinLineItem,
+    answer: &Answer,
+) -> Option<SignedReply> {
     let [number, is_late, line_id] = answer.numbers();
     let claims = PlaceClaims {
         sale: item.name,
@@ -298,12 +298,12 @@ fn sign_place(lines: &PublishedLines, item: &JoinLineItem, answer: &Answer) -> O
         number,
         joined_ms: answer.as_of().time_ms,
     };
-    let place = Place::sign(&claims, find_line(lines, item.name, line_id)?.key());
+    let place = Place::sign(&claims, find_line(published, item.name, line_id)?.key());
     Some(SignedReply::with_place(*answer, place))
 }
 
 fn sign_ticket(
-    lines: &PublishedLines,
+    published: &PublishedState,
     claim: &ClaimCommand,
     answer: &Answer,
 ) -> Option<SignedReply> {
@@ -316,10 +316,14 @@ fn sign_ticket(
         latest_ms,
         reservation: None,
     };
-    let ticket = find_line(lines, claim.name, line_id)?.key().sign(&claims);
+    let ticket = find_line(published, claim.name, line_id)?.key().sign(&claims);
     Some(SignedReply::with_ticket(*answer, ticket))
 }
 
-fn find_line(lines: &PublishedLines, name: SaleName, line_id: u64) -> Option<&PublishedLine> {
-    lines.get(&name).map(AsRef::as_ref).filter(|line: &&PublishedLine| line.view.id == line_id)
+fn find_line(
+    published: &PublishedState,
+    name: SaleName,
+    line_id: u64,
+) -> Option<Arc<PublishedLine>> {
+    published.line(name).filter(|line| line.view.id == line_id)
 }

@@ -368,9 +368,11 @@ impl DecisionContext<'_> {
 
     /// Whether the sale of a product has a limit, and the user may have units that count for it.
     pub(super) fn may_have_sale_units(&self, rules: &ProductRules, user: u64) -> bool {
-        rules.sale.as_ref().filter(|_| rules.sale_limit != 0).is_some_and(|sale| {
-            !rules.has_all_sale_buyers || self.keys.may_contain_sale_buyer(sale.source.id, user)
-        })
+        rules
+            .sale
+            .as_ref()
+            .filter(|_| rules.sale_limit != 0)
+            .is_some_and(|sale| self.keys.may_contain_sale_buyer(sale.source.id, user))
     }
 
     #[inline]

@@ -24,8 +24,6 @@ pub(crate) struct ProductRules {
     pub(crate) draws: Box<[(ProductId, u32)]>,
     /// The limit of its sale for each user. 0 = none.
     pub(crate) sale_limit: u32,
-    /// Whether the sums of the sale have everybody whose units count towards this limit.
-    pub(crate) has_all_sale_buyers: bool,
 }
 
 /// One version of a sale, prepared for the net threads. All products of the sale share it.

@@ -2,7 +2,6 @@
 //!
 //! Deliberately not here: the checks that use it (`frontend`).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use sluice_protocol::line::order::Draw;
@@ -11,9 +10,10 @@ use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketKey;
 
 use super::product_rules::PublishedSale;
+use crate::hash_key::HashKey;
 
 /// All lines, by the name of their sale.
-pub(crate) type PublishedLines = BTreeMap<SaleName, Arc<PublishedLine>>;
+pub(crate) type PublishedLines = papaya::HashMap<SaleName, Arc<PublishedLine>, HashKey>;
 
 /// One version of a line. Its thresholds are those of the applied index. Its counts of joins and
 /// tickets can be one step older.

@@ -173,6 +173,7 @@ impl Replica {
         self.lag_ms_max().is_some_and(|lag_ms_max| {
             self.applied.ledger().has_due_holds()
                 || self.applied.ledger().has_due_records()
+                || self.applied.ledger().has_units_to_move()
                 || is_change_due
                 || !self.ledger_clock.is_ledger_current(ledger_ms)
                 || clock_ms >= ledger_ms.saturating_add(lag_ms_max)

@@ -2,19 +2,19 @@
 //! which changes are published: first the gate's tokens, then the bans and product states, then the
 //! applied index.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use hashbrown::HashMap;
 use sluice_protocol::event::EventRecord;
+use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, Status, UserId};
 
 use crate::fault::{self, Mutant};
 use crate::gate::{
-    Gate, ProductRules, ProductStateCell, PublishedLine, PublishedLines, PublishedProductState,
-    PublishedSale,
+    Gate, ProductRules, ProductStateCell, PublishedLine, PublishedProductState, PublishedSale,
 };
 use crate::hash_key::HashKey;
 use crate::ledger::command::{ArchivedHandedRefusals, CommandBatch};
@@ -53,8 +53,6 @@ pub(super) struct Publisher {
     product_states: Box<ProductStateCells>,
     /// The newest published version of each sale, by its id.
     sales: BTreeMap<u64, Arc<PublishedSale>>,
-    /// The version of the sales whose keys were last published. `None` after a new ledger.
-    sales_version: Option<u64>,
     /// A reused buffer for the products that have changed.
     changed: Vec<ProductState>,
     stripes: usize,
@@ -121,7 +119,6 @@ impl Publisher {
             published,
             product_states,
             sales: BTreeMap::new(),
-            sales_version: None,
             changed: Vec::new(),
             stripes,
         };
@@ -135,7 +132,9 @@ impl Publisher {
         self.published.stream.recent.reset(ledger.sequence() + 1);
         self.published.stream.replace_groups(ledger.groups());
         self.published.set_keys(ledger);
-        self.sales_version = None;
+        let mut names: BTreeSet<_> = self.published.sales.pin().keys().copied().collect();
+        names.extend(ledger.shared_sales().iter().map(|sale| sale.name));
+        names.into_iter().for_each(|name| self.publish_sale(name, ledger));
         self.published.bans.clear();
         for ban in ledger.stored_bans() {
             self.published.bans.set(ban.user, Some(ban.terms), ledger.index());
@@ -205,15 +204,10 @@ impl Publisher {
         changed.drain(..).for_each(|state| self.publish_product(state, ledger, gate));
         changed.shrink_to(CHANGED_CAPACITY_MAX);
         self.changed = changed;
+        let mut names = ledger.take_changed_sales();
         let changed_lines = ledger.take_changed_lines();
-        if self.sales_version.replace(ledger.sales_version()) != self.sales_version {
-            let sales = ledger.shared_sales();
-            self.publish_lines(PublishedLines::new(), sales.iter().map(|sale| sale.id), ledger);
-            self.published.set_sales(sales);
-        } else if !changed_lines.is_empty() {
-            let lines = PublishedLines::clone(&self.published.lines.load());
-            self.publish_lines(lines, changed_lines.into_iter(), ledger);
-        }
+        names.extend(changed_lines.into_iter().filter_map(|id| Some(ledger.sale(id)?.name)));
+        names.into_iter().for_each(|name| self.publish_sale(name, ledger));
         self.published.stream.set_groups(ledger.groups());
         self.published.set_applied(at);
         self.published.set_paused(ledger.is_paused());
@@ -255,9 +249,6 @@ impl Publisher {
             cell.publish_with_rules(ProductRules {
                 state: published_state,
                 sale_limit: sale.as_ref().map_or(0, |sale| sale.source.per_user_limit()),
-                has_all_sale_buyers: sale
-                    .as_ref()
-                    .is_some_and(|it| ledger.lists_all_buyers(it.source.id)),
                 draws,
                 sale,
                 tiers: tiers.clone(),
@@ -278,17 +269,22 @@ impl Publisher {
         }
     }
 
-    /// Publishes `lines` together with the current lines of these sales.
-    fn publish_lines(
-        &mut self,
-        mut lines: PublishedLines,
-        sales: impl Iterator<Item = u64>,
-        ledger: &Ledger,
-    ) {
-        for (sale, view) in sales.filter_map(|id| ledger.sale(id).zip(ledger.line_of(id))) {
-            lines.insert(view.name, Arc::new(PublishedLine::new(self.published_sale(sale), view)));
+    /// Publishes a sale and its line, or that they do not exist.
+    fn publish_sale(&mut self, name: SaleName, ledger: &Ledger) {
+        let sale = ledger.sale_named(name);
+        let earlier_id = match sale {
+            Some(sale) => self.published.sales.pin().insert(name, Arc::clone(sale)).map(|it| it.id),
+            None => self.published.sales.pin().remove(&name).map(|it| it.id),
+        };
+        if let Some(id) = earlier_id.filter(|id| ledger.sale(*id).is_none()) {
+            self.sales.remove(&id);
         }
-        self.published.lines.store(Arc::new(lines));
+        let Some((sale, view)) = sale.zip(ledger.line(name)) else {
+            self.published.lines.pin().remove(&name);
+            return;
+        };
+        let line = PublishedLine::new(self.published_sale(sale), view);
+        self.published.lines.pin().insert(name, Arc::new(line));
     }
 
     /// Returns this version of a sale, prepared for the net threads.
@@ -300,10 +296,7 @@ impl Publisher {
         let hash_key = self.published.hash_key();
         let published =
             Arc::new(PublishedSale::new(Arc::clone(sale), previous.map(Arc::as_ref), hash_key));
-        if self.sales.insert(sale.id, Arc::clone(&published)).is_none() {
-            // Drop the sales that no product uses any longer.
-            self.sales.retain(|_, sale| Arc::strong_count(sale) > 1);
-        }
+        self.sales.insert(sale.id, Arc::clone(&published));
         published
     }
 }

@@ -14,6 +14,7 @@ use sluice_protocol::sale::{SaleName, SaleSettings};
 use sluice_protocol::ticket::{SECRET_LEN, TicketFault};
 use sluice_protocol::{Answer, RefusedField, ReservationId, Status, UserId};
 
+use super::EntryConditions;
 use super::admissions::{LineAdmission, NO_TICKET_YET};
 use super::line::{LedgerLine, first_out_of_range};
 use super::supply::SaleSupply;
@@ -133,21 +134,20 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Ok(found) => found,
             Err(answer) => return answer,
         };
-        let mut slots = self.ledger.sales.products(sale).values().copied();
-        let Some(slot) = slots.find(|slot| !self.ledger.products.get(*slot).retired) else {
+        let Some(slot) = self.ledger.sales.index(sale).slots().next() else {
             return Answer::closed(at, 0);
         };
         // A join changes no time of the line, and the next step publishes its new length.
-        let protects_buyers = self.ledger.lines.entry.protects_buyers;
+        let EntryConditions { protects_buyers, keeps_places, .. } = self.ledger.lines.entry;
         let line = self.ledger.lines.lines.get_mut(&sale).expect("the sale has a line");
-        let tiers_before = line.state.tiers.len();
-        let is_late = line.state.listed_ms.is_some() && !fault::is_on(Mutant::EarlyListNeverCloses);
-        let Some(index) = line.add_tier(item.tier, if is_late { line.end() } else { 0 }) else {
+        let is_new_tier = line.state.tiers.iter().all(|cursor| cursor.tier != item.tier);
+        if is_new_tier && line.state.tiers.len() == LINE_TIERS_MAX && !keeps_places {
             let high = LINE_TIERS_MAX as u64;
             return Answer::invalid(at, RefusedField::LineTiers, high + 1, 0, high);
-        };
+        }
+        let is_late = line.state.listed_ms.is_some() && !fault::is_on(Mutant::EarlyListNeverCloses);
+        let index = line.add_tier(item.tier, if is_late { line.end() } else { 0 });
         if is_late {
-            let is_new_tier = line.state.tiers.len() > tiers_before;
             if is_new_tier && protects_buyers && !fault::is_on(Mutant::NewTierStartsAtEnd) {
                 line.move_to_front(index);
             }
@@ -174,7 +174,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         let line = &self.ledger.lines.lines[&sale];
         if let Some(answer) = self.ledger.answer_without_applying(line, claim) {
-            return answer;
+            return self.renew_kept_place(sale, claim).err().unwrap_or(answer);
         }
         let ClaimCommand { user, tier, position, .. } = *claim;
         let units = match self.ledger.units_for_user(line, claim) {
@@ -206,22 +206,22 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let line = &self.ledger.lines.lines[&sale];
         let ticket = line.admissions.ticket(user).copied();
         // Like an applicant, a user with two places keeps the one that was presented first.
-        let old = line.wishes.get(user).map(|it| (it.tier, it.position, it.is_overtaken));
-        let old = old.or(ticket.map(|it| (it.tier, it.position, false)));
+        let old = line.wishes.get(user).map(|it| (it.tier, it.position));
+        let old = old.or(ticket.map(|it| (it.tier, it.position)));
         let standing =
             || self.ledger.answer_without_applying(line, &claim).filter(|_| old.is_none());
         if let Some(answer) = wanted.invalid_answer(at, units_min).or_else(standing) {
             return answer;
         }
         let blocked_ms = blocked_poll_ms(&line.settings());
-        if wanted.items().any(|(id, _)| self.ledger.product_in_sale(sale, id).is_none()) {
-            return Answer::wish_blocked(WishObstacle::NotInSale, blocked_ms);
-        }
-        let (tier, position, is_overtaken) = old.unwrap_or((claim.tier, claim.position, false));
-        let seen_ms = line.line_ms();
+        let (tier, position) = old.unwrap_or((claim.tier, claim.position));
+        let (seen_ms, is_overtaken) = (line.line_ms(), position < line.cursor(tier).passed_below);
         let wish = LineWish { user, position, seen_ms, wanted, units_min, tier, is_overtaken };
-        if self.ledger.allowed_units(sale, &wish) < units_min {
-            return Answer::limit_reached(at, 0, 0);
+        if let Some(answer) = self.ledger.refusal_of_wish(sale, &wish, blocked_ms) {
+            if ticket.is_none() && self.ledger.lines.entry.keeps_places {
+                self.ledger.change_line(sale, |it, _| it.keep_place(user, tier, position, seen_ms));
+            }
+            return answer;
         }
         let answer = self.ledger.change_line(sale, |line, ledger| match ticket {
             None => line.put_wish(wish, ledger).map(|()| ledger.applicant_answer(line, &claim)),
@@ -257,6 +257,23 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             self.ledger.change_line(sale, |line, _| line.withdraw(claim.user));
         }
         Answer::done_without_event(self.at, has_changed)
+    }
+
+    /// If the line has passed the place of a plain claim and still keeps it, makes it an open wish.
+    /// An error is the refusal of the claim.
+    fn renew_kept_place(&mut self, sale: u64, claim: &ClaimCommand) -> Result<(), Answer> {
+        let (line, entry) = (&self.ledger.lines.lines[&sale], self.ledger.lines.entry);
+        let Some(&LineWish { tier, position, .. }) = line.wishes.get(claim.user) else {
+            return Ok(());
+        };
+        if !entry.keeps_places || position >= line.cursor(tier).passed_below {
+            return Ok(());
+        }
+        let units = self.ledger.units_for_user(line, &ClaimCommand { tier, ..*claim });
+        let units = units.map_err(|(limit, units)| Answer::limit_reached(self.at, limit, units))?;
+        let wish = LineWish::without_items(claim.user, (tier, position), units, line.line_ms());
+        self.ledger.change_line(sale, |line, ledger| line.put_open_wish(wish, ledger));
+        Ok(())
     }
 
     /// Returns the id of the sale, if the user may claim with this place.
@@ -295,6 +312,15 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 }
 
 impl Ledger {
+    /// The answer to a wish whose user may not have its products.
+    fn refusal_of_wish(&self, sale: u64, wish: &LineWish, blocked_ms: u32) -> Option<Answer> {
+        if wish.wanted.items().any(|(id, _)| self.product_in_sale(sale, id).is_none()) {
+            return Some(Answer::wish_blocked(WishObstacle::NotInSale, blocked_ms));
+        }
+        (self.allowed_units(sale, wish) < wish.units_min)
+            .then(|| Answer::limit_reached(self.position(), 0, 0))
+    }
+
     /// The estimated number of places before that of a claim. It counts like `LineView::front`.
     fn places_ahead(&self, line: &LedgerLine, claim: &ClaimCommand) -> u64 {
         let counted = line.state.tiers.iter().filter(|cursor| {

@@ -63,6 +63,11 @@ impl Ledger {
 
     /// Whether the sum of all products would cover fewer promised units without the taken ones.
     fn would_lack_more(&self, line: &LedgerLine, taken: &TakenUnits) -> bool {
+        let promised = line.state.tiers.iter().map(|it| line.admissions.units_of(it.tier));
+        let needed = promised.chain(taken.values().map(|(_, units)| *units)).sum();
+        if self.has_common_units(line.state.sale, needed) {
+            return false;
+        }
         let mut settings = self.settings_of_sale(line.state.sale);
         let mut supply = self.supply_of(line);
         let is_shut = supply.is_shut;

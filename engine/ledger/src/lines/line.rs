@@ -10,14 +10,13 @@ use rkyv::with::Skip;
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::RefusedField;
 use sluice_protocol::limits::{
-    BEACON_GAP_MS_MIN, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, LINE_TICKETS_MAX, LINE_TIERS_MAX,
-    LINE_WISHES_MAX, QUANTITY_MAX, SALE_NAME_MAX,
+    BEACON_GAP_MS_MIN, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, LINE_TICKETS_MAX, LINE_WISHES_MAX,
+    QUANTITY_MAX, SALE_NAME_MAX,
 };
 use sluice_protocol::line::order::{self, Bytes32, EARLY_END};
 use sluice_protocol::line::{
     FULL_TURNOUT_PPM, LinePhase, LineSettings, LineSettingsRecord, LineView, TierProgress,
 };
-use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::{NOT_SCHEDULED, SaleName};
 use sluice_protocol::ticket::KeySecret;
 
@@ -202,6 +201,11 @@ impl LedgerLine {
         self.wishes.remove(user);
     }
 
+    /// Whether the line has a record of any user.
+    pub(super) fn has_users(&self) -> bool {
+        self.admissions.iter().next().is_some() || self.wishes.with_places().next().is_some()
+    }
+
     pub(super) fn settings(&self) -> LineSettings {
         self.state.settings.into()
     }
@@ -244,12 +248,11 @@ impl LedgerLine {
     }
 
     /// Returns the index of a tier, and adds the tier if it is new. A new tier has no users before
-    /// `first_position`. `None` if the line has too many tiers.
-    pub(super) fn add_tier(&mut self, tier: u8, first_position: u64) -> Option<usize> {
+    /// `first_position`.
+    pub(super) fn add_tier(&mut self, tier: u8, first_position: u64) -> usize {
         let tiers = &mut self.state.tiers;
         let index = match tiers.binary_search_by_key(&tier, |cursor| cursor.tier) {
-            Ok(index) => return Some(index),
-            Err(_) if tiers.len() == LINE_TIERS_MAX => return None,
+            Ok(index) => return index,
             Err(index) => index,
         };
         let cursor = TierCursor {
@@ -260,7 +263,7 @@ impl LedgerLine {
             ..TierCursor::default()
         };
         tiers.insert(index, cursor);
-        Some(index)
+        index
     }
 
     /// A basket calls this for each of its products, and uses one ticket.
@@ -307,8 +310,10 @@ impl LedgerLine {
     }
 
     pub(super) fn to_row(&self) -> LineRow {
+        let mut wishes: Vec<_> = self.wishes.with_places().copied().collect();
+        wishes.sort_by_key(LineWish::rank);
         let extras = LineExtras {
-            wishes: self.wishes.iter().copied().collect(),
+            wishes,
             promises: self.admissions.promises().copied().collect(),
             survey: self.survey.clone(),
         };
@@ -340,7 +345,6 @@ impl LedgerLine {
             && state.wave.widenings <= WIDENINGS_MAX
             && state.paused_ms <= state.stepped_ms
             && state.stepped_ms <= now_ms
-            && state.tiers.len() <= LINE_TIERS_MAX
             && state.tiers.is_sorted_by(|cursor, next| cursor.tier < next.tier)
             && state.tiers.iter().all(is_valid_cursor)
             && admissions.len() <= LINE_TICKETS_MAX
@@ -353,12 +357,14 @@ impl LedgerLine {
 
     fn with_extras(mut self, LineExtras { wishes, promises, survey }: LineExtras) -> Option<Self> {
         let is_valid_wish = |wish: &LineWish| {
-            wish.wanted.invalid_answer(LedgerPosition::default(), wish.units_min).is_none()
+            wish.is_valid()
                 && self.state.is_drawn
                 && self.state.tiers.iter().any(|cursor| cursor.tier == wish.tier)
                 && self.admissions.get(wish.user).is_none()
         };
-        let is_valid = wishes.len() <= LINE_WISHES_MAX
+        let places = wishes.iter().filter(|wish| wish.is_only_place()).count();
+        let is_valid = places <= LINE_WISHES_MAX
+            && wishes.len() - places <= LINE_WISHES_MAX
             && wishes.is_sorted_by_key(LineWish::rank)
             && wishes.iter().all(is_valid_wish)
             && promises.is_sorted_by(|it, next| (it.user, it.product) < (next.user, next.product))
@@ -368,7 +374,7 @@ impl LedgerLine {
         }
         wishes.iter().for_each(|wish| self.wishes.put(*wish));
         promises.into_iter().for_each(|promise| self.admissions.add_promise(promise));
-        (self.wishes.len() == wishes.len()).then_some(Self { survey, ..self })
+        (self.wishes.with_places().count() == wishes.len()).then_some(Self { survey, ..self })
     }
 }
 

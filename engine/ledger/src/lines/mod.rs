@@ -3,7 +3,7 @@
 //! The ledger has no record for a user who waits. A join changes a counter and a Merkle tree, and
 //! an early join also creates an event, which the event files keep. The user keeps a signed place.
 //! The ledger has records only for applicants and valid tickets, and their units never exceed the
-//! stock that their owners may buy. It also keeps a limited number of wishes.
+//! stock that their owners may buy. It also keeps a limited number of wishes and places.
 //!
 //! - `line`: the state of one line, and its public view
 //! - `early_list`: the Merkle tree and the size of the early crowd
@@ -59,6 +59,8 @@ pub(super) struct LineTable {
     deadlines: BTreeSet<(u64, u64)>,
     /// The sales whose lines must be published again. It is not part of an image.
     changed: BTreeSet<u64>,
+    /// The sales whose lines may have a record of a user. It is not part of an image.
+    occupied: BTreeSet<u64>,
     /// The conditions of the entry that is being applied. They are not part of an image.
     entry: EntryConditions,
     products_read: AtomicU64,
@@ -69,6 +71,8 @@ pub(super) struct LineTable {
 struct EntryConditions {
     /// Whether the rules of [`Formats::BUYER_PROTECTION_FROM`] apply.
     protects_buyers: bool,
+    /// Whether those of [`Formats::KEPT_PLACES_FROM`] apply.
+    keeps_places: bool,
     /// Whether the proposer refuses claims and reservations because of its disk.
     is_disk_full: bool,
 }
@@ -87,6 +91,7 @@ impl LineTable {
         let line = self.lines.remove(&sale)?;
         self.steps.remove(&(line.next_step_ms(), sale));
         self.deadlines.remove(&(line.deadline_ms(), sale));
+        self.occupied.remove(&sale);
         self.changed.insert(sale);
         Some(line)
     }
@@ -95,6 +100,9 @@ impl LineTable {
         let sale = line.state.sale;
         self.steps.insert((line.next_step_ms(), sale));
         self.deadlines.insert((line.deadline_ms(), sale));
+        if line.has_users() {
+            self.occupied.insert(sale);
+        }
         self.changed.insert(sale);
         self.lines.insert(sale, line);
     }
@@ -136,8 +144,8 @@ impl LineTable {
 
     /// Deletes the tickets and applications of a user, so that their units go to the next users.
     pub(super) fn withdraw_user(&mut self, user: u64) {
-        for line in self.lines.values_mut() {
-            line.withdraw(user);
+        for sale in &self.occupied {
+            self.lines.get_mut(sale).expect("the sale has a line").withdraw(user);
         }
     }
 
@@ -198,7 +206,8 @@ impl Ledger {
             && (self.is_paused()
                 || matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines)))
             && !fault::is_on(Mutant::LineIgnoresFullDisk);
-        self.lines.entry = EntryConditions { protects_buyers, is_disk_full };
+        let keeps_places = format >= Formats::KEPT_PLACES_FROM;
+        self.lines.entry = EntryConditions { protects_buyers, keeps_places, is_disk_full };
         let due = self.lines.steps.range(..=(self.now_ms, u64::MAX));
         for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
             self.change_line(sale, LedgerLine::step);
@@ -213,7 +222,8 @@ impl Ledger {
             self.change_line(sale, |line, ledger| {
                 // The leader writes a time entry only for a deadline after the ledger time.
                 let earliest_ms = ledger.now_ms.saturating_add(1);
-                line.state.start_ms = ledger.supply_of(line).start_ms.max(earliest_ms);
+                let start_ms = ledger.start_ms(sale, ledger.settings_of_sale(sale));
+                line.state.start_ms = start_ms.max(earliest_ms);
             });
         }
     }

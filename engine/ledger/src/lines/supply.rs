@@ -37,6 +37,8 @@ pub(super) struct SaleSupply {
     pub(super) must_wait: bool,
     /// Whether any product that has not closed has free or held units.
     pub(super) has_stock: bool,
+    /// Whether the sale has products, and all of them have closed or are retired.
+    pub(super) have_products_closed: bool,
     /// One element for each tier of the line, in the same order.
     pub(super) tiers: Vec<TierSupply>,
 }
@@ -104,8 +106,9 @@ impl Ledger {
         let mut supply = SaleSupply {
             entry,
             must_wait: entry.protects_buyers && self.records.len() >= self.settings.records_max,
-            start_ms: settings.opens_ms,
-            is_closed: (1..=now_ms).contains(&settings.closes_ms),
+            start_ms: self.start_ms(sale, settings),
+            have_products_closed: !self.sales.products(sale).is_empty(),
+            is_closed: self.has_sale_closed(settings),
             tiers: vec![TierSupply::default(); line.state.tiers.len()],
             ..SaleSupply::default()
         };
@@ -114,11 +117,7 @@ impl Ledger {
         };
         let mut drawing = Vec::new();
         for product in self.unclosed_products(sale, settings) {
-            for view in product.tiers.views().iter().filter(|_| settings.opens_ms != NOT_SCHEDULED)
-            {
-                let opens_ms = settings.opens_ms.saturating_sub(view.terms.early_ms);
-                supply.start_ms = supply.start_ms.min(opens_ms);
-            }
+            supply.have_products_closed = false;
             supply.must_wait |=
                 self.groups.any_exceeds_lag_limit(ProductId(product.id), self.sequence);
             if !product.draws().is_empty() {
@@ -173,14 +172,51 @@ impl Ledger {
         claim: &ClaimCommand,
     ) -> Result<u32, (u32, u64)> {
         let (sale, settings) = (line.state.sale, self.settings_of_sale(line.state.sale));
-        let surveyed = line.survey().and_then(|survey| {
+        if let Some(survey) = line.survey() {
             let (_, ids) = &survey.tiers[line.tier_index(claim.tier)];
             let best = ids.iter().filter_map(|id| self.unclosed_product(sale, ProductId(*id)));
-            self.most_units(best, settings, claim).ok()
+            let units = self.most_units(best, settings, claim);
+            // Only all products, or the limit of the sale, can justify a refusal.
+            if units.is_ok() || self.lines.entry.keeps_places && self.is_at_limit(sale, claim.user)
+            {
+                return units;
+            }
+        }
+        self.most_units(self.unclosed_products(sale, settings), settings, claim)
+    }
+
+    /// The earliest time at which a sale with these settings opens for any tier.
+    pub(super) fn start_ms(&self, sale: u64, settings: SaleSettings) -> u64 {
+        if settings.opens_ms == NOT_SCHEDULED || self.has_sale_closed(settings) {
+            return settings.opens_ms;
+        }
+        let longest = self.sales.index(sale).early_accesses().find(|(_, slot)| {
+            self.lines.count_reads(1);
+            !self.has_closed(self.products.get(*slot), settings)
         });
-        // Only all products can justify a refusal.
-        let of_all = || self.most_units(self.unclosed_products(sale, settings), settings, claim);
-        surveyed.map_or_else(of_all, Ok)
+        settings.opens_ms.saturating_sub(longest.map_or(0, |(early_ms, _)| early_ms))
+    }
+
+    /// Whether the sale has this many free units that each tier can buy now. It reads only until it
+    /// has found them, and skips the products that draw on others.
+    pub(super) fn has_common_units(&self, sale: u64, mut units: u64) -> bool {
+        let settings = self.settings_of_sale(sale);
+        for slot in self.sales.index(sale).slots() {
+            self.lines.count_reads(1);
+            let product = self.products.get(slot);
+            if product.draws().is_empty() && !self.has_closed(product, settings) {
+                units = units.saturating_sub(self.open_units(product, settings, 0));
+            }
+            if units == 0 {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn is_at_limit(&self, sale: u64, user: u64) -> bool {
+        let limit = u64::from(self.sale_limit(sale));
+        limit != 0 && self.sale_units(sale, user) >= limit
     }
 
     /// The units of a product that a user of this tier could take now.
@@ -226,9 +262,15 @@ impl Ledger {
         sale: u64,
         settings: SaleSettings,
     ) -> impl Iterator<Item = &LedgerProduct> {
-        self.lines.count_reads(self.sales.products(sale).len());
-        let products = self.sales.products(sale).values().map(|slot| self.products.get(*slot));
+        let index = self.sales.index(sale);
+        let len = if self.has_sale_closed(settings) { 0 } else { index.len() };
+        self.lines.count_reads(len);
+        let products = index.slots().take(len).map(|slot| self.products.get(slot));
         products.filter(move |product| !self.has_closed(product, settings))
+    }
+
+    fn has_sale_closed(&self, settings: SaleSettings) -> bool {
+        (1..=self.now_ms).contains(&settings.closes_ms)
     }
 
     pub(super) fn has_closed(&self, product: &LedgerProduct, sale: SaleSettings) -> bool {

@@ -10,7 +10,7 @@
 //!    this applicant. So the order decides, and not the speed of a user's connection. Applicants
 //!    with set-aside units are removed last, because these units are theirs only for some time.
 //! 4. At the end, all applicants get tickets, and the threshold rises beyond the last of them. A
-//!    place below the threshold never gets a ticket again.
+//!    place below the threshold never gets a ticket again, unless the line keeps it (`wishes`).
 //!
 //! With thresholds and waves, the ledger needs no record for each waiting user.
 
@@ -204,6 +204,7 @@ impl LedgerLine {
 
     /// Removes the last admissions, or some of their units, until the rate and the stock allow all
     /// others. It removes tickets only if the stock has shrunk, for example after a write-off.
+    /// Their users keep their places.
     pub(super) fn trim(&mut self, supply: &SaleSupply) {
         while let Some((mut last, excess)) = self.find_excess(supply) {
             if excess < u64::from(last.units) && !self.admissions.is_named(last.user) {
@@ -216,6 +217,9 @@ impl LedgerLine {
                 self.stop_calling_at(last.tier, last.position);
                 // A later user of another tier must not take common units that return in this wave.
                 self.state.wave.common_below = self.state.wave.common_below.min(last.position);
+            }
+            if !last.is_applicant() && supply.entry.keeps_places {
+                self.keep_place(last.user, last.tier, last.position, self.line_ms());
             }
         }
     }
@@ -396,6 +400,7 @@ impl LedgerLine {
             () if supply.is_closed => LinePhase::Closed,
             () if self.state.listed_ms.is_none() => LinePhase::Gathering,
             () if !self.state.is_drawn => LinePhase::AwaitingDraw,
+            () if supply.have_products_closed && supply.entry.keeps_places => LinePhase::Closed,
             () if !supply.has_stock => LinePhase::NoStock,
             () if is_paused => LinePhase::Paused,
             () if has_units => LinePhase::Admitting,

@@ -15,7 +15,7 @@ use crate::fault::{self, Mutant};
 use crate::settings::LINE_REACTION_MS;
 
 /// A line keeps this many equal wishes for each unsold unit, and [`EXTRA_WISHES`] more. That is
-/// enough if one in four of these users pays. More would wait in vain, and fill the log.
+/// enough if one in four of these users pays. Of later users, it keeps only the places.
 const WISHES_PER_UNIT: u64 = 4;
 const EXTRA_WISHES: u64 = 16;
 
@@ -33,10 +33,22 @@ impl LedgerLine {
         if ledger.grantable_units(self, &wish) < wish.units_min {
             return Err(WishObstacle::AllTaken);
         }
-        if !self.state.is_paused && self.line_ms() >= self.state.wave.opens_ms {
-            self.start_wave(ledger.now_ms);
-        }
+        self.start_wave_if_open(ledger.now_ms);
         Ok(())
+    }
+
+    /// Stores the plain claim of a passed user, and starts a wave if the line has units for it.
+    pub(super) fn put_open_wish(&mut self, wish: LineWish, ledger: &Ledger) {
+        self.add_wish(wish, ledger);
+        if self.cursor(wish.tier).spare_units > 0 {
+            self.start_wave_if_open(ledger.now_ms);
+        }
+    }
+
+    /// Keeps the place of a user who wants nothing that the line can promise. `seen_ms` is the line
+    /// time of the last claim.
+    pub(super) fn keep_place(&mut self, user: u64, tier: u8, position: u64, seen_ms: u64) {
+        self.wishes.put(LineWish::without_items(user, (tier, position), 0, seen_ms));
     }
 
     /// Lets a ticket name the first units of a wish, and returns their number. So the answer to a
@@ -60,7 +72,7 @@ impl LedgerLine {
     /// Forgets the users who have been absent for a ticket time.
     pub(super) fn expire_wishes(&mut self) {
         let oldest_ms = self.present_since_ms().saturating_sub(self.settings().ticket_ms.into());
-        let expired = self.wishes.iter().filter(|wish| wish.seen_ms < oldest_ms);
+        let expired = self.wishes.with_places().filter(|wish| wish.seen_ms < oldest_ms);
         for user in expired.map(|wish| wish.user).collect::<Vec<_>>() {
             self.wishes.remove(user);
         }
@@ -113,17 +125,43 @@ impl LedgerLine {
         let bounds = first.flat_map(|(id, _)| ledger.unsold_bounds(self.state.sale, id));
         let unsold = bounds.map(|(_, each, room)| room / each).min().unwrap_or(0);
         match self.wishes.last_of_full_queue(&wish, WISHES_PER_UNIT * unsold + EXTRA_WISHES) {
-            Some(last) if last < wish.rank() => return false,
-            Some((_, user)) => self.wishes.remove(user),
+            Some(last) if last < wish.rank() => {
+                if ledger.lines.entry.keeps_places {
+                    self.drop_wish(&wish, ledger);
+                }
+                return false;
+            }
+            Some((_, user)) => {
+                let last = *self.wishes.get(user).expect("each rank in a queue has its wish");
+                self.drop_wish(&last, ledger);
+            }
             None => {}
         }
+        self.add_wish(wish, ledger);
+        true
+    }
+
+    fn add_wish(&mut self, wish: LineWish, ledger: &Ledger) {
         self.wishes.put(wish);
         if self.wishes.len() > LINE_WISHES_MAX {
             let last = *self.wishes.iter().next_back().expect("the line has wishes");
-            self.wishes.remove(last.user);
+            self.drop_wish(&last, ledger);
             self.stop_calling_at(last.tier, last.position);
         }
-        true
+    }
+
+    /// Ends a wish that the line cannot store. Its user keeps the place.
+    fn drop_wish(&mut self, wish: &LineWish, ledger: &Ledger) {
+        match ledger.lines.entry.keeps_places {
+            true => self.keep_place(wish.user, wish.tier, wish.position, wish.seen_ms),
+            false => self.wishes.remove(wish.user),
+        }
+    }
+
+    fn start_wave_if_open(&mut self, now_ms: u64) {
+        if !self.state.is_paused && self.line_ms() >= self.state.wave.opens_ms {
+            self.start_wave(now_ms);
+        }
     }
 
     fn grant(&mut self, user: LineAdmission, wish: &LineWish, ledger: &Ledger, all: &SaleSupply) {
@@ -131,6 +169,10 @@ impl LedgerLine {
         let spare = own.saturating_add(common);
         if spare == 0 || self.has_too_many_promises() {
             return self.stop_calling_at(wish.tier, wish.position);
+        }
+        if !wish.names_products() {
+            let units = spare.min(wish.units_min.into()) as u32;
+            return self.admissions.put(LineAdmission { units, ..user });
         }
         let units = spare.min(ledger.grantable_units(self, wish).into()) as u32;
         if units >= wish.units_min {

@@ -3,12 +3,21 @@
 //! A wish outlasts the threshold of its tier. So the line can go on to the users who want other
 //! products, and still gives a unit that comes back to the earliest user who waits for it.
 //!
+//! Two kinds of wishes name no products:
+//!
+//! - A *kept place* wants no units. Its user has claimed what the line cannot promise, and may yet
+//!   choose something else. It delays no other user.
+//! - An *open wish* wants units of any product. It is the plain claim of a kept place.
+//!
 //! Deliberately not here: which wishes are kept and granted (`wish_rules`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rkyv::{Archive, Deserialize, Serialize};
+use sluice_protocol::limits::{LINE_WISHES_MAX, QUANTITY_MAX};
 use sluice_protocol::line::WantedUnits;
+use sluice_protocol::response::LedgerPosition;
+use zerocopy::FromZeros;
 
 use crate::wire_bytes::WireBytes;
 
@@ -30,6 +39,32 @@ pub(crate) struct LineWish {
 type QueueKey = (u8, u32, [u8; 96]);
 
 impl LineWish {
+    /// An open wish, or without units a kept place.
+    pub(super) fn without_items(
+        user: u64,
+        (tier, position): (u8, u64),
+        units_min: u32,
+        seen_ms: u64,
+    ) -> Self {
+        let wanted = WantedUnits::new_zeroed();
+        Self { user, position, seen_ms, wanted, units_min, tier, is_overtaken: false }
+    }
+
+    pub(super) fn is_only_place(&self) -> bool {
+        self.units_min == 0
+    }
+
+    pub(super) fn names_products(&self) -> bool {
+        self.wanted.items().next().is_some()
+    }
+
+    pub(super) fn is_valid(&self) -> bool {
+        match self.names_products() {
+            true => self.wanted.invalid_answer(LedgerPosition::default(), self.units_min).is_none(),
+            false => self.units_min <= QUANTITY_MAX,
+        }
+    }
+
     pub(super) fn rank(&self) -> (u64, u64) {
         (self.position, self.user)
     }
@@ -41,7 +76,10 @@ impl LineWish {
 
 #[derive(Default)]
 pub(super) struct LineWishes {
+    /// The wishes that want units.
     by_rank: BTreeMap<(u64, u64), LineWish>,
+    /// The kept places, by their rank.
+    places: BTreeMap<(u64, u64), LineWish>,
     positions: BTreeMap<u64, u64>,
     /// The ranks of equal wishes.
     queues: BTreeMap<QueueKey, BTreeSet<(u64, u64)>>,
@@ -50,17 +88,24 @@ pub(super) struct LineWishes {
 }
 
 impl LineWishes {
-    /// All wishes, in the order of the line.
+    /// The wishes that want units, in the order of the line.
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &LineWish> {
         self.by_rank.values()
     }
 
+    /// The same, followed by the kept places.
+    pub(super) fn with_places(&self) -> impl Iterator<Item = &LineWish> {
+        self.iter().chain(self.places.values())
+    }
+
+    /// The number of wishes that want units.
     pub(super) fn len(&self) -> usize {
         self.by_rank.len()
     }
 
     pub(super) fn get(&self, user: u64) -> Option<&LineWish> {
-        self.by_rank.get(&(*self.positions.get(&user)?, user))
+        let rank = (*self.positions.get(&user)?, user);
+        self.by_rank.get(&rank).or_else(|| self.places.get(&rank))
     }
 
     pub(super) fn owed_units(&self, product: u64) -> u64 {
@@ -74,10 +119,20 @@ impl LineWishes {
         queue.last().copied().filter(|_| is_full)
     }
 
-    /// Adds a wish, or replaces that of the same user.
+    /// Adds a wish, or replaces that of the same user. With too many kept places, the last one
+    /// ends.
     pub(super) fn put(&mut self, wish: LineWish) {
         self.remove(wish.user);
         self.positions.insert(wish.user, wish.position);
+        if wish.is_only_place() {
+            self.places.insert(wish.rank(), wish);
+            if self.places.len() > LINE_WISHES_MAX
+                && let Some(((_, last), _)) = self.places.pop_last()
+            {
+                self.positions.remove(&last);
+            }
+            return;
+        }
         self.by_rank.insert(wish.rank(), wish);
         self.queues.entry(wish.queue_key()).or_default().insert(wish.rank());
         for (product, units) in wish.wanted.items().filter(|_| wish.is_overtaken) {
@@ -87,6 +142,9 @@ impl LineWishes {
 
     pub(super) fn remove(&mut self, user: u64) {
         let Some(position) = self.positions.remove(&user) else { return };
+        if self.places.remove(&(position, user)).is_some() {
+            return;
+        }
         let wish = self.by_rank.remove(&(position, user)).expect("each position has its wish");
         let queue = self.queues.get_mut(&wish.queue_key()).expect("each wish has its queue");
         queue.remove(&wish.rank());

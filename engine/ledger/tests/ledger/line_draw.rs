@@ -2,7 +2,7 @@
 
 use sluice_ledger::command::{CommandBatch, LineCommand, SaleCommand};
 use sluice_protocol::event::EventKind;
-use sluice_protocol::limits::{LINE_ITEMS_MAX, LINE_TIERS_MAX};
+use sluice_protocol::limits::LINE_ITEMS_MAX;
 use sluice_protocol::line::order::{self, Bytes32, EARLY_END};
 use sluice_protocol::line::{
     Beacon, BeaconSource, BeaconValueItem, JoinLineItem, LineAnnouncement, LineChange, LinePhase,
@@ -152,8 +152,6 @@ fn invalid_settings_are_refused() {
     assert_eq!(refused_field(put_value(&mut sale, 1)), Some(RefusedField::BeaconSource));
     let optional = SaleChange { requires_ticket: Some(false), ..SaleChange::default() };
     assert_eq!(refused_field(sale.change_sale(optional)), Some(RefusedField::RequiresTicket));
-    (0..LINE_TIERS_MAX as u8).for_each(|tier| _ = sale.join(1, tier));
-    assert_eq!(refused_field(sale.try_join(1, 200)), Some(RefusedField::LineTiers));
 
     sale.expect_done(CommandBatch::Lines(vec![LineCommand::Remove(sale_name())]));
     assert_eq!(sale.try_join(1, 0).status(), Some(Status::UnknownLine));

@@ -18,7 +18,7 @@ use crate::line_support::{HOLD_MS, SaleWithLine, TICKET_MS, WAVE_MS, sale_name, 
 /// A product outside the sale.
 const POOL: u64 = 99;
 
-type WishedItems<'a> = &'a [(u64, u32)];
+pub(crate) type WishedItems<'a> = &'a [(u64, u32)];
 
 /// A sale with the products 1, 2, … and these stocks.
 fn sale_of(stocks: &[u64]) -> SaleWithLine {
@@ -37,12 +37,17 @@ impl SaleWithLine {
         }
     }
 
-    fn limit_sale(&mut self, limit: u32) {
+    pub(crate) fn limit_sale(&mut self, limit: u32) {
         let command = SaleCommand::SetLimit(SaleLimitItem::new(sale_name(), limit));
         self.expect_done(CommandBatch::Sales(vec![command]));
     }
 
-    fn wish(&mut self, place: &PlaceClaims, items: WishedItems<'_>, units_min: u32) -> Answer {
+    pub(crate) fn wish(
+        &mut self,
+        place: &PlaceClaims,
+        items: WishedItems<'_>,
+        units_min: u32,
+    ) -> Answer {
         let wish = wish_command(self.claim_command(place, units_min), items);
         self.apply(CommandBatch::Wish(vec![wish]))
     }
@@ -178,7 +183,7 @@ fn claims_keep_to_the_limit_of_the_sale_and_bad_wishes_are_refused() {
 }
 
 #[test]
-fn a_line_keeps_neither_hopeless_nor_silent_users() {
+fn a_line_forgets_silent_users() {
     let mut sale = sale_of(&[1, 9]);
     let places = sale.start_with_crowd(22);
     let mut wishes = [FIRST; 22];
@@ -186,7 +191,7 @@ fn a_line_keeps_neither_hopeless_nor_silent_users() {
     places[..21].iter().rev().for_each(|place| _ = sale.wish(place, FIRST.0, 1));
     assert_eq!(sale.wish(&places[20], FIRST.0, 1).wish_obstacle(), Some(WishObstacle::Outnumbered));
     assert_eq!(sale.wave_of(&places, &wishes).iter().sum::<u64>(), 2);
-    assert_eq!(sale.wish(&places[20], FIRST.0, 1).status(), Some(Status::PlacePassed));
+    assert_eq!(sale.wish(&places[20], FIRST.0, 1).wish_obstacle(), Some(WishObstacle::AllTaken));
     sale.wait(10_000);
     assert_eq!(sale.wave_of(&places[19..], &[FIRST]), [1]);
     sale.wait(TICKET_MS);

@@ -144,10 +144,11 @@ impl LineTickets {
                         state.places.insert((tier, position));
                         state.has_applied = true;
                     }
-                } else if !(self.wave.contains_key(&user)
-                    || self.is_wave_disturbed
-                    || state.has_wished)
-                {
+                } else if state.has_wished || state.has_applied {
+                    // The line keeps the place after a wish, and after it has withdrawn a ticket.
+                    state.places.insert((tier, position));
+                    state.has_applied = true;
+                } else if !(self.wave.contains_key(&user) || self.is_wave_disturbed) {
                     return Err(format!("{claim:?} waits again, although it was passed"));
                 }
                 Ok(())
@@ -162,6 +163,7 @@ impl LineTickets {
         answer: &Answer,
         line: &LineEntry<'_>,
     ) -> Result<(), String> {
+        self.users.entry(claim.user).or_default().has_wished = true;
         // These answers are about the items, and leave a ticket as it is.
         let is_other = matches!(
             answer.wish_obstacle(),
@@ -170,7 +172,6 @@ impl LineTickets {
         if answer.status() == Some(if is_other { Status::Queueing } else { Status::LimitReached }) {
             return Ok(());
         }
-        self.users.entry(claim.user).or_default().has_wished = true;
         if answer.status() != Some(Status::Queueing) || self.certain.contains_key(&claim.user) {
             return self.check_claim(claim, answer, line);
         }

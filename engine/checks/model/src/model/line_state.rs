@@ -9,9 +9,12 @@ use std::hash::{Hash, Hasher};
 
 use sha2::{Digest, Sha256};
 use siphasher::sip::SipHasher13;
-use sluice_ledger::command::WishCommand;
+use sluice_ledger::command::{ClaimCommand, WishCommand};
+use sluice_protocol::limits::LINE_WISHES_MAX;
 use sluice_protocol::line::order::Bytes32;
-use sluice_protocol::line::{LinePhase, LineSettings, LineView, PutLineItem, TierProgress};
+use sluice_protocol::line::{
+    LinePhase, LineSettings, LineView, PutLineItem, TierProgress, WantedUnits,
+};
 use sluice_protocol::sale::NOT_SCHEDULED;
 
 use super::line_stock::LineStock;
@@ -63,6 +66,13 @@ impl ModelWish {
     pub(super) fn rank(&self) -> (u64, u64) {
         (self.command.claim.position, self.user())
     }
+
+    /// A wish for these units of any product. Without units, it only keeps the place.
+    pub(super) fn without_items(claim: ClaimCommand, quantity: u32, seen_ms: u64) -> Self {
+        let wanted = WantedUnits::new(&[]).expect("no items are not too many");
+        let command = WishCommand { claim: ClaimCommand { quantity, ..claim }, wanted };
+        Self { command, seen_ms, is_overtaken: false }
+    }
 }
 
 /// One line. Call [`Self::step`] when [`Self::is_step_due`] says so, before the commands of an
@@ -75,6 +85,8 @@ pub(super) struct ModelLine {
     /// What the promises that have come from wishes take, by user.
     pub(super) named: BTreeMap<u64, UnitsByProduct>,
     pub(super) wishes: Vec<ModelWish>,
+    /// The users who keep their places, and want no units.
+    kept: Vec<ModelWish>,
     /// The stock at the last step.
     pub(super) last_stock: LineStock,
     pub(super) wave: ModelWave,
@@ -123,6 +135,7 @@ impl ModelLine {
             promises: Vec::new(),
             named: BTreeMap::new(),
             wishes: Vec::new(),
+            kept: Vec::new(),
             last_stock: LineStock::default(),
             wave: ModelWave::default(),
             stepped_ms: now_ms,
@@ -157,12 +170,25 @@ impl ModelLine {
     }
 
     pub(super) fn wish(&self, user: u64) -> Option<&ModelWish> {
-        self.wishes.iter().find(|wish| wish.user() == user)
+        self.wishes.iter().chain(&self.kept).find(|wish| wish.user() == user)
     }
 
     pub(super) fn withdraw(&mut self, user: u64) {
-        self.wishes.retain(|wish| wish.user() != user);
+        self.end_wish(user);
         self.end_promise(user);
+    }
+
+    pub(super) fn end_wish(&mut self, user: u64) {
+        self.wishes.retain(|wish| wish.user() != user);
+        self.kept.retain(|wish| wish.user() != user);
+    }
+
+    /// Replaces the wish of a user, who was last seen at this time, with the bare place.
+    pub(super) fn keep_place(&mut self, claim: ClaimCommand, seen_ms: u64) {
+        self.end_wish(claim.user);
+        self.kept.push(ModelWish::without_items(claim, 0, seen_ms));
+        self.kept.sort_by_key(ModelWish::rank);
+        self.kept.truncate(LINE_WISHES_MAX);
     }
 
     pub(super) fn end_promise(&mut self, user: u64) {
@@ -222,8 +248,9 @@ impl ModelLine {
         self.promises.retain(|promise| promise.latest_ms.is_none_or(|ms| now_ms <= ms));
         self.named.retain(|user, _| self.promises.iter().any(|promise| promise.user == *user));
         let LineSettings { wave_ms, ticket_ms, .. } = self.public.settings;
-        self.wishes
-            .retain(|it| now_ms <= it.seen_ms + REACTION_MS + u64::from(wave_ms + ticket_ms));
+        for wishes in [&mut self.wishes, &mut self.kept] {
+            wishes.retain(|it| now_ms <= it.seen_ms + REACTION_MS + u64::from(wave_ms + ticket_ms));
+        }
         if !stock.is_shut {
             self.keep_within_limits(stock);
         }
@@ -263,7 +290,7 @@ impl ModelLine {
         let moved = |end_ms: u64, left_ms: Option<u64>| {
             (end_ms + lost_ms).max(left_ms.map_or(0, |left_ms| now_ms + left_ms))
         };
-        self.wishes.iter_mut().for_each(|wish| wish.seen_ms += lost_ms);
+        self.wishes.iter_mut().chain(&mut self.kept).for_each(|wish| wish.seen_ms += lost_ms);
         self.wave.opens_ms += lost_ms;
         self.wave.widens_ms += lost_ms;
         self.wave.ends_ms = self.wave.ends_ms.map(|ms| moved(ms, wave_left_ms));
@@ -301,6 +328,7 @@ impl ModelLine {
             (stock.is_closed, LinePhase::Closed),
             (self.public.root.is_none(), LinePhase::Gathering),
             (!self.is_drawn(), LinePhase::AwaitingDraw),
+            (stock.have_products_closed, LinePhase::Closed),
             (!stock.has_units, LinePhase::NoStock),
             (self.is_paused, LinePhase::Paused),
             (is_all_taken, LinePhase::AllTaken),

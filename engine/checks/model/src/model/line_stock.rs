@@ -21,6 +21,8 @@ const SHORTLIST_LEN: usize = 16;
 pub(super) struct LineStock {
     /// Whether the entry has a format with the rules that protect buyers.
     pub(super) protects_buyers: bool,
+    /// Whether it has one in which a line keeps the place of each user who claims.
+    pub(super) keeps_places: bool,
     /// Whether the proposer of the entry has refused claims and reservations.
     pub(super) is_disk_full: bool,
     /// The earliest opening of any tier.
@@ -32,6 +34,8 @@ pub(super) struct LineStock {
     pub(super) delays_buyers: bool,
     /// Whether any unit is free or held.
     pub(super) has_units: bool,
+    /// Whether the line shows that each product of the sale has closed.
+    pub(super) have_products_closed: bool,
     /// The free units that are set aside for each tier of the line.
     pub(super) set_aside: BTreeMap<u8, u64>,
     /// The other free units that each tier may buy.
@@ -69,6 +73,10 @@ impl LineStock {
 }
 
 impl ModelApplier<'_> {
+    pub(super) fn keeps_places(&self) -> bool {
+        self.format > 2
+    }
+
     /// The stock of a line in this sale.
     pub(super) fn line_stock(&self, line: &ModelLine, sale: &ModelSale) -> LineStock {
         let (now_ms, opens_ms) = (self.at.time_ms, sale.settings.opens_ms);
@@ -91,6 +99,7 @@ impl ModelApplier<'_> {
         };
         let mut stock = LineStock {
             protects_buyers: self.protects_buyers(),
+            keeps_places: self.keeps_places(),
             is_disk_full: self.changed.pauses_lines,
             start_ms: opening_ms(None),
             is_closed,
@@ -99,6 +108,9 @@ impl ModelApplier<'_> {
                 || line.promises.iter().any(|promise| is_postponed(promise.tier)),
             delays_buyers: is_full || products.iter().any(|id| self.has_to_wait(*id)),
             has_units: products.iter().any(has_units),
+            have_products_closed: self.keeps_places()
+                && products.is_empty()
+                && !sale.products.is_empty(),
             ..LineStock::default()
         };
         for tier in line.public.tiers.iter().map(|progress| progress.tier) {

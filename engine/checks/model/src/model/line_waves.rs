@@ -4,6 +4,7 @@
 //! the answers depend on them. Whether the result is fair to buyers is decided by the checkers
 //! `lines` and `honest buyers`.
 
+use sluice_ledger::command::ClaimCommand;
 use sluice_protocol::limits::LINE_TICKETS_MAX;
 use sluice_protocol::line::order::{EARLY_END, places_between, position_after};
 use sluice_protocol::line::{LineSettings, TierProgress};
@@ -99,6 +100,11 @@ impl ModelLine {
             } else if loser.latest_ms.is_none() {
                 self.call_only_below(loser.tier, loser.position);
                 self.wave.common_below = self.wave.common_below.min(loser.position);
+            } else if stock.keeps_places {
+                let (ModelPromise { user, tier, position, .. }, name) = (loser, self.public.name);
+                let line_id = self.public.id;
+                let claim = ClaimCommand { name, line_id, user, position, quantity: 0, tier };
+                self.keep_place(claim, self.stepped_ms);
             }
         }
     }
@@ -168,7 +174,7 @@ impl ModelLine {
     pub(super) fn issue_wished_tickets(&mut self, stock: &LineStock, now_ms: u64) {
         let has_capacity = (self.applicants().count() as u64) < self.capacity();
         self.issue_tickets(now_ms);
-        self.wishes.retain(|wish| !self.named.contains_key(&wish.user()));
+        self.wishes.retain(|wish| self.promises.iter().all(|it| it.user != wish.user()));
         for tier in stock.common.keys() {
             if has_capacity && stock.spare(self, *tier) != (0, 0) {
                 let divisor = if self.wishes.is_empty() { 8 } else { 64 };

@@ -52,13 +52,9 @@ impl ModelApplier<'_> {
         let (unsold, _) = self.first_units(sale, (wanted, 0), u64::MAX, is_unsold);
         let is_listed = self.make_room(line, sale, &wish);
         if is_listed {
-            line.wishes.retain(|other| other.user() != claim.user);
-            line.wishes.push(wish);
-            line.wishes.sort_by_key(ModelWish::rank);
-            if let Some(last) = line.wishes.get(LINE_WISHES_MAX).map(|it| it.command.claim) {
-                line.wishes.pop();
-                line.call_only_below(last.tier, last.position);
-            }
+            self.add_wish(line, wish);
+        } else if self.keeps_places() {
+            line.keep_place(claim, wish.seen_ms);
         }
         let (needed, free) = (claim.quantity.into(), self.grant(line, sale, &wish, u64::MAX).0);
         let obstacles = [
@@ -67,6 +63,17 @@ impl ModelApplier<'_> {
             (free < needed, WishObstacle::AllTaken),
         ];
         obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle))
+    }
+
+    /// Puts a wish in the place of the user's last one. If there are too many, the last one ends.
+    pub(super) fn add_wish(&self, line: &mut ModelLine, wish: ModelWish) {
+        line.end_wish(wish.user());
+        line.wishes.push(wish);
+        line.wishes.sort_by_key(ModelWish::rank);
+        if let Some(last) = line.wishes.get(LINE_WISHES_MAX).copied() {
+            self.displace(line, last);
+            line.call_only_below(last.command.claim.tier, last.command.claim.position);
+        }
     }
 
     /// Goes through the applicants and the wishes of a wave that ends, in the order of the line.
@@ -90,11 +97,15 @@ impl ModelApplier<'_> {
                     line.call_only_below(promise.tier, promise.position);
                 }
                 let (units, taken) = self.grant(line, sale, &wish, own + common);
-                if units < wish.command.claim.quantity.into() {
+                let wanted = u64::from(wish.command.claim.quantity);
+                if units >= wanted {
+                    promise.units = units;
+                    line.named.insert(promise.user, taken);
+                } else if wish.command.wanted.items().next().is_none() && own + common > 0 {
+                    promise.units = wanted.min(own + common);
+                } else {
                     continue;
                 }
-                promise.units = units;
-                line.named.insert(promise.user, taken);
             }
             line.promises.push(promise);
             line.keep_within_limits(stock);
@@ -152,8 +163,17 @@ impl ModelApplier<'_> {
             return true;
         }
         let last = equal.into_iter().fold(wish.rank(), Ord::max);
-        line.wishes.retain(|other| other.rank() != last || last == wish.rank());
+        if let Some(other) = line.wish(last.1).copied().filter(|_| last != wish.rank()) {
+            self.displace(line, other);
+        }
         last != wish.rank()
+    }
+
+    fn displace(&self, line: &mut ModelLine, wish: ModelWish) {
+        line.end_wish(wish.user());
+        if self.keeps_places() {
+            line.keep_place(wish.command.claim, wish.seen_ms);
+        }
     }
 
     /// The units that the line can promise to a wish, up to `most`, and what they take.

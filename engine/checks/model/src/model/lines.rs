@@ -184,7 +184,10 @@ impl ModelApplier<'_> {
         let product = product.ok_or(Answer::closed(at, 0))?;
         let (id, is_late) = (line.public.id, line.public.root.is_some());
         if line.public.tier(tier).is_none() {
-            self.check_count(RefusedField::LineTiers, line.public.tiers.len() + 1, LINE_TIERS_MAX)?;
+            if !self.keeps_places() {
+                let tiers = line.public.tiers.len() + 1;
+                self.check_count(RefusedField::LineTiers, tiers, LINE_TIERS_MAX)?;
+            }
             let protects_buyers = self.protects_buyers();
             self.line_mut(name).add_tier(tier, protects_buyers);
         }
@@ -205,21 +208,46 @@ impl ModelApplier<'_> {
         self.check_place_of(line, claim)?;
         self.check_range(RefusedField::Quantity, quantity.into(), 1..=QUANTITY_MAX.into())?;
         if may_apply(line, claim) {
-            let claimable = |ids| self.claimable_units((sale, ids), (user, tier), quantity.into());
-            let all = self.unclosed_products(sale);
-            let (mut stock, mut units) = (self.stock_of(name), claimable(&all));
-            if line.last_stock.shortlists.len() == line.public.tiers.len() {
-                units = claimable(&line.last_stock.shortlists[&tier]).or(units);
-                stock = line.last_stock.clone();
-            }
-            let (units, now_ms) = (units?, self.at.time_ms);
+            let (units, now_ms) = (self.units_of_claim(sale, line, claim)?, self.at.time_ms);
+            let stock =
+                if has_shortlists(line) { line.last_stock.clone() } else { self.stock_of(name) };
             self.line_mut(name).withdraw(user);
             if !stock.is_shut {
                 let applicant = ModelPromise { user, tier, position, units, latest_ms: None };
                 self.line_mut(name).add_applicant(applicant, &stock, now_ms);
             }
+        } else if let Some(kept) = line.wish(user).map(|wish| wish.command.claim)
+            && self.keeps_places()
+            && is_passed(line, &kept)
+        {
+            let units = self.units_of_claim(sale, line, &ClaimCommand { quantity, ..kept })?;
+            let mut line = line.clone();
+            let wish = ModelWish::without_items(kept, units as u32, line.stepped_ms);
+            self.add_wish(&mut line, wish);
+            if line.progress_mut(kept.tier).spare_units > 0 && may_begin_wave(&line) {
+                line.begin_wave(self.at.time_ms);
+            }
+            *self.line_mut(name) = line;
         }
         Ok(self.standing(&self.state.lines[&name], claim, false))
+    }
+
+    /// The units that a plain claim asks for. In a large sale, the best products decide first.
+    fn units_of_claim(
+        &self,
+        sale: &ModelSale,
+        line: &ModelLine,
+        &ClaimCommand { user, tier, quantity, .. }: &ClaimCommand,
+    ) -> Result<u64, Answer> {
+        let claimable = |ids| self.claimable_units((sale, ids), (user, tier), quantity.into());
+        let all = self.unclosed_products(sale);
+        if !has_shortlists(line) {
+            return claimable(&all);
+        }
+        let of_best = claimable(&line.last_stock.shortlists[&tier]);
+        let is_at_limit =
+            (1..=self.shop().sale_units(sale, user)).contains(&sale.per_user_limit.into());
+        if is_at_limit && self.keeps_places() { of_best } else { of_best.or(claimable(&all)) }
     }
 
     fn wish(&mut self, mut command: WishCommand) -> Result<Answer, Answer> {
@@ -243,11 +271,18 @@ impl ModelApplier<'_> {
             None => return Ok(self.standing(line, &claim, false)),
         }
         let poll_ms = (line.public.settings.wave_ms / 4).min(5000);
-        if !wanted.items().all(|(product, _)| sale.products.contains(&product.0)) {
-            return Ok(Answer::wish_blocked(WishObstacle::NotInSale, poll_ms));
-        }
-        if self.units_within_limits(sale, &command) < claim.quantity.into() {
-            return Err(Answer::limit_reached(self.at, 0, 0));
+        let refusal = if !wanted.items().all(|(product, _)| sale.products.contains(&product.0)) {
+            Some(Answer::wish_blocked(WishObstacle::NotInSale, poll_ms))
+        } else {
+            let is_too_much = self.units_within_limits(sale, &command) < claim.quantity.into();
+            is_too_much.then(|| Answer::limit_reached(self.at, 0, 0))
+        };
+        if let Some(refusal) = refusal {
+            if ticket.is_none() && self.keeps_places() {
+                let seen_ms = line.stepped_ms;
+                self.line_mut(claim.name).keep_place(command.claim, seen_ms);
+            }
+            return Err(refusal);
         }
         if let Some(&ModelPromise { tier, units, latest_ms: Some(latest_ms), .. }) = ticket {
             let (units, taken) = self.exchanged_units(sale, &command, units);
@@ -257,10 +292,10 @@ impl ModelApplier<'_> {
             self.line_mut(claim.name).named.insert(claim.user, taken);
             return Ok(Answer::admitted(self.at, claim.line_id, tier, units as u32, latest_ms));
         }
-        let (is_overtaken, mut line) = (earlier.is_some_and(|it| it.is_overtaken), line.clone());
+        let (is_overtaken, mut line) = (is_passed(line, &command.claim), line.clone());
         let wish = ModelWish { command, seen_ms: line.stepped_ms, is_overtaken };
         let obstacle = self.list_wish(&mut line, sale, wish);
-        if obstacle.is_none() && !line.is_paused && line.wave.opens_ms <= line.stepped_ms {
+        if obstacle.is_none() && may_begin_wave(&line) {
             line.begin_wave(self.at.time_ms);
         }
         let standing = self.standing(&line, &claim, true);
@@ -405,4 +440,17 @@ pub fn is_line_refusal(answer: &Answer) -> bool {
 fn may_apply(line: &ModelLine, claim: &ClaimCommand) -> bool {
     let called = line.public.tier(claim.tier).map_or(0..0, |it| it.passed_below..it.called_below);
     line.is_drawn() && called.contains(&claim.position) && line.promise(claim.user).is_none()
+}
+
+fn is_passed(line: &ModelLine, claim: &ClaimCommand) -> bool {
+    line.public.tier(claim.tier).is_some_and(|it| claim.position < it.passed_below)
+}
+
+fn may_begin_wave(line: &ModelLine) -> bool {
+    !line.is_paused && line.wave.opens_ms <= line.stepped_ms
+}
+
+/// Whether the last step has listed the best products for each tier.
+fn has_shortlists(line: &ModelLine) -> bool {
+    line.last_stock.shortlists.len() == line.public.tiers.len()
 }
