@@ -224,7 +224,8 @@ function contents(items) {
 function unavailable({ state, unavailable: skus }) {
   const sentences = skus.map((sku) => {
     const size = sale.sizes.find((shoe) => shoe.sku === sku)?.size;
-    return size ? `Size ${size} is not available.` : "We do not have enough socks.";
+    if (size) return `Size ${size} is not available.`;
+    return `We ${sale.socks.stock === "closed" ? "no longer sell" : "do not have enough"} socks.`;
   });
   const advice = { held: "You keep your cart.", admitted: "It is still your turn." }[state];
   return [...sentences, advice].join(" ");
@@ -245,17 +246,24 @@ function range(least, most) {
 
 const opening = () => sale.opens_ms > now() && { "The sale opens in": countdown(sale.opens_ms) };
 
-const STOCK = { plenty: "In stock", few: "Few left", held: "All reserved", gone: "Sold out" };
+const STOCK = {
+  plenty: "In stock", few: "Few left", held: "All reserved", gone: "Sold out",
+  closed: "Closed", not_open: "Not open yet",
+};
 const NO_HURRY = "There is no hurry. The order of the line is drawn at random when the sale opens.";
 const KEEP_OPEN = "Keep this page open and visible, or you may miss your turn.";
 const PHASES = {
   paused: "The line is paused. All buyers keep their places.",
   all_taken: "All remaining pairs are reserved. Some may come back.",
+  not_open: "The remaining pairs are not on sale yet.",
 };
+const phaseNote = () => PHASES[sale.stock === "not_open" ? "not_open" : sale.phase];
 const SHORTAGES = {
   all_held: "Other buyers have reserved your size. Wait for a pair to come back, or take another.",
-  outnumbered: "Too many buyers before you wait for your size. Choose another, or lose your turn.",
-  sold_out: "Your size is sold out. Choose another before your turn passes.",
+  outnumbered: "Too many buyers before you wait for your size. Another may be easier to get.",
+  sold_out: "Your size is sold out. You keep your place, and can choose another.",
+  closed: "We no longer sell your size. You keep your place, and can choose another.",
+  not_open: "Your size is not on sale yet. Wait for it, or take another.",
 };
 const REFUSALS = {
   sold_out: ["Sold out", "All pairs are sold. The line continues only if we get more."],
@@ -286,7 +294,7 @@ function welcome() {
   }
   const title = buyer.name ? `Hello, ${buyer.name}` : "Get your place in the line";
   const text = sale.phase === "gathering" ? NO_HURRY : "New buyers join at the end of the line.";
-  return { ...view, title, text, note: PHASES[sale.phase] };
+  return { ...view, title, text, note: phaseNote() };
 }
 
 function waiting({ position, called, ahead, ahead_max, wait_ms_min, wait_ms_max, shortage }) {
@@ -303,7 +311,7 @@ function waiting({ position, called, ahead, ahead_max, wait_ms_min, wait_ms_max,
   if (shortage) return { ...inLine, note: SHORTAGES[shortage] };
   const others = `about ${number(ahead ?? ahead_max)}`;
   const figures = { ...opening(), "Ahead of you": ahead_max ? others : "nobody" };
-  const stopped = PHASES[sale.phase];
+  const stopped = phaseNote();
   if (wait_ms_max != null && !stopped) figures["Your call in"] = range(wait_ms_min, wait_ms_max);
   const risk = wait_ms_max == null && "Other buyers may take all pairs, so you may get nothing.";
   const progress = called

@@ -93,7 +93,9 @@ pub(super) async fn buy(
                 visitor.log().has_left = true;
                 return Ok(());
             }
-            ("waiting", _) if last.answer["shortage"] == "sold_out" => {
+            ("waiting", _)
+                if matches!(last.answer["shortage"].as_str(), Some("sold_out" | "closed")) =>
+            {
                 sleep(PAUSE).await;
                 size += 1;
                 choose(size).await

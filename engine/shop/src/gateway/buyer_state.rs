@@ -96,9 +96,12 @@ pub(super) struct CartItem {
 pub(super) enum SizeShortage {
     /// Other buyers hold its pairs, and some may return.
     AllHeld,
-    /// Too many earlier buyers wait for it, so the line will pass this place.
+    /// Too many earlier buyers wait for it.
     Outnumbered,
     SoldOut,
+    /// It has pairs, but the shop no longer sells them.
+    Closed,
+    NotOpen,
 }
 
 /// The place of a waiting buyer. [`WaitEstimate`] describes the estimates.

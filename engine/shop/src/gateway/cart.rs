@@ -65,7 +65,7 @@ pub(super) async fn order(
     let (BuyerState::Admitted { ticket, .. }, Some(place)) = (&state, buyer.place) else {
         return Ok(reply(buyer, state));
     };
-    let (mut unavailable, mut is_sold_out) = (Vec::new(), true);
+    let (mut unavailable, mut refusal) = (Vec::new(), BuyerRefusal::SoldOut);
     for shoe in shoes {
         let basket = gateway.basket(&buyer, shoe, form.socks)?.with_ticket(*ticket);
         let result = gateway.reserve(&place, basket).await?;
@@ -79,14 +79,10 @@ pub(super) async fn order(
             break;
         }
         unavailable.extend(lacking);
-        is_sold_out &= matches!(
-            result.outcome,
-            ReserveOutcome::Insufficient { held: 0, .. } | ReserveOutcome::SoldOut { .. }
-        );
+        refusal = most_hopeful(refusal, result.outcome);
     }
     // The ticket is still valid, so the buyer can choose another cart.
     let has_choice = gateway.catalogue.shoes().any(|shoe| !unavailable.contains(&shoe.sku));
-    let refusal = if is_sold_out { BuyerRefusal::SoldOut } else { BuyerRefusal::AllHeld };
     let mut reply = reply(buyer, if has_choice { state } else { refusal.into() });
     reply.unavailable = unavailable;
     Ok(reply)
@@ -237,13 +233,28 @@ impl ShopGateway {
     }
 }
 
-/// The items of a basket whose units are sold, held, or promised to other buyers in the line.
+/// Why a buyer gets no pair, after one more size has been refused with this outcome.
+fn most_hopeful(earlier: BuyerRefusal, outcome: ReserveOutcome) -> BuyerRefusal {
+    let is_sold_out = matches!(
+        outcome,
+        ReserveOutcome::Insufficient { held: 0, .. } | ReserveOutcome::SoldOut { .. }
+    );
+    if is_sold_out || matches!(earlier, BuyerRefusal::AllHeld) {
+        return earlier;
+    }
+    let has_closed = matches!(outcome, ReserveOutcome::Closed { .. });
+    if has_closed { BuyerRefusal::Closed } else { BuyerRefusal::AllHeld }
+}
+
+/// The items of a basket that have closed, or whose units are sold, held, or promised to other
+/// buyers in the line.
 fn lacking_skus(result: &Itemised<ReserveOutcome>) -> Vec<String> {
     let lacking = result.failed_items.iter().filter(|item| {
         matches!(
             item.outcome,
             ReserveOutcome::Insufficient { .. }
                 | ReserveOutcome::SoldOut { .. }
+                | ReserveOutcome::Closed { .. }
                 | ReserveOutcome::BadTicket { fault: TicketFault::TooManyUnits, .. }
         )
     });

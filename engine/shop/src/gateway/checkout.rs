@@ -13,6 +13,7 @@ use sluice_client::{
     ClaimOutcome, JoinLineOutcome, LeaveLineOutcome, Line, LinePhase, Place, Wish, WishObstacle,
 };
 
+use super::availability::Availability;
 use super::buyer_state::{BuyerRefusal, BuyerState, BuyerWait, SizeShortage};
 use super::error::{ApiError, JsonBody};
 use super::funnel::GatewayStage;
@@ -101,7 +102,8 @@ pub(super) async fn join(
         JoinLineOutcome::Joined { place, .. } => {
             gateway.funnel.count(GatewayStage::Joined);
             let cookie = set_cookie("place", &place.to_string(), source);
-            return Ok((Some(cookie), reply(buyer, waiting(&line, &place, 0, None))));
+            let state = gateway.waiting(&line, &place, 0, None);
+            return Ok((Some(cookie), reply(buyer, state)));
         }
         JoinLineOutcome::Banned { .. } => BuyerRefusal::Banned,
         JoinLineOutcome::Closed { .. } => BuyerRefusal::Closed,
@@ -190,9 +192,8 @@ impl ShopGateway {
         };
         // Most buyers end here, and cost Sluice nothing.
         if !estimate.should_claim {
-            let is_gone = buyer.shoe.as_ref().is_some_and(|shoe| self.stock_of(shoe) == "gone");
-            let shortage = is_gone.then_some(SizeShortage::SoldOut);
-            return Ok(waiting(&line, &place, ESTIMATE_INTERVAL_MS, shortage));
+            let shortage = self.shortage_of(buyer, None);
+            return Ok(self.waiting(&line, &place, ESTIMATE_INTERVAL_MS, shortage));
         }
         if let (_, Some(order)) = self.order_of_place(&line, &place).await? {
             return self.newest_order(&order).await;
@@ -203,11 +204,11 @@ impl ShopGateway {
                 return Ok(BuyerState::Admitted { until_ms: ticket.claims().latest_ms, ticket });
             }
             ClaimOutcome::Queueing { retry_after, .. } => {
-                return Ok(waiting(&line, &place, retry_after.as_millis() as u64, None));
+                return Ok(self.waiting(&line, &place, retry_after.as_millis() as u64, None));
             }
             ClaimOutcome::Blocked { obstacle, retry_after, .. } => {
-                let shortage = Some(shortage_of(obstacle));
-                return Ok(waiting(&line, &place, retry_after.as_millis() as u64, shortage));
+                let shortage = self.shortage_of(buyer, Some(obstacle));
+                return Ok(self.waiting(&line, &place, retry_after.as_millis() as u64, shortage));
             }
             ClaimOutcome::PlacePassed { .. } => BuyerState::Passed,
             ClaimOutcome::BadPlace { .. } => BuyerState::New,
@@ -242,30 +243,40 @@ impl ShopGateway {
         }
         Ok(self.engine.claim_ticket(SALE, &buyer.user, place, 1).await?)
     }
-}
 
-fn shortage_of(obstacle: WishObstacle) -> SizeShortage {
-    match obstacle {
-        WishObstacle::AllTaken => SizeShortage::AllHeld,
-        WishObstacle::Outnumbered => SizeShortage::Outnumbered,
-        _ => SizeShortage::SoldOut,
-    }
-}
-
-/// The state of a buyer who has a place and no ticket.
-fn waiting(
-    line: &Line,
-    place: &Place,
-    retry_after_ms: u64,
-    shortage: Option<SizeShortage>,
-) -> BuyerState {
-    match line.state.phase {
-        LinePhase::NoStock => BuyerRefusal::SoldOut.into(),
-        LinePhase::Closed => BuyerRefusal::Closed.into(),
-        _ => {
-            let position = line.state.draw().map(|draw| place.claims().position(&draw));
-            let estimate = line.estimate(place).unwrap_or_default();
-            BuyerState::Waiting(BuyerWait::new(position, estimate, retry_after_ms, shortage))
+    /// Why the buyer may wait in vain. `obstacle` is what the line has said about the size.
+    fn shortage_of(
+        &self,
+        buyer: &ShopBuyer,
+        obstacle: Option<WishObstacle>,
+    ) -> Option<SizeShortage> {
+        match (self.availability_of(buyer.shoe.as_ref()?), obstacle) {
+            (Some(Availability::NotOpen), _) => Some(SizeShortage::NotOpen),
+            (_, Some(WishObstacle::AllTaken)) => Some(SizeShortage::AllHeld),
+            (_, Some(WishObstacle::Outnumbered)) => Some(SizeShortage::Outnumbered),
+            (Some(Availability::SoldOut), _) => Some(SizeShortage::SoldOut),
+            (Some(Availability::Closed), _) => Some(SizeShortage::Closed),
+            (Some(Availability::OnSale) | None, _) => None,
         }
+    }
+
+    /// The state of a buyer who has a place and no ticket.
+    fn waiting(
+        &self,
+        line: &Line,
+        place: &Place,
+        retry_after_ms: u64,
+        shortage: Option<SizeShortage>,
+    ) -> BuyerState {
+        let shortage = match (self.phase_of(line), shortage) {
+            (LinePhase::NoStock, _) => return BuyerRefusal::SoldOut.into(),
+            (LinePhase::Closed, _) => return BuyerRefusal::Closed.into(),
+            // A postponed sale promises no pair, although no buyer holds one.
+            (LinePhase::Paused, Some(SizeShortage::AllHeld)) => None,
+            _ => shortage,
+        };
+        let position = line.state.draw().map(|draw| place.claims().position(&draw));
+        let estimate = line.estimate(place).unwrap_or_default();
+        BuyerState::Waiting(BuyerWait::new(position, estimate, retry_after_ms, shortage))
     }
 }

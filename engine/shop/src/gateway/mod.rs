@@ -16,9 +16,11 @@
 //! - `payment`: extends the hold, and confirms or refunds when the provider calls back
 //! - `returns`: takes a paid order back
 //!
-//! `buyer_state` and `error` are the answers, and `funnel` counts the requests for the dashboard.
+//! `buyer_state` and `error` are the answers. `availability` knows why an article cannot be bought,
+//! and `funnel` counts the requests for the dashboard.
 
 mod address_limit;
+mod availability;
 mod buyer_state;
 mod cart;
 mod checkout;
@@ -48,6 +50,7 @@ use crate::provider::{CALLBACK_PATH, PaymentProvider};
 use crate::settings::{ShopError, ShopSettings};
 use crate::signer::Signer;
 use address_limit::AddressLimit;
+use availability::Availability;
 use funnel::GatewayFunnel;
 use proof_of_work::ProofOfWork;
 
@@ -69,6 +72,7 @@ struct ShopGateway {
     funnel: GatewayFunnel,
     /// The last words for the stock that the database has returned.
     stock_line: RwLock<BTreeMap<ProductId, String>>,
+    availability: RwLock<BTreeMap<ProductId, Availability>>,
 }
 
 /// The argument through which a handler gets the gateway.
@@ -92,10 +96,12 @@ pub async fn run(settings: ShopSettings) -> Result<(), ShopError> {
         order_ids: Signer::new(&settings.secret, "order id"),
         funnel: GatewayFunnel::default(),
         stock_line: RwLock::default(),
+        availability: RwLock::default(),
         settings,
     });
     tokio::spawn(gateway.provider.clone().send_callbacks(gateway.settings.local));
     tokio::spawn(pages::follow_stock_line(Arc::clone(&gateway)));
+    tokio::spawn(availability::follow_products(Arc::clone(&gateway)));
     tokio::spawn(funnel::report_each_second(Arc::clone(&gateway)));
     tokio::spawn(address_limit::forget_idle_addresses(Arc::clone(&gateway)));
     listener::serve(&gateway.settings, routes(&gateway)).await

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use sluice_client::{LinePhase, NOT_SCHEDULED};
 use tokio::net::TcpStream;
 
+use super::availability::Availability;
 use super::error::ApiError;
 use super::listener::RequestSource;
 use super::{GatewayState, ShopGateway};
@@ -46,10 +47,11 @@ pub(super) async fn file(State(gateway): GatewayState, uri: Uri) -> Response {
     (headers, edited.map_or(Bytes::from(contents), Bytes::from)).into_response()
 }
 
-/// The state of the sale. It costs Sluice at most five requests a second, for any number of buyers.
+/// The state of the sale. It costs Sluice at most nine requests a second, for any number of buyers.
 pub(super) async fn sale(State(gateway): GatewayState) -> Result<Response, ApiError> {
-    let line = &gateway.line().await?.state;
-    let phase = match line.phase {
+    let line = gateway.line().await?;
+    let (phase, line) = (gateway.phase_of(&line), &line.state);
+    let phase_name = match phase {
         LinePhase::Gathering => "gathering",
         LinePhase::AwaitingDraw => "awaiting_draw",
         LinePhase::Admitting => "admitting",
@@ -60,7 +62,13 @@ pub(super) async fn sale(State(gateway): GatewayState) -> Result<Response, ApiEr
     };
     let (shoes, socks) = (gateway.catalogue.shoes(), gateway.catalogue.socks());
     let is_true = |words: &&str| shoes.clone().any(|shoe| gateway.stock_of(shoe) == *words);
-    let stock = ["plenty", "few", "held", "unknown"].into_iter().find(is_true).unwrap_or("gone");
+    let best_first = ["plenty", "few", "held", "unknown", "not_open", "closed"];
+    let stock = match phase {
+        // The stock line lags while the workers are down.
+        LinePhase::NoStock => "gone",
+        LinePhase::Closed => "closed",
+        _ => best_first.into_iter().find(is_true).unwrap_or("gone"),
+    };
     let offer = |it: &Article| {
         let stock = gateway.stock_of(it);
         json!({ "sku": it.sku, "size": it.size, "price_cents": it.cents(), "stock": stock })
@@ -69,12 +77,11 @@ pub(super) async fn sale(State(gateway): GatewayState) -> Result<Response, ApiEr
         "name": PRODUCT_NAME,
         "price_cents": PRICE_CENTS,
         "opens_ms": (line.start_ms != NOT_SCHEDULED).then_some(line.start_ms),
-        // The stock line lags while the workers are down.
-        "stock": if line.phase == LinePhase::NoStock { "gone" } else { stock },
+        "stock": stock,
         "sizes": shoes.map(offer).collect::<Vec<_>>(),
         "socks": socks.map(offer),
         "socks_max": SOCKS_MAX,
-        "phase": phase,
+        "phase": phase_name,
         "called_below": line.tier(0).map_or(0, |tier| tier.called_below),
         "crowd": line.crowd + line.late_joins,
         "wave_ms": line.settings.wave_ms,
@@ -128,9 +135,18 @@ pub(super) async fn follow_stock_line(gateway: Arc<ShopGateway>) {
 }
 
 impl ShopGateway {
-    /// The last known words for the stock of an article.
-    pub(super) fn stock_of(&self, article: &Article) -> String {
+    /// The last known words for the stock of an article, or why it cannot be bought.
+    fn stock_of(&self, article: &Article) -> String {
         let words = self.stock_line.read().unwrap_or_else(PoisonError::into_inner);
-        words.get(&article.id).map_or("unknown", String::as_str).to_owned()
+        let words = words.get(&article.id).map_or("unknown", String::as_str);
+        match self.availability_of(article) {
+            Some(Availability::SoldOut) => "gone",
+            Some(Availability::Closed) => "closed",
+            Some(Availability::NotOpen) => "not_open",
+            // The workers have not handled a restock or a return yet.
+            Some(Availability::OnSale) if words == "gone" => "unknown",
+            Some(Availability::OnSale) | None => words,
+        }
+        .to_owned()
     }
 }

@@ -349,6 +349,10 @@ describe("a shop on localhost", () => {
     await choose(loser, "42");
     await button(loser, "Wait for size 42").click();
     await sees(loser, "It is your turn");
+
+    for (const sku of SKUS) await sluice("product", "put", sku, "--keep-stock", "--closes", "+1s");
+    await sees(loser, "The sale has closed");
+    await loser.locator('#stock:text-is("Closed")').waitFor();
   });
 });
 

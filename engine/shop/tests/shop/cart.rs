@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use sluice_client::{ProductPut, ReservationId, Return, TermsChange, UserId};
 use sluice_shop::database::{PaymentId, PaymentOutcome, Sql};
-use sluice_shop::settings::{PRICE_CENTS, SOCKS_CENTS, SOCKS_SKU, ShopSettings};
+use sluice_shop::settings::{PRICE_CENTS, SOCKS_CENTS, SOCKS_SKU, ShopSettings, now_ms};
 use sluice_shop::workers::{GROUPS, PAID_MESSAGE, RETURNED_MESSAGE, RowDifference};
 use sluice_testkit::{TestServer, until};
 
@@ -68,6 +68,15 @@ impl GatewayFixture {
     async fn free(&self) -> [u64; 3] {
         let free = async |sku| self.shop.client.product(sku).await.unwrap().unwrap().free;
         [free(SMALL).await, free(LARGE).await, free(SOCKS_SKU).await]
+    }
+
+    /// Waits until the page has these words for the stock of the shoe and of its two sizes.
+    async fn wait_for_words(&mut self, words: [&str; 3]) {
+        until(&words.join(", "), async || {
+            let sale = self.send("/api/sale", None).await;
+            [&sale, &sale["sizes"][0], &sale["sizes"][1]].map(|it| &it["stock"]) == words
+        })
+        .await;
     }
 
     async fn credited_cents(&self) -> i64 {
@@ -167,6 +176,60 @@ async fn a_buyer_learns_why_a_size_does_not_come_and_can_pass_the_turn_on() {
     shop.join("Cy").await;
     shop.wait_for("state", "admitted").await;
     assert_eq!(shop.post("/api/order", json!({})).await["items"][0]["sku"], LARGE);
+}
+
+#[tokio::test]
+async fn a_buyer_who_waits_for_a_sold_out_size_keeps_the_place() {
+    let mut shop = GatewayFixture::with_sizes("1h").await;
+    let order = shop.order(0).await;
+    shop.pay(order).await;
+    shop.join_for("Bo", "41").await;
+    let is_called_in_vain =
+        |state: Value| state["called"] == true && state["shortage"] == "sold_out";
+    until("the call", async || is_called_in_vain(shop.send("/api/me", None).await)).await;
+    let cookies_of_bo = shop.cookies.clone();
+    shop.join_for("Cy", "42").await;
+    shop.wait_for("state", "admitted").await;
+    shop.post("/api/leave", json!({})).await;
+
+    shop.cookies = cookies_of_bo;
+    assert_eq!(shop.post("/api/size", json!({ "size": "42" })).await["state"], "waiting");
+    shop.wait_for("state", "admitted").await;
+}
+
+#[tokio::test]
+async fn only_pairs_that_are_gone_count_as_sold_out() {
+    let mut shop = GatewayFixture::with_sizes("1h").await;
+    let client = shop.shop.client.clone();
+    let set_times = async |sku, opens_ms, closes_ms| {
+        let (opens_ms, closes_ms) = (Some(opens_ms), Some(closes_ms));
+        let terms = TermsChange { opens_ms, closes_ms, ..TermsChange::default() };
+        assert!(client.change_terms(sku, terms).await.unwrap().is_done());
+    };
+    set_times(SMALL, 0, 1).await;
+    assert_eq!(shop.post("/api/order", json!({})).await["unavailable"], json!([SMALL]));
+    shop.post("/api/leave", json!({})).await;
+    shop.join_for("Bo", "41").await;
+    shop.wait_for("shortage", "closed").await;
+    shop.wait_for_words(["unknown", "closed", "unknown"]).await;
+
+    set_times(SMALL, now_ms() + 3_600_000, 0).await;
+    shop.wait_for("shortage", "not_open").await;
+    assert!(client.write_off(LARGE, 1).await.unwrap().is_done());
+    shop.wait_for_words(["not_open", "not_open", "gone"]).await;
+
+    set_times(SMALL, 0, 1).await;
+    shop.wait_for("reason", "closed").await;
+    shop.wait_for_words(["closed", "closed", "gone"]).await;
+
+    assert!(client.write_off(SMALL, 1).await.unwrap().is_done());
+    shop.wait_for("reason", "sold_out").await;
+    shop.wait_for_words(["gone"; 3]).await;
+
+    assert!(client.restock(LARGE, 5).await.unwrap().is_done());
+    set_times(LARGE, 0, 1).await;
+    shop.wait_for("reason", "closed").await;
+    shop.wait_for_words(["closed", "gone", "closed"]).await;
 }
 
 #[tokio::test]
