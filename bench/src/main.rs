@@ -15,6 +15,7 @@ use sluice_bench::names::NamesArgs;
 use sluice_bench::restart::RestartArgs;
 use sluice_bench::soak::SoakArgs;
 use sluice_bench::stream::StreamArgs;
+use sluice_bench::sweep::SweepArgs;
 use sluice_testkit::MysqlFlavour;
 
 /// Put load on Sluice, and compare it with other systems
@@ -35,6 +36,8 @@ enum BenchCommand {
     Idle(IdleArgs),
     /// Run many sales in a row, and show whether memory, disk, restarts and latency stay flat
     Soak(SoakArgs),
+    /// Find requests whose cost grows with the ledger, or depends on the order of its set-up
+    Sweep(SweepArgs),
     /// Compare texts with numbers, and measure lookups
     Names(NamesArgs),
     /// Kill the leader of a cluster under load, and measure how long sales are interrupted
@@ -71,6 +74,7 @@ fn main() -> ExitCode {
         BenchCommand::Load(args) => args.run(),
         BenchCommand::Restart(args) => args.run(),
         BenchCommand::Soak(args) => args.run(),
+        BenchCommand::Sweep(args) => args.run(),
         BenchCommand::Names(args) => args.run(),
         BenchCommand::Idle(args) => args.run(),
         BenchCommand::Failover(args) => args.run(),

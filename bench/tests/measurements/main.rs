@@ -18,3 +18,4 @@ mod names;
 mod redis_port;
 mod soak;
 mod stream;
+mod sweep;

@@ -1,0 +1,54 @@
+//! The costs that grow with the ledger by design. The sweep reports them with their reasons, and
+//! does not fail because of them.
+
+use super::plan::Dimension::{
+    self, Buyers, Draws, Holds, LineTiers, Lines, Orders, RetiredProducts, SaleProducts, Tiers,
+    Wishes,
+};
+use super::shop::TIME_ENTRY;
+
+/// Rows whose costs grow along some dimensions.
+struct ExpectedGrowth {
+    rows: &'static [&'static str],
+    dimensions: &'static [Dimension],
+    reason: &'static str,
+}
+
+const EXPECTED: &[ExpectedGrowth] = &[
+    ExpectedGrowth {
+        rows: &[
+            "put_sale",
+            "open_sale",
+            "close_sale",
+            "add_sale_key",
+            "remove_sale_key",
+            "set_sale_limit",
+        ],
+        dimensions: &[SaleProducts, RetiredProducts, Draws, Tiers],
+        reason: "it changes each product of the sale",
+    },
+    ExpectedGrowth {
+        rows: &[TIME_ENTRY, "put_line"],
+        dimensions: &[SaleProducts, Draws, Tiers, LineTiers, Wishes],
+        reason: "the step of a line reads its products, tiers and wishes",
+    },
+    ExpectedGrowth { rows: &[TIME_ENTRY], dimensions: &[Lines], reason: "each line takes a step" },
+    ExpectedGrowth {
+        rows: &["add_sale_product, with a buyer", "remove_sale_product, with a buyer"],
+        dimensions: &[SaleProducts, Draws, Tiers, Buyers, Holds],
+        reason: "the next entries search the units of all users",
+    },
+    ExpectedGrowth {
+        rows: &["add_ban, cancelling holds"],
+        dimensions: &[SaleProducts, Draws, Tiers, Buyers, Holds, Orders],
+        reason: "the next entries search all records",
+    },
+];
+
+/// Why the cost of a row grows along a dimension. `None` if it should not.
+pub(super) fn reason_for(row: &str, dimension: Dimension) -> Option<&'static str> {
+    let applies = |growth: &&ExpectedGrowth| {
+        growth.rows.contains(&row) && growth.dimensions.contains(&dimension)
+    };
+    EXPECTED.iter().find(applies).map(|growth| growth.reason)
+}

@@ -1,0 +1,36 @@
+//! The requests that the sweep measures. Each script leaves the shop ready for the next round.
+//!
+//! - `checkout`: what buyers send
+//! - `operation`: what operators send
+//! - `consumers`: what order systems send
+
+mod checkout;
+mod consumers;
+mod operation;
+
+use sluice_protocol::operation::Operation;
+
+use super::shop::{SweepResult, SweepShop};
+
+pub(super) const SCRIPTS: &[fn(&mut SweepShop) -> SweepResult] = &[
+    checkout::buy_and_return,
+    checkout::give_up,
+    checkout::change_basket,
+    checkout::use_tickets,
+    checkout::get_refused,
+    checkout::wait_in_line,
+    operation::manage_products,
+    operation::change_stock,
+    operation::change_sale,
+    operation::move_product,
+    operation::manage_lines,
+    operation::ban_users,
+    consumers::consume_as_group,
+    consumers::consume_as_pool,
+];
+
+/// The requests that no script sends, each with the reason.
+pub(super) const UNMEASURED: &[(Operation, &str)] = &[
+    (Operation::TakeOver, "only a restored cluster that does not sell yet accepts it"),
+    (Operation::Resume, "it ends the pause of a restored cluster, and has an effect only once"),
+];
