@@ -1,4 +1,4 @@
-//! The requests about many products at once, the numbers of their names, and counts.
+//! The requests about many products at once, and the numbers of their names.
 
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::ProductIdItem;
@@ -11,8 +11,8 @@ use zerocopy::IntoBytes;
 use crate::call::CallRequest;
 use crate::client::Client;
 use crate::error::Error;
-use crate::outcome::{Outcome, PutProductOutcome, StockChangeOutcome};
-use crate::request::{Count, ProductPut, StockChangeRequest, product_texts};
+use crate::outcome::{Outcome, PutProductOutcome};
+use crate::request::{ProductPut, StockChangeRequest, product_texts};
 use crate::view::Product;
 
 impl Client {
@@ -43,54 +43,22 @@ impl Client {
         self.decide_calls(puts.iter().map(|put| put.to_request()).collect()).await
     }
 
-    /// Sets the unsold units of a product, which are its free and its held ones. Holds stay. If
-    /// they exceed the count, the product has a [shortfall](Product::shortfall).
-    ///
-    /// # Errors
-    /// As [`Client::reserve_with`].
-    pub async fn set_count(&self, count: Count) -> Result<StockChangeOutcome, Error> {
-        self.change_stock(count.into()).await
-    }
-
-    /// Like [`Client::set_count`], for many products, as [`Client::put_products`] describes.
-    pub async fn set_counts(&self, counts: &[Count]) -> Vec<Result<StockChangeOutcome, Error>> {
-        let mut requests: Vec<StockChangeRequest> =
-            counts.iter().map(|count| (*count).into()).collect();
-        let mut named: Vec<_> = requests.iter_mut().filter(|it| it.name().is_some()).collect();
-        let names: Vec<ProductKey> = named.iter().filter_map(|it| it.name()).collect();
-        let found = match self.read_products(&names).await {
-            Ok(found) => found,
-            Err(error) => return vec![Err(error); counts.len()],
-        };
-        for (request, product) in named.iter_mut().zip(found) {
-            request.set_number(product.map(|product| product.id));
-        }
-        let sent = requests.iter().filter(|request| request.unknown.is_none());
-        let mut results =
-            self.decide_or_resolve_valid(sent.map(|it| it.check().map(|()| it))).await.into_iter();
-        let result = |request: &StockChangeRequest| match request.unknown {
-            Some(answer) => StockChangeOutcome::from_answer(&answer).ok_or(Error::Unanswered),
-            None => results.next().expect("each sent count has a result"),
-        };
-        requests.iter().map(result).collect()
-    }
-
     /// Sends the items of `sluice product import-redis`.
     #[doc(hidden)]
     pub async fn import_buyers(&self, items: &[BuyerItem]) -> Vec<Result<Answer, Error>> {
         self.answer_each(RequestItems::ImportBuyers(items), self.deadline()).await
     }
 
-    pub(crate) async fn change_stock(
+    pub(crate) async fn change_stock<O: Outcome>(
         &self,
         mut request: StockChangeRequest,
-    ) -> Result<StockChangeOutcome, Error> {
+    ) -> Result<O, Error> {
         request.check()?;
         if let Some(name) = request.name() {
             request.set_number(self.number_of(&name).await?);
         }
         match request.unknown {
-            Some(answer) => StockChangeOutcome::from_answer(&answer).ok_or(Error::Unanswered),
+            Some(answer) => O::from_answer(&answer).ok_or(Error::Unanswered),
             None => self.decide_or_resolve(&request).await,
         }
     }
@@ -108,7 +76,10 @@ impl Client {
     }
 
     /// The number of a product, or the answer that its name is unknown.
-    async fn number_of(&self, product: &ProductKey) -> Result<Result<ProductId, Answer>, Error> {
+    pub(crate) async fn number_of(
+        &self,
+        product: &ProductKey,
+    ) -> Result<Result<ProductId, Answer>, Error> {
         match product.text() {
             None => Ok(Ok(product.id())),
             Some(_) => Ok(self.read_product(product).await?.map(|product| product.id)),

@@ -122,6 +122,7 @@ mod connection_loop;
 #[doc(hidden)]
 pub mod connector;
 pub mod consume;
+mod counts;
 mod draw_names;
 mod error;
 mod first_release;
@@ -184,11 +185,11 @@ pub use line_cache::LineCache;
 pub use lines::Wish;
 pub use lookup::{Lookup, ReservationPage};
 pub use outcome::{
-    BanOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, DeadLetterOutcome, Detailed,
-    DrawsOutcome, ExtendOutcome, FailedItem, GroupOutcome, HoldOutcome, InvalidField, Itemised,
-    JoinLineOutcome, LeaveLineOutcome, LedgerPosition, LimitsOutcome, LineOutcome, OutcomeDetails,
-    PutProductOutcome, PutReport, ReserveOutcome, Resolution, RetireOutcome, ReturnOutcome,
-    SaleOutcome, SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
+    BanOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, CountReport, DeadLetterOutcome,
+    Detailed, DrawsOutcome, ExtendOutcome, FailedItem, GroupOutcome, HoldOutcome, InvalidField,
+    Itemised, JoinLineOutcome, LeaveLineOutcome, LedgerPosition, LimitsOutcome, LineOutcome,
+    OutcomeDetails, PutProductOutcome, PutReport, ReserveOutcome, Resolution, RetireOutcome,
+    ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use products::Products;
 pub use read_router::ReadFrom;
@@ -210,7 +211,7 @@ pub use sluice_protocol::returns::ReturnTerms;
 pub use sluice_protocol::sale::{
     KeyView, NOT_SCHEDULED, RateLimit, RateScope, SaleChange, SaleName, SaleSettings,
 };
-pub use sluice_protocol::stock::REASON_SHORTFALL;
+pub use sluice_protocol::stock::{CountEffect, REASON_SHORTFALL};
 pub use sluice_protocol::ticket::{KeySecret, Ticket, TicketClaims, TicketFault, TicketTextError};
 pub use sluice_protocol::tier::TierTerms;
 pub use sluice_protocol::{

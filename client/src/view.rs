@@ -58,6 +58,16 @@ pub struct Product {
     pub late_confirms: bool,
     /// The longest time from a reserve to its deadline, in milliseconds.
     pub hold_age_ms_max: u32,
+    /// Whether `hold_age_ms_max` was set. Otherwise it is twice the hold time, and follows it.
+    pub has_own_hold_age: bool,
+    /// The most units that one user may have of all products of its sale. 0 = no limit. The limit
+    /// in `terms` applies too.
+    pub sale_limit: u32,
+    /// Whether the ledger has folded sales without their buyers. Then the product cannot come under
+    /// a limit for each user.
+    pub has_forgotten_buyers: bool,
+    /// Whether another product draws on it.
+    pub is_drawn_on: bool,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,
     /// Whether the product is retired, so that its counters are final.
@@ -103,6 +113,10 @@ impl Product {
             terms: view.terms,
             late_confirms: reply.record.late_confirms(),
             hold_age_ms_max: reply.record.hold_age_ms_max(),
+            has_own_hold_age: reply.record.has_own_hold_age(),
+            sale_limit: reply.record.sale_limit(),
+            has_forgotten_buyers: reply.record.has_forgotten_buyers(),
+            is_drawn_on: reply.record.is_drawn_on(),
             sealed: view.sealed,
             retired: view.retired,
             earliest_return_ms: view.earliest_return_ms,

@@ -22,6 +22,7 @@
 //! Times are ledger time, in milliseconds since 1970.
 
 mod access;
+mod count_report;
 mod declaration;
 mod details;
 mod invalid_field;
@@ -32,6 +33,7 @@ pub use self::access::{
     BanOutcome, ClaimOutcome, JoinLineOutcome, LeaveLineOutcome, LineOutcome, SaleOutcome,
     SaleProductOutcome, TierOutcome,
 };
+pub use self::count_report::CountReport;
 #[doc(hidden)]
 pub use self::declaration::{Outcome, ReceivedAnswer};
 pub use self::details::{Detailed, OutcomeDetails};

@@ -273,6 +273,10 @@ report_fields! {
     unverified: bool,
     /// The product that lacks the units or has the limit, if the ordered one draws on it.
     drawn_product: NumberOrText,
+    /// The free units before the count.
+    free_before: u64,
+    /// How many of the units that the count adds may be sold ones that are not shipped yet.
+    may_be_sold: u64,
 }
 
 /// Why one item of a basket or of a return was refused.

@@ -3,6 +3,7 @@
 
 use zerocopy::little_endian::{U32, U64, U128};
 
+use crate::limits::QUANTITY_MAX;
 use crate::request::RequestItem;
 use crate::response::LedgerPosition;
 use crate::wire_type::layouts;
@@ -11,16 +12,69 @@ use crate::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 /// The reason with which the ledger cancels a hold whose units a count has not found.
 pub const REASON_SHORTFALL: u32 = 4_000_000_001;
 
+/// With the id 0, this bit of its units makes a count a preview. An older release refuses the id.
+const PREVIEW_BIT: u32 = 1 << 31;
+
+/// The bits of `aux` in the answer to a count.
+const HAS_EFFECT: u32 = 1;
+const LOWERS_SET_ASIDE: u32 = 2;
+
+/// What a count does to its product.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CountEffect {
+    /// The free units before the count.
+    pub free_before: u64,
+    /// The free units after it.
+    pub free: u64,
+    /// The shortfall before the count.
+    pub shortfall_before: u64,
+    /// The shortfall after it.
+    pub shortfall: u64,
+    /// Whether fewer units are free afterwards than tiers have set aside, so that they lose some.
+    pub lowers_set_aside: bool,
+}
+
+impl CountEffect {
+    /// The effect on a product with these held units, whose unsold units change from `before` to
+    /// `after`.
+    pub fn new(held: u64, before: u64, after: u64) -> Self {
+        Self {
+            free_before: before.saturating_sub(held),
+            free: after.saturating_sub(held),
+            shortfall_before: held.saturating_sub(before),
+            shortfall: held.saturating_sub(after),
+            lowers_set_aside: false,
+        }
+    }
+
+    /// The change of the unsold units.
+    pub fn change(&self) -> i64 {
+        balance(self.free, self.shortfall) - balance(self.free_before, self.shortfall_before)
+    }
+
+    /// How many of the added units may be among these `sold` ones. That happens if the count
+    /// includes orders that are not shipped yet, or if it is older than its moment says.
+    pub fn may_be_sold(&self, sold: u64) -> u64 {
+        u64::try_from(self.change()).unwrap_or(0).min(sold)
+    }
+}
+
+/// One number for both, because nothing is free during a shortfall.
+fn balance(free: u64, shortfall: u64) -> i64 {
+    free.cast_signed() - shortfall.cast_signed()
+}
+
 layouts! {
     /// Sets the unsold units of a product.
     pub struct CountItem: Debug, RequestItem {
-        /// The id of this count. Not 0.
+        /// The id of this count. 0 only in a preview.
         id: U128 => ReservationId,
         /// The counted product.
         product: U64 => ProductId,
         /// When the units were counted, in ledger time. 0 = now.
         taken_ms: U64 => u64,
-        /// The free and the held units: 0 to `QUANTITY_MAX`.
+        /// The free and the held units: 0 to `QUANTITY_MAX`. A preview adds 2^31.
         units: U32 => u32,
         reserved: [u8; 4] as WireForm::Reserved,
     }
@@ -63,6 +117,17 @@ impl CountItem {
         let (id, product) = (id.0.into(), product.0.into());
         Self { id, product, taken_ms: taken_ms.into(), units: units.into(), reserved: [0; 4] }
     }
+
+    /// Creates an item that gets the answer of this count, and changes nothing.
+    pub fn preview(product: ProductId, units: u32, taken_ms: u64) -> Self {
+        Self::new(ReservationId(0), product, units | PREVIEW_BIT, taken_ms)
+    }
+
+    /// The counted units, if the item is a preview.
+    pub fn previewed_units(&self) -> Option<u32> {
+        let units = self.units().checked_sub(PREVIEW_BIT)?;
+        (self.id().0 == 0 && units <= QUANTITY_MAX).then_some(units)
+    }
 }
 
 impl BuyerItem {
@@ -100,6 +165,26 @@ impl ListReservationsItem {
 }
 
 impl Answer {
+    /// A count has this effect. `sequence` is 0 for a preview.
+    pub fn counted(at: LedgerPosition, sequence: u64, effect: CountEffect) -> Self {
+        let before = balance(effect.free_before, effect.shortfall_before).cast_unsigned();
+        let after = balance(effect.free, effect.shortfall).cast_unsigned();
+        let bits = HAS_EFFECT | if effect.lowers_set_aside { LOWERS_SET_ASIDE } else { 0 };
+        Self::new(Status::Done, at).with_aux(bits).with_numbers(sequence, before, after)
+    }
+
+    /// The effect in the answer to a count. A repeat has none, and an older release reports none.
+    pub fn count_effect(&self) -> Option<CountEffect> {
+        let [_, before, after] = self.numbers().map(u64::cast_signed);
+        (self.status() == Some(Status::Done) && self.aux() & HAS_EFFECT != 0).then(|| CountEffect {
+            free_before: before.max(0).unsigned_abs(),
+            free: after.max(0).unsigned_abs(),
+            shortfall_before: before.min(0).unsigned_abs(),
+            shortfall: after.min(0).unsigned_abs(),
+            lowers_set_aside: self.aux() & LOWERS_SET_ASIDE != 0,
+        })
+    }
+
     /// The moment of a count is not from `earliest_ms` to `latest_ms`.
     pub fn bad_moment(at: LedgerPosition, earliest_ms: u64, latest_ms: u64) -> Self {
         Self::new(Status::WrongPhase, at).with_numbers(earliest_ms, 0, latest_ms)

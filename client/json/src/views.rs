@@ -3,7 +3,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use sluice_client::{
-    Beacon, Client, Group, KeyView, Line, Name, NamedReservation, Product, ProductKey,
+    Beacon, Client, CountEffect, Group, KeyView, Line, Name, NamedReservation, Product, ProductKey,
     REASON_CHANGED, REASON_SHORTFALL, RateLimit, ReservationId, ReservationPage, ReservationState,
     ReturnTerms, Sale, Texts, TierProgress, WholeOrder,
 };
@@ -43,7 +43,7 @@ views! {
         sold: u64 = product.sold,
         /// Whether the stock has no limit.
         unlimited: bool = product.terms.unlimited,
-        /// The most units for one user. 0 = no limit.
+        /// The most units for one user. 0 = only `sale_limit` applies.
         per_user_limit: u32 = product.terms.per_user_limit,
         /// How long a hold lasts.
         hold_ms: u32 = product.terms.hold_ms,
@@ -72,6 +72,8 @@ views! {
         returned: u64 = product.returned,
         /// The number of products on which it draws. They may allow fewer units than `free`.
         draw_count: u32 = product.draws,
+        /// The most units that one user may have of all products of its sale. 0 = no limit.
+        sale_limit: u32 = product.sale_limit,
     }
 
     /// A product on which another one draws.
@@ -356,6 +358,22 @@ pub async fn with_drawn_product(client: &Client, product: &ProductKey, report: R
     match Box::pin(client.drawn_product(product, position)).await {
         Some(drawn) => report.with_drawn_product(&named(product), named(&drawn)),
         None => report,
+    }
+}
+
+/// Completes the report of a count, or of its preview, with a later read of the product.
+pub fn count_report(
+    report: Report,
+    effect: Option<CountEffect>,
+    product: &Product,
+    unshipped: u32,
+) -> Report {
+    let report = report.held(product.held);
+    match effect {
+        Some(effect) => {
+            report.may_be_sold(effect.may_be_sold(product.sold.saturating_sub(unshipped.into())))
+        }
+        None => report.free(product.free).shortfall(product.shortfall),
     }
 }
 

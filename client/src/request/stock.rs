@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sluice_protocol::hold::HoldAgePutItem;
+use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::{PutProductItem, StockChangeItem, TermsChange};
 use sluice_protocol::stock::CountItem;
@@ -113,12 +114,13 @@ impl StockChange {
 pub struct Count {
     change: StockChange,
     taken_ms: u64,
+    unshipped: u32,
 }
 
 impl Count {
     /// Creates a count that is taken now, with a new id.
     pub fn new(product: impl Into<ProductKey>, units: u32) -> Self {
-        Self { change: StockChange::new(product, units), taken_ms: 0 }
+        Self { change: StockChange::new(product, units), taken_ms: 0, unshipped: 0 }
     }
 
     /// Sets an id that may have been sent before.
@@ -137,9 +139,24 @@ impl Count {
         Self { taken_ms: time_ms.into().unwrap_or(0), ..self }
     }
 
+    /// Says how many of the counted units were sold, but not shipped, at the moment of the count.
+    /// They do not become free.
+    pub fn unshipped(self, units: u32) -> Self {
+        Self { unshipped: units, ..self }
+    }
+
     /// Returns the id of the count.
     pub fn count_id(&self) -> ReservationId {
         self.change.id
+    }
+
+    /// The item that previews the count of the product with this number.
+    pub(crate) fn to_preview(self, product: ProductId) -> Result<CountItem, Error> {
+        if self.change.quantity > QUANTITY_MAX {
+            let (got, allowed) = (self.change.quantity.to_string(), "0 to 1000000000");
+            return Err(Error::InvalidSetting { setting: "units", got, allowed });
+        }
+        Ok(CountItem::preview(product, self.change.quantity - self.unshipped, self.taken_ms))
     }
 }
 
@@ -249,24 +266,36 @@ pub(crate) enum StockChangeKind {
 pub(crate) struct StockChangeRequest {
     change: StockChange,
     kind: StockChangeKind,
+    /// The part of the quantity that is sold. Only a count has one.
+    unshipped: u32,
     /// The answer that no product has its name. Then the request is not sent.
     pub(crate) unknown: Option<Answer>,
 }
 
 impl From<Count> for StockChangeRequest {
     fn from(count: Count) -> Self {
-        Self::new(count.change, StockChangeKind::Count(count.taken_ms))
+        let request = Self::new(count.change, StockChangeKind::Count(count.taken_ms));
+        Self { unshipped: count.unshipped, ..request }
     }
 }
 
 impl StockChangeRequest {
     pub(crate) fn new(change: StockChange, kind: StockChangeKind) -> Self {
-        Self { change, kind, unknown: None }
+        Self { change, kind, unshipped: 0, unknown: None }
     }
 
     pub(crate) fn check(&self) -> Result<(), Error> {
+        if self.unshipped > self.change.quantity {
+            let (got, allowed) = (self.unshipped.to_string(), "at most the counted units");
+            return Err(Error::InvalidSetting { setting: "unshipped", got, allowed });
+        }
         self.change.name.map_err(invalid_text("product"))?;
         self.change.id_text.map(drop).map_err(invalid_text("id"))
+    }
+
+    /// The number of the product. 0 until that of a name is set.
+    pub(crate) fn product(&self) -> ProductId {
+        self.change.product
     }
 
     /// The name whose number must be looked up first.
@@ -300,7 +329,8 @@ impl IdempotentRequest for StockChangeRequest {
             StockChangeKind::Restock => visit(RequestItems::Restock(&[item])),
             StockChangeKind::WriteOff => visit(RequestItems::WriteOff(&[item])),
             StockChangeKind::Count(taken_ms) => {
-                visit(RequestItems::SetCount(&[CountItem::new(id, product, quantity, taken_ms)]))
+                let unsold = quantity - self.unshipped;
+                visit(RequestItems::SetCount(&[CountItem::new(id, product, unsold, taken_ms)]))
             }
         }
     }

@@ -7,12 +7,14 @@
 //!
 //! A count has a moment. Sales, restocks and write-offs since then still apply. For the millisecond
 //! of the moment itself, the ledger assumes the order that leaves fewer units.
+//!
+//! A *preview* passes the same checks as its count. It changes nothing, and is not remembered.
 
 use std::collections::VecDeque;
 
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::limits::STOCK_MAX;
-use sluice_protocol::stock::CountItem;
+use sluice_protocol::stock::{CountEffect, CountItem};
 use sluice_protocol::{
     Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
 };
@@ -126,10 +128,22 @@ impl Ledger {
         }
         added.saturating_sub(removed)
     }
+
+    /// What a count does that leaves these unsold units.
+    fn count_effect(&self, product_slot: u32, unsold: u64, now_ms: u64) -> CountEffect {
+        let product = self.products.get(product_slot);
+        let before = product.free() + product.held() - product.shortfall();
+        let mut effect = CountEffect::new(product.held(), before, unsold);
+        effect.lowers_set_aside = product.tiers.set_aside_for_others(0, now_ms) > effect.free;
+        effect
+    }
 }
 
 impl<E: EffectSink> EntryApplier<'_, E> {
     pub(super) fn set_count(&mut self, item: &CountItem) -> Answer {
+        if let Some(units) = item.previewed_units() {
+            return self.preview_count(item, units).unwrap_or_else(|refusal| refusal);
+        }
         let (id, product, taken_ms) = (item.id().0, item.product().0, item.taken_ms());
         let payload =
             IdPayload { kind: IdUse::Count, id, product, user: taken_ms, quantity: item.units() };
@@ -137,36 +151,68 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Ok(slot) => slot,
             Err(answer) => return answer,
         };
+        match self.check_count(slot, item.units(), taken_ms) {
+            Ok((moment_ms, effect)) => self
+                .check_new_record(id)
+                .unwrap_or_else(|| self.apply_count(&payload, slot, moment_ms, effect)),
+            Err(sealed) if sealed.status() == Some(Status::Sealed) => self.refuse(&payload, sealed),
+            Err(answer) => answer,
+        }
+    }
+
+    fn preview_count(&self, item: &CountItem, units: u32) -> Result<Answer, Answer> {
+        let slot = self.find_changeable_product(item.product().0)?;
+        if self.ledger.products.get(slot).is_unlimited() {
+            return Err(Answer::invalid(self.at, RefusedField::Unlimited, units.into(), 0, 0));
+        }
+        let (_, effect) = self.check_count(slot, units, item.taken_ms())?;
+        if !self.has_capacity() {
+            return Err(self.full_answer());
+        }
+        Ok(Answer::counted(self.at, 0, effect))
+    }
+
+    /// Returns the moment and the effect of a count, or its refusal.
+    fn check_count(
+        &self,
+        slot: u32,
+        units: u32,
+        taken_ms: u64,
+    ) -> Result<(u64, CountEffect), Answer> {
         let (now_ms, earliest_ms) = (self.at.time_ms, self.ledger.earliest_count_ms(slot));
         let latest_ms = now_ms.saturating_add(COUNT_LEAD_MS_MAX);
         let (moment_ms, unsold) = match taken_ms {
-            0 => (now_ms, item.units().into()),
+            0 => (now_ms, units.into()),
             _ if taken_ms > latest_ms || taken_ms.min(now_ms) < earliest_ms => {
-                return Answer::bad_moment(self.at, earliest_ms, latest_ms);
+                return Err(Answer::bad_moment(self.at, earliest_ms, latest_ms));
             }
             _ => {
                 let moment_ms = taken_ms.min(now_ms);
-                (moment_ms, self.ledger.unsold_after(slot, item.units(), moment_ms))
+                (moment_ms, self.ledger.unsold_after(slot, units, moment_ms))
             }
         };
         let product = self.ledger.products.get(slot);
-        if product.sealed && unsold > product.free() + product.held() - product.shortfall() {
-            return self.refuse(&payload, Answer::status_only(self.at, Status::Sealed));
+        let effect = self.ledger.count_effect(slot, unsold, now_ms);
+        if product.sealed && effect.change() > 0 {
+            return Err(Answer::status_only(self.at, Status::Sealed));
         }
         let stock = unsold + product.sold();
         if stock > STOCK_MAX {
-            return Answer::invalid(self.at, RefusedField::Stock, stock, 0, STOCK_MAX);
+            return Err(Answer::invalid(self.at, RefusedField::Stock, stock, 0, STOCK_MAX));
         }
-        self.check_new_record(id)
-            .unwrap_or_else(|| self.apply_count(&payload, slot, moment_ms, unsold))
+        Ok((moment_ms, effect))
     }
 
-    fn apply_count(&mut self, count: &IdPayload, slot: u32, moment_ms: u64, unsold: u64) -> Answer {
+    fn apply_count(
+        &mut self,
+        count: &IdPayload,
+        slot: u32,
+        moment_ms: u64,
+        effect: CountEffect,
+    ) -> Answer {
         self.ledger.restore.added_units.remove(&slot);
         let product = self.ledger.products.get_mut(slot);
-        let (free, shortfall) =
-            (unsold.saturating_sub(product.held()), product.held().saturating_sub(unsold));
-        let change = free as i64 - product.free() as i64;
+        let (change, shortfall) = (effect.free as i64 - product.free() as i64, effect.shortfall);
         product.change_stock(change);
         let extras = product.extras.get_or_insert_default();
         (extras.shortfall, extras.counted_ms) = (shortfall, moment_ms);
@@ -186,7 +232,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let record_slot = self.insert_record(record);
         self.ledger.records.push_ended(record_slot);
         self.effects.on_known_id(id, true);
-        Answer::done(self.at, sequence)
+        Answer::counted(self.at, sequence, effect)
     }
 
     /// Writes off the units that have just become free, as far as the product has a shortfall.

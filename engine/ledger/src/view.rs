@@ -202,9 +202,13 @@ impl Ledger {
         let product = self.products.find(view.product.0).map(|slot| self.products.get(slot));
         let late_confirms = product.is_none_or(LedgerProduct::allows_late_confirms);
         let hold_age_ms = product.map_or(0, |product| product.hold_age_setting_ms);
+        let limited = product.filter(|product| !product.retired);
         let record = ProductRecord::from(view)
             .with_late_confirms(late_confirms)
-            .with_hold_age_ms(hold_age_ms);
+            .with_hold_age_ms(hold_age_ms)
+            .with_sale_limit(limited.map_or(0, |product| self.sale_limit(product.sale)))
+            .with_forgotten_buyers(product.is_some_and(|product| product.has_forgotten_buyers))
+            .with_drawn_on(product.is_some_and(|product| product.drawn_by() > 0));
         let extras = product.and_then(|product| product.extras.as_ref());
         let (shortfall, counted_ms) = extras.map_or((0, 0), |it| (it.shortfall, it.counted_ms));
         ProductReply {

@@ -65,7 +65,10 @@ fn a_prepared_sale_serves_members_first_and_then_all_users() {
     for reservation in [held, rest] {
         shop.expect(&format!("sluice confirm {}", reservation["id"]), 0, "confirmed");
     }
-    shop.expect("sluice sale remove drop", 1, "confirmation_required");
+    assert_eq!(
+        shop.expect("sluice sale remove drop", 1, "confirmation_required")["not_retired"],
+        1
+    );
     shop.expect("sluice sale remove drop --yes", 1, "in_use");
     shop.run("sluice product retire 42; sluice sale remove drop --yes");
     shop.expect("sluice sale show drop", 1, "unknown_sale");

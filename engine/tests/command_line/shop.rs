@@ -37,6 +37,11 @@ impl TestShop {
         Self { server: start_server(dir.path(), flags), dir }
     }
 
+    /// Starts a server that folds an order after a second.
+    pub fn start_forgetful() -> Self {
+        Self::start_with(&["--outcome-retention", "1s"])
+    }
+
     /// Stops the server, so that it writes a snapshot, and starts it again.
     pub fn restart(self) -> Self {
         assert_eq!(self.server.stop(Signal::TERM), 0);

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 
+use crate::counts::SOLD_FOUR;
 use crate::shop::TestShop;
 
 const SLUICE: &str = env!("CARGO_BIN_EXE_sluice");
@@ -56,6 +57,23 @@ fn seal_and_retire_ask_in_a_terminal() {
         let (exit, screen) = in_terminal(&shop, &words, "n\n");
         assert!(exit == 1 && screen.contains(QUESTION), "{screen}");
     }
+}
+
+#[test]
+fn a_count_and_an_import_ask_before_they_free_sold_units() {
+    let shop = TestShop::start();
+    shop.run(&format!("{SOLD_FOUR}; printf 'sku,stock\\nA,10\\n' > stock.csv"));
+    let file = shop.dir.path().join("stock.csv");
+    let count = [SLUICE, "product", "count", "A", "10"];
+    let free = || shop.expect("sluice product show A", 0, "product")["free"].clone();
+    for words in [&count[..], &[SLUICE, "product", "import", file.to_str().unwrap()]] {
+        let (exit, screen) = in_terminal(&shop, words, "n\n");
+        assert!(screen.contains("--taken-at") && screen.contains(QUESTION), "{screen}");
+        assert_eq!((exit, free()), (1, 6.into()), "{screen}");
+    }
+    let (exit, screen) = in_terminal(&shop, &[&count[..], &["--unshipped", "4"]].concat(), "n\n");
+    assert!(exit == 0 && !screen.contains(QUESTION), "{screen}");
+    assert_eq!((in_terminal(&shop, &count, "y\n").0, free()), (0, 10.into()));
 }
 
 #[test]

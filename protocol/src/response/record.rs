@@ -99,16 +99,22 @@ layouts! {
         closes_ms: U64,
         per_user_limit: U32,
         hold_ms: U32,
-        flags: U32 {
+        flags: u8 {
             /// The product is unlimited, so `stock` and `free` are 0.
-            const FLAG_UNLIMITED: u32 = 1;
+            const FLAG_UNLIMITED: u8 = 1;
             /// It is sealed.
-            const FLAG_SEALED: u32 = 4;
+            const FLAG_SEALED: u8 = 4;
             /// It is retired.
-            const FLAG_RETIRED: u32 = 8;
+            const FLAG_RETIRED: u8 = 8;
             /// It forbids late confirms.
-            const FLAG_NO_LATE_CONFIRMS: u32 = 16;
+            const FLAG_NO_LATE_CONFIRMS: u8 = 16;
+            /// It has forgotten its buyers, so it cannot get a limit for each user.
+            const FLAG_FORGOTTEN_BUYERS: u8 = 64;
+            /// Another product draws on it.
+            const FLAG_DRAWN_ON: u8 = 128;
         },
+        /// The limit for each user of its sale, as a number of 24 bits. 0 = none.
+        sale_limit: [u8; 3],
         /// The maximum age of a hold, as a number of 32 bits. 0 = twice `hold_ms`.
         hold_age_ms_max: [u8; 4],
         /// When the first hold can end. 0 = nothing is held.
@@ -124,7 +130,7 @@ impl ProductRecord {
     #[must_use]
     pub fn with_late_confirms(mut self, are_allowed: bool) -> Self {
         let flag = if are_allowed { 0 } else { FLAG_NO_LATE_CONFIRMS };
-        self.flags = U32::new(self.flags.get() & !FLAG_NO_LATE_CONFIRMS | flag);
+        self.flags = self.flags & !FLAG_NO_LATE_CONFIRMS | flag;
         self
     }
 
@@ -132,6 +138,47 @@ impl ProductRecord {
     #[must_use]
     pub fn with_hold_age_ms(self, age_ms: u32) -> Self {
         Self { hold_age_ms_max: age_ms.to_le_bytes(), ..self }
+    }
+
+    /// Adds the limit for each user of the product's sale.
+    #[must_use]
+    pub fn with_sale_limit(self, limit: u32) -> Self {
+        let [sale_limit @ .., high] = limit.to_le_bytes();
+        assert_eq!(high, 0, "the limit of a sale is at most SALE_USER_LIMIT_MAX");
+        Self { sale_limit, ..self }
+    }
+
+    /// Adds whether the product has forgotten its buyers.
+    #[must_use]
+    pub fn with_forgotten_buyers(self, has_forgotten: bool) -> Self {
+        Self { flags: self.flags | if has_forgotten { FLAG_FORGOTTEN_BUYERS } else { 0 }, ..self }
+    }
+
+    /// Adds whether another product draws on it.
+    #[must_use]
+    pub fn with_drawn_on(self, is_drawn_on: bool) -> Self {
+        Self { flags: self.flags | if is_drawn_on { FLAG_DRAWN_ON } else { 0 }, ..self }
+    }
+
+    /// The most units that one user may have of all products of its sale. 0 = no limit.
+    pub fn sale_limit(&self) -> u32 {
+        let [low, middle, high] = self.sale_limit;
+        u32::from_le_bytes([low, middle, high, 0])
+    }
+
+    /// Whether the ledger has folded sales without their buyers.
+    pub fn has_forgotten_buyers(&self) -> bool {
+        self.flags & FLAG_FORGOTTEN_BUYERS != 0
+    }
+
+    /// Whether another product draws on it.
+    pub fn is_drawn_on(&self) -> bool {
+        self.flags & FLAG_DRAWN_ON != 0
+    }
+
+    /// Whether the maximum age of a hold was set, and so does not follow the hold time.
+    pub fn has_own_hold_age(&self) -> bool {
+        self.hold_age_ms_max != [0; 4]
     }
 
     /// The longest time from a reserve to its deadline.
@@ -144,7 +191,7 @@ impl ProductRecord {
 
     /// Whether a hold that starts now can be confirmed after it has expired.
     pub fn late_confirms(&self) -> bool {
-        self.flags.get() & FLAG_NO_LATE_CONFIRMS == 0
+        self.flags & FLAG_NO_LATE_CONFIRMS == 0
     }
 }
 
@@ -188,7 +235,8 @@ impl From<ProductView> for ProductRecord {
             closes_ms: U64::new(view.terms.closes_ms),
             per_user_limit: U32::new(view.terms.per_user_limit),
             hold_ms: U32::new(view.terms.hold_ms),
-            flags: U32::new(unlimited | sealed | retired),
+            flags: unlimited | sealed | retired,
+            sale_limit: [0; 3],
             hold_age_ms_max: [0; 4],
             earliest_return_ms: U64::new(view.earliest_return_ms),
         }
@@ -208,10 +256,10 @@ impl From<ProductRecord> for ProductView {
                 closes_ms: record.closes_ms.get(),
                 per_user_limit: record.per_user_limit.get(),
                 hold_ms: record.hold_ms.get(),
-                unlimited: record.flags.get() & FLAG_UNLIMITED != 0,
+                unlimited: record.flags & FLAG_UNLIMITED != 0,
             },
-            sealed: record.flags.get() & FLAG_SEALED != 0,
-            retired: record.flags.get() & FLAG_RETIRED != 0,
+            sealed: record.flags & FLAG_SEALED != 0,
+            retired: record.flags & FLAG_RETIRED != 0,
             earliest_return_ms: record.earliest_return_ms.get(),
         }
     }

@@ -5,14 +5,16 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sluice_client::{
-    Client, Count, Product, ProductId, ProductPut, RetireOutcome, StockChange, TermsChange,
+    Client, Count, CountReport, Product, ProductId, ProductPut, RetireOutcome, StockChange,
+    TermsChange,
 };
 use sluice_json::port::ProductPageJson;
+use sluice_json::views::count_report;
 use sluice_protocol::limits::{HOLD_AGE_MS_MAX, HOLD_MS_MAX, QUANTITY_MAX};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{ReportStatus, refusal};
 
-use super::reply::{AdapterResult, ReplyView};
+use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use super::values::{
     AnyCount, CountValue, FlagValue, IdValue, InputValue, LongValue, MillisValue, Or, ProductValue,
     QuantityValue, StockValue, TimeValue,
@@ -87,14 +89,34 @@ impl StockChangeInput {
 
 /// The unsold units that a warehouse has counted.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct CountInput {
+pub struct CountInput<Id> {
     product: ProductValue,
     /// The id of this count: a UUID of version 7, or a text.
-    id: IdValue,
-    /// The units that are not sold, including the held ones.
+    id: Id,
+    /// The counted units, including the held ones.
     units: CountValue<0, QUANTITY_MAX>,
     /// When the units were counted. Later sales are subtracted. Default: now.
     taken_ms: Option<TimeValue>,
+    /// How many of the counted units were sold, but not shipped. They do not become free.
+    unshipped: Option<CountValue<0, QUANTITY_MAX>>,
+}
+
+impl<Id> CountInput<Id> {
+    fn to_count(&self) -> Count {
+        let count = Count::new(&self.product.0, self.units.get()).taken_at(self.taken_ms.get());
+        count.unshipped(self.unshipped.get().unwrap_or(0))
+    }
+
+    /// Reads the product for the reply. The count has its outcome even if this read fails.
+    async fn reply(&self, client: &Client, counted: CountReport) -> AdapterReply {
+        let (report, unshipped) = (counted.report(), self.unshipped.get().unwrap_or(0));
+        if report.is_success
+            && let Ok(Some(product)) = client.product(&self.product.0).await
+        {
+            return count_report(report, counted.effect, &product, unshipped).into();
+        }
+        report.into()
+    }
 }
 
 /// A part of a list of products, which is sorted by id.
@@ -145,20 +167,13 @@ pub(super) async fn reuse_name(client: &Client, input: &TermsInput<StockValue>) 
     Ok(client.put_product_with_report(input.to_put().reusing_name()).await?.report().into())
 }
 
-/// Sets the count, and then reads the product. The count has taken effect even if this read fails.
-pub(super) async fn set_count(client: &Client, input: &CountInput) -> AdapterResult {
-    let count = Count::new(&input.product.0, input.units.get()).taken_at(input.taken_ms.get());
-    let report = client.set_count(count.with_id(&input.id.0).passed_on()).await?.report();
-    if report.is_success
-        && let Ok(Some(product)) = client.product(&input.product.0).await
-    {
-        return Ok(report
-            .free(product.free)
-            .held(product.held)
-            .shortfall(product.shortfall)
-            .into());
-    }
-    Ok(report.into())
+pub(super) async fn set_count(client: &Client, input: &CountInput<IdValue>) -> AdapterResult {
+    let count = input.to_count().with_id(&input.id.0).passed_on();
+    Ok(input.reply(client, client.set_count_with_report(count).await?).await)
+}
+
+pub(super) async fn preview_count(client: &Client, input: &CountInput<()>) -> AdapterResult {
+    Ok(input.reply(client, client.preview_count(input.to_count()).await?).await)
 }
 
 /// Retires a product. If only a consumer group prevents this, the reply names it.

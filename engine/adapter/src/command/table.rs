@@ -31,7 +31,7 @@ use super::reservations::*;
 use super::reserve::*;
 use super::sales::*;
 use super::values::{
-    InputValue, ProductValue, SaleValue, SecretValue, StockValue, UserValue, VersionValue,
+    IdValue, InputValue, ProductValue, SaleValue, SecretValue, StockValue, UserValue, VersionValue,
 };
 use crate::context::AdapterContext;
 
@@ -189,11 +189,19 @@ commands! { |context, client, it|
         redis "PRODUCT product WRITEOFF id quantity";
         call client.write_off_with(it.to_change()).await?.report();
     /// Set the unsold units
-    SetCount(CountInput): Sends(Op::SetCount);
+    SetCount(CountInput<IdValue>): Sends(Op::SetCount);
         http "POST /v1/products/{product}/count"
-            => report(&["sequence"], &["repeated", "free", "held", "shortfall"]);
-        redis "PRODUCT product COUNT id units [TAKEN_MS taken_ms]";
+            => report(&["sequence"], &[
+                "repeated", "free", "held", "shortfall", "free_before", "may_be_sold",
+            ]);
+        redis "PRODUCT product COUNT id units [TAKEN_MS taken_ms] [UNSHIPPED unshipped]";
         call set_count(client, it).await?;
+    /// Return what a count would do, and change nothing
+    PreviewCount(CountInput<()>): Sends(Op::SetCount);
+        http "POST /v1/products/{product}/count-preview"
+            => report(&["free", "shortfall", "free_before"], &["held", "may_be_sold"]);
+        redis "PRODUCT product PREVIEWCOUNT units [TAKEN_MS taken_ms] [UNSHIPPED unshipped]";
+        call preview_count(client, it).await?;
     /// Promise that a product is never restocked
     Seal(ProductInput): Sends(Op::Seal);
         http "POST /v1/products/{product}/seal" => SEQUENCE;

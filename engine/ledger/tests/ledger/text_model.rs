@@ -357,6 +357,22 @@ fn a_count_can_name_a_moment_after_the_upgrade_although_format_1_has_folded_all_
     assert_eq!(statuses.collect::<Vec<_>>(), [Status::WrongPhase, Status::Done]);
 }
 
+#[test]
+fn a_preview_gets_the_answer_of_its_count_and_changes_nothing() {
+    let mut comparison = upgraded_ledger();
+    let cases = [(0, 3, 0), (77, 3, 0), (1, 3, 1), (1, 30, START_MS + 801), (1, 0, 0)];
+    for ((product, units, taken_ms), id) in cases.into_iter().zip(2_u128..) {
+        let mut send = |item| {
+            let step = ModelStep::Entry(500, vec![CommandBatch::SetCount(vec![item])]);
+            let answer = comparison.apply_step(&step).answers[0];
+            (answer.status(), answer.count_effect())
+        };
+        let preview = send(CountItem::preview(ProductId(product), units, taken_ms));
+        assert_eq!(preview, send(CountItem::new(id.into(), ProductId(product), units, taken_ms)));
+        assert_eq!(preview.1.is_some_and(|effect| effect.change() != 0), id >= 5);
+    }
+}
+
 /// The bug: a page claimed to remember all reservations since the time in the forgotten id.
 #[test]
 fn a_page_does_not_claim_to_remember_a_forgotten_reservation_whose_id_is_older() {

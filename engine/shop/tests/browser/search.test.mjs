@@ -121,6 +121,21 @@ const STEPS = {
     await sees("#summary", "All is well");
   },
 
+  async "warns before a count frees sold units, and shows the limit of a sale"() {
+    await call("PUT", "sales/limited", {});
+    await call("PUT", "sales/limited/limit", { per_user_limit: 2 });
+    await call("PUT", `sales/limited/${product(sku(77))}`, {});
+    await search(sku(77));
+    await sees("#found-product", "2 for each user in its whole sale");
+    await button(`Set count of product ${sku(77)}`).first().click();
+    await page.fill("[name=units]", "3");
+    await page.locator("#action-confirm").click();
+    await sees("#action-result", "Free units: 0 → 3. Up to 3 of the added units may be sold");
+    await page.locator("#action-close").click();
+    const counted = { units: "3", unshipped: "3" };
+    await change(`Set count of product ${sku(77)}`, counted, /Free units: 0 → 0\./);
+  },
+
   async "writes off only free units"() {
     await search(sku(9));
     await change(`Write off product ${sku(9)}`, { quantity: "41" }, /^Refused/);

@@ -33,7 +33,7 @@ pub(super) struct TextSelection {
     /// The field whose rows are shown as a table.
     pub(super) table: Option<&'static str>,
     /// `None` = all fields of a row.
-    pub(super) columns: Option<&'static [&'static str]>,
+    pub(super) columns: Option<Vec<&'static str>>,
     /// A column, and for each row the text that replaces its value.
     pub(super) cells: Option<(&'static str, Vec<Option<String>>)>,
     pub(super) commands: Vec<(&'static str, ShellCommand)>,
@@ -127,8 +127,8 @@ impl CommandOutput {
     }
 
     /// Shows only these fields of each row in the text.
-    pub(crate) fn columns(mut self, names: &'static [&'static str]) -> Self {
-        self.text.columns = Some(names);
+    pub(crate) fn columns(mut self, names: &[&'static str]) -> Self {
+        self.text.columns = Some(names.to_vec());
         self
     }
 

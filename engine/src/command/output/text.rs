@@ -69,9 +69,9 @@ impl CommandOutput {
     fn table_text(&self, name: &str) -> String {
         let rows = self.fields[name].as_array().into_iter().flatten();
         let rows: Vec<&OutputFields> = rows.filter_map(Json::as_object).collect();
-        let columns: Vec<&str> = match (rows.first(), self.text.columns) {
+        let columns: Vec<&str> = match (rows.first(), &self.text.columns) {
             (None, _) => return format!("no {}\n", label(name)),
-            (Some(_), Some(columns)) => columns.to_vec(),
+            (Some(_), Some(columns)) => columns.clone(),
             (Some(first), None) => first.keys().map(String::as_str).collect(),
         };
         let cell = |row: usize, name: &str| match self.replaced_cell(row, name) {

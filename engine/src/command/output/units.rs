@@ -34,10 +34,10 @@ enum FieldUnit {
 
 fn unit_of(name: &str) -> FieldUnit {
     match name {
-        "free" | "held" | "limit" | "quantity" | "returnable" | "returned" | "set_aside"
-        | "shortfall" | "sold" | "spare_units" | "stock" | "stock_at_creation" | "taken"
-        | "units" | "user_units" => FieldUnit::Units,
-        "per_user_limit" => FieldUnit::Limit,
+        "free" | "free_before" | "held" | "limit" | "may_be_sold" | "unshipped" | "quantity"
+        | "returnable" | "returned" | "set_aside" | "shortfall" | "sold" | "spare_units"
+        | "stock" | "stock_at_creation" | "taken" | "units" | "user_units" => FieldUnit::Units,
+        "per_user_limit" | "sale_limit" => FieldUnit::Limit,
         "early_ms" | "eta_ms" | "hold_age_ms_max" | "hold_ms" | "retention_ms"
         | "retry_delay_max_ms" | "retry_delay_ms" | "session_timeout_ms" | "ticket_ms"
         | "wave_ms" => FieldUnit::Span,
@@ -51,11 +51,16 @@ fn unit_of(name: &str) -> FieldUnit {
 /// The word for a number that is no amount in this object.
 fn word_for(object: &OutputFields, name: &str, number: u64) -> Option<&'static str> {
     match (name, number) {
-        ("free" | "stock", _) if object.get("unlimited") == Some(&Json::Bool(true)) => {
+        ("free" | "free_before" | "stock", _)
+            if object.get("unlimited") == Some(&Json::Bool(true)) =>
+        {
             Some("unlimited")
         }
         ("per_user_limit", 0) if object.contains_key("tier") => Some("as product"),
-        ("per_user_limit", 0) => Some("none"),
+        ("per_user_limit", 0) if object.get("sale_limit").and_then(Json::as_u64) > Some(0) => {
+            Some("as sale")
+        }
+        ("per_user_limit" | "sale_limit", 0) => Some("none"),
         ("opens_ms" | "start_ms", NOT_SCHEDULED) => Some("not scheduled"),
         ("early_until_ms", 0) => Some("the start"),
         _ => None,

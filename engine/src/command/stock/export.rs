@@ -17,8 +17,8 @@ use crate::command::input::file::{is_standard_input, usage_error};
 use crate::command::output::{CommandError, CommandOutput, Exit, count_of, printable, printer};
 use crate::command::server_client::ServerArgs;
 
-/// The import reads the first two columns.
-const HEADER: [&str; 6] = ["product", "unsold", "free", "held", "sold", "shortfall"];
+/// The import reads the first two columns. The last one exists only if a product has such a limit.
+const HEADER: [&str; 7] = ["product", "unsold", "free", "held", "sold", "shortfall", "sale_limit"];
 
 /// Arguments of `sluice product export`.
 #[derive(Debug, Args)]
@@ -64,15 +64,17 @@ impl ProductExportArgs {
     }
 
     async fn read_table(&self, client: &Client) -> Result<ExportTable, CommandError> {
-        let mut table = ExportTable { csv: BYTE_ORDER_MARK.to_owned(), ..ExportTable::default() };
-        push_row(&mut table.csv, HEADER);
         if let Some(sale) = &self.sale {
             let products = client.sale_products(sale).await?;
             let products =
                 products.ok_or_else(|| usage_error(format!("there is no sale {sale}")))?;
+            let mut table = ExportTable::new(products.iter().any(|it| it.sale_limit > 0));
             products.iter().for_each(|product| table.push(product));
             return Ok(table);
         }
+        let sales = client.sales().await?;
+        let mut table =
+            ExportTable::new(sales.iter().any(|it| it.per_user_limit > 0 && it.products > 0));
         let mut products = client.products();
         while let Some(product) = products.next().await? {
             table.push(&product);
@@ -84,6 +86,7 @@ impl ProductExportArgs {
 #[derive(Debug, Default)]
 struct ExportTable {
     csv: String,
+    columns: usize,
     products: u64,
     units: u64,
     /// The products with more units than a count can have.
@@ -93,6 +96,13 @@ struct ExportTable {
 }
 
 impl ExportTable {
+    fn new(has_sale_limits: bool) -> Self {
+        let (mut csv, columns) =
+            (BYTE_ORDER_MARK.to_owned(), HEADER.len() - usize::from(!has_sale_limits));
+        push_row(&mut csv, HEADER[..columns].iter().copied());
+        Self { csv, columns, ..Self::default() }
+    }
+
     fn push(&mut self, product: &Product) {
         if product.retired {
             return;
@@ -100,8 +110,14 @@ impl ExportTable {
         let Product { free, held, sold, shortfall, .. } = *product;
         let unsold = (!product.terms.unlimited).then(|| free + held - shortfall);
         let units = |units: Option<u64>| units.map_or("unlimited".to_owned(), |it| it.to_string());
-        let counts = [unsold, unsold.and(Some(free)), Some(held), Some(sold), Some(shortfall)];
-        push_stock_row(&mut self.csv, &product.key().to_string(), &counts.map(units));
+        let limit = Some(product.sale_limit.into());
+        let counts =
+            [unsold, unsold.and(Some(free)), Some(held), Some(sold), Some(shortfall), limit];
+        push_stock_row(
+            &mut self.csv,
+            &product.key().to_string(),
+            &counts.map(units)[..self.columns - 1],
+        );
         self.products += 1;
         self.units += unsold.unwrap_or(0);
         self.too_large += u64::from(unsold > Some(QUANTITY_MAX.into()));

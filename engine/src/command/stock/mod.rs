@@ -1,7 +1,7 @@
 //! The commands for products and reservations.
 //!
-//! - `product`: `sluice product`, with `tier` for `sluice product tier`
-//! - `change`: `sluice product restock`, `write-off` and `count`
+//! - `product`: `sluice product`, with `list` and `tier` for these subcommands
+//! - `change`: `sluice product restock` and `write-off`; `count`: `sluice product count`
 //! - `checkout`: `sluice basket`, `change`, `return` and `product draw`
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
@@ -10,8 +10,10 @@
 
 mod change;
 pub(super) mod checkout;
+mod count;
 mod export;
 mod import;
+pub(super) mod list;
 pub(super) mod lookup;
 pub(super) mod product;
 pub(super) mod reservation;

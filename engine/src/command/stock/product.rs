@@ -7,22 +7,22 @@ use clap::{ArgGroup, Args, Subcommand};
 use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, Error, FrameKind, Product, ProductId, ProductKey, ProductPut, ProductTerms, TermsChange,
+    Client, Error, FrameKind, Product, ProductKey, ProductPut, ProductTerms, TermsChange,
 };
 use sluice_json::views::{DrawListJson, ProductJson};
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
 use sluice_protocol::report::ReportStatus;
 
-use super::change::{ProductCountArgs, ProductStockArgs};
+use super::change::ProductStockArgs;
 use super::checkout::ProductDrawArgs;
+use super::count::ProductCountArgs;
 use super::export::ProductExportArgs;
 use super::import::ProductImportArgs;
 use super::import::redis::RedisImportArgs;
+use super::list::ProductListArgs;
 use super::return_terms::ProductReturnsArgs;
 use super::tier::{TierSubcommand, with_tiers};
-use crate::command::input::arguments::{
-    parse_count, parse_product_key, parse_stock, parse_user_limit,
-};
+use crate::command::input::arguments::{parse_product_key, parse_stock, parse_user_limit};
 use crate::command::input::file::usage_error;
 use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::{TimeArg, millis_saturating, now_ms, parse_duration, parse_time};
@@ -44,11 +44,6 @@ Terms that are not given stay unchanged. A new product gets the defaults.
 Examples:
   sluice product put SNK-42 --stock 10000 --opens 2026-11-27T20:00Z
   sluice product put SNK-42 --keep-stock --closes +2h";
-
-/// The fields of a product in a list. All fields would double the memory for a million products.
-/// The text shows the last one only if a product has a shortfall.
-const STOCK_FIELDS: &[&str] =
-    &["product", "stock", "free", "held", "sold", "unlimited", "sealed", "retired", "shortfall"];
 
 /// Manage products.
 #[derive(Debug, Subcommand)]
@@ -97,7 +92,7 @@ impl ProductCommand {
             Self::ImportRedis(args) => args.run(),
             Self::Export(args) => args.run(),
             Self::Tier(command) => command.run(),
-            Self::List(args) => args.remote.run(async |client| args.list(&client).await),
+            Self::List(args) => args.run(),
             Self::Restock(args) => args.restock(),
             Self::WriteOff(args) => args.write_off(),
             Self::Count(args) => args.run(),
@@ -220,7 +215,8 @@ impl ProductPutArgs {
         }
         let change = self.change();
         let is_replaced = |old: &Product| self.reuse_name && (old.retired || old.name.is_none());
-        let before = client.product(&self.product).await?.filter(|old| !is_replaced(old));
+        let found = client.product(&self.product).await?;
+        let before = found.filter(|old| !is_replaced(old));
         let key = before.map_or_else(|| self.product.clone(), |product| product.key());
         let before = before.map(|product| product.terms);
         let report = match client.put_product_with_report(self.request(change)).await {
@@ -244,7 +240,17 @@ impl ProductPutArgs {
         };
         let after = product.map(|product| product.terms);
         let after = after.unwrap_or_else(|| change.terms(&before.unwrap_or_default()));
-        let output = with_terms(output, before, after, &change);
+        let mut output = with_terms(output, before, after, &change);
+        if let Some(product) = product.filter(|it| it.sale_limit > 0) {
+            output = output.field("sale_limit", product.sale_limit);
+        }
+        if let Some(old) = found.filter(|old| is_replaced(old) && old.sold > 0) {
+            output = output.json_only(json!({ "sold_earlier": old.sold })).note(format!(
+                "The earlier product with this name has sold {}. If --stock includes some that \
+                are not shipped yet, write them off.",
+                count_of(old.sold, "unit")
+            ));
+        }
         Ok(match self.late_confirms {
             Some(allowed) => output.field("late_confirms", allowed),
             None => output,
@@ -325,6 +331,9 @@ async fn show(client: &Client, key: &ProductKey) -> Result<CommandOutput, Comman
     let Some(product) = client.product(key).await? else { return Ok(unknown_product(key)) };
     let output = CommandOutput::success("product", json!(ProductJson::from(&product)));
     let mut output = with_shortfall_note(output.at(product.at), product.shortfall);
+    if product.sale_limit == 0 {
+        output = output.hide(&["sale_limit"]);
+    }
     // A node of an older release has no draws, and no request for them.
     let draws = match product.draws {
         0 => Vec::new(),
@@ -334,7 +343,11 @@ async fn show(client: &Client, key: &ProductKey) -> Result<CommandOutput, Comman
     for (source, units) in &draws {
         let (name, units) = (printable(source.key()), count_of((*units).into(), "unit"));
         let free = if source.terms.unlimited { "unlimited".into() } else { grouped(source.free) };
-        output = output.note(format!("Each unit also takes {units} of {name} (free: {free})."));
+        let limits = [source.terms.per_user_limit, source.sale_limit].into_iter();
+        let limit = limits.filter(|limit| *limit > 0).min();
+        let limit = limit.map_or(String::new(), |limit| format!(", at most {limit} for each user"));
+        output =
+            output.note(format!("Each unit also takes {units} of {name} (free: {free}{limit})."));
     }
     let available = product.available_with(&draws);
     if available < product.available() {
@@ -376,51 +389,6 @@ fn terms_fields(terms: &ProductTerms) -> Json {
         "opens_ms": terms.opens_ms,
         "closes_ms": terms.closes_ms,
     })
-}
-
-pub(crate) fn product_row(product: &Product) -> Json {
-    let mut view = json!(ProductJson::from(product));
-    let names = STOCK_FIELDS.iter().copied().chain(product.name.and(Some("product_number")));
-    names.map(|name| (name, view[name].take())).collect()
-}
-
-/// The list of rows that [`product_row`] has made.
-pub(crate) fn product_list(rows: Vec<Json>) -> CommandOutput {
-    let is_last_hidden = rows.iter().all(|row| row["shortfall"] == 0);
-    let columns = &STOCK_FIELDS[..STOCK_FIELDS.len() - usize::from(is_last_hidden)];
-    CommandOutput::list("products", rows).columns(columns)
-}
-
-/// Arguments of `sluice product list`.
-#[derive(Debug, Args)]
-pub struct ProductListArgs {
-    /// List products from this one on
-    #[arg(long, value_name = "PRODUCT", default_value = "0", value_parser = parse_product_key)]
-    first: ProductKey,
-    /// Maximum number of products to list [default: all]
-    #[arg(long, value_name = "N", value_parser = parse_count)]
-    limit: Option<u64>,
-    #[command(flatten)]
-    remote: ServerArgs,
-}
-
-impl ProductListArgs {
-    async fn list(&self, client: &Client) -> Result<CommandOutput, CommandError> {
-        let mut rows = Vec::new();
-        let mut next = client.product_id(&self.first).await?;
-        if next.is_none() {
-            return Ok(unknown_product(&self.first));
-        }
-        let mut remaining = self.limit.unwrap_or(u64::MAX);
-        while let Some(first) = next.filter(|_| remaining > 0) {
-            let page_max = u64::from(Client::PAGE_MAX).min(remaining) as u32;
-            let page = client.list_products(first, page_max).await?;
-            remaining -= page.len() as u64;
-            next = page.last().and_then(|last| last.id.0.checked_add(1)).map(ProductId);
-            rows.extend(page.iter().map(product_row));
-        }
-        Ok(product_list(rows))
-    }
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 //! - `interruptions`: changed keys, kills and repeats
 //! - `thorough`: a million buyers
 
+mod dry_runs;
 mod fixture;
 mod guide;
 mod inputs;

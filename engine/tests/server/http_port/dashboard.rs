@@ -11,7 +11,7 @@ use super::{reserve, start_with, with_new_key};
 use crate::ops_port::OpsFixture;
 
 /// All changes of the dashboard. Each is valid after [`create_offer`].
-const CHANGES: [&str; 12] = [
+const CHANGES: [&str; 13] = [
     "POST /dashboard/v1/sales/drop/open {}",
     "POST /dashboard/v1/sales/drop/close {}",
     r#"PUT /dashboard/v1/sales/drop {"user_rate":{"requests":5,"period_ms":1000,"burst":5}}"#,
@@ -20,6 +20,7 @@ const CHANGES: [&str; 12] = [
     r#"POST /dashboard/v1/products/1/restock {"quantity":2}"#,
     r#"POST /dashboard/v1/products/1/write-off {"quantity":1}"#,
     r#"POST /dashboard/v1/products/1/count {"units":9}"#,
+    r#"POST /dashboard/v1/products/1/count-preview {"units":9}"#,
     "PUT /dashboard/v1/bans/,.. {}",
     "DELETE /dashboard/v1/bans/,..",
     "PUT /dashboard/v1/bans/7 {}",

@@ -179,3 +179,23 @@ fn a_count_shows_its_shortfall_and_a_confirm_beyond_it_shows_the_cause() {
         "3"
     );
 }
+
+#[test]
+fn a_count_can_be_previewed_and_leaves_out_unshipped_units() {
+    let (_server, http) = start();
+    http.done(r#"PUT /v1/products/SNK {"stock":"10"}"#);
+    with_id(&http, "1").expect(&order("SNK", "ada"), 200, "reserved");
+    http.expect("POST /v1/reservations/1/confirm", 200, "confirmed");
+    let figures = |it: Value| json!([it["free_before"], it["free"], it["may_be_sold"]]);
+    let preview = http.done(r#"POST /v1/products/SNK/count-preview {"units":10}"#);
+    assert_eq!(figures(preview), json!(["9", "10", "1"]));
+    let count = |body: &str| format!("POST /v1/products/SNK/count {body}");
+    with_id(&http, "wms/1").expect(&count(r#"{"units":1,"unshipped":2}"#), 409, "invalid");
+    let counted = with_id(&http, "wms/1").done(&count(r#"{"units":10,"unshipped":1}"#));
+    assert_eq!(figures(counted), json!(["9", "9", "0"]));
+
+    http.done("PUT /v1/sales/drop {}");
+    http.done(r#"PUT /v1/sales/drop/limit {"per_user_limit":1000000}"#);
+    http.done("PUT /v1/sales/drop/products/SNK");
+    assert_eq!(http.done("GET /v1/products/SNK")["sale_limit"], 1_000_000);
+}

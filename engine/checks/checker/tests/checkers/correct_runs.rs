@@ -9,7 +9,7 @@ use sluice_protocol::request::{
     ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem,
     StockChangeItem,
 };
-use sluice_protocol::response::{ProductReply, ReservationReply};
+use sluice_protocol::response::ReservationReply;
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
 use crate::scripted::run::{NODES, ScriptedRun, TERMS, command_batch, reserve};
@@ -149,7 +149,7 @@ impl RandomClients {
             }
             RecordedRequest::ListProducts(item) => {
                 let page = ledger.products_from(item.first_id()).take(item.limit() as usize);
-                let page = page.map(|view| ProductReply::from((Answer::done(at, 0), Some(view))));
+                let page = page.map(|view| ledger.product_reply(view));
                 Some(RecordedReply::Products(page.collect()))
             }
             RecordedRequest::Reserve(item)

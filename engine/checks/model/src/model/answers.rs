@@ -220,10 +220,14 @@ impl Timeline {
 
     /// The correct reply to a query that has found this product.
     pub fn found_product_reply(&self, view: ProductView, at: LedgerPosition) -> ProductReply {
-        let details = self.product_details(view.product.0, at.index).expect("the product exists");
+        let id = view.product.0;
+        let details = self.product_details(id, at.index).expect("the product exists");
         let record = ProductRecord::from(view)
             .with_late_confirms(details.late_confirms)
-            .with_hold_age_ms(details.hold_age_ms);
+            .with_hold_age_ms(details.hold_age_ms)
+            .with_sale_limit(if view.retired { 0 } else { self.access(at.index).sale_limit(id) })
+            .with_forgotten_buyers(details.has_forgotten_buyers)
+            .with_drawn_on(self.is_drawn_on(id, at.index));
         let answer = Answer::product_found(at, details.shortfall, details.counted_ms)
             .with_returned(details.returned)
             .with_draws(details.draws().count() as u32);

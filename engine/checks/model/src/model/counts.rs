@@ -4,6 +4,7 @@ use sluice_ledger::command::StockChangeCommand;
 use sluice_ledger::settings::COUNT_LEAD_MS_MAX;
 use sluice_protocol::event::EventType;
 use sluice_protocol::limits::STOCK_MAX;
+use sluice_protocol::stock::{CountEffect, CountItem};
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
 use super::applier::ModelApplier;
@@ -45,41 +46,80 @@ impl ModelState {
 impl ModelApplier<'_> {
     /// Sets the unsold units of a product. If `taken_ms` is 0, they were counted just now.
     pub(super) fn count(&mut self, item: &StockChangeCommand, taken_ms: u64) -> Answer {
-        let (product, record) = match self.prepare_change(RecordKind::Count, item, taken_ms) {
-            Ok(prepared) => prepared,
+        let sent = CountItem::new(item.id.into(), item.product.into(), item.quantity, taken_ms);
+        if let Some(units) = sent.previewed_units() {
+            return self.preview(item.product, units, taken_ms);
+        }
+        let record = match self.prepare_change(RecordKind::Count, item, taken_ms) {
+            Ok((_, record)) => record,
             Err(answer) => return answer,
         };
-        let now_ms = self.at.time_ms;
-        let (mut moment_ms, mut unsold) = (now_ms, u64::from(item.quantity));
+        match self.counted_product(item.product, item.quantity, taken_ms) {
+            Ok(counted) => self
+                .check_can_record(item.id, false)
+                .unwrap_or_else(|| self.apply_count(item.id, record, counted)),
+            Err(answer) if answer.status() == Some(Status::Sealed) => {
+                self.record_refusal(item.id, record, answer)
+            }
+            Err(answer) => answer,
+        }
+    }
+
+    /// A preview is answered like a count with an unused id, whose changes are then thrown away.
+    fn preview(&self, id: u64, units: u32, taken_ms: u64) -> Answer {
+        match self.state.products.get(&id) {
+            None if id == 0 => Answer::invalid(self.at, RefusedField::Product, 0, 1, u64::MAX),
+            None => Answer::status_only(self.at, Status::UnknownProduct),
+            Some(product) if product.retired => Answer::status_only(self.at, Status::Retired),
+            Some(product) if product.terms.unlimited => {
+                Answer::invalid(self.at, RefusedField::Unlimited, units.into(), 0, 0)
+            }
+            Some(_) => match self.counted_product(id, units, taken_ms) {
+                Ok(counted) => self
+                    .check_can_record(0, false)
+                    .unwrap_or_else(|| Answer::counted(self.at, 0, self.effect_of(id, &counted))),
+                Err(answer) => answer,
+            },
+        }
+    }
+
+    /// The product as it is after a count, or the refusal.
+    fn counted_product(&self, id: u64, units: u32, taken_ms: u64) -> Result<ModelProduct, Answer> {
+        let (product, now_ms) = (self.state.products[&id], self.at.time_ms);
+        let (mut moment_ms, mut unsold) = (now_ms, u64::from(units));
         if taken_ms != 0 {
             moment_ms = taken_ms.min(now_ms);
             let earliest_ms = product.counted_ms.max(product.knows_sales_from_ms);
             let latest_ms = now_ms.saturating_add(COUNT_LEAD_MS_MAX);
             if moment_ms < earliest_ms || taken_ms > latest_ms {
-                return Answer::bad_moment(self.at, earliest_ms, latest_ms);
+                return Err(Answer::bad_moment(self.at, earliest_ms, latest_ms));
             }
-            unsold = self.state.unsold_since(item.product, item.quantity, moment_ms);
+            unsold = self.state.unsold_since(id, units, moment_ms);
         }
         if product.sealed && unsold > product.unsold() {
-            let answer = Answer::status_only(self.at, Status::Sealed);
-            return self.record_refusal(item.id, record, answer);
+            return Err(Answer::status_only(self.at, Status::Sealed));
         }
-        let allowed = self.check_range(RefusedField::Stock, product.sold + unsold, 0..=STOCK_MAX);
-        if let Some(answer) = allowed.err().or(self.check_can_record(item.id, false)) {
-            return answer;
-        }
-        let counted = ModelProduct {
+        self.check_range(RefusedField::Stock, product.sold + unsold, 0..=STOCK_MAX)?;
+        Ok(ModelProduct {
             stock: product.sold + unsold.max(product.held),
             shortfall: product.held.saturating_sub(unsold),
             counted_ms: moment_ms,
             ..product
-        };
-        self.apply_count(item.id, record, counted)
+        })
+    }
+
+    fn effect_of(&self, id: u64, counted: &ModelProduct) -> CountEffect {
+        let (before, mut effect) = (&self.state.products[&id], CountEffect::default());
+        (effect.free_before, effect.shortfall_before) = (before.free(), before.shortfall);
+        (effect.free, effect.shortfall) = (counted.free(), counted.shortfall);
+        let set_aside = self.state.tiers(id).iter().map(|tier| tier.free(self.at.time_ms));
+        effect.lowers_set_aside = set_aside.sum::<u64>() > effect.free;
+        effect
     }
 
     /// Replaces the product with the counted one, and gives the id its outcome.
     fn apply_count(&mut self, id: u128, mut record: ModelRecord, counted: ModelProduct) -> Answer {
-        let product = record.product;
+        let (product, effect) = (record.product, self.effect_of(record.product, &counted));
         let before = self.state.products.insert(product, counted).expect("the product exists");
         self.changed.products.insert(product);
         let units_and_moment = (record.quantity.into(), counted.counted_ms);
@@ -98,7 +138,7 @@ impl ModelApplier<'_> {
         self.fit_tiers(product);
         record.retention_position = self.state.add_to_retention_order(self.at.time_ms, id);
         self.store_record(id, record);
-        Answer::done(self.at, record.sequence)
+        Answer::counted(self.at, record.sequence, effect)
     }
 
     /// Remembers units that have arrived at the warehouse, or have left it if they are negative.

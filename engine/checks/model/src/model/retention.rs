@@ -249,6 +249,7 @@ impl ModelApplier<'_> {
         product.knows_sales_from_ms = record.ended_ms.saturating_add(1);
         if !keeps_buyers {
             product.has_forgotten_buyers = true;
+            self.changed.products.insert(id);
             return self.return_units(id, user, units);
         }
         self.change_total(id, user, |total| total.sold += units);

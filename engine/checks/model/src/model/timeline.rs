@@ -350,6 +350,12 @@ impl Timeline {
         at_or_before(self.details.get(&product)?, index)
     }
 
+    /// Whether any product draws on this one as of this index.
+    pub(super) fn is_drawn_on(&self, product: u64, index: u64) -> bool {
+        let all = self.details.values().filter_map(|changes| at_or_before(changes, index));
+        all.filter(|it| !it.retired).flat_map(ModelProduct::draws).any(|(id, _)| id == product)
+    }
+
     /// The tiers of a product as of this index.
     pub fn tiers(&self, product: u64, index: u64) -> &[TierView] {
         let tiers = self.tiers.get(&product).and_then(|changes| at_or_before(changes, index));

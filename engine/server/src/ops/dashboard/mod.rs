@@ -71,6 +71,7 @@ impl Dashboard {
             .route("/v1/products/{product}/restock", post(change))
             .route("/v1/products/{product}/write-off", post(change))
             .route("/v1/products/{product}/count", post(change))
+            .route("/v1/products/{product}/count-preview", post(change))
             .route("/v1/bans", get(change))
             .route("/v1/bans/{user}", put(change).delete(change))
             .route_layer(needs(Permission::Operate));

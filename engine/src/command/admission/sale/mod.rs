@@ -137,7 +137,11 @@ impl SaleRemoveArgs {
         if !self.yes {
             let fields =
                 json!({ "sale": name, "products": sale.products, "keys": sale.keys.len() });
-            return Ok(CommandOutput::confirmation_required(fields).at(sale.at));
+            let products = client.sale_products(name).await?.unwrap_or_default();
+            let in_use = products.iter().filter(|product| !product.retired).count();
+            let note = "The sale cannot be removed while it has products that are not retired.";
+            let output = CommandOutput::confirmation_required(fields).field("not_retired", in_use);
+            return Ok(output.note_if(in_use > 0, note).at(sale.at));
         }
         let mut report = client.remove_sale(name).await?.report();
         // The sale existed above. So the reply to an earlier attempt was lost, or another operator

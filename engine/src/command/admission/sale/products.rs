@@ -10,7 +10,7 @@ use sluice_protocol::report::{ReportStatus, refusal};
 use super::{SaleNameArgs, unknown_sale};
 use crate::command::input::arguments::parse_product_key;
 use crate::command::output::{CommandError, CommandOutput, Exit, product_json};
-use crate::command::stock::product::{product_list, product_row};
+use crate::command::stock::list::{product_list, product_row};
 
 /// Manage the products of a sale.
 #[derive(Debug, Subcommand)]

@@ -122,17 +122,29 @@ impl ImportAttempt {
 
     /// Writes the file and syncs it. Call it before the first change.
     pub(super) fn save(&self) -> Result<(), CommandError> {
+        let state = json!({
+            "id": self.id, "moment_ms": self.moment_ms, "started_ms": self.started_ms,
+            "taken_at": self.taken_at,
+        });
+        self.write_with(|path| write_durably(path, &state))
+    }
+
+    /// Fails if [`Self::save`] would, and leaves nothing on the disk.
+    pub(super) fn try_saving(&self) -> Result<(), CommandError> {
+        self.write_with(|path| {
+            let folder = path.ancestors().skip(1).find(|folder| folder.exists());
+            tempfile::tempfile_in(folder.ok_or(io::ErrorKind::NotFound)?).map(drop)
+        })
+    }
+
+    fn write_with(&self, write: impl Fn(&Path) -> io::Result<()>) -> Result<(), CommandError> {
         if self.origin != AttemptOrigin::New {
             return Ok(());
         }
         let path = self.path.as_deref().ok_or_else(|| {
             usage_error(format!("there is no home folder for the import's id. {WITHOUT_FILE}"))
         })?;
-        let state = json!({
-            "id": self.id, "moment_ms": self.moment_ms, "started_ms": self.started_ms,
-            "taken_at": self.taken_at,
-        });
-        write_durably(path, &state).map_err(|error| {
+        write(path).map_err(|error| {
             usage_error(format!("cannot write {}: {error}. {WITHOUT_FILE}", path.display()))
         })
     }

@@ -2,6 +2,7 @@
 //!
 //! - `attempt`: the id and the moment of an import, which a repeat keeps
 //! - `plan`: compares the file with the ledger, before anything changes
+//! - `rules`: the refusals that both imports foresee; `changes`: what both show of each product
 //! - `steps`: creates the products, sets their terms and their sale, and then their counts
 //! - `progress`: how far a long import is
 //! - `summary`: what the command prints
@@ -10,10 +11,12 @@
 //! Deliberately not here: the formats of the files (`sluice-stock-file`).
 
 mod attempt;
+mod changes;
 mod flags;
 mod plan;
 mod progress;
 pub(super) mod redis;
+mod rules;
 mod steps;
 mod summary;
 
@@ -30,6 +33,7 @@ use self::attempt::ImportAttempt;
 use self::flags::{ImportTargetArgs, parse_import_id};
 use super::change::parse_moment;
 use crate::command::input::file::{input_name, is_standard_input, usage_error};
+use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::TimeArg;
 use crate::command::output::{CommandError, CommandOutput, Exit, printable, printer};
 use crate::command::server_client::ServerArgs;
@@ -82,6 +86,8 @@ pub struct ProductImportArgs {
     #[command(flatten)]
     target: ImportTargetArgs,
     #[command(flatten)]
+    question: QuestionArgs,
+    #[command(flatten)]
     remote: ServerArgs,
 }
 
@@ -116,13 +122,15 @@ impl ProductImportArgs {
             ImportAttempt::find(client, &file, start_ms, self.id.as_deref(), self.taken_at)?;
         let target = self.target.resolve(attempt.started_ms)?;
         let plan = plan::check(client, &file, &attempt, target).await?;
-        let plan = plan.map_err(|rows| summary::refusal(&name, &rows, Some(&attempt)))?;
+        let mut plan = plan.map_err(|rows| summary::refusal(&name, &rows, Some(&attempt)))?;
         if self.dry_run {
+            attempt.try_saving()?;
             return Ok((summary::dry_run(&file, &plan, &attempt, self.remote.is_json()), None));
         }
+        summary::warn(&plan, &self.question)?;
         attempt.save()?;
         printer::report(&attempt.announcement());
-        match steps::apply(client, &plan, &attempt).await {
+        match steps::apply(client, &mut plan, &attempt).await {
             Ok(result) if result.refused.count == 0 => {
                 Ok((summary::applied(&file, &plan, &attempt, &result), Some(attempt)))
             }

@@ -5,13 +5,14 @@
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    Client, Count, Error, FrameKind, ProductId, ProductKey, ProductPut, TermsChange,
+    Client, Count, CountEffect, Error, FrameKind, ProductId, ProductKey, ProductPut, TermsChange,
 };
-use sluice_stock_file::RowRemarks;
+use sluice_stock_file::{RowRemarks, StockRow};
 
 use super::attempt::ImportAttempt;
-use super::plan::{AWAITING_SALE_MS, ImportPlan, ImportTarget, ProductStep};
+use super::plan::{AWAITING_SALE_MS, ImportPlan, ImportTarget};
 use super::progress::{CHUNK_LEN, ImportProgress};
+use super::rules::KnownProduct;
 use crate::command::output::CommandError;
 
 /// The answers of the ledger, if each request has a final one.
@@ -25,36 +26,42 @@ pub(super) struct ImportResult {
 
 /// A product on its way through the requests.
 struct OpenStep<'a> {
-    step: &'a ProductStep<'a>,
+    row: &'a StockRow,
+    known: Option<KnownProduct>,
+    units: Option<u32>,
+    effect: &'a mut CountEffect,
     /// 0 until a new product has its number.
     id: ProductId,
     opens_ms: u64,
     is_refused: bool,
 }
 
+/// Replaces the previewed effects in the plan with the real ones.
 pub(super) async fn apply(
     client: &Client,
-    plan: &ImportPlan<'_>,
+    plan: &mut ImportPlan<'_>,
     attempt: &ImportAttempt,
 ) -> Result<ImportResult, CommandError> {
     let mut progress = ImportProgress::new("imported", plan.steps.len());
-    let mut sender = StepSender { client, target: plan.target, result: ImportResult::default() };
+    let mut sender =
+        StepSender { client, target: plan.rules.target, result: ImportResult::default() };
     // Numbers come first, because the ledger could give one of them to a new name.
-    let (numbers, names): (Vec<_>, Vec<_>) =
-        plan.steps.iter().partition(|step| step.row.product.text().is_none());
-    for chunk in numbers.chunks(CHUNK_LEN).chain(names.chunks(CHUNK_LEN)) {
-        let open = chunk.iter().map(|step| {
+    let (mut numbers, mut names): (Vec<_>, Vec<_>) =
+        plan.steps.iter_mut().partition(|step| step.row.product.text().is_none());
+    for chunk in numbers.chunks_mut(CHUNK_LEN).chain(names.chunks_mut(CHUNK_LEN)) {
+        let open = chunk.iter_mut().map(|step| {
             let (id, opens_ms) = step
                 .known
                 .map_or_else(Default::default, |product| (product.id, product.terms.opens_ms));
-            OpenStep { step, id, opens_ms, is_refused: false }
+            let (row, known, units, effect) = (step.row, step.known, step.units, &mut step.effect);
+            OpenStep { row, known, units, effect, id, opens_ms, is_refused: false }
         });
         let mut open: Vec<OpenStep<'_>> = open.collect();
         sender.create(&mut open).await.map_err(at_limit(FrameKind::PutProduct))?;
         sender.join_sale(&mut open).await?;
         sender.set_terms(&mut open).await?;
         sender.set_counts(&mut open, attempt).await.map_err(at_limit(FrameKind::Restock))?;
-        progress.advance(chunk.len());
+        progress.advance(open.len());
     }
     Ok(sender.result)
 }
@@ -67,20 +74,20 @@ struct StepSender<'a> {
 
 impl StepSender<'_> {
     async fn create(&mut self, open: &mut [OpenStep<'_>]) -> Result<(), Error> {
-        let mut new = select(open, |it| it.step.known.is_none());
-        let put = |it: &&mut OpenStep<'_>| match (it.step.units, self.target.sale) {
-            (Some(_), _) => ProductPut::new(&it.step.row.product, 0).terms(self.target.terms),
-            (None, None) => ProductPut::unlimited(&it.step.row.product).terms(self.target.terms),
+        let mut new = select(open, |it| it.known.is_none());
+        let put = |it: &&mut OpenStep<'_>| match (it.units, self.target.sale) {
+            (Some(_), _) => ProductPut::new(&it.row.product, 0).terms(self.target.terms),
+            (None, None) => ProductPut::unlimited(&it.row.product).terms(self.target.terms),
             (None, Some(_)) => {
                 let (opens_ms, closes_ms) = (Some(AWAITING_SALE_MS), None);
                 let terms = TermsChange { opens_ms, closes_ms, ..self.target.terms };
-                ProductPut::unlimited(&it.step.row.product).terms(terms)
+                ProductPut::unlimited(&it.row.product).terms(terms)
             }
         };
         let results = self.client.put_products(&new.iter().map(put).collect::<Vec<_>>()).await;
         self.record(&mut new, results)?;
         new.retain(|it| !it.is_refused);
-        let keys: Vec<ProductKey> = new.iter().map(|it| it.step.row.product.clone()).collect();
+        let keys: Vec<ProductKey> = new.iter().map(|it| it.row.product.clone()).collect();
         for (it, product) in new.into_iter().zip(self.client.find_products(&keys).await?) {
             let product = product.ok_or(Error::Unanswered)?;
             (it.id, it.opens_ms) = (product.id, product.terms.opens_ms);
@@ -98,9 +105,8 @@ impl StepSender<'_> {
     async fn set_terms(&mut self, open: &mut [OpenStep<'_>]) -> Result<(), Error> {
         let target = self.target;
         let has_terms = target.terms != TermsChange::default();
-        let mut changed = select(open, |it| {
-            it.opens_ms == AWAITING_SALE_MS || has_terms && it.step.known.is_some()
-        });
+        let mut changed =
+            select(open, |it| it.opens_ms == AWAITING_SALE_MS || has_terms && it.known.is_some());
         let put = |it: &&mut OpenStep<'_>| {
             ProductPut::existing(it.id).terms(target.terms_for(it.opens_ms))
         };
@@ -113,14 +119,18 @@ impl StepSender<'_> {
         open: &mut [OpenStep<'_>],
         attempt: &ImportAttempt,
     ) -> Result<(), Error> {
-        let mut counted = select(open, |it| it.step.units.is_some());
+        let mut counted = select(open, |it| it.units.is_some());
         // With `passed_on`, the client does not wait to resolve the counts that are in doubt.
         let counts = counted.iter().map(|it| {
-            let count = Count::new(it.id, it.step.units.expect("the step has a count"));
+            let count = Count::new(it.id, it.units.expect("the step has a count"));
             count.with_id(attempt.count_id(it.id)).passed_on().taken_at(attempt.moment_ms)
         });
-        let results = self.client.set_counts(&counts.collect::<Vec<_>>()).await;
-        let known = counted.iter().filter_map(|it| it.step.known);
+        let results = self.client.set_counts_with_reports(&counts.collect::<Vec<_>>()).await;
+        for (it, result) in counted.iter_mut().zip(&results) {
+            *it.effect =
+                result.as_ref().ok().and_then(|report| report.effect).unwrap_or(*it.effect);
+        }
+        let known = counted.iter().filter_map(|it| it.known);
         self.result.repeated +=
             known.filter(|it| it.counted_ms == attempt.moment_ms).count() as u64;
         self.record(&mut counted, results)
@@ -135,11 +145,11 @@ impl StepSender<'_> {
         for (it, result) in sent.iter_mut().zip(results) {
             let report = result?.report();
             if !report.is_success {
-                let row = it.step.row;
+                let row = it.row;
                 let cause =
                     format!("{:?} is refused: {}", row.product.to_string(), report.explanation());
                 self.result.refused.push(row.row, cause);
-                it.is_refused = true;
+                (it.is_refused, *it.effect) = (true, KnownProduct::effect(it.known, None));
             }
         }
         Ok(())

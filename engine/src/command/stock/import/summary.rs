@@ -5,17 +5,27 @@ use sluice_protocol::report::NumberOrText;
 use sluice_stock_file::{RowRemarks, StockFile};
 
 use super::attempt::{AttemptOrigin, ImportAttempt};
+use super::changes::{ChangeSums, with_actions};
 use super::plan::{ImportPlan, ProductStep};
 use super::steps::ImportResult;
 use crate::command::input::file::usage_error;
+use crate::command::input::question::QuestionArgs;
 use crate::command::output::{CommandError, CommandOutput, count_of, grouped};
 
-/// The most products that a dry run lists, as text and as JSON.
+/// A dry run lists unchanged products until it has this many rows, as text and as JSON.
 const TEXT_PRODUCTS_MAX: usize = 100;
 const JSON_PRODUCTS_MAX: usize = 10_000;
 
 /// The most different remarks in a text, and the most rows that it names for one of them.
 const TEXT_REMARKS_MAX: usize = 20;
+
+const ADVICE: &str = "If the file is older than these sales, import it with --taken-at and the time \
+    of its export. If it counts shelves, subtract the orders that are not shipped yet.";
+
+/// Tells the operator if the import can bring sold units back. Call it before the first change.
+pub(super) fn warn(plan: &ImportPlan<'_>, question: &QuestionArgs) -> Result<(), CommandError> {
+    change_sums(plan).warn(question, ADVICE)
+}
 
 /// The error for rows that prevent an import.
 pub(super) fn refusal(
@@ -48,12 +58,17 @@ pub(super) fn dry_run(
     if attempt.origin != AttemptOrigin::New {
         output = output.fields(identity(attempt));
     }
-    let shown = if is_json { JSON_PRODUCTS_MAX } else { TEXT_PRODUCTS_MAX };
-    let is_cut = plan.steps.len() > shown;
-    with_notes(output.table("actions", plan.steps.iter().take(shown).map(step_json)), plan)
-        .json_only(json!({ "actions_omitted": plan.steps.len().saturating_sub(shown) }))
-        .note_if(is_cut, format!("The table has the first {} products.", grouped(shown as u64)))
-        .note("Nothing was changed.")
+    let rows_max = if is_json { JSON_PRODUCTS_MAX } else { TEXT_PRODUCTS_MAX };
+    let has_unlimited = plan.steps.iter().any(|step| step.row.supply.units().is_none());
+    let columns = ["row", "product", "action", "units", "unlimited"];
+    let output = with_actions(
+        output,
+        &plan.steps,
+        |step| plan.change(step).is_change(),
+        |step| step_json(plan, step),
+        (&columns[..columns.len() - usize::from(!has_unlimited)], rows_max),
+    );
+    with_notes(output, plan, Some(ADVICE)).note("Nothing was changed.")
 }
 
 pub(super) fn applied(
@@ -67,10 +82,15 @@ pub(super) fn applied(
         0 => CommandOutput::success("done", identity(attempt)),
         _ => CommandOutput::refusal("incomplete", identity(attempt)),
     };
-    let output = output.fields(sums(file, plan)).json_only(json!({
-        "counted_earlier": repeated, "refused": refused.count, "rows": remarks_json(refused),
-    }));
-    let output = with_notes(output.show((*repeated > 0).then_some("counted_earlier")), plan);
+    let changed = plan.steps.iter().filter(|step| plan.change(step).is_change()).count();
+    let output =
+        output.fields(sums(file, plan)).field("changed_products", changed).json_only(json!({
+            "counted_earlier": repeated, "refused": refused.count, "rows": remarks_json(refused),
+        }));
+    let output = with_notes(output.show((*repeated > 0).then_some("counted_earlier")), plan, None);
+    let growing = plan.steps.iter().filter(|step| plan.change(step).may_be_sold() > 0);
+    let growing: Json = growing.map(|step| step_json(plan, step)).collect();
+    let output = output.json_only(json!({ "may_be_sold_products": growing }));
     if refused.count == 0 {
         return output;
     }
@@ -99,7 +119,7 @@ fn sums(file: &StockFile, plan: &ImportPlan<'_>) -> Json {
         "key_columns": file.key_columns,
         "count_columns": file.count_columns,
         "locations": file.locations,
-        "sale": plan.target.sale,
+        "sale": plan.rules.target.sale,
         "product_count": plan.steps.len(),
         "new_products": count(|step| step.known.is_none()),
         "unlimited_products": count(|step| step.row.supply.units().is_none()),
@@ -107,9 +127,13 @@ fn sums(file: &StockFile, plan: &ImportPlan<'_>) -> Json {
     })
 }
 
-fn step_json(step: &ProductStep<'_>) -> Json {
+fn change_sums(plan: &ImportPlan<'_>) -> ChangeSums {
+    ChangeSums::of(plan.steps.iter().map(|step| plan.change(step)))
+}
+
+fn step_json(plan: &ImportPlan<'_>, step: &ProductStep<'_>) -> Json {
     let (key, is_unlimited) = (&step.row.product, step.row.supply.units().is_none());
-    json!({
+    plan.change(step).add_to(json!({
         "row": step.row.row,
         "product": NumberOrText::new(key.id().0, key.text()),
         "action": match (step.known, step.units) {
@@ -120,25 +144,14 @@ fn step_json(step: &ProductStep<'_>) -> Json {
         "unsold_now": step.known.filter(|_| !is_unlimited).map(|product| product.unsold),
         "units": step.units,
         "unlimited": is_unlimited,
-    })
+    }))
 }
 
-fn with_notes(output: CommandOutput, plan: &ImportPlan<'_>) -> CommandOutput {
-    let is_short = |step: &&ProductStep<'_>| {
-        step.known.zip(step.units).is_some_and(|(product, units)| product.held > units.into())
-    };
-    let short = plan.steps.iter().filter(is_short).count() as u64;
-    let output = output.json_only(json!({
-        "note_count": plan.notes.count, "notes": remarks_json(&plan.notes), "shortfalls": short,
-    }));
-    let shortfall = format!(
-        "More units are held than counted for {}: a shortfall.",
-        count_of(short, "product")
-    );
-    remark_lines(&plan.notes)
-        .into_iter()
-        .fold(output, CommandOutput::note)
-        .note_if(short > 0, shortfall)
+fn with_notes(output: CommandOutput, plan: &ImportPlan<'_>, advice: Option<&str>) -> CommandOutput {
+    let output = output
+        .json_only(json!({ "note_count": plan.notes.count, "notes": remarks_json(&plan.notes) }));
+    let output = remark_lines(&plan.notes).into_iter().fold(output, CommandOutput::note);
+    change_sums(plan).add_to(output, advice)
 }
 
 fn remarks_json(remarks: &RowRemarks) -> Json {

@@ -202,7 +202,7 @@ impl ScriptedRun {
 
     pub(crate) fn read_product(&self, product: u64) -> ProductReply {
         match self.log.ledger.product(ProductId(product)) {
-            Some(view) => (Answer::done(self.at(), 0), Some(view)).into(),
+            Some(view) => self.log.ledger.product_reply(view),
             None => (Answer::status_only(self.at(), Status::UnknownProduct), None).into(),
         }
     }

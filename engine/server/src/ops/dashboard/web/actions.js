@@ -11,7 +11,8 @@ const DAY_MS = 86_400_000;
  * Each action gets the sale, the product or the user, and returns the texts and the fields of its
  * dialog.
  * `request` gets the values of the fields and the leader's time. `done` gets the sent body and the
- * values.
+ * values, and the reply. `check` gets the request, and returns a warning that the operator must
+ * confirm before it is sent.
  */
 const ACTIONS = {
   open: ({ sale }) => ({
@@ -58,7 +59,7 @@ const ACTIONS = {
   }),
   limit: (product) => ({
     title: `Change the user limit of ${nameOf(product)}?`,
-    effect: "The limit applies to new reservations. 0 means no limit.",
+    effect: `The limit applies to new reservations. 0 means no limit.${saleLimitOf(product)}`,
     confirm: "Change the limit",
     fields: numberField("limit", "Units for each user", product.per_user_limit),
     request: ({ limit }) => ({
@@ -68,8 +69,9 @@ const ACTIONS = {
     }),
     done: (_, values) => {
       const limit = accepted(values.limit);
-      const text = limit > 0 ? `a limit of ${count(limit)}` : "no limit";
-      return `The ${nameOf(product)} has ${text} for each user.`;
+      const none = product.sale_limit > 0 ? "no limit of its own" : "no limit";
+      const text = limit > 0 ? `a limit of ${count(limit)}` : none;
+      return `The ${nameOf(product)} has ${text} for each user.${saleLimitOf(product)}`;
     },
   }),
   restock: (product) => ({
@@ -95,16 +97,27 @@ const ACTIONS = {
   count: (product) => ({
     title: `Set the count of ${nameOf(product)}?`,
     effect:
-      `Enter all unsold units, also the held ones. Now ${count(product.free)} are free and ` +
-      `${count(product.held)} held. If the count is below the held units, the last confirms fail.`,
+      `Now ${count(product.free)} units are free, ${count(product.held)} held and ` +
+      `${count(product.sold)} sold. Count the held ones too, or the last confirms fail.`,
     confirm: "Set the count",
-    fields: numberField("units", "Unsold units", ""),
+    fields: [
+      numberField("units", "Counted units", ""),
+      numberField("unshipped", "Of these, sold but not shipped", "", { placeholder: "0" }),
+    ],
     // With its moment, a count that is sent again later does not bring back what was sold since.
-    ...stockChange(product, "count", ({ units }, nowMs) => ({
+    ...stockChange(product, "count", ({ units, unshipped }, nowMs) => ({
       units,
+      unshipped: unshipped || undefined,
       taken_ms: String(Math.round(nowMs)),
     })),
-    done: ({ units }) => `The count of ${nameOf(product)} is ${count(accepted(units))}.`,
+    check: async ({ path, body }) => {
+      const preview = await send({ method: "POST", path: `/dashboard/v1/${path}-preview`, body });
+      const units = Number(preview.body?.may_be_sold ?? 0);
+      const risk = `Up to ${count(units)} of the added units may be sold but not shipped.`;
+      return units > 0 && `${freeUnits(preview.body)} ${risk}`;
+    },
+    done: ({ units }, _, reply) =>
+      `The count of ${nameOf(product)} is ${count(accepted(units))}. ${freeUnits(reply)}`,
   }),
   ban: (known) => ({
     title: known ? `Ban the user ${shown(known)}?` : "Ban a user?",
@@ -185,9 +198,22 @@ form.addEventListener("submit", async (event) => {
   const values = Object.fromEntries(
     [...new FormData(form)].map(([name, text]) => [name, name === "user" ? text.trim() : unpadded(text)]),
   );
-  const pending = started.pending ?? { values, request: action.request(values, leaderNow()) };
-  setPending(started, pending);
+  // The request that has caused a warning keeps its moment, unless the values have changed.
+  const isConfirmed = JSON.stringify(started.warned?.values) === JSON.stringify(values);
+  const earlier = started.pending ?? (isConfirmed ? started.warned : null);
+  const pending = earlier ?? { values, request: action.request(values, leaderNow()) };
+  started.warned = null;
   show({ text: "Waiting for the leader…", close: "Close" });
+  if (!earlier && action.check) {
+    const text = await action.check(pending.request);
+    if (current !== started || !dialog.open) return;
+    if (text) {
+      started.warned = pending;
+      const confirm = `${action.confirm} anyway`;
+      return show({ level: "warn", text, confirm, close: "Cancel", isEditable: true });
+    }
+  }
+  setPending(started, pending);
   const { status, body, error } = await send({
     ...pending.request,
     path: `/dashboard/v1/${pending.request.path}`,
@@ -200,7 +226,7 @@ form.addEventListener("submit", async (event) => {
   setPending(started, null);
   if (status === 200) {
     const unchanged = body.changed === false ? " Nothing had to change." : "";
-    const text = `Done. ${action.done(pending.request.body, pending.values)}${unchanged}`;
+    const text = `Done. ${action.done(pending.request.body, pending.values, body)}${unchanged}`;
     show({ level: "good", text, close: "Close" });
   } else if (isRepeat && body.code === "too_old") {
     const text = "The ledger has forgotten whether it has executed this request. Check the stock.";
@@ -248,6 +274,13 @@ const unpadded = (text) => text.trim().replace(/^0+(?=\d+$)/, "");
 
 /** The value of a count that the node has accepted. Its other characters separate groups. */
 const accepted = (text) => Number(String(text).replace(/\D/g, ""));
+
+const saleLimitOf = ({ sale_limit }) =>
+  sale_limit > 0 ? ` Its sale allows ${plural(sale_limit, "unit")} for each user.` : "";
+
+/** The reply to a repeated count does not say what the count has changed. */
+const freeUnits = ({ free_before, free }) =>
+  free_before === undefined ? "" : `Free units: ${count(free_before)} → ${count(free)}.`;
 
 const nameOf = ({ product }) => `product ${shown(product)}`;
 

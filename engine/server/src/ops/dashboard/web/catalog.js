@@ -78,6 +78,7 @@ function saleRow(sale, action) {
   const facts = [
     plural(sale.product_count, "product"),
     line && `up to ${plural(line.rate_per_minute, "ticket")} a minute`,
+    sale.per_user_limit > 0 && `${plural(sale.per_user_limit, "unit")} for each user`,
     !line && sale.requires_ticket && "needs tickets",
     limit(sale.user_rate, "for each user"),
     limit(sale.sale_rate, "in total"),
@@ -113,7 +114,7 @@ function progress(line) {
 }
 
 export function productRow(product, view) {
-  const { unlimited, per_user_limit: limit } = product;
+  const { unlimited, per_user_limit: limit, sale_limit: saleLimit } = product;
   const [level, window] = schedule(product, view.leaderNowMs);
   const hasSold = product.sold !== "0";
   const state = product.retired
@@ -125,7 +126,9 @@ export function productRow(product, view) {
         : badge("quiet", product.held !== "0" ? "all held" : hasSold ? "sold out" : "no stock");
   const facts = [
     unlimited ? "unlimited stock" : `stock ${count(product.stock)}`,
-    limit > 0 ? `${count(limit)} for each user` : "no limit for each user",
+    limit > 0 && `${count(limit)} for each user`,
+    saleLimit > 0 && `${count(saleLimit)} for each user in its whole sale`,
+    !limit && !saleLimit && (product.draw_count > 0 ? "no limit of its own" : "no limit for each user"),
     `holds last ${duration(product.hold_ms)}`,
     product.sealed && "sealed",
     product.counted_ms !== "0" && `last count ${moment(product.counted_ms)}`,

@@ -23,12 +23,14 @@ mod watch;
 use std::time::Duration;
 
 use clap::Args;
+use serde_json::json;
 use sluice_client::Client;
 
 use self::connection::RedisServerArgs;
 use self::layout::RedisLayoutArgs;
 use self::watch::{FoundProducts, KeyWatch};
 use super::flags::{ImportTargetArgs, parse_import_id};
+use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::parse_duration;
 use crate::command::output::{CommandError, CommandOutput, Exit};
 use crate::command::server_client::ServerArgs;
@@ -64,6 +66,8 @@ pub struct RedisImportArgs {
     #[arg(long, value_parser = parse_import_id)]
     id: Option<String>,
     #[command(flatten)]
+    question: QuestionArgs,
+    #[command(flatten)]
     redis: RedisServerArgs,
     #[command(flatten)]
     remote: ServerArgs,
@@ -85,16 +89,23 @@ impl RedisImportArgs {
         let watch = KeyWatch::start(&server, &found.keys(layout)).await?;
         let sale = source::read(&mut redis, layout, &found).await?;
         let plan = plan::check(client, sale, layout, target, self.id.as_deref()).await?;
-        if self.dry_run {
-            // This only tries the permissions.
-            watch.finish().await?;
-            return Ok(summary::output("dry_run", &plan).note("Nothing was changed."));
-        }
-        let prepare = async {
-            let loaded = steps::load_buyers(client, &plan).await?;
+        let mut is_unchanged = async |watch: KeyWatch<'_>| -> Result<bool, CommandError> {
             watch.await_age(self.watch_for).await;
             let later = FoundProducts::search(&mut redis, layout).await?;
-            if later != found || !watch.finish().await? {
+            Ok(watch.finish().await? && later == found)
+        };
+        if self.dry_run {
+            let has_changed = !is_unchanged(watch).await?;
+            let note = "The keys in Redis are changing. Pause your script before the import, or it \
+                exits with 1.";
+            let output = summary::output("dry_run", &plan)
+                .json_only(json!({ "redis_changed": has_changed }));
+            return Ok(output.note_if(has_changed, note).note("Nothing was changed."));
+        }
+        summary::warn(&plan, &self.question)?;
+        let prepare = async {
+            let loaded = steps::load_buyers(client, &plan).await?;
+            if !is_unchanged(watch).await? {
                 let message = "the keys in Redis have changed or expired during the import: \
                     pause all programs that write them, and repeat the command";
                 return Err(CommandError::new(Exit::Refused, "redis_changed", message));

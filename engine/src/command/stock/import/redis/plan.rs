@@ -4,11 +4,15 @@ use std::collections::HashSet;
 
 use futures_util::future::try_join_all;
 use sluice_client::{
-    Client, Error, Product, ProductId, ProductKey, ReservationKey, ReservationState,
+    Client, Error, FrameKind, Product, ProductId, ProductKey, ReservationKey, ReservationState,
+    UserId,
 };
-use sluice_protocol::limits::{ITEMS_MAX, SALE_PRODUCTS_MAX};
+use sluice_protocol::limits::ITEMS_MAX;
+use sluice_protocol::stock::BuyerItem;
 
-use super::super::plan::{ImportTarget, read_sales};
+use super::super::changes::ProductChange;
+use super::super::plan::ImportTarget;
+use super::super::rules::{KnownProduct, TargetRules, check_room};
 use super::layout::RedisLayoutArgs;
 use super::source::{KeyRemarks, SourceBuyers, SourceSale};
 use crate::command::input::file::usage_error;
@@ -16,11 +20,9 @@ use crate::command::output::{CommandError, Exit};
 
 pub(super) struct MovePlan<'a> {
     pub(super) steps: Vec<MoveStep>,
-    pub(super) target: ImportTarget<'a>,
+    pub(super) rules: TargetRules<'a>,
     pub(super) notes: KeyRemarks,
     id: Option<&'a str>,
-    /// 0 = none.
-    sale_limit: u32,
 }
 
 /// What the import does with one product.
@@ -40,8 +42,8 @@ pub(super) async fn check<'a>(
     target: ImportTarget<'a>,
     id: Option<&'a str>,
 ) -> Result<MovePlan<'a>, CommandError> {
-    let sales = read_sales(client, target.sale).await?;
-    let mut plan = MovePlan { steps: Vec::new(), target, notes: source.notes, id, sale_limit: 0 };
+    let rules = TargetRules::read(client, target).await?;
+    let mut plan = MovePlan { steps: Vec::new(), rules, notes: source.notes, id };
     for chunk in source.stock.chunks(ITEMS_MAX) {
         let keys = Vec::from_iter(chunk.iter().map(|(product, _)| product.clone()));
         let pairs = chunk.iter().zip(client.find_products(&keys).await?);
@@ -51,14 +53,11 @@ pub(super) async fn check<'a>(
     }
     let is_shared = layout.shares_buyers() && (plan.steps.len() > 1 || !layout.product.is_empty());
     let (mut faults, mut seen) = (KeyRemarks::default(), HashSet::new());
-    if let Some(name) = target.sale
-        && let Some(sale) = client.sale(name).await?
-    {
-        plan.sale_limit = sale.per_user_limit;
+    if let Some((name, sale)) = target.sale.zip(plan.rules.sale.as_ref()) {
         if !is_open(sale.settings.opens_ms, sale.settings.closes_ms, sale.at.time_ms) {
             plan.notes.push(name, "is not open: use `sluice sale open`");
         }
-        let joins = |step: &&MoveStep| step.known.is_none_or(|it| !sales.contains_key(&it.id));
+        let joins = |step: &&MoveStep| plan.rules.joins_sale(step.known.map(|it| it.id));
         let joining = plan.steps.iter().filter(joins).count();
         let is_started = plan.steps.iter().any(|step| step.is_done);
         let products = sale.products as usize + joining;
@@ -66,19 +65,18 @@ pub(super) async fn check<'a>(
         if is_shared && (products > plan.steps.len() || is_started && joining > 0) {
             faults.push(name, "has one --buyers-key, so all its products must move in one import");
         }
-        if products > SALE_PRODUCTS_MAX {
-            faults.push(name, &format!("would have more than {SALE_PRODUCTS_MAX} products"));
-        }
+        plan.rules.check_sale_size(joining)?;
     }
     plan.assign_buyers(source.buyers, is_shared)?;
     for step in plan.steps.iter().filter(|step| !step.is_done) {
         let mut causes = vec![plan.limit_fault(step, layout)];
         if let Some(known) = &step.known {
-            let is_taken = sales.get(&known.id).is_some_and(|it| Some(&**it) != target.sale);
+            if let Err(cause) = plan.rules.check_product(&(*known).into()) {
+                faults.push(step.product.to_string(), &cause);
+            }
             let is_alias = step.product.text().is_none() && known.name.is_some();
             causes.extend([
                 plan.product_fault(known),
-                is_taken.then_some("is in another sale: use `sluice sale product remove`"),
                 (is_alias || !seen.insert(known.id)).then_some("is the number of another product"),
             ]);
             let terms = target.terms.terms(&known.terms);
@@ -88,10 +86,36 @@ pub(super) async fn check<'a>(
         }
         causes.into_iter().flatten().for_each(|it| faults.push(step.product.to_string(), it));
     }
-    faults.refuse_if_any().map(|()| plan)
+    faults.refuse_if_any()?;
+    plan.check_room(client).await?;
+    Ok(plan)
 }
 
 impl MovePlan<'_> {
+    pub(super) fn change<'a>(&'a self, step: &'a MoveStep) -> ProductChange<'a> {
+        let known = step.known.map(KnownProduct::from);
+        let effect = KnownProduct::effect(known, (!step.is_done).then_some(step.units));
+        let rules = (!step.is_done).then_some(&self.rules);
+        ProductChange { key: &step.product, known, effect: Some(effect), rules }
+    }
+
+    /// Each buyer and each restock needs a record. Buyers that have one already count again.
+    async fn check_room(&self, client: &Client) -> Result<(), CommandError> {
+        let open = || self.steps.iter().filter(|step| !step.is_done);
+        let buyers: usize = open().map(|step| step.buyers.units.len()).sum();
+        let restocks = open().filter(|step| step.units > 0).count();
+        let new_products = open().filter(|step| step.known.is_none()).count();
+        check_room(client, new_products, buyers + restocks).await?;
+        if open().next().is_none() {
+            return Ok(());
+        }
+        // No product has the number 0. A leader stops this request earlier than others if its
+        // memory is short.
+        let probe = [BuyerItem::new(ProductId(0), UserId(0), 0, 0)];
+        let result = client.import_buyers(&probe).await.remove(0);
+        result.map(drop).map_err(|error| CommandError::from(error).naming_limit(FrameKind::Restock))
+    }
+
     pub(super) fn restock_id(&self, product: ProductId) -> ReservationKey {
         format!("redis/{}/{product}", self.id.unwrap_or("import")).into()
     }
@@ -102,8 +126,9 @@ impl MovePlan<'_> {
         (product, units): &(ProductKey, u32),
         known: Option<Product>,
     ) -> Result<MoveStep, CommandError> {
-        let earlier = match &known {
-            Some(known) => match client.reservation(self.restock_id(known.id).id()).await {
+        let number = known.map(|it| it.id).or(product.text().is_none().then(|| product.id()));
+        let earlier = match number {
+            Some(number) => match client.reservation(self.restock_id(number).id()).await {
                 // The ledger forgets only the restocks of retired products.
                 Err(Error::MaybeForgotten { .. }) => None,
                 result => result?,
@@ -111,7 +136,10 @@ impl MovePlan<'_> {
             None => None,
         };
         match earlier {
-            Some(restock) if restock.state != ReservationState::Applied => {
+            Some(restock)
+                if restock.state != ReservationState::Applied
+                    || Some(restock.product) != number =>
+            {
                 Err(usage_error(format!(
                     "the id for the stock of {product:?} is used up: import it with --product and a \
                 new --id"
@@ -144,7 +172,8 @@ impl MovePlan<'_> {
         if is_shared && !self.steps.is_empty() {
             first = self.steps.iter().position(|step| step.units > 0).unwrap_or(0);
             let own_limit = self.product_limit(&self.steps[first]);
-            if self.sale_limit == 0 || (1..self.sale_limit).contains(&own_limit) {
+            let sale_limit = self.rules.sale_limit();
+            if sale_limit == 0 || (1..sale_limit).contains(&own_limit) {
                 return Err(usage_error(
                     "one --buyers-key for several products needs a --sale with a limit \
                     (`sluice sale limit`), and no lower limit for each product",
@@ -157,11 +186,12 @@ impl MovePlan<'_> {
 
     fn product_limit(&self, step: &MoveStep) -> u32 {
         let present = step.known.map_or(0, |known| known.terms.per_user_limit);
-        self.target.terms.per_user_limit.unwrap_or(present)
+        self.rules.target.terms.per_user_limit.unwrap_or(present)
     }
 
     fn limit_fault(&self, step: &MoveStep, layout: &RedisLayoutArgs) -> Option<&'static str> {
-        match [self.product_limit(step), self.sale_limit].into_iter().filter(|it| *it > 0).min() {
+        let sale_limit = self.rules.sale_limit().max(step.known.map_or(0, |it| it.sale_limit));
+        match [self.product_limit(step), sale_limit].into_iter().filter(|it| *it > 0).min() {
             _ if layout.buyers_key.is_none() => None,
             None => Some("has no limit: use --per-user-limit, or a --sale with a limit"),
             Some(2..) if step.buyers.is_set && layout.buyer_units.is_none() => {
@@ -172,8 +202,14 @@ impl MovePlan<'_> {
     }
 
     fn product_fault(&self, product: &Product) -> Option<&'static str> {
-        if product.sealed || product.terms.unlimited || product.draws > 0 {
-            Some("is sealed, retired, unlimited or draws on others: choose others with --product")
+        if product.retired {
+            Some("is retired: choose others with --product")
+        } else if product.sealed {
+            Some("is sealed, so it can get no stock: choose others with --product")
+        } else if product.terms.unlimited {
+            Some("has unlimited stock: choose others with --product")
+        } else if product.draws > 0 {
+            Some("draws on other products: choose others with --product")
         } else if product.free + product.held > 0 {
             Some(
                 "has unsold units in Sluice: if those in Redis are right, wait for its holds, and \

@@ -83,8 +83,8 @@ async fn put_products<'a>(
     let mut loaded = LoadedProducts { steps: Vec::new(), ids: Vec::new(), started_ms: 0 };
     for steps in numbers.chunks(CHUNK_LEN).chain(names.chunks(CHUNK_LEN)) {
         let puts = steps.iter().map(|step| match step.known {
-            Some(known) => ProductPut::existing(known.id).terms(plan.target.terms),
-            None => ProductPut::new(&step.product, 0).terms(plan.target.terms),
+            Some(known) => ProductPut::existing(known.id).terms(plan.rules.target.terms),
+            None => ProductPut::new(&step.product, 0).terms(plan.rules.target.terms),
         });
         check_all(steps, client.put_products(&Vec::from_iter(puts)).await, FrameKind::PutProduct)?;
         let keys = Vec::from_iter(steps.iter().map(|step| step.product.clone()));
@@ -93,7 +93,7 @@ async fn put_products<'a>(
             loaded.ids.push(product.id);
             loaded.started_ms = product.at.time_ms;
         }
-        if let Some(sale) = plan.target.sale {
+        if let Some(sale) = plan.rules.target.sale {
             let results = client.add_sale_products(sale, &loaded.ids[loaded.steps.len()..]).await;
             check_all(steps, results, FrameKind::AddSaleProduct)?;
         }

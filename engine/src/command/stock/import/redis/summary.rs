@@ -2,33 +2,56 @@
 
 use serde_json::{Value as Json, json};
 
+use super::super::changes::{ChangeSums, with_actions};
 use super::plan::{MovePlan, MoveStep};
-use crate::command::output::{CommandOutput, product_json};
+use crate::command::input::question::QuestionArgs;
+use crate::command::output::{CommandError, CommandOutput, product_json};
 
-/// The most products in the table.
+/// The table lists unchanged products until it has this many rows.
 const ROWS_MAX: usize = 1000;
+
+const COLUMNS: &[&str] = &["product", "action", "units", "buyers", "example_buyer"];
+
+const ADVICE: &str = "Sluice has sold units of these products. The stock in Redis is right only if \
+    these sales were subtracted there.";
+
+/// Tells the operator if the import can bring sold units back. Call it before the first change.
+pub(super) fn warn(plan: &MovePlan<'_>, question: &QuestionArgs) -> Result<(), CommandError> {
+    change_sums(plan).warn(question, ADVICE)
+}
 
 pub(super) fn output(outcome: &'static str, plan: &MovePlan<'_>) -> CommandOutput {
     let open = || plan.steps.iter().filter(|step| !step.is_done);
     let (count, notes) = (plan.steps.len(), plan.notes.lines());
     let kept = count - open().count();
     let sums = json!({
-        "sale": plan.target.sale,
+        "sale": plan.rules.target.sale,
         "product_count": count,
         "imported_earlier": kept,
         "units": open().map(|step| u64::from(step.units)).sum::<u64>(),
         "buyers": open().map(|step| step.buyers.units.len()).sum::<usize>(),
     });
-    let output = CommandOutput::success(outcome, sums)
-        .table("actions", plan.steps.iter().take(ROWS_MAX).map(step_json))
-        .json_only(json!({ "actions_omitted": count.saturating_sub(ROWS_MAX), "notes": notes }))
-        .note_if(count > ROWS_MAX, format!("The table has the first {ROWS_MAX} products."))
+    let has_buyers = |step: &MoveStep| !step.is_done && !step.buyers.units.is_empty();
+    let output = with_actions(
+        CommandOutput::success(outcome, sums),
+        &plan.steps,
+        |step| has_buyers(step) || plan.change(step).is_change(),
+        |step| plan.change(step).add_to(step_json(step)),
+        (COLUMNS, ROWS_MAX),
+    );
+    let output = change_sums(plan)
+        .add_to(output, (outcome == "dry_run").then_some(ADVICE))
+        .json_only(json!({ "notes": notes }))
         .note_if(
             kept > 0,
             "Products that were imported earlier keep their stock, terms and buyers. To correct \
             them, close the sale, take the way back to Redis, and import with a new --id.",
         );
     notes.into_iter().fold(output, CommandOutput::note)
+}
+
+fn change_sums(plan: &MovePlan<'_>) -> ChangeSums {
+    ChangeSums::of(plan.steps.iter().map(|step| plan.change(step)))
 }
 
 fn step_json(step: &MoveStep) -> Json {

@@ -1,0 +1,91 @@
+//! The requests that set the unsold units of products, and their previews.
+
+use sluice_protocol::operation::RequestItems;
+use sluice_protocol::stock::CountItem;
+use sluice_protocol::{ProductKey, RefusedField, ReservationId};
+
+use crate::client::Client;
+use crate::error::Error;
+use crate::outcome::{CountReport, Outcome, StockChangeOutcome};
+use crate::request::{Count, StockChangeRequest};
+
+impl Client {
+    /// Sets the unsold units of a product, which are its free and its held ones. Holds stay. If
+    /// they exceed the count, the product has a [shortfall](crate::Product::shortfall).
+    ///
+    /// # Errors
+    /// As [`Client::reserve_with`].
+    pub async fn set_count(&self, count: Count) -> Result<StockChangeOutcome, Error> {
+        self.change_stock(count.into()).await
+    }
+
+    /// As [`Client::set_count`], and also returns the free units before and after.
+    ///
+    /// # Errors
+    /// As [`Client::reserve_with`].
+    pub async fn set_count_with_report(&self, count: Count) -> Result<CountReport, Error> {
+        self.change_stock(count.into()).await
+    }
+
+    /// Returns what [`Client::set_count_with_report`] would return now for a count with a new id.
+    /// It needs the same role, and changes nothing.
+    ///
+    /// # Errors
+    /// [`Error::NeedsUpgrade`] if the leader runs an older release. You can repeat the call.
+    pub async fn preview_count(&self, count: Count) -> Result<CountReport, Error> {
+        let request = StockChangeRequest::from(count);
+        request.check()?;
+        let product = request.name().unwrap_or_else(|| request.product().into());
+        match self.number_of(&product).await? {
+            Ok(id) => self.preview_counts(&[count.to_preview(id)?]).await.remove(0),
+            Err(unknown) => CountReport::from_answer(&unknown).ok_or(Error::Unanswered),
+        }
+    }
+
+    /// Sends the previews of `sluice product import`.
+    #[doc(hidden)]
+    pub async fn preview_counts(&self, items: &[CountItem]) -> Vec<Result<CountReport, Error>> {
+        let answers = self.answer_each(RequestItems::SetCount(items), self.deadline()).await;
+        let decode = |answer| match CountReport::from_answer_about(ReservationId(0), &answer) {
+            Some(CountReport { outcome: StockChangeOutcome::Invalid(invalid), .. })
+                if invalid.field == RefusedField::Reservation =>
+            {
+                Err(Error::NeedsUpgrade)
+            }
+            report => report.ok_or(Error::Unanswered),
+        };
+        answers.into_iter().map(|answer| answer.and_then(decode)).collect()
+    }
+
+    /// Like [`Client::set_count`], for many products, as [`Client::put_products`] describes.
+    pub async fn set_counts(&self, counts: &[Count]) -> Vec<Result<StockChangeOutcome, Error>> {
+        let reports = self.set_counts_with_reports(counts).await;
+        reports.into_iter().map(|report| Ok(report?.outcome)).collect()
+    }
+
+    /// As [`Client::set_counts`], and also returns the free units before and after.
+    pub async fn set_counts_with_reports(
+        &self,
+        counts: &[Count],
+    ) -> Vec<Result<CountReport, Error>> {
+        let mut requests: Vec<StockChangeRequest> =
+            counts.iter().map(|count| (*count).into()).collect();
+        let mut named: Vec<_> = requests.iter_mut().filter(|it| it.name().is_some()).collect();
+        let names: Vec<ProductKey> = named.iter().filter_map(|it| it.name()).collect();
+        let found = match self.read_products(&names).await {
+            Ok(found) => found,
+            Err(error) => return vec![Err(error); counts.len()],
+        };
+        for (request, product) in named.iter_mut().zip(found) {
+            request.set_number(product.map(|product| product.id));
+        }
+        let sent = requests.iter().filter(|request| request.unknown.is_none());
+        let mut results =
+            self.decide_or_resolve_valid(sent.map(|it| it.check().map(|()| it))).await.into_iter();
+        let result = |request: &StockChangeRequest| match request.unknown {
+            Some(answer) => CountReport::from_answer(&answer).ok_or(Error::Unanswered),
+            None => results.next().expect("each sent count has a result"),
+        };
+        requests.iter().map(result).collect()
+    }
+}

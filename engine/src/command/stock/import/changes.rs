@@ -1,0 +1,168 @@
+//! What an import changes in each product, as both imports show it: the free units before and
+//! after, the terms, and the sold units that may come back.
+
+use serde_json::{Map, Value as Json, json};
+use sluice_client::{CountEffect, ProductKey};
+
+use super::rules::{KnownProduct, TargetRules};
+use crate::command::input::question::QuestionArgs;
+use crate::command::output::{
+    CommandError, CommandOutput, count_of, grouped, merged, printable, printer,
+};
+
+/// The most products that a warning names. A table has all of them.
+const NAMED_MAX: usize = 3;
+
+/// What an import does to one product.
+#[derive(Clone, Copy)]
+pub(super) struct ProductChange<'a> {
+    pub(super) key: &'a ProductKey,
+    /// `None` if the import creates it.
+    pub(super) known: Option<KnownProduct>,
+    /// `None` if its stock is unlimited.
+    pub(super) effect: Option<CountEffect>,
+    /// `None` if it keeps its terms and its sale.
+    pub(super) rules: Option<&'a TargetRules<'a>>,
+}
+
+impl ProductChange<'_> {
+    pub(super) fn is_change(&self) -> bool {
+        self.known.is_none()
+            || self.effect.is_some_and(|effect| effect.change() != 0)
+            || !self.term_changes().is_empty()
+    }
+
+    pub(super) fn may_be_sold(&self) -> u64 {
+        self.effect.zip(self.known).map_or(0, |(effect, product)| effect.may_be_sold(product.sold))
+    }
+
+    /// Adds the change to the other fields of a row.
+    pub(super) fn add_to(&self, row: Json) -> Json {
+        let terms = self.term_changes();
+        let words: Vec<&str> = terms.iter().map(|(word, ..)| *word).collect();
+        let changes: Map<_, _> = terms.into_iter().map(|(_, name, it)| (name.into(), it)).collect();
+        let change = json!({
+            "free_before": self.known.and(self.effect).map(|effect| effect.free_before),
+            "free": self.effect.map(|effect| effect.free),
+            "shortfall": self.effect.map_or(0, |effect| effect.shortfall),
+            "may_be_sold": self.may_be_sold(),
+            "terms": words,
+            "changes": changes,
+        });
+        merged([row, change])
+    }
+
+    /// The changed terms of an existing product: a word for the text, the field, and its values.
+    fn term_changes(&self) -> Vec<(&'static str, &'static str, Json)> {
+        let Some((product, rules)) = self.known.zip(self.rules) else { return Vec::new() };
+        let (before, after) = (product.terms, rules.terms_after(&product.terms));
+        let sale = rules.target.sale.filter(|_| rules.joins_sale(Some(product.id)));
+        let terms: [(_, _, Json, Json); 5] = [
+            ("limit", "per_user_limit", before.per_user_limit.into(), after.per_user_limit.into()),
+            ("hold", "hold_ms", before.hold_ms.into(), after.hold_ms.into()),
+            ("opens", "opens_ms", before.opens_ms.into(), after.opens_ms.into()),
+            ("closes", "closes_ms", before.closes_ms.into(), after.closes_ms.into()),
+            ("sale", "sale", Json::Null, sale.into()),
+        ];
+        let changed = terms.into_iter().filter(|(.., from, to)| from != to);
+        changed
+            .map(|(word, name, from, to)| (word, name, json!({ "from": from, "to": to })))
+            .collect()
+    }
+}
+
+/// The sums of all changes of an import.
+#[derive(Default)]
+pub(super) struct ChangeSums {
+    free_before: u64,
+    free: u64,
+    may_be_sold: u64,
+    /// The products that may get sold units back, and the first of them with their free units.
+    growing: u64,
+    examples: Vec<String>,
+    /// The products with a shortfall afterwards.
+    shortfalls: u64,
+}
+
+impl ChangeSums {
+    pub(super) fn of<'a>(changes: impl Iterator<Item = ProductChange<'a>>) -> Self {
+        let mut sums = Self::default();
+        for change in changes {
+            let Some(effect) = change.effect else { continue };
+            sums.free_before += effect.free_before;
+            sums.free += effect.free;
+            sums.shortfalls += u64::from(effect.shortfall > 0);
+            sums.may_be_sold += change.may_be_sold();
+            sums.growing += u64::from(change.may_be_sold() > 0);
+            if change.may_be_sold() > 0 && sums.examples.len() < NAMED_MAX {
+                let [before, after] = [effect.free_before, effect.free].map(grouped);
+                sums.examples.push(format!("{} ({before} → {after} free)", printable(change.key)));
+            }
+        }
+        sums
+    }
+
+    /// Tells the operator before sold units can come back. A person must agree.
+    pub(super) fn warn(&self, question: &QuestionArgs, advice: &str) -> Result<(), CommandError> {
+        let Some(warning) = self.warning() else { return Ok(()) };
+        if question.must_ask() {
+            return question.ask(&format!("{warning} {advice}"));
+        }
+        printer::report(&format!("warning: {warning}"));
+        Ok(())
+    }
+
+    /// Only a dry run has its own advice, because a real one has added the units.
+    pub(super) fn add_to(&self, output: CommandOutput, advice: Option<&str>) -> CommandOutput {
+        let advice = advice.unwrap_or("If so, remove them with `sluice product write-off`.");
+        let short = count_of(self.shortfalls, "product");
+        let output = output
+            .fields(json!({ "free_before": self.free_before, "free": self.free }))
+            .json_only(json!({ "may_be_sold": self.may_be_sold, "shortfalls": self.shortfalls }))
+            .note_if(
+                self.shortfalls > 0,
+                format!("More units are held than counted for {short}: a shortfall."),
+            );
+        self.warning().into_iter().fold(output, |output, it| output.note(format!("{it} {advice}")))
+    }
+
+    fn warning(&self) -> Option<String> {
+        let more = match self.growing - self.examples.len() as u64 {
+            0 => String::new(),
+            more => format!(" and {} more", grouped(more)),
+        };
+        (self.may_be_sold > 0).then(|| {
+            let (units, products) = (grouped(self.may_be_sold), self.examples.join(", "));
+            format!("Up to {units} of the added units may be sold already: {products}{more}.")
+        })
+    }
+}
+
+/// Adds the table `actions`: all rows that change, and then others while the table has fewer than
+/// `rows_max`. The text has these columns, and those of a change that are not empty.
+pub(super) fn with_actions<T>(
+    output: CommandOutput,
+    steps: &[T],
+    is_change: impl Fn(&T) -> bool,
+    row: impl Fn(&T) -> Json,
+    (columns, rows_max): (&[&'static str], usize),
+) -> CommandOutput {
+    let (changed, unchanged): (Vec<&T>, Vec<&T>) = steps.iter().partition(|step| is_change(step));
+    let shown = rows_max.saturating_sub(changed.len()).min(unchanged.len());
+    let with_mark = |step: &&T, mark: bool| merged([row(step), json!({ "changed": mark })]);
+    let mut rows = Vec::from_iter(changed.iter().map(|step| with_mark(step, true)));
+    rows.extend(unchanged[..shown].iter().map(|step| with_mark(step, false)));
+    let is_used = |name: &&str| rows.iter().any(|row| row[*name] != 0 && row[*name] != json!([]));
+    let mut columns = [columns, &["free_before", "free"]].concat();
+    columns.extend(["shortfall", "may_be_sold", "terms"].into_iter().filter(is_used));
+    let omitted = (unchanged.len() - shown) as u64;
+    output
+        .field("changed_products", changed.len())
+        .table("actions", rows)
+        .columns(&columns)
+        .json_only(json!({ "actions_omitted": omitted }))
+        .note_if(
+            omitted > 0,
+            format!("The table omits {} without a change.", count_of(omitted, "product")),
+        )
+}
