@@ -87,6 +87,71 @@ const MISTAKES: &[(&str, &str, &str)] = &[
         "sale limit drop 10; product put 44 --keep-stock --per-user-limit 0",
         "no_sale_limit",
     ),
+    (
+        "sale put drop --closes never; product put 42 --keep-stock --opens 2100-01-01T00:00Z",
+        "sale put drop --closes +3d; product put 42 --keep-stock --opens never",
+        "!distant_opening[42]",
+    ),
+    (
+        "product put 42 --keep-stock --hold 10ms --late-confirms no; \
+        product put 44 --keep-stock --hold 1s",
+        "product put 42 --keep-stock --hold 10m; product put 44 --keep-stock --hold 10m",
+        "!hold_too_short[42] short_hold[44]",
+    ),
+    (
+        "product tier set 42 1 --per-user-limit 11",
+        "product tier remove 42 1",
+        "tier_above_sale_limit[42]",
+    ),
+    (
+        "line put drop --wave 1d; sale put drop --closes +50h",
+        "line remove drop --yes",
+        "!wave_after_close no_beacon keys_ignored",
+    ),
+    (
+        "group create orders --update --max-lag 1; product restock 44 1",
+        "group seek orders --to end --yes; group create orders --update --max-lag 1000",
+        "!group_lags[42,44]",
+    ),
+];
+
+/// As [`MISTAKES`]. Product 1 is unlimited, and draws two units of product 42.
+const DRAW_MISTAKES: &[(&str, &str, &str)] = &[
+    (
+        "product put 42 --keep-stock --per-user-limit 1",
+        "product put 42 --keep-stock --per-user-limit 2",
+        "!draw_above_limit[1,42]",
+    ),
+    (
+        "product put 42 --keep-stock --per-user-limit 1; product tier set 42 1 --per-user-limit 2",
+        "product put 42 --keep-stock --per-user-limit 10; product tier remove 42 1",
+        "draw_only_for_tiers[1,42]",
+    ),
+    ("sale limit drop 1", "sale limit drop 2", "!draw_above_sale_limit[1,42]"),
+    (
+        "product put 43 --stock 9; sale product add drop 43; product draw 1 42=2 43",
+        "product draw 1 42=2; sale product remove drop 43 --yes",
+        "!draw_above_sale_limit[1,42,43]",
+    ),
+    ("product write-off 42 9", "product restock 42 9", "!draw_above_stock[1,42]"),
+    ("sale product remove drop 1 --yes", "sale product add drop 1", "!drawn_from_outside[1,42]"),
+    (
+        "sale put other; product put 2 --unlimited; product draw 2 42; sale product add other 2",
+        "sale close other",
+        "!drawn_from_outside[2,42]",
+    ),
+    ("product draw 1 42 43", "product draw 1 42=2", "source_shared[1,43]"),
+    (
+        "sale product remove drop 42 --yes",
+        "product put 42 --keep-stock --closes 2020-01-01T00:00Z",
+        "!source_open[1,42]",
+    ),
+    // A closed product is the stock of others, inside or outside the sale.
+    (
+        "product put 3 --stock 5; product draw 3 42",
+        "product draw 3 --none; sale product add drop 42",
+        "!drawn_from_outside[3,42]",
+    ),
 ];
 
 /// Runs commands that are separated by `; `.
@@ -119,6 +184,30 @@ fn each_mistake_is_reported_until_it_is_corrected() {
     let reserve = format!("{} --quantity 10", shop.reserve_command(1, 1, ""));
     shop.run(&format!("sluice confirm {}", shop.expect(&reserve, 0, "reserved")["id"]));
     assert_problems(&shop, "sold_out[42]");
+    run_all(&shop, "sale product remove drop 44 --yes");
+    assert_problems(&shop, "!nothing_to_buy sold_out[42]");
+    run_all(&shop, "product restock 42 1");
+    assert_problems(&shop, "");
+}
+
+#[test]
+fn each_mistake_of_a_draw_names_both_products() {
+    let shop = TestShop::start();
+    shop.run(COMPLETE_SALE);
+    run_all(&shop, "product put 1 --unlimited; product draw 1 42=2; sale product add drop 1");
+    for (mistake, correction, problems) in DRAW_MISTAKES {
+        run_all(&shop, mistake);
+        assert_problems(&shop, problems);
+        run_all(&shop, correction);
+        assert_problems(&shop, "");
+    }
+    run_all(&shop, "sale open drop; sale limit drop 1");
+    let text = shop.run("sluice sale check drop || true");
+    assert!(text.contains("error: product 1 (draws on 42): One unit draws more"), "{text}");
+    let reserve = shop.reserve_command(1, 1, "").replace("reserve 42", "reserve 1");
+    shop.expect(&reserve, 1, "limit_reached");
+    run_all(&shop, "sale limit drop 2");
+    shop.expect(&reserve, 0, "reserved");
 }
 
 #[test]
