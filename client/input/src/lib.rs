@@ -11,6 +11,7 @@
 //! - `path`: paths
 //! - `pattern`: the forms of names in Redis
 //! - `text_file`: the encodings and line endings of files
+//! - `encoding`: the code pages that a flag can name
 //! - `list`: the rows and cells of lists
 //! - [`spreadsheet`]: CSV that a spreadsheet opens unharmed
 //! - `error`: why a text was refused
@@ -20,6 +21,7 @@
 
 #![forbid(unsafe_code)]
 
+mod encoding;
 mod error;
 mod list;
 mod measure;
@@ -31,6 +33,7 @@ pub mod spreadsheet;
 mod text_file;
 mod word;
 
+pub use encoding::{ENCODING_ADVICE, TextEncoding};
 pub use error::{InputError, is_unprintable, quote, trim};
 pub use list::{ListReader, ListRow, cell_text, find_rounded_ids};
 pub use measure::{read_duration, read_millis, read_size};

@@ -1,8 +1,8 @@
 //! Text files as editors and shells save them: in UTF-8 or UTF-16, with or without a byte order
 //! mark, and with any line ending.
 //!
-//! The standard library decodes UTF-16. Deliberately not here: code pages, because a file does not
-//! say which one it has. No message quotes a file, because it may contain a secret.
+//! The standard library decodes UTF-16. Deliberately not here: code pages (`encoding`), because a
+//! file does not say which one it has. No message quotes a file, because it may contain a secret.
 
 use std::fs::File;
 use std::io::{self, BufRead, Chain, Cursor, Read};

@@ -19,6 +19,17 @@ fn import(shop: &TestShop, list: impl AsRef<[u8]>) -> Value {
 }
 
 #[test]
+fn the_encoding_of_a_list_of_bans_can_be_named() {
+    let shop = TestShop::start();
+    fs::write(shop.dir.path().join("bans"), b"user\r\nj\xfcrgen\r\n").unwrap();
+    let error = shop.expect("sluice ban add --file bans", 2, "usage");
+    assert!(error["message"].as_str().unwrap().contains("--encoding, such as windows-1252"));
+    shop.run("sluice ban add --file bans --encoding windows-1252; sluice ban show jürgen");
+    shop.run("sluice ban remove --file - --encoding windows-1252 < bans");
+    assert_eq!(shop.run("sluice ban list"), "no bans\n");
+}
+
+#[test]
 fn a_list_of_bans_is_read_as_the_clean_one() {
     let shop = TestShop::start();
     let clean = "7\n8202450611648205453,2097-01-15T19:00Z,3\n";

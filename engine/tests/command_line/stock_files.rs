@@ -124,6 +124,35 @@ fn an_import_changes_nothing_if_the_file_or_the_ledger_refuses_a_row() {
 }
 
 #[test]
+fn the_flag_that_a_refusal_names_imports_the_file() {
+    let shop = TestShop::start();
+    let command = format!("{IMPORT} {SAMPLES}/shopify-without-skus.csv");
+    let error = shop.expect(&command, 2, "usage");
+    let lines = error["message"].as_str().unwrap().lines();
+    let flags =
+        Vec::from_iter(lines.filter_map(|line| line.strip_prefix("With ")?.split(',').next()));
+    assert_eq!(flags, ["--skip-unclear", "--make-names"]);
+    let text = shop.run(&format!("{command} {} --dry-run", flags[0]));
+    assert!(text.contains("rows 2, 3 are left out: the product has no SKU"), "{text}");
+    let done = shop.expect(&format!("{command} {}", flags[0]), 0, "done");
+    let left_out = &done["left_out"][0]["row_numbers"];
+    assert_eq!(json!([done["units"], done["unclear_rows"], left_out]), json!([2, 2, [2, 3]]));
+    shop.expect(&format!("{command} {}", flags[1]), 0, "done");
+    assert_eq!(units(&shop, "tin-robot/Red"), json!([1, 0, 0]));
+
+    let file = b"sku,location,stock,reserved,limit\n\xA3\xF3d\x9F,N,10,4,1\nX,Total,10,4,1";
+    fs::write(shop.dir.path().join("polish.csv"), file).unwrap();
+    let command = format!("{IMPORT} polish.csv --encoding windows-1250");
+    let text = shop.run(&command);
+    for words in ["\"reserved\" is subtracted", "\"limit\" is ignored", "row 3 is left out"] {
+        assert!(text.contains(words), "{words}: {text}");
+    }
+    assert_eq!(units(&shop, "Łódź"), json!([6, 0, 0]));
+    shop.run(&format!("{command} --ignore-column reserved --location N"));
+    assert_eq!(units(&shop, "Łódź"), json!([10, 0, 0]));
+}
+
+#[test]
 fn a_sealed_product_takes_a_count_from_before_its_sales() {
     let shop = TestShop::start();
     shop.run("sluice product put S --stock 10; sluice product seal S --yes");

@@ -6,40 +6,83 @@
 use std::borrow::Cow;
 use std::io::Read;
 
-use sluice_input::{TextReader, trim};
+use sluice_input::{ENCODING_ADVICE, TextEncoding, TextReader, trim};
 
-use crate::layout::{HeaderSearch, find_header};
+use crate::layout::{HeaderSearch, TableLayout, find_header};
 use crate::records::{StockRecords, read_records};
 use crate::stock::{StockFileError, StockOptions};
 use crate::table::{COLUMNS_MAX, TableCell, TableRow, TableRows};
+use crate::totals::name_of;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// Words in Western languages have fewer letters beyond ASCII in a row. Other scripts have more.
 const FOREIGN_RUN_LEN: usize = 4;
 
+/// In Windows-1252, these bytes are no characters, or rare ones such as `†`. They are more likely
+/// letters of DOS or of the Mac.
+const UNLIKELY_BYTES: [u8; 12] = *b"\x81\x83\x86\x87\x88\x89\x8B\x8D\x8F\x90\x98\x9D";
+
+const UNKNOWN_ENCODING: &str = "is not UTF-8, and does not look like Windows-1252: save the file \
+    as CSV UTF-8, or name its encoding with --encoding, such as windows-1252 or gbk";
+
 pub(crate) fn read_text(
     bytes: Vec<u8>,
     options: &StockOptions,
 ) -> Result<StockRecords, StockFileError> {
+    let bytes = match options.encoding {
+        Some(encoding) => encoding.decode(&bytes).into_bytes(),
+        None => bytes,
+    };
     let mut text = Vec::with_capacity(bytes.len());
     TextReader::new(&bytes[..])?.read_to_end(&mut text)?;
     drop(bytes);
     let has_code_page = str::from_utf8(&text).is_err();
     let is_foreign = |run: &[u8]| run.len() >= FOREIGN_RUN_LEN && str::from_utf8(run).is_err();
     let is_western = has_code_page && !text.split(u8::is_ascii).any(is_foreign);
+    let cause = match find_table(&text, is_western, options) {
+        Ok((layout, mut rows)) => {
+            let records = read_records(&mut rows, layout, options)?;
+            return Ok(with_guess(records, has_code_page.then_some(TextEncoding::WESTERN)));
+        }
+        Err(cause) if !has_code_page => return Err(cause.into()),
+        Err(cause) => cause,
+    };
+    // A header that is only found in one encoding shows this encoding.
+    for encoding in TextEncoding::EASTERN {
+        let text = encoding.decode(&text);
+        if let Ok((layout, mut rows)) = find_table(text.as_bytes(), false, options) {
+            return Ok(with_guess(read_records(&mut rows, layout, options)?, Some(encoding)));
+        }
+    }
+    Err(format!("{cause}. The file is not UTF-8. If names are misspelt, {ENCODING_ADVICE}").into())
+}
+
+/// Returns the first header with any separator, and the rows after it.
+fn find_table<'a>(
+    text: &'a [u8],
+    is_western: bool,
+    options: &StockOptions,
+) -> Result<(TableLayout, DelimitedRows<'a>), String> {
     let mut search = HeaderSearch::default();
     let headers = SEPARATORS.into_iter().filter_map(|separator| {
-        let mut rows = DelimitedRows { rest: &text, separator, is_western, rows: 0 };
+        let mut rows = DelimitedRows { rest: text, separator, is_western, rows: 0 };
         Some((find_header(&mut rows, options, &mut search)?, rows))
     });
-    let (layout, mut rows) =
-        headers.min_by_key(|(_, rows)| rows.rows).ok_or_else(|| search.into_cause(options))?;
-    let mut records = read_records(&mut rows, layout, options)?;
-    if has_code_page {
-        records.note_code_page();
+    headers.min_by_key(|(_, rows)| rows.rows).ok_or_else(|| search.into_cause(options))
+}
+
+/// A file does not say which code page it has, so a person should look at one product.
+fn with_guess(mut records: StockRecords, encoding: Option<TextEncoding>) -> StockRecords {
+    let Some(encoding) = encoding else { return records };
+    let mut products = records.list.iter().filter_map(|record| record.product.as_ref().ok());
+    if let Some(product) = products.find(|it| it.text().is_some_and(|text| !text.is_ascii())) {
+        let name = name_of(product);
+        let note =
+            format!("The file is read as {encoding}. If {name} is misspelt, {ENCODING_ADVICE}.");
+        records.file_notes.push(note);
     }
-    Ok(records)
+    records
 }
 
 struct DelimitedRows<'a> {
@@ -69,7 +112,8 @@ impl<'a> TableRows<'a> for DelimitedRows<'a> {
                 }
             }
             if !cells.is_empty() {
-                return Ok(Some(TableRow { number: self.rows, cells, width: Some(width) }));
+                let (number, width) = (self.rows, Some(width));
+                return Ok(Some(TableRow { number, cells, width, is_hidden: false }));
             }
         }
         Ok(None)
@@ -109,13 +153,13 @@ impl<'a> DelimitedRows<'a> {
         {
             return TableCell { text: trim(text).into(), fault: None };
         }
-        let western = || bytes.iter().map(|byte| western_char(*byte)).collect::<Option<String>>();
+        let is_western = self.is_western && !bytes.iter().any(|it| UNLIKELY_BYTES.contains(it));
         let text = str::from_utf8(bytes).ok().map(str::to_owned);
-        match text.or_else(|| western().filter(|_| self.is_western)) {
+        match text.or_else(|| is_western.then(|| TextEncoding::WESTERN.decode(bytes))) {
             Some(text) => TableCell { text: trim(&text).to_owned().into(), fault: None },
             None => TableCell {
                 text: String::from_utf8_lossy(bytes).into_owned().into(),
-                fault: Some("is neither UTF-8 nor Windows-1252: save the file as CSV UTF-8"),
+                fault: Some(UNKNOWN_ENCODING),
             },
         }
     }
@@ -138,16 +182,5 @@ fn read_quoted(mut rest: &[u8]) -> Option<(Cow<'_, [u8]>, &[u8])> {
             _ if cell.is_empty() => return Some((part.into(), &after[1..])),
             _ => return Some(([&cell, part].concat().into(), &after[1..])),
         }
-    }
-}
-
-/// A character of Windows-1252. The others from 0x80 to 0x9F are more likely letters of DOS or of
-/// the Mac.
-fn western_char(byte: u8) -> Option<char> {
-    match byte {
-        0x92 => Some('’'),
-        0x96 => Some('–'),
-        0x80..=0x9F => None,
-        _ => Some(byte.into()),
     }
 }

@@ -1,78 +1,61 @@
-//! Finds the header of a table, which may follow a title, and the meaning of its columns. Names are
-//! compared by their letters and digits, in lower case.
+//! Finds the header of a table, which may follow a title, and the columns with the products, the
+//! counts and the locations.
 
 use sluice_input::{quote, trim};
 
+use crate::header::HeaderNames;
+use crate::shop::{ShopFormat, ShopRules};
+use crate::side_columns::SideColumns;
 use crate::stock::StockOptions;
-use crate::table::{TableRow, TableRows, quote_all};
+use crate::table::{TableRows, quote_all};
+use crate::words::{find_term_flags, is_among, is_for_sale, is_on_hand, is_withheld};
 
 /// The header must be among this many rows that have a value.
 const HEADER_ROWS_MAX: usize = 50;
 
 /// The names of a column for products. The first list that has a match decides.
-const KEY_NAMES: [&[&str]; 3] = [
-    &["sku", "variantsku", "productsku", "itemsku"],
-    &["productid", "productcode", "productnumber", "itemid", "itemcode", "itemnumber"],
-    &["product"],
+const KEY_NAMES: [&str; 5] = [
+    "sku variantsku productsku itemsku",
+    "productid productcode productnumber itemid itemcode itemnumber",
+    "product",
+    "商品编码 商品编号 货号 商品編號 貨號 商品コード 品番",
+    "商品",
 ];
 
-const COUNT_NAMES: &[&str] = &[
-    "unsold",
-    "stock",
-    "count",
-    "quantity",
-    "qty",
-    "units",
-    "available",
-    "onhand",
-    "inventory",
-    "stockquantity",
-    "stockqty",
-];
+const COUNT_NAMES: &str = "unsold stock count quantity qty units available onhand inventory \
+    stockquantity stockqty";
 
-const SHOPIFY_COUNT_NAMES: &[&str] =
-    &["available", "availablenoteditable", "variantinventoryqty", "inventoryquantity"];
+const EASTERN_COUNT_NAMES: &str = "库存 库存数量 数量 庫存 數量 在庫 在庫数";
 
-const LOCATION_NAMES: &[&str] = &["location", "warehouse", "sourcecode"];
+const SHOPIFY_COUNT_NAMES: &str =
+    "available availablenoteditable variantinventoryqty inventoryquantity";
 
-/// The program that has exported a table, with the columns that its rules need.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum ShopFormat {
-    Table,
-    Shopify {
-        /// The SKU and the first option. A row for a further picture has neither.
-        variant: [Option<usize>; 2],
-        tracker: Option<usize>,
-        /// `On hand (current)` and `On hand (new)`.
-        on_hand: Option<(usize, usize)>,
-    },
-    WooCommerce {
-        kind: usize,
-        in_stock: usize,
-        /// The id and the SKU, by which a variation names its parent.
-        names: [Option<usize>; 2],
-        parent: Option<usize>,
-    },
-    Magento {
-        kind: Option<usize>,
-        store_view: Option<usize>,
-        in_stock: Option<usize>,
-        /// `manage_stock` and `use_config_manage_stock`.
-        manages: Option<(usize, usize)>,
-    },
-}
+const LOCATION_NAMES: &str = "location warehouse sourcecode";
+
+/// Without one of the above, the first of these names that a header has.
+const OTHER_LOCATION_NAMES: &str =
+    "sourceid locationname locationcode locationid warehousename warehousecode warehouseid 仓库";
+
+/// What people add to the columns of Shopify's locations.
+const NO_LOCATION_NAMES: &str = "price cost costperitem barcode ean upc weight grams vendor notes \
+    note binname value hold holdtime opens opensat closes closesat start end startdate enddate \
+    salestart saleend maxqty maxquantity";
 
 /// The meaning of the columns of a table.
 #[derive(Debug)]
 pub(crate) struct TableLayout {
-    pub(crate) format: ShopFormat,
+    pub(crate) shop: ShopRules,
+    /// The rows above the header that have a value.
+    pub(crate) title_rows: Vec<u32>,
     /// The header of each column, up to the last one that has a name.
     pub(crate) headers: Vec<String>,
+    /// Empty in an export that has no column for SKUs.
     pub(crate) keys: Vec<usize>,
     /// One column, or one for each location.
     pub(crate) counts: Vec<usize>,
     pub(crate) has_location_headers: bool,
     pub(crate) location: Option<usize>,
+    pub(crate) side: SideColumns,
 }
 
 /// The best explanation so far why a table has no header.
@@ -84,6 +67,8 @@ pub(crate) struct HeaderSearch {
     damage: Option<String>,
     /// The first of the widest rows: its number of cells, and its description.
     widest: Option<(usize, String)>,
+    /// Whether this row has a column for products.
+    has_key: bool,
 }
 
 impl HeaderSearch {
@@ -96,6 +81,10 @@ impl HeaderSearch {
         match (self.cause, self.widest, self.damage) {
             (Some(cause), ..) | (None, None, Some(cause)) => cause,
             (None, None, None) => "it is empty".to_owned(),
+            (None, Some((2.., widest)), _) if self.has_key => format!(
+                "no header has a column for counts{wanted}, and {widest}. Name the column with \
+                 --count-column, or export the stock too"
+            ),
             (None, Some((_, widest)), _) => format!(
                 "no header has a column for products and one for counts{wanted}, and {widest}. \
                  Name the columns with --key-column and --count-column, or add a header such as \
@@ -111,17 +100,21 @@ pub(crate) fn find_header(
     options: &StockOptions,
     search: &mut HeaderSearch,
 ) -> Option<TableLayout> {
+    let mut title_rows = Vec::new();
     for _ in 0..HEADER_ROWS_MAX {
         let row = rows.next_row().map_err(|cause| search.damage.get_or_insert(cause)).ok()??;
-        match HeaderNames::new(&row).layout(options) {
-            Ok(Some(layout)) => return Some(layout),
+        let names = HeaderNames::new(&row, &options.ignored_columns);
+        match read_layout(&names, options) {
+            Ok(Some(layout)) => return Some(TableLayout { title_rows, ..layout }),
             Ok(None) => {}
             Err(cause) => _ = search.cause.get_or_insert(cause),
         }
         if search.widest.as_ref().is_none_or(|(len, _)| *len < row.cells.len()) {
             let cells = quote_all(row.cells.iter().map(|(_, cell)| &*cell.text));
             search.widest = Some((row.cells.len(), format!("row {} has {cells}", row.number)));
+            search.has_key = find_keys(&names, options).is_ok_and(|keys| !keys.is_empty());
         }
+        title_rows.push(row.number);
     }
     None
 }
@@ -131,125 +124,138 @@ pub(crate) fn is_same_name(flag: &str, name: &str) -> bool {
     trim(flag).to_lowercase() == trim(name).to_lowercase()
 }
 
-/// The form in which the names of columns are compared.
-fn fold_name(name: &str) -> String {
-    let folded: String = name.to_lowercase().chars().filter(|c| c.is_alphanumeric()).collect();
-    if folded.is_empty() { name.to_owned() } else { folded }
+/// `None` if the row lacks a column for products or for counts.
+fn read_layout(
+    names: &HeaderNames<'_>,
+    options: &StockOptions,
+) -> Result<Option<TableLayout>, String> {
+    let keys = find_keys(names, options)?;
+    let shop = ShopRules::recognise(names, options.count_column.is_none());
+    if keys.is_empty() && (shop.identity.is_empty() || !options.key_columns.is_empty()) {
+        return Ok(None);
+    }
+    let mut counts = Vec::from_iter(find_count(names, shop.format, options)?);
+    let has_location_headers =
+        counts.is_empty() && shop.format == ShopFormat::Shopify && options.count_column.is_none();
+    if has_location_headers {
+        counts = find_location_headers(names)?;
+    }
+    if counts.is_empty() {
+        return Ok(None);
+    }
+    if counts.iter().any(|column| keys.contains(column)) {
+        return Err("one column cannot have both the products and the counts".to_owned());
+    }
+    if let Some(name) = options.ignored_columns.iter().find(|it| names.all_named(it).is_empty()) {
+        return Err(format!("it has no column {}: correct --ignore-column", quote(name)));
+    }
+    let location = match has_location_headers {
+        true => None,
+        false => find_location(names, options)?.filter(|column| !counts.contains(column)),
+    };
+    let width = names.row.cells.last().map_or(0, |(column, _)| column + 1);
+    let headers = (0..width).map(|column| names.row.text(column).to_owned()).collect();
+    let (title_rows, side) = Default::default();
+    let mut layout = TableLayout {
+        shop,
+        title_rows,
+        headers,
+        keys,
+        counts,
+        has_location_headers,
+        location,
+        side,
+    };
+    layout.side = SideColumns::new(names, &layout, options);
+    Ok(Some(layout))
 }
 
-/// A row that may be the header.
-struct HeaderNames<'a> {
-    row: &'a TableRow<'a>,
-    folded: Vec<(usize, String)>,
+/// Empty if one of them is missing.
+fn find_keys(names: &HeaderNames<'_>, options: &StockOptions) -> Result<Vec<usize>, String> {
+    let only = |columns: Vec<usize>| names.only(&columns, "--key-column");
+    if options.key_columns.is_empty() {
+        let mut found = KEY_NAMES.iter().map(|list| names.all(|name| is_among(name, list)));
+        return only(found.find(|it| !it.is_empty()).unwrap_or_default()).map(Vec::from_iter);
+    }
+    let named: Result<Option<Vec<usize>>, String> =
+        options.key_columns.iter().map(|name| only(names.all_named(name))).collect();
+    named.map(Option::unwrap_or_default)
 }
 
-impl<'a> HeaderNames<'a> {
-    fn new(row: &'a TableRow<'a>) -> Self {
-        let folded = row.cells.iter().map(|(column, cell)| (*column, fold_name(&cell.text)));
-        Self { row, folded: folded.collect() }
-    }
+fn find_count(
+    names: &HeaderNames<'_>,
+    format: ShopFormat,
+    options: &StockOptions,
+) -> Result<Option<usize>, String> {
+    let among = |list: &str| names.all(|name| is_among(name, list));
+    let has_withheld = !names.all(is_withheld).is_empty();
+    let candidates = match (&options.count_column, format) {
+        (Some(name), _) => vec![names.all_named(name)],
+        // Alone, `On hand` would include the units that are sold and not yet shipped.
+        (None, ShopFormat::Shopify) => {
+            vec![among(SHOPIFY_COUNT_NAMES), names.all(|name| has_withheld && is_on_hand(name))]
+        }
+        (None, ShopFormat::WooCommerce) => vec![among("stock")],
+        (None, ShopFormat::Wix) => vec![among("inventory")],
+        (None, ShopFormat::Etsy) => vec![among("quantity")],
+        (None, ShopFormat::Magento) => vec![among("qty"), among(COUNT_NAMES)],
+        (None, ShopFormat::Table) => {
+            // `stock` may be either of `available` and `on hand`, unless a column is subtracted.
+            let is_count = |name: &str| {
+                is_among(name, COUNT_NAMES) && !is_on_hand(name)
+                    || is_for_sale(name) && !has_withheld
+            };
+            let usual = match names.all(is_for_sale).is_empty() {
+                true => among(COUNT_NAMES),
+                false => names.all(is_count),
+            };
+            let others = [names.all(is_for_sale), names.all(is_on_hand)];
+            [[among("unsold"), usual], others].concat()
+        }
+    };
+    let eastern = options.count_column.is_none().then(|| among(EASTERN_COUNT_NAMES));
+    let columns = candidates.into_iter().chain(eastern).find(|columns| !columns.is_empty());
+    names.only(&columns.unwrap_or_default(), "--count-column")
+}
 
-    /// `None` if the row lacks a column for products or for counts.
-    fn layout(&self, options: &StockOptions) -> Result<Option<TableLayout>, String> {
-        let format = self.format(options);
-        let keys = self.keys(options)?;
-        let is_shopify = matches!(format, ShopFormat::Shopify { .. });
-        let count = match (&options.count_column, format) {
-            _ if keys.is_empty() => return Ok(None),
-            (Some(name), _) => self.named(name)?,
-            (_, ShopFormat::Shopify { .. }) => self.only(SHOPIFY_COUNT_NAMES, "--count-column")?,
-            (_, ShopFormat::WooCommerce { .. }) => self.only(&["stock"], "--count-column")?,
-            _ => self.only(COUNT_NAMES, "--count-column")?,
-        };
-        let location = match &options.location_column {
-            Some(name) => Some(self.named(name)?.ok_or_else(|| {
-                format!("it has no column {}: correct --location-column", quote(name))
-            })?),
-            None => self.only(LOCATION_NAMES, "--location-column")?,
-        };
-        let mut counts = Vec::from_iter(count);
-        // With "only available quantities", the header ends with the names of the locations.
-        let last_fixed = self.find(&["coo"]).filter(|_| is_shopify && location.is_none());
-        let last_fixed = last_fixed.filter(|_| count.is_none() && options.count_column.is_none());
-        if let Some(last) = last_fixed {
-            counts.extend(self.folded.iter().map(|(column, _)| *column).filter(|it| *it > last));
-        }
-        if counts.is_empty() && is_shopify && options.count_column.is_none() {
-            return Err(
-                "it comes from Shopify, but has no column `Available` or `Variant Inventory \
-                Qty`: export the inventory, or name a column with --count-column"
-                    .to_owned(),
-            );
-        }
-        if counts.iter().any(|column| keys.contains(column)) {
-            return Err("one column cannot have both the products and the counts".to_owned());
-        }
-        let width = self.folded.last().map_or(0, |(column, _)| column + 1);
-        let headers = (0..width).map(|column| self.row.text(column).to_owned()).collect();
-        let has_location_headers = last_fixed.is_some();
-        let layout = TableLayout { format, headers, keys, counts, has_location_headers, location };
-        Ok(Some(layout).filter(|layout| !layout.counts.is_empty()))
+/// With "only available quantities", the header of Shopify ends with the names of the locations.
+fn find_location_headers(names: &HeaderNames<'_>) -> Result<Vec<usize>, String> {
+    if let Some(column) = names.all(is_on_hand).first() {
+        return Err(format!(
+            "it has no column `Available`, and {} includes units that are sold and not yet \
+             shipped: export all states, or name this column with --count-column",
+            quote(names.row.text(*column))
+        ));
     }
+    // The oldest exports have no columns for customs.
+    let sku = names.find("sku").filter(|it| names.find("option3value") == it.checked_sub(1));
+    let has_location_rows = names.find("location").is_some() && names.find("incoming").is_some();
+    let last_fixed = names.find("coo hscode").or(sku).filter(|_| !has_location_rows);
+    let is_location = |(column, name): &&(usize, String)| {
+        last_fixed.is_some_and(|last| *column > last)
+            && !is_among(name, NO_LOCATION_NAMES)
+            && !is_term(names.row.text(*column), name)
+    };
+    let columns: Vec<usize> = names.folded.iter().filter(is_location).map(|it| it.0).collect();
+    if columns.is_empty() {
+        return Err("it comes from Shopify, but has no column `Available` or `Variant Inventory \
+            Qty`: export the inventory (Products, Inventory, Export) in place of the products"
+            .to_owned());
+    }
+    Ok(columns)
+}
 
-    /// Empty if one of them is missing.
-    fn keys(&self, options: &StockOptions) -> Result<Vec<usize>, String> {
-        let named: Result<Option<Vec<usize>>, String> =
-            options.key_columns.iter().map(|name| self.named(name)).collect();
-        match KEY_NAMES.into_iter().find(|names| self.find(names).is_some()) {
-            Some(names) if options.key_columns.is_empty() => {
-                self.only(names, "--key-column").map(Vec::from_iter)
-            }
-            _ => named.map(Option::unwrap_or_default),
-        }
-    }
+/// Words such as those of `West End` only show a term in a header like `sale_end`.
+fn is_term(header: &str, name: &str) -> bool {
+    find_term_flags(if header.contains('_') { header } else { "" }, name).is_some()
+}
 
-    fn format(&self, options: &StockOptions) -> ShopFormat {
-        let column = |name: &str| self.find(&[name]);
-        let (sku, option) = (self.find(&["sku", "variantsku"]), column("option1value"));
-        let tracker = self.find(&["variantinventorytracker", "inventorytracker"]);
-        if self.find(&["handle", "urlhandle"]).is_some() && option.or(tracker).is_some() {
-            // These rules concern Shopify's own column for the count.
-            let has_own_count = options.count_column.is_none();
-            let on_hand = column("onhandcurrent").zip(column("onhandnew"));
-            let (tracker, on_hand) = if has_own_count { (tracker, on_hand) } else { (None, None) };
-            return ShopFormat::Shopify { variant: [sku, option], tracker, on_hand };
-        }
-        if let [Some(kind), Some(in_stock), Some(_)] = ["type", "instock", "stock"].map(column) {
-            let (names, parent) = ([column("id"), sku], column("parent"));
-            return ShopFormat::WooCommerce { kind, in_stock, names, parent };
-        }
-        let in_stock = column("sourcecode").and(column("status")).or(column("isinstock"));
-        let (kind, store_view) = (column("producttype"), column("storeviewcode"));
-        if in_stock.or(store_view).is_some() {
-            let manages = column("managestock").zip(column("useconfigmanagestock"));
-            return ShopFormat::Magento { kind, store_view, in_stock, manages };
-        }
-        ShopFormat::Table
-    }
-
-    fn find(&self, names: &[&str]) -> Option<usize> {
-        self.folded.iter().find(|(_, name)| names.contains(&&name[..])).map(|(column, _)| *column)
-    }
-
-    /// The column that a flag names. Its exact spelling tells `Qty +` from `Qty -`.
-    fn named(&self, name: &str) -> Result<Option<usize>, String> {
-        let exact = self.row.cells.iter().filter(|(_, cell)| cell.text == name);
-        match exact.collect::<Vec<_>>()[..] {
-            [(column, _)] => Ok(Some(*column)),
-            _ => self.only(&[&fold_name(name)], "a name of its own"),
-        }
-    }
-
-    /// The one column that has one of these names.
-    fn only(&self, names: &[&str], way_out: &str) -> Result<Option<usize>, String> {
-        let found = self.folded.iter().filter(|(_, name)| names.contains(&&name[..]));
-        match found.map(|(column, _)| *column).collect::<Vec<_>>()[..] {
-            [] => Ok(None),
-            [column] => Ok(Some(column)),
-            ref columns => Err(format!(
-                "it is unclear which of the columns {} counts: choose one with {way_out}",
-                quote_all(columns.iter().map(|column| self.row.text(*column)))
-            )),
-        }
-    }
+fn find_location(names: &HeaderNames<'_>, options: &StockOptions) -> Result<Option<usize>, String> {
+    let only = |columns: Vec<usize>| names.only(&columns, "--location-column");
+    let Some(name) = &options.location_column else {
+        let usual = only(names.all(|name| is_among(name, LOCATION_NAMES)))?;
+        return Ok(usual.or(names.find(OTHER_LOCATION_NAMES)));
+    };
+    let missing = || format!("it has no column {}: correct --location-column", quote(name));
+    only(names.all_named(name))?.ok_or_else(missing).map(Some)
 }

@@ -1,15 +1,23 @@
-//! Reads stock files: the exports of Shopify, WooCommerce and Magento, and any table with a column
-//! for products and one for counts, as CSV, TSV or xlsx. [`read_stock_file`] checks a whole file,
-//! and never guesses: it names each row that is unclear, with the cause and the way out.
+//! Reads stock files: the exports of Shopify, WooCommerce, Magento, Etsy and Wix, and any table
+//! with a column for products and one for counts, as CSV, TSV or xlsx. [`read_stock_file`] checks a
+//! whole file, and names each row that is unclear, with the cause and the way out.
 //!
 //! - `stock`: what a file says, and the limits
 //! - `table`: rows and cells, which `delimited` reads from text and `workbook` from xlsx
 //! - `archive`: the parts of an xlsx, within the limit for its unpacked size
 //! - `xml`: the elements and texts of such a part
-//! - `layout`: finds the header, and the meaning of its columns
+//! - `words`: the words for sums, for units that are not for sale, and for terms
+//! - `header`: the names of the columns
+//! - `layout`: finds the header, and the columns with products, counts and locations
+//! - `shop`: the rules of each shop's export
+//! - `side_columns`: the other columns that lower a count, or seem to have an effect
+//! - `locations`: which locations count
 //! - `value`: the product or the count in a cell
-//! - `records`: applies the rules of a format to each row
+//! - `records`: reads each row
+//! - `family`: parents and their variants
 //! - `totals`: adds up the locations of each product
+//! - `sums`: finds sums by their numbers
+//! - `verdict`: accepts or refuses the file
 //!
 //! Deliberately not here: the ledger, which `sluice product import` compares with the file. This is
 //! a package of its own, so that the ports and the connectors are built without xlsx.
@@ -18,12 +26,20 @@
 
 mod archive;
 mod delimited;
+mod family;
+mod header;
 mod layout;
+mod locations;
 mod records;
+mod shop;
+mod side_columns;
 mod stock;
+mod sums;
 mod table;
 mod totals;
 mod value;
+mod verdict;
+mod words;
 mod workbook;
 mod xml;
 
@@ -32,8 +48,8 @@ use std::io::Read;
 use std::path::Path;
 
 pub use stock::{
-    FILE_BYTES_MAX, FILE_PRODUCTS_MAX, FILE_ROWS_MAX, RowRemarks, StockFile, StockFileError,
-    StockOptions, StockRow, Supply, UNPACKED_BYTES_MAX,
+    FILE_BYTES_MAX, FILE_PRODUCTS_MAX, FILE_ROWS_MAX, LeftOutRows, RowRemarks, StockFile,
+    StockFileError, StockOptions, StockRow, Supply, UNPACKED_BYTES_MAX, UnclearRows,
 };
 pub use value::push_stock_row;
 
@@ -50,7 +66,8 @@ pub fn open_stock_file(path: &Path, options: &StockOptions) -> Result<StockFile,
 /// Reads and checks a whole file. Its content shows the format, and its name does not matter.
 ///
 /// # Errors
-/// The input cannot be read, is beyond a limit, has no products, or has rows that are unclear.
+/// The input cannot be read, is beyond a limit, has no products, or has rows that are unclear
+/// and may not be skipped.
 pub fn read_stock_file(
     input: &mut dyn Read,
     options: &StockOptions,
@@ -69,7 +86,7 @@ pub fn read_stock_file(
         }
         _ => delimited::read_text(bytes, options)?,
     };
-    totals::add_up(records, options)
+    verdict::judge(records, options)
 }
 
 fn check_size(bytes: u64) -> Result<(), String> {

@@ -1,7 +1,9 @@
 //! What a stock file says, how to read it, and its limits.
 
+use std::collections::HashMap;
 use std::io;
 
+use sluice_input::TextEncoding;
 use sluice_protocol::ProductKey;
 
 /// The largest file. The whole file is in memory.
@@ -29,8 +31,16 @@ pub struct StockOptions {
     pub count_column: Option<String>,
     /// The column with the locations.
     pub location_column: Option<String>,
-    /// Only this location counts.
-    pub location: Option<String>,
+    /// Only these locations count. Empty = all.
+    pub locations: Vec<String>,
+    /// The columns that have no effect, whatever their names are.
+    pub ignored_columns: Vec<String>,
+    /// The encoding of a text.
+    pub encoding: Option<TextEncoding>,
+    /// Leave out the products that have an unclear row.
+    pub skips_unclear: bool,
+    /// The same, but first name the products of a shop's export that have no SKU of their own.
+    pub makes_names: bool,
     /// The sheet of a workbook.
     pub sheet: Option<String>,
     /// `.` or `,`: the character before the decimals of a count.
@@ -66,22 +76,67 @@ pub struct StockRow {
     pub supply: Supply,
 }
 
-/// A file in which each row is clear.
+/// The clear products of a file.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct StockFile {
-    /// `shopify`, `woocommerce`, `magento`, or `table` for any other file.
+    /// `shopify`, `woocommerce`, `magento`, `etsy`, `wix`, or `table` for any other file.
     pub format: &'static str,
     /// The headers of the columns that name the products.
     pub key_columns: Vec<String>,
     /// The headers of the columns with the counts.
     pub count_columns: Vec<String>,
+    /// The headers of the columns that have no effect.
+    pub unread_columns: Vec<String>,
     /// The locations that count.
     pub locations: Vec<String>,
     /// At least one product. Each is there once, in the order of the file.
     pub products: Vec<StockRow>,
     /// The rows that do not count as they are written, such as a negative one.
     pub notes: RowRemarks,
+    /// Sentences about the whole file, such as one about a column that is subtracted.
+    pub file_notes: Vec<String>,
+    /// The rows that are skipped, because they or other rows of their products are unclear.
+    pub unclear_rows: LeftOutRows,
+    /// The rows that are no products, such as sums and parents. Each cause completes "the row is".
+    pub other_rows: LeftOutRows,
+}
+
+/// All rows that are left out for some causes.
+#[derive(Clone, Debug, Default)]
+pub struct LeftOutRows {
+    /// Each cause with its rows.
+    pub groups: Vec<(String, Vec<u32>)>,
+    indexes: HashMap<String, usize>,
+}
+
+impl LeftOutRows {
+    /// The number of rows.
+    pub fn count(&self) -> usize {
+        self.groups.iter().map(|(_, rows)| rows.len()).sum()
+    }
+
+    pub(crate) fn push(&mut self, row: u32, cause: &str) {
+        let index = self.indexes.get(cause).copied().unwrap_or_else(|| {
+            self.indexes.insert(cause.to_owned(), self.groups.len());
+            self.groups.push((cause.to_owned(), Vec::new()));
+            self.groups.len() - 1
+        });
+        let rows = &mut self.groups[index].1;
+        if rows.last() != Some(&row) {
+            rows.push(row);
+        }
+    }
+}
+
+/// The rows for which a file is refused.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct UnclearRows {
+    /// Their causes.
+    pub rows: RowRemarks,
+    /// A sentence for each flag that helps.
+    pub ways_out: Vec<String>,
 }
 
 /// Notes or causes, each about one row. Texts of the file are quoted and escaped.
@@ -111,7 +166,7 @@ pub enum StockFileError {
     /// The cause concerns the whole file. It names the way out.
     File(String),
     /// These rows are unclear.
-    Rows(RowRemarks),
+    Rows(UnclearRows),
 }
 
 impl From<String> for StockFileError {

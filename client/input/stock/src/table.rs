@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use sluice_input::quote;
+use sluice_input::{is_unprintable, quote};
 
 /// The most columns, as in Excel.
 pub(crate) const COLUMNS_MAX: usize = 16_384;
@@ -28,6 +28,7 @@ pub(crate) struct TableRow<'a> {
     pub(crate) cells: Vec<(usize, TableCell<'a>)>,
     /// In a text, the number of all cells, also the empty ones.
     pub(crate) width: Option<usize>,
+    pub(crate) is_hidden: bool,
 }
 
 impl TableRow<'_> {
@@ -44,6 +45,16 @@ impl TableRow<'_> {
         }
     }
 
+    /// Like [`Self::text`], for a column that the table may lack.
+    pub(crate) fn text_of(&self, column: Option<usize>) -> &str {
+        column.map_or("", |column| self.text(column))
+    }
+
+    /// Like [`Self::value`], for a column that the table may lack.
+    pub(crate) fn value_of(&self, column: Option<usize>) -> Result<&str, String> {
+        column.map_or(Ok(""), |column| self.value(column))
+    }
+
     fn cell(&self, column: usize) -> Option<&TableCell<'_>> {
         let index = self.cells.binary_search_by_key(&column, |(column, _)| *column).ok()?;
         Some(&self.cells[index].1)
@@ -58,6 +69,22 @@ pub(crate) trait TableRows<'a> {
     /// The character between the cells of a text.
     fn separator(&self) -> Option<u8> {
         None
+    }
+
+    /// Whether a sheet hides this column.
+    fn is_hidden(&self, _column: usize) -> bool {
+        false
+    }
+}
+
+/// A flag with a name from the file, for a shell.
+pub(crate) fn flag_with(flag: &str, name: &str) -> String {
+    // Columns are found by their letters and digits, so a blank can stand for a line break.
+    let name = name.replace(is_unprintable, " ");
+    let separator = if name.starts_with('-') { '=' } else { ' ' };
+    match !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_') {
+        true => format!("`{flag} {name}`"),
+        false => format!("`{flag}{separator}'{}'`", name.replace('\'', r"'\''")),
     }
 }
 

@@ -1,124 +1,232 @@
-//! Adds up the locations of each product. A negative count becomes 0 before that.
+//! Adds up the locations of each product. A negative count becomes 0 before that. A product with an
+//! unclear row gets no sum, because a part of it would pass for the whole.
 
 use std::collections::HashMap;
 
 use sluice_input::quote;
+use sluice_protocol::ProductKey;
 use sluice_protocol::limits::QUANTITY_MAX;
 
-use crate::layout::ShopFormat;
 use crate::records::{StockRecord, StockRecords};
-use crate::stock::{
-    FILE_PRODUCTS_MAX, RowRemarks, StockFile, StockFileError, StockOptions, StockRow, Supply,
-};
+use crate::shop::ShopFormat;
+use crate::stock::{FILE_PRODUCTS_MAX, LeftOutRows, RowRemarks, StockOptions, StockRow, Supply};
 use crate::value::{WrittenCount, read_with_mark};
 
+/// The clear products of a table, and its unclear rows.
+#[derive(Debug, Default)]
+pub(crate) struct StockTotals {
+    pub(crate) products: Vec<StockRow>,
+    /// Each count above 0 of such a product, if there are locations.
+    pub(crate) parts: Vec<LocationCount>,
+    pub(crate) notes: RowRemarks,
+    pub(crate) faults: RowRemarks,
+    /// The rows with a fault, and the other rows of their products.
+    pub(crate) unclear: LeftOutRows,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LocationCount {
+    /// The index in `products`.
+    pub(crate) product: usize,
+    pub(crate) location: usize,
+    pub(crate) units: u32,
+}
+
+/// An error concerns the whole file.
 pub(crate) fn add_up(
-    records: StockRecords,
+    records: &StockRecords,
     options: &StockOptions,
-) -> Result<StockFile, StockFileError> {
-    let StockRecords { layout, list, locations, marks, separator, mut notes, mut faults } = records;
-    let mark = options.decimal_mark.or(match marks[..] {
-        [mark] => Some(mark),
-        _ => None,
-    });
-    // Countries with a decimal comma separate cells with another character.
-    let has_english_commas = marks.is_empty() && separator == Some(b',');
-    let mut indexes = HashMap::with_capacity(list.len().min(FILE_PRODUCTS_MAX));
-    let (mut products, mut rows) = (Vec::new(), HashMap::with_capacity(list.len()));
-    for record in &list {
-        let index = *indexes.entry(&record.product).or_insert(products.len());
-        let supply = read_supply(record, mark, has_english_commas, &mut notes);
-        let is_new = index == products.len();
-        if is_new {
-            let supply = supply.clone().unwrap_or(Supply::Units(0));
-            products.push(StockRow { row: record.row, product: record.product.clone(), supply });
-        }
-        if products.len() > FILE_PRODUCTS_MAX {
-            let cause = format!("it has more than the {FILE_PRODUCTS_MAX} products of a ledger");
-            return Err(cause.into());
-        }
-        let result = match rows.insert((index, record.location), record.row) {
-            Some(earlier) => Err(format!(
-                "{:?} is also in row {earlier}: delete one of them, or name a column that tells \
-                 them apart with --location-column",
-                record.product
-            )),
-            None if is_new => supply.map(drop),
-            None => supply.and_then(|supply| add_supply(&mut products[index], supply)),
-        };
-        result.unwrap_or_else(|cause| faults.push(record.row, cause));
+) -> Result<StockTotals, String> {
+    let mut adder = RecordAdder {
+        records,
+        mark: options.decimal_mark.or(match records.marks[..] {
+            [mark] => Some(mark),
+            _ => None,
+        }),
+        sums: HashMap::with_capacity(records.list.len().min(FILE_PRODUCTS_MAX)),
+        rows: HashMap::with_capacity(records.list.len()),
+    };
+    let results: Vec<_> = records.list.iter().map(|record| adder.add(record)).collect();
+    if adder.sums.len() > FILE_PRODUCTS_MAX {
+        return Err(format!("it has more than the {FILE_PRODUCTS_MAX} products of a ledger"));
     }
-    if faults.count > 0 {
-        return Err(StockFileError::Rows(faults));
-    } else if products.is_empty() {
-        // This often means that the program which should have written the file has failed.
-        return Err("it has a header, but no products".to_owned().into());
+    let (mut totals, mut last_unclear) = (StockTotals::default(), 0);
+    for (record, result) in records.list.iter().zip(results) {
+        let sum = record.product.as_ref().ok().and_then(|product| adder.sums.get_mut(product));
+        match (result, sum) {
+            (Ok(count), Some(sum)) if sum.fault_row.is_none() => totals.push(record, count, sum),
+            // With a column for each location, a row has several records.
+            _ if last_unclear == record.row => {}
+            (Err(fault), _) => {
+                totals.unclear.push(record.row, &fault);
+                totals.faults.push(record.row, fault);
+                last_unclear = record.row;
+            }
+            (Ok(_), Some(ProductSum { fault_row: Some(row), .. })) if *row != record.row => {
+                totals.unclear.push(record.row, &format!("row {row} of this product is unclear"));
+            }
+            (Ok(_), _) => {}
+        }
     }
-    let headers =
-        |columns: &[usize]| columns.iter().map(|it| layout.headers[*it].clone()).collect();
-    let locations = locations.into_iter().filter(|(name, counts)| *counts && !name.is_empty());
-    Ok(StockFile {
-        format: match layout.format {
-            ShopFormat::Table => "table",
-            ShopFormat::Shopify { .. } => "shopify",
-            ShopFormat::WooCommerce { .. } => "woocommerce",
-            ShopFormat::Magento { .. } => "magento",
-        },
-        key_columns: headers(&layout.keys),
-        count_columns: headers(&layout.counts),
-        locations: locations.map(|(name, _)| name).collect(),
-        products,
-        notes,
-    })
+    Ok(totals)
 }
 
-fn read_supply(
-    record: &StockRecord,
+impl StockTotals {
+    fn push(&mut self, record: &StockRecord, count: NetCount, sum: &mut ProductSum) {
+        let (Ok(key), Some(supply)) = (&record.product, sum.supply) else { return };
+        let product = *sum.index.get_or_insert(self.products.len());
+        if product == self.products.len() {
+            self.products.push(StockRow { row: record.row, product: key.clone(), supply });
+        }
+        if let Some(note) = count.note.or(record.note.as_deref()) {
+            self.notes.push(record.row, note);
+        }
+        if let (Supply::Units(units @ 1..), Some(_)) = (count.supply, sum.located_row) {
+            self.parts.push(LocationCount { product, location: record.location, units });
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct ProductSum {
+    supply: Option<Supply>,
+    first_row: u32,
+    fault_row: Option<u32>,
+    /// A row with the name of a location, and one without.
+    located_row: Option<u32>,
+    unlocated_row: Option<u32>,
+    /// The index in the result.
+    index: Option<usize>,
+}
+
+/// What one record adds to its product.
+struct NetCount {
+    supply: Supply,
+    note: Option<&'static str>,
+}
+
+struct RecordAdder<'a> {
+    records: &'a StockRecords,
     mark: Option<char>,
-    has_english_commas: bool,
-    notes: &mut RowRemarks,
-) -> Result<Supply, String> {
-    let count = match &record.count {
-        None => return Ok(Supply::Unlimited),
-        Some(WrittenCount::Ambiguous(cell)) => {
-            let mark = mark.or((has_english_commas && cell.contains(',')).then_some('.'));
-            mark.and_then(|mark| read_with_mark(cell, mark)).ok_or_else(|| {
-                format!(
-                    "it is unclear whether {} has thousands or decimals: write it without the \
-                     separator, or use --decimal-mark",
-                    quote(cell)
-                )
-            })??
-        }
-        Some(count) => count.clone(),
-    };
-    Ok(Supply::Units(match count {
-        WrittenCount::Units(units) => units,
-        _ => {
-            notes.push(record.row, "the count is negative, and becomes 0");
-            0
-        }
-    }))
+    sums: HashMap<&'a ProductKey, ProductSum>,
+    /// The last row of each product at each location.
+    rows: HashMap<(&'a ProductKey, usize), u32>,
 }
 
-fn add_supply(product: &mut StockRow, supply: Supply) -> Result<(), String> {
-    let StockRow { row, product: key, .. } = product;
-    product.supply = match (product.supply, supply) {
-        (Supply::Unlimited, Supply::Unlimited) => Supply::Unlimited,
-        (Supply::Units(sum), Supply::Units(units)) if sum + units <= QUANTITY_MAX => {
-            Supply::Units(sum + units)
+impl<'a> RecordAdder<'a> {
+    fn add(&mut self, record: &'a StockRecord) -> Result<NetCount, String> {
+        let product = record.product.as_ref().map_err(ToString::to_string)?;
+        let count = self.read_count(record).and_then(|count| {
+            match self.rows.insert((product, record.location), record.row) {
+                Some(earlier) => Err(self.describe_repeat(product, record, earlier)),
+                None => Ok(count),
+            }
+        });
+        let new = || ProductSum { first_row: record.row, ..ProductSum::default() };
+        let sum = self.sums.entry(product).or_insert_with(new);
+        let result = count.and_then(|count| {
+            match self.records.locations.all[record.location].name.is_empty() {
+                true => sum.unlocated_row = Some(record.row),
+                false => sum.located_row = Some(record.row),
+            }
+            sum.add(count.supply).map_err(|cause| format!("{} {cause}", name_of(product)))?;
+            Ok(count)
+        });
+        if result.is_err() {
+            sum.fault_row.get_or_insert(record.row);
         }
-        (Supply::Units(_), Supply::Units(_)) => {
+        result
+    }
+
+    fn read_count(&self, record: &StockRecord) -> Result<NetCount, String> {
+        let Some(count) = record.count.as_ref().map_err(ToString::to_string)? else {
+            return Ok(NetCount { supply: Supply::Unlimited, note: None });
+        };
+        let zero = |note| Ok(NetCount { supply: Supply::Units(0), note: Some(note) });
+        let Some(mut units) = self.read_units(count)? else {
+            return zero("the count is negative, and becomes 0");
+        };
+        for withheld in &record.withheld {
+            match units.checked_sub(self.read_units(withheld)?.unwrap_or(0)) {
+                Some(rest) => units = rest,
+                None => return zero("more is subtracted than counted, so the count is 0"),
+            }
+        }
+        Ok(NetCount { supply: Supply::Units(units), note: None })
+    }
+
+    /// `None` if the count is negative.
+    fn read_units(&self, count: &WrittenCount) -> Result<Option<u32>, String> {
+        let cell = match count {
+            WrittenCount::Units(units) => return Ok(Some(*units)),
+            WrittenCount::Negative => return Ok(None),
+            WrittenCount::Ambiguous(cell) => cell,
+        };
+        // Countries with a decimal comma separate cells with another character.
+        let has_english_commas =
+            self.records.marks.is_empty() && self.records.separator == Some(b',');
+        let mark = self.mark.or((has_english_commas && cell.contains(',')).then_some('.'));
+        match mark.and_then(|mark| read_with_mark(cell, mark)) {
+            Some(count) => self.read_units(&count?),
+            None => Err(format!(
+                "it is unclear whether {} has thousands or decimals: write it without the \
+                 separator, or use --decimal-mark",
+                quote(cell)
+            )),
+        }
+    }
+
+    fn describe_repeat(&self, product: &ProductKey, record: &StockRecord, earlier: u32) -> String {
+        let StockRecords { layout, locations, .. } = self.records;
+        let place = match &locations.all[record.location].name[..] {
+            "" => String::new(),
+            name => format!(" at the location {}", quote(name)),
+        };
+        let may_have_locations = layout.location.is_none() && !layout.side.unread.is_empty();
+        let way_out = match layout.shop.format {
+            _ if record.made_name.is_some() => "give each its own SKU, or delete one of the rows",
+            ShopFormat::Table if may_have_locations => {
+                "write one row with the right count. If a column has locations, name it with \
+                 --location-column"
+            }
+            _ => "write one row with the right count",
+        };
+        format!("{} is also in row {earlier}{place}: {way_out}", name_of(product))
+    }
+}
+
+impl ProductSum {
+    /// An error is the rest of a sentence about the product.
+    fn add(&mut self, supply: Supply) -> Result<(), String> {
+        if let (Some(_), Some(row)) = (self.located_row, self.unlocated_row) {
             return Err(format!(
-                "{key:?} has more than {QUANTITY_MAX} units at its locations: correct the counts"
+                "has no location in row {row}, which may be the sum of the others: enter one, or \
+                 delete that row"
             ));
         }
-        _ => {
-            return Err(format!(
-                "{key:?} is unlimited at only one of this location and that of row {row}: choose \
-                 one with --location"
-            ));
-        }
-    };
-    Ok(())
+        self.supply = Some(match (self.supply, supply) {
+            (None, _) | (Some(Supply::Unlimited), Supply::Unlimited) => supply,
+            (Some(Supply::Units(sum)), Supply::Units(units)) if sum + units <= QUANTITY_MAX => {
+                Supply::Units(sum + units)
+            }
+            (Some(Supply::Units(_)), Supply::Units(_)) => {
+                return Err(format!(
+                    "has more than {QUANTITY_MAX} units at its locations: correct the counts"
+                ));
+            }
+            _ => {
+                return Err(format!(
+                    "is unlimited at only one of this location and that of row {}: choose one \
+                     with --location",
+                    self.first_row
+                ));
+            }
+        });
+        Ok(())
+    }
+}
+
+/// A product in a message, as the file has it.
+pub(crate) fn name_of(product: &ProductKey) -> String {
+    format!("{:?}", product.to_string())
 }

@@ -5,10 +5,9 @@ use std::borrow::Cow;
 use sluice_input::spreadsheet::{protect, push_row, unprotect};
 use sluice_input::{InputError, cell_text, is_unprintable, quote, read_count};
 use sluice_protocol::limits::QUANTITY_MAX;
+use sluice_protocol::{ProductId, ProductKey};
 
-/// The first cell of a row with the sum of the others.
-const SUM_WORDS: [&str; 8] =
-    ["total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt", "合计"];
+use crate::words::is_sum;
 
 /// What scripts and databases write for a missing value.
 const NULL_WORDS: [&str; 7] = ["null", "none", "nan", "n/a", "na", "\\n", "-"];
@@ -33,7 +32,6 @@ pub(crate) fn read_key(cell: &str) -> Result<(Cow<'_, str>, bool), String> {
         return Ok((text, true));
     }
     let bare = cell.trim_end_matches(':');
-    let is_word = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(bare));
     // Without the sign, a text such as `12E4` is a usual name.
     let has_exponent =
         cell.contains('+') && matches!(read_count(cell), Err(InputError::Unclear(_)));
@@ -46,14 +44,24 @@ pub(crate) fn read_key(cell: &str) -> Result<(Cow<'_, str>, bool), String> {
         "has a line break, or an invisible or damaged character: correct the cell"
     } else if cell.starts_with('=') {
         "is a formula: save its result"
-    } else if is_word(&SUM_WORDS) {
+    } else if is_sum(cell) {
         "looks like the sum of other rows: delete the row"
-    } else if is_word(&NULL_WORDS) {
+    } else if NULL_WORDS.iter().any(|word| word.eq_ignore_ascii_case(bare)) {
         "looks like a missing value: enter the product"
     } else {
         return Ok((text, false));
     };
     Err(format!("{} {cause}. If it is a name, write ' before it", quote(cell)))
+}
+
+pub(crate) fn parse_product(text: &str) -> Result<ProductKey, String> {
+    let product: ProductKey = text.parse().map_err(|error| {
+        format!("{} cannot name a product: {error}. Correct the cell", quote(text))
+    })?;
+    match (product.text(), product.id()) {
+        (None, ProductId(0)) => Err("0 cannot name a product: correct it".to_owned()),
+        _ => Ok(product),
+    }
 }
 
 /// A count as it is written. Its value can depend on the decimal mark of the file.

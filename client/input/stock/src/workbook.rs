@@ -15,7 +15,7 @@ use crate::layout::{HeaderSearch, find_header, is_same_name};
 use crate::records::{StockRecords, read_records};
 use crate::stock::{StockFileError, StockOptions};
 use crate::table::quote_all;
-use crate::xml::XmlCursor;
+use crate::xml::{XmlCursor, XmlElement};
 
 /// The most sheets, relations or styles. Excel allows 65,490 styles.
 const LIST_LEN_MAX: usize = 65_536;
@@ -60,9 +60,15 @@ pub(crate) fn read_workbook(
             let cause = format!("several sheets have stock: choose one with --sheet: {}", names());
             return Err(cause.into());
         }
-        found = Some(read_records(&mut rows, layout, options));
+        found = Some((read_records(&mut rows, layout, options), &sheet.name));
     }
-    Ok(found.ok_or_else(|| search.into_cause(options))??)
+    let (records, name) = found.ok_or_else(|| search.into_cause(options))?;
+    let mut records = records?;
+    if sheets.len() > 1 && options.sheet.is_none() {
+        let note = format!("Of the sheets {}, only {} is read.", names(), quote(name));
+        records.file_notes.push(note);
+    }
+    Ok(records)
 }
 
 fn read_index(archive: &mut PartArchive<'_>) -> Result<(Vec<SheetEntry>, SharedValues), String> {
@@ -71,8 +77,9 @@ fn read_index(archive: &mut PartArchive<'_>) -> Result<(Vec<SheetEntry>, SharedV
     let path = main.filter(|it| it.path.ends_with(".xml")).ok_or_else(no_workbook)?.path;
     let (xml, relations) = (archive.read(&path)?, read_relations(archive, &path)?);
     let xml = xml.ok_or_else(no_workbook)?;
-    let (mut cursor, mut sheets) = (XmlCursor::new(&xml), Vec::new());
+    let (mut cursor, mut sheets, mut is_stale) = (XmlCursor::new(&xml), Vec::new(), false);
     while let Some(element) = cursor.next_element(None)? {
+        is_stale |= element.is("calcPr") && has_stale_results(&element);
         let id = element.attribute("id").filter(|_| element.is("sheet"));
         if let Some(part) =
             id.and_then(|id| relations.get(&*id)).filter(|it| it.kind == "worksheet")
@@ -90,7 +97,7 @@ fn read_index(archive: &mut PartArchive<'_>) -> Result<(Vec<SheetEntry>, SharedV
         Some(part) => archive.read(&part.path).map(Option::unwrap_or_default),
         None => Ok(String::new()),
     };
-    let mut shared = SharedValues::new(read_styles(&read("styles")?)?);
+    let mut shared = SharedValues::new(read_styles(&read("styles")?)?, is_stale);
     let xml = read("sharedStrings")?;
     let mut cursor = XmlCursor::new(&xml);
     while let Some(element) = cursor.next_element(None)? {
@@ -100,6 +107,15 @@ fn read_index(archive: &mut PartArchive<'_>) -> Result<(Vec<SheetEntry>, SharedV
         }
     }
     Ok((sheets, shared))
+}
+
+/// Whether the stored results of formulas cannot be trusted (ECMA-376, part 1, 18.2.2). A library
+/// that cannot calculate stores 0, and asks the spreadsheet to calculate when it opens the file.
+fn has_stale_results(settings: &XmlElement<'_>) -> bool {
+    let is_manual = settings.attribute("calcMode").is_some_and(|mode| mode == "manual");
+    settings.flag("fullCalcOnLoad") == Some(true)
+        || settings.flag("calcCompleted") == Some(false)
+        || is_manual && settings.flag("calcOnSave") == Some(false)
 }
 
 /// Returns the links of a part by their ids. The empty path stands for the archive.

@@ -29,6 +29,10 @@ impl XmlElement<'_> {
         self.start.local_name().as_ref() == name
     }
 
+    pub(crate) fn flag(&self, name: &str) -> Option<bool> {
+        self.attribute(name).map(|value| matches!(&*value, "1" | "true"))
+    }
+
     pub(crate) fn attribute(&self, name: &str) -> Option<Cow<'_, str>> {
         let mut attributes = self.start.attributes();
         let mut all = attributes.with_checks(false).map_while(Result::ok);

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{self, BufRead, Read};
 use std::path::Path;
 
-use sluice_input::{TextReader, decode, read_secret};
+use sluice_input::{TextEncoding, TextReader, decode, read_secret};
 
 use crate::command::output::{CommandError, Exit};
 
@@ -29,10 +29,16 @@ pub(crate) fn read_input<T>(
     path: &Path,
     read: impl FnOnce(&mut dyn BufRead) -> io::Result<T>,
 ) -> Result<T, CommandError> {
-    let result = match is_standard_input(path) {
-        true => TextReader::new(io::stdin().lock()).and_then(|mut text| read(&mut text)),
-        false => File::open(path).and_then(TextReader::new).and_then(|mut text| read(&mut text)),
-    };
+    read_encoded_input(path, None, read)
+}
+
+/// Like [`read_input`], for an input whose encoding a flag may name.
+pub(crate) fn read_encoded_input<T>(
+    path: &Path,
+    encoding: Option<TextEncoding>,
+    read: impl FnOnce(&mut dyn BufRead) -> io::Result<T>,
+) -> Result<T, CommandError> {
+    let result = open_text(path, encoding).and_then(|mut text| read(&mut text));
     result.map_err(|error| usage_error(format!("cannot read {}: {error}", input_name(path))))
 }
 
@@ -44,4 +50,17 @@ pub(crate) fn read_secret_text(input: impl Read) -> io::Result<String> {
 /// Creates the error for an input or a combination of arguments that is wrong.
 pub(crate) fn usage_error(message: impl Into<String>) -> CommandError {
     CommandError::new(Exit::Usage, "usage", message)
+}
+
+fn open_text(path: &Path, encoding: Option<TextEncoding>) -> io::Result<impl BufRead> {
+    let mut input: Box<dyn Read> = match is_standard_input(path) {
+        true => Box::new(io::stdin().lock()),
+        false => Box::new(File::open(path)?),
+    };
+    if let Some(encoding) = encoding {
+        let mut bytes = Vec::new();
+        input.read_to_end(&mut bytes)?;
+        input = Box::new(io::Cursor::new(encoding.decode(&bytes)));
+    }
+    TextReader::new(input)
 }

@@ -64,6 +64,13 @@ impl CommandError {
         Self { message: format!("{}. {advice}", self.message), ..self }
     }
 
+    /// Appends lines to the message.
+    #[must_use]
+    pub(crate) fn with_lines(mut self, lines: &[String]) -> Self {
+        lines.iter().for_each(|line| self.message.extend(["\n", line]));
+        self
+    }
+
     /// Says first which of several things has failed.
     #[must_use]
     pub(crate) fn concerning(self, subject: impl std::fmt::Display) -> Self {

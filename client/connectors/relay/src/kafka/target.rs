@@ -4,10 +4,11 @@
 
 use std::net::Ipv6Addr;
 use std::path::{Path, PathBuf};
-use std::{env, fmt, fs};
+use std::{env, fmt, fs, io};
 
 use percent_encoding::percent_decode_str;
 use rdkafka::ClientConfig;
+use sluice_input::read_text_file;
 
 use super::error::KafkaError;
 
@@ -136,7 +137,7 @@ impl KafkaTarget {
             }
         }
         for (setting, path) in &self.tls_files {
-            let text = read_file(path)?;
+            let text = fs::read_to_string(path).map_err(|error| unreadable(path, &error))?;
             if !text.contains("-----BEGIN") || text.contains("ENCRYPTED") {
                 let path = path.display();
                 return Err(KafkaError::Setting(format!("{path} is no unencrypted PEM file")));
@@ -144,7 +145,10 @@ impl KafkaTarget {
             config.set(*setting, path.to_string_lossy());
         }
         let password = match &self.password_file {
-            Some(path) => Some(read_file(path)?.trim_end_matches(['\r', '\n']).to_owned()),
+            Some(path) => {
+                let text = read_text_file(path).map_err(|error| unreadable(path, &error))?;
+                Some(text.trim_end_matches('\n').to_owned())
+            }
             None => self.password.clone(),
         };
         let transport = if has_tls { "ssl" } else { "plaintext" };
@@ -185,9 +189,8 @@ fn mechanism_name(mechanism: Option<SaslMechanism>, has_tls: bool) -> &'static s
     }
 }
 
-fn read_file(path: &Path) -> Result<String, KafkaError> {
-    fs::read_to_string(path)
-        .map_err(|error| KafkaError::Setting(format!("cannot read {}: {error}", path.display())))
+fn unreadable(path: &Path, error: &io::Error) -> KafkaError {
+    KafkaError::Setting(format!("cannot read {}: {error}", path.display()))
 }
 
 /// Whether the text has only the characters that hosts and topics allow.

@@ -42,7 +42,8 @@ impl NatsConnection {
         let mut options = ConnectOptions::new().tls_client_config(tls).require_tls(requires_tls);
         if let Some(path) = &target.credentials {
             let unreadable = |source| NatsError::Credentials { path: path.clone(), source };
-            options = options.credentials_file(path).await.map_err(unreadable)?;
+            let text = sluice_input::read_text_file(path);
+            options = text.and_then(|text| options.credentials(&text)).map_err(unreadable)?;
         }
         if let Some((user, password)) = target.user_and_password(server) {
             // A name without a password is a token for other NATS clients. It can also be a user

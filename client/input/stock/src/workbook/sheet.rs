@@ -1,7 +1,9 @@
 //! The rows and cells of a sheet. A cell has the text that a spreadsheet would save as CSV, and a
-//! formula has its stored result. A number that is not whole and exact is a fault of its cell.
+//! formula has its stored result. A number that is not whole and exact is a fault of its cell, and
+//! so is a result that was never calculated.
 
 use std::borrow::Cow;
+use std::ops::RangeInclusive;
 
 use sluice_input::trim;
 
@@ -17,6 +19,9 @@ const EXACT_END: f64 = 1e15;
 const TEXT_LEN_MAX: usize = 4096;
 
 const DATE: &str = "is a date or a time: format the column as text, and enter the value again";
+
+const NOT_CALCULATED: &str = "is a formula that was never calculated: open the file in a \
+    spreadsheet, calculate all (Ctrl+Shift+F9 in LibreOffice), and save it";
 
 /// How a cell shows a number.
 #[derive(Clone, Copy, Debug)]
@@ -59,11 +64,12 @@ pub(super) struct SharedValues {
     strings: String,
     /// Where each string starts, and where the last one ends.
     bounds: Vec<usize>,
+    has_stale_results: bool,
 }
 
 impl SharedValues {
-    pub(super) fn new(styles: Vec<NumberStyle>) -> Self {
-        Self { styles, strings: String::new(), bounds: vec![0] }
+    pub(super) fn new(styles: Vec<NumberStyle>, has_stale_results: bool) -> Self {
+        Self { styles, strings: String::new(), bounds: vec![0], has_stale_results }
     }
 
     /// Returns the number of strings.
@@ -83,11 +89,20 @@ pub(super) struct SheetRows<'a> {
     cursor: XmlCursor<'a>,
     shared: &'a SharedValues,
     last_row: u32,
+    /// From 1.
+    hidden_columns: Vec<RangeInclusive<usize>>,
+    /// Whether a formula for several cells has occurred. Only the first of them has its text.
+    has_array: bool,
 }
 
 impl<'a> TableRows<'a> for SheetRows<'a> {
     fn next_row(&mut self) -> Result<Option<TableRow<'a>>, String> {
         while let Some(row) = self.cursor.next_element(None)? {
+            if row.is("col") && row.flag("hidden") == Some(true) {
+                let [min, max] = ["min", "max"].map(|name| row.attribute(name)?.parse().ok());
+                let has_room = self.hidden_columns.len() < COLUMNS_MAX;
+                self.hidden_columns.extend(min.zip(max).filter(|_| has_room).map(|(a, b)| a..=b));
+            }
             if !row.is("row") {
                 continue;
             }
@@ -95,16 +110,22 @@ impl<'a> TableRows<'a> for SheetRows<'a> {
             self.last_row = row.attribute("r").and_then(|it| it.parse().ok()).unwrap_or(next);
             let cells = self.read_cells(&row)?;
             if !cells.is_empty() {
-                return Ok(Some(TableRow { number: self.last_row, cells, width: None }));
+                let (number, is_hidden) = (self.last_row, row.flag("hidden") == Some(true));
+                return Ok(Some(TableRow { number, cells, width: None, is_hidden }));
             }
         }
         Ok(None)
+    }
+
+    fn is_hidden(&self, column: usize) -> bool {
+        self.hidden_columns.iter().any(|columns| columns.contains(&(column + 1)))
     }
 }
 
 impl<'a> SheetRows<'a> {
     pub(super) fn new(xml: &'a str, shared: &'a SharedValues) -> Self {
-        Self { cursor: XmlCursor::new(xml), shared, last_row: 0 }
+        let cursor = XmlCursor::new(xml);
+        Self { cursor, shared, last_row: 0, hidden_columns: Vec::new(), has_array: false }
     }
 
     fn read_cells(&mut self, row: &XmlElement<'_>) -> Result<Vec<(usize, TableCell<'a>)>, String> {
@@ -116,7 +137,7 @@ impl<'a> SheetRows<'a> {
             let column = element.attribute("r").map_or(Some(next), |name| column_of(&name));
             let column = column.filter(|column| (next..COLUMNS_MAX).contains(column));
             let column = column.ok_or_else(|| damaged("a cell has a wrong place"))?;
-            let mut cell = self.read_cell(&element)?;
+            let mut cell = self.read_cell(&element, column)?;
             if cell.text.len() > TEXT_LEN_MAX {
                 let start: String = cell.text.chars().take(64).collect();
                 cell = faulty(start, "is too long: correct the cell");
@@ -127,24 +148,31 @@ impl<'a> SheetRows<'a> {
         Ok(cells)
     }
 
-    fn read_cell(&mut self, cell: &XmlElement<'_>) -> Result<TableCell<'a>, String> {
-        let (mut value, mut has_formula) = (String::new(), false);
+    fn read_cell(&mut self, cell: &XmlElement<'_>, column: usize) -> Result<TableCell<'a>, String> {
+        let (mut value, mut formula) = (String::new(), None);
         while let Some(child) = self.cursor.next_element(Some(cell))? {
             if child.is("v") {
                 value = self.cursor.text(&child)?;
             } else if child.is("is") {
                 value = read_string(&mut self.cursor, &child)?;
+            } else if child.is("f") {
+                self.has_array |= child.attribute("t").is_some_and(|kind| kind == "array");
+                formula = Some(self.cursor.text(&child)?);
             }
-            has_formula |= child.is("f");
         }
         let (kind, value) = (cell.attribute("t").unwrap_or(Cow::Borrowed("n")), trim(&value));
+        let is_result = formula.is_some() || self.has_array && kind == "n" && value == "0";
+        if is_result && self.shared.has_stale_results
+            || formula.is_some() && value.is_empty() && kind != "str"
+        {
+            return Ok(faulty(format!("={}", formula.unwrap_or_default()), NOT_CALCULATED));
+        }
+        if let Some(formula) = formula.filter(|formula| is_column_sum(formula, column)) {
+            return Ok(faulty(format!("={formula}"), "is the sum of other rows: delete the row"));
+        }
         Ok(match (&*kind, value) {
             ("inlineStr", _) => plain(value.to_owned()),
             ("str", _) => plain(unescape_codes(value)),
-            (_, "") if has_formula => faulty(
-                "=…",
-                "is a formula without a result: open the file in a spreadsheet, and save it",
-            ),
             (_, "") => plain(""),
             ("s", _) => {
                 plain(self.shared.string(value).ok_or_else(|| damaged("a missing string"))?)
@@ -218,6 +246,16 @@ fn number_cell<'a>(value: &str, style: NumberStyle) -> Result<TableCell<'a>, Str
         ),
         NumberStyle::Digits(width) => plain(format!("{:0width$}", number.round() as i64)),
     })
+}
+
+/// Whether a formula adds up other cells of its own column, as `SUM(C2:C9)` does in column C.
+fn is_column_sum(formula: &str, column: usize) -> bool {
+    let formula = formula.replace('$', "");
+    let range = formula.strip_prefix("SUM(").and_then(|rest| rest.split_once(':'));
+    formula.starts_with("SUBTOTAL(")
+        || range.is_some_and(|(first, last)| {
+            !first.contains('!') && [first, last].map(column_of) == [Some(column); 2]
+        })
 }
 
 /// The column of a name such as `AB12`, from 0.

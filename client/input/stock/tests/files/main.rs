@@ -3,13 +3,17 @@
 
 #![allow(clippy::unwrap_used, reason = "a failing helper fails the test")]
 
+mod invented_units;
 mod shops;
 mod tables;
+mod ways_out;
 mod workbooks;
 
 use std::path::Path;
 
-use sluice_stock_file::{RowRemarks, StockFile, StockFileError, StockOptions, read_stock_file};
+use sluice_stock_file::{
+    LeftOutRows, RowRemarks, StockFile, StockFileError, StockOptions, read_stock_file,
+};
 
 fn sample(name: &str) -> Vec<u8> {
     std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files/data").join(name))
@@ -25,7 +29,11 @@ fn try_read(bytes: impl AsRef<[u8]>, flags: &str) -> Result<StockFile, StockFile
             "key" => options.key_columns.push(value),
             "count" => options.count_column = Some(value),
             "locations" => options.location_column = Some(value),
-            "location" => options.location = Some(value),
+            "location" => options.locations.push(value),
+            "ignore" => options.ignored_columns.push(value),
+            "encoding" => options.encoding = Some(value.parse().unwrap()),
+            "unclear" if value == "skip" => options.skips_unclear = true,
+            "unclear" if value == "name" => options.makes_names = true,
             "sheet" => options.sheet = Some(value),
             "mark" => options.decimal_mark = value.chars().next(),
             _ => panic!("{flag} is no flag"),
@@ -43,6 +51,20 @@ fn read(bytes: impl AsRef<[u8]>, flags: &str) -> String {
     rows.collect::<Vec<_>>().join(" ")
 }
 
+/// The sentences about the whole file.
+fn file_notes(bytes: impl AsRef<[u8]>, flags: &str) -> String {
+    try_read(bytes, flags).unwrap().file_notes.join("\n")
+}
+
+/// Checks that exactly these rows are left out, and that each cause contains its words.
+#[track_caller]
+fn assert_left_out(left_out: &LeftOutRows, expected: &[(&[u32], &str)]) {
+    assert_eq!(left_out.groups.len(), expected.len(), "{left_out:?}");
+    for ((cause, rows), (expected_rows, words)) in left_out.groups.iter().zip(expected) {
+        assert!(rows == expected_rows && cause.contains(words), "{words}: {left_out:?}");
+    }
+}
+
 /// Checks that exactly these rows have a remark, and that each contains its words.
 #[track_caller]
 fn assert_remarks(remarks: &RowRemarks, expected: &[(u32, &str)]) {
@@ -55,7 +77,7 @@ fn assert_remarks(remarks: &RowRemarks, expected: &[(u32, &str)]) {
 #[track_caller]
 fn assert_unclear(bytes: impl AsRef<[u8]>, flags: &str, expected: &[(u32, &str)]) {
     match try_read(bytes, flags) {
-        Err(StockFileError::Rows(rows)) => assert_remarks(&rows, expected),
+        Err(StockFileError::Rows(unclear)) => assert_remarks(&unclear.rows, expected),
         other => panic!("{expected:?}: {other:?}"),
     }
 }

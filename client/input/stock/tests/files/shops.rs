@@ -1,6 +1,9 @@
-//! The exports of Shopify, WooCommerce and Magento.
+//! The exports of Shopify, WooCommerce, Magento, Etsy and Wix.
 
-use crate::{assert_refused, assert_remarks, assert_unclear, read, sample, try_read};
+use crate::{
+    assert_left_out, assert_refused, assert_remarks, assert_unclear, file_notes, read, sample,
+    try_read,
+};
 
 #[test]
 fn shopify_counts_what_is_available_at_all_locations_or_at_one() {
@@ -15,7 +18,7 @@ fn shopify_counts_what_is_available_at_all_locations_or_at_one() {
 #[test]
 fn shopify_without_skus_needs_other_columns_as_the_key() {
     let file = sample("shopify-without-skus.csv");
-    assert_unclear(&file, "", &[(2, "--key-column"), (3, "no SKU")]);
+    assert_unclear(&file, "", &[(2, "no SKU"), (3, "no SKU")]);
     let products = "old-clock/Default Title=1 tin-robot/Red=1 tin-robot/Blue=2";
     assert_eq!(read(&file, "key=Handle;key=Option1 Value"), products);
     assert_eq!(read(&file, "key=Handle;key=Option1 Value;key=Option2 Value"), products);
@@ -47,7 +50,9 @@ fn the_products_of_shopify_have_pictures_and_untracked_variants() {
         "URL handle,Description,Option1 value,SKU,Inventory tracker,Inventory quantity",
     ] {
         assert_eq!(read(format!("{header}\n{rows}"), ""), "0042=4 GIFT=unlimited");
-        assert_unclear(format!("{header}\n{rows}c,,M,C,,7"), "", &[(5, "does not track")]);
+        let untracked = try_read(format!("{header}\nc,,M,C,,7"), "").unwrap();
+        assert_eq!(untracked.products[0].supply.units(), Some(7));
+        assert_remarks(&untracked.notes, &[(2, "does not track")]);
     }
     assert_refused("Handle,Option1 Value,Variant SKU\na,M,A", "", "export the inventory");
 }
@@ -65,8 +70,12 @@ fn a_variation_that_shares_the_stock_of_its_parent_is_not_unlimited() {
         4,variable,pdf,1,,\n5,variation,pdf-de,1,,pdf\n6,grouped,set,1,,\n7,simple,late,backorder,,";
     let file = format!("{header}{rows}");
     assert_eq!(read(&file, ""), "tee=30 pdf-de=unlimited late=0");
-    let notes = [(2, "shares the stock"), (3, "shares the stock"), (6, "unlimited")];
-    assert_remarks(&try_read(&file, "").unwrap().notes, &notes);
+    let result = try_read(&file, "").unwrap();
+    assert_remarks(&result.notes, &[(6, "unlimited")]);
+    assert_left_out(
+        &result.other_rows,
+        &[(&[5, 7], "parent"), (&[2], "\"tee\""), (&[3], "\"id:1\"")],
+    );
     assert_unclear(format!("{header}2,variation,tee-s,1,,tee"), "", &[(2, "export the parent")]);
     assert_unclear(format!("{header}2,simple,cut,1"), "", &[(2, "ends before its count")]);
 }
@@ -85,4 +94,74 @@ fn the_products_of_magento_have_store_views_and_composed_products() {
         A,,simple,100.0000,1,0,1\nA,de,simple,,,,\nB,,configurable,0.0000,1,1,1\n\
         C,,virtual,0.0000,0,0,0\nD,,simple,8.0000,0,1,1\n";
     assert_eq!(read(file, ""), "A=100 C=unlimited D=0");
+}
+
+#[test]
+fn magento_1_repeats_a_product_for_its_details_and_stores() {
+    let file = "sku,_store,_attribute_set,_type,qty,is_in_stock\nA,,Default,simple,5.0000,1\n\
+        ,de,,,,\nB,,Default,configurable,9.0000,1\n,,,,,x\n";
+    assert_eq!(read(file, ""), "A=5");
+    let file = "store,sku,qty,is_in_stock\nadmin,A,5,1\nde,A,5,1\nfr,A,,\n";
+    assert_eq!(read(file, ""), "A=5");
+    assert_eq!(read(file, "locations=store"), "A=5");
+}
+
+#[test]
+fn the_locations_of_shopify_may_have_any_name_and_no_columns_for_customs() {
+    let file = "Handle,Option1 Value,Option2 Value,Option3 Value,SKU,Warehouse,Shop\na,M,,,A,3,4";
+    assert_eq!(read(file, ""), "A=7");
+}
+
+#[test]
+fn woocommerce_is_read_in_any_language() {
+    let file = "ID,Typ,Artikelnummer,Vorrätig?,Lager,Übergeordnetes Produkt\n\
+        1,variable,tee,1,,\n2,variation,tee-s,1,4,tee\n3,simple,mug,0,7,";
+    assert_eq!(read(file, ""), "tee-s=4 mug=0");
+    // No word of this header is known, only the places.
+    let (texts, details) = (",x".repeat(10), ",x".repeat(10));
+    let header = format!(
+        "Tunnus,Tyyppi,Koodi{texts},Saatavilla?,Saldo,Raja,Jälki?,Yksin?,\
+        Paino (kg),Pituus (cm),Leveys (cm),Korkeus (cm){details},Emo"
+    );
+    let (before, after) = (",".repeat(10), ",".repeat(17));
+    let rows = format!(
+        "1,variable,tee{before},1,30{after},\n2,variation,tee-s{before},1,{after},tee\n\
+        3,simple,mug{before},0,7{after},"
+    );
+    assert_eq!(read(format!("{header}\n{rows}"), ""), "tee=30 mug=0");
+}
+
+#[test]
+fn the_quantity_of_a_listing_of_etsy_is_not_given_to_each_of_its_skus() {
+    let header = |[title, quantity, image, sku]: [&str; 4]| {
+        let images: String = (1..=10).map(|nth| format!("{image}{nth},")).collect();
+        format!("{title},D,P,C,{quantity},T,M,{images}T 1,N 1,V 1,T 2,N 2,V 2,{sku}")
+    };
+    let gap = ",".repeat(19);
+    let rows = format!("Mug,,9,EUR,3{gap}MUG\nDress,,9,EUR,8{gap}\"D-S,D-M\"\nVase,,9,EUR,1{gap}");
+    for names in [["TITLE", "QUANTITY", "IMAGE", "SKU"], ["TITEL", "STÜCKZAHL", "BILD", "EINHEIT"]]
+    {
+        let file = format!("{}\n{rows}", header(names));
+        assert_unclear(&file, "", &[(3, "several SKUs"), (4, "no SKU")]);
+        assert_eq!(read(&file, "unclear=skip"), "MUG=3");
+        assert_eq!(read(&file, "unclear=name"), "MUG=3 Dress=8 Vase=1");
+    }
+    assert_eq!(read("TITLE,CURRENCY_CODE,QUANTITY\nMug,EUR,3", "unclear=name"), "Mug=3");
+    assert!(file_notes("sku,quantity\n\"D-S,D-M\",8", "").contains("is one product"));
+}
+
+#[test]
+fn wix_has_parents_pictures_and_words_for_counts() {
+    let old = "handleId,fieldType,sku,inventory,productOptionDescription1\n\
+        p1,Product,TEE,9,S;M\np1,Variant,TEE-S,4,S\np1,Variant,TEE-M,5,M\n\
+        p2,Product,PDF,InStock,\np3,Product,MUG,OutOfStock,";
+    let new = "handle,fieldType,sku,inventory,productOptionChoices1\n\
+        p1,VARIANT,TEE-S,4,S\np1,VARIANT,TEE-M,5,M\np1,PRODUCT,,IN_STOCK,S;M\np1,MEDIA,,,\n\
+        p2,PRODUCT,PDF,IN_STOCK,\np3,PRODUCT,MUG,OUT_OF_STOCK,";
+    for file in [old, new] {
+        assert_eq!(read(file, ""), "TEE-S=4 TEE-M=5 PDF=unlimited MUG=0");
+        let file = file.replace("TEE-S", "TEE-M").replace("PDF", "");
+        assert_eq!(read(file, "unclear=name"), "p1/S=4 p1/M=5 p2=unlimited MUG=0");
+    }
+    assert_unclear(old.replace(",5,", ",InStock,"), "", &[(4, "has no count")]);
 }

@@ -6,7 +6,7 @@ use sluice_stock_file::{
     FILE_BYTES_MAX, StockFileError, StockOptions, open_stock_file, push_stock_row,
 };
 
-use crate::{assert_refused, assert_remarks, assert_unclear, read, sample, try_read};
+use crate::{assert_refused, assert_unclear, file_notes, read, sample, try_read};
 
 #[test]
 fn leading_zeros_make_another_product() {
@@ -18,7 +18,7 @@ fn leading_zeros_make_another_product() {
 fn a_german_spreadsheet_needs_the_names_of_its_columns() {
     let (file, flags) = (sample("spreadsheet-de.csv"), "key=Artikelnummer;count=bestand");
     assert_eq!(read(&file, flags), "GRÜN-40=1200 WEISS-40=35");
-    assert_remarks(&try_read(&file, flags).unwrap().notes, &[(4, "Windows-1252")]);
+    assert!(file_notes(&file, flags).contains("read as windows-1252. If \"GRÜN-40\""));
     assert_refused(&file, "", "row 3 has \"Artikelnummer\", \"Bezeichnung\", \"Bestand\"");
 }
 
@@ -84,6 +84,8 @@ fn a_row_that_could_be_misread_is_unclear() {
         assert_unclear(format!("sku,stock\n\n{row}\nZ,1\n"), "", &[(3, cause)]);
     }
     assert_eq!(read("sku,stock\n'Total,1\n12E4,2\n2.10,3", ""), "Total=1 12E4=2 2.10=3");
+    let rounded = "sku,stock\n8202450611648200000,1\n7,1\n8202450611648210000,1";
+    assert_unclear(rounded, "", &[(2, "look rounded"), (4, "look rounded")]);
     // Windows-1251 and the code page of the Mac.
     assert_unclear(b"sku,stock,name\n\xC0-1,2,\xF1\xF2\xEE\xEB", "", &[(2, "CSV UTF-8")]);
     assert_unclear(b"sku,stock\nGR\x86N,2", "", &[(2, "CSV UTF-8")]);
@@ -110,7 +112,12 @@ fn a_file_that_is_no_stock_is_refused_as_a_whole() {
         ("sku,stock,available\nA,1,2", "\"stock\", \"available\" counts"),
         ("sku,stock,name\nA,1,\"Mug\nB,2,Cup\n", "quote in row 2"),
         ("sku,stock,name\nA,1,\"Mug\nB,2,\"Cup\"\n", "quote in row 2"),
-        ("sku,stock\n8202450611648200000,1\n8202450611648210000,1", "look rounded"),
+        ("sku,stock,stock\nA,1,2", "rename all but one"),
+        ("sku,stock\nA,1\nsku,incoming\nB,2", "row 3 is the header of another table"),
+        ("sku,North,South,Total\nA,5,6,11", "Name the column with --count-column"),
+        ("name,use_config_deferred_stock_update", "\"use_config_deferred_stock_update\""),
+        ("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b", "may be a secret"),
+        ("sluice_q1Zx-k3PbT_9aLm2Wc-Ye7uH_n4RsV0d", "may be a secret"),
         ("PK\u{3}\u{4}", "damaged"),
     ] {
         assert_refused(file, "", cause);
@@ -140,4 +147,49 @@ fn a_name_that_the_export_has_written_is_read_exactly() {
     names.iter().for_each(|name| push_stock_row(&mut file, name, &["1".to_owned()]));
     let products = try_read(&file, "").unwrap().products;
     assert_eq!(products.iter().map(|row| row.product.to_string()).collect::<Vec<_>>(), names);
+}
+
+#[test]
+fn a_code_page_is_recognised_or_named() {
+    assert_eq!(read(b"sku,stock\nCARD-25\x80,1\n\x8AKODA-1,2", ""), "CARD-25€=1 ŠKODA-1=2");
+    // The second byte of the last character is that of `|`.
+    let gbk = b"\xC9\xCC\xC6\xB7,\xBF\xE2\xB4\xE6\n\xB2\xE8\x96\x7C,3";
+    for flags in ["", "encoding=GBK", "encoding=cp936", "key=商品;count=库存"] {
+        assert_eq!(read(gbk, flags), "茶東=3", "{flags}");
+    }
+    assert!(file_notes(gbk, "").contains("read as GBK"));
+    assert_eq!(read(b"sku,stock\n\xF1\xF2\xEE\xEB,2", "encoding=windows-1251"), "стол=2");
+    assert_eq!(read(b"sku,stock\nGR\x86N,2", "encoding=macintosh"), "GRÜN=2");
+    assert_eq!(read("\u{feff}sku,stock\nGRÜN,2", "encoding=gbk"), "GRÜN=2");
+    assert_refused(b"\xF2\xEE\xE2\xE0\xF0,\xF8\xF2\nA,1", "", "--encoding");
+    assert_unclear(b"sku,stock\nGR\xDCN,2", "encoding=utf-8", &[(2, "damaged character")]);
+}
+
+#[test]
+fn a_column_that_looks_like_a_term_is_named_as_ignored() {
+    for (header, value, flag) in [
+        ("per_user_limit", "1", "--per-user-limit"),
+        ("Max per customer", "2", "--per-user-limit"),
+        ("max_cart_qty", "2.0000", "--per-user-limit"),
+        ("holdTime", "10m", "--hold"),
+        ("opens_at", "2027-01-15", "--opens"),
+        ("Sale end", "2027-01-15", "--opens and --closes"),
+        ("sale", "drop", "--sale"),
+    ] {
+        for (start, row) in
+            [("sku,stock", "TEE,5"), ("Handle,Option1 Value,SKU,COO,North", "t,M,TEE,,5")]
+        {
+            let file = format!("{start},{header}\n{row},{value}");
+            assert_eq!(read(&file, ""), "TEE=5", "{file}");
+            assert!(file_notes(&file, "").contains(&format!("{header:?} is ignored. Use {flag}")));
+        }
+    }
+    assert!(
+        file_notes(sample("woocommerce.csv"), "").contains("\"Sold individually?\" is ignored")
+    );
+    assert_eq!(file_notes("sku,qty,is_in_stock,max_cart_qty\nA,1,1,10000", ""), "");
+    assert_eq!(
+        file_notes("sku,stock,Höchstmenge\nA,1,2", ""),
+        "These columns are ignored: \"Höchstmenge\"."
+    );
 }

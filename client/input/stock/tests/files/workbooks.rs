@@ -1,6 +1,7 @@
-//! Workbooks that openpyxl and LibreOffice have written. `data/make_workbooks.py` makes them.
+//! Workbooks that openpyxl, XlsxWriter and LibreOffice have written. `data/make_workbooks.py` makes
+//! them.
 
-use crate::{assert_refused, assert_unclear, read, sample};
+use crate::{assert_refused, assert_unclear, file_notes, read, sample};
 
 /// Changes a field of 32 bits in the directory entry of the first sheet.
 fn with_directory_field(mut bytes: Vec<u8>, offset: usize, value: u32) -> Vec<u8> {
@@ -20,7 +21,7 @@ fn a_cell_has_the_value_that_the_spreadsheet_shows() {
 #[test]
 fn a_formula_without_its_result_is_unclear() {
     // This sheet also has a cell in the last row and the last column of Excel.
-    assert_unclear(sample("formulas.xlsx"), "", &[(9, "without a result"), (10, "formula")]);
+    assert_unclear(sample("formulas.xlsx"), "", &[(9, "never calculated"), (10, "formula")]);
 }
 
 #[test]
@@ -49,4 +50,20 @@ fn the_sizes_in_the_archive_are_limited_and_not_trusted() {
     }
     let file = sample("sheets.xlsx");
     assert_refused(&file[..file.len() / 2], "", "damaged");
+}
+
+#[test]
+fn a_result_that_a_library_has_stored_without_calculating_is_unclear() {
+    let causes = [(2, "\"=5+6\" is a formula that was never"), (4, "never"), (5, "never")];
+    assert_unclear(sample("uncalculated.xlsx"), "", &causes);
+    assert_eq!(read(sample("uncalculated.xlsx"), "unclear=skip"), "B=7");
+}
+
+#[test]
+fn what_a_sheet_hides_or_adds_up_is_not_counted_in_silence() {
+    let file = sample("hidden.xlsx");
+    assert_unclear(&file, "", &[(3, "hidden"), (5, "sum of other rows")]);
+    assert_eq!(read(&file, "unclear=skip"), "A=5 C=11");
+    assert!(file_notes(&file, "unclear=skip").contains("\"stock\" is hidden"));
+    assert!(file_notes(sample("saved.xlsx"), "").contains("\"Old\", only \"Stock\" is read"));
 }

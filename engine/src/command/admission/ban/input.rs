@@ -9,13 +9,13 @@ use std::path::Path;
 use serde_json::{Value as Json, json};
 use sluice_client::{BanTerms, UserKey};
 use sluice_input::{
-    ListReader, ListRow, cell_text, find_rounded_ids, quote, read_count, read_flag,
+    ListReader, ListRow, TextEncoding, cell_text, find_rounded_ids, quote, read_count, read_flag,
 };
 
 use super::columns::{BanCells, BanColumns};
 use super::user::{ListedUser, MARK_ADVICE, read_user};
 use crate::command::input::arguments::{parse_reason, parse_user_key};
-use crate::command::input::file::{input_name, read_input, usage_error};
+use crate::command::input::file::{input_name, read_encoded_input, usage_error};
 use crate::command::input::time::{TimeArg, parse_time};
 use crate::command::output::{CommandError, count_of, printable, printer};
 
@@ -39,10 +39,12 @@ pub(super) enum BanListUse {
 /// Reads a file or standard input. Returns each user once, sorted by id.
 pub(super) fn read_bans(
     path: &Path,
+    encoding: Option<TextEncoding>,
     list_use: BanListUse,
 ) -> Result<Vec<(UserKey, BanTerms)>, CommandError> {
     let mut errors = LineErrors::default();
-    let bans = read_input(path, |input| parse_lines(input, list_use, &mut errors))?;
+    let bans =
+        read_encoded_input(path, encoding, |input| parse_lines(input, list_use, &mut errors))?;
     let name = input_name(path);
     if errors.count > 0 {
         return Err(errors.into_error(&name));

@@ -16,6 +16,7 @@ use clap::{ArgGroup, Args, Subcommand, ValueHint};
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Ban, BanOutcome, BanTerms, Client, Error, LedgerPosition, UserId, UserKey};
+use sluice_input::TextEncoding;
 
 use crate::command::input::arguments::{parse_count, parse_reason, parse_user_key};
 use crate::command::input::file::usage_error;
@@ -97,6 +98,9 @@ pub struct BanUsersArgs {
     /// Read the users from this file, one in each line, or from standard input with -
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     file: Option<PathBuf>,
+    /// Read the file in this encoding, such as windows-1252 or gbk [default: UTF-8 or UTF-16]
+    #[arg(long, value_name = "NAME", conflicts_with = "users")]
+    encoding: Option<TextEncoding>,
     #[command(flatten)]
     remote: ServerArgs,
 }
@@ -105,7 +109,7 @@ impl BanUsersArgs {
     /// Returns each user once, with the terms of the ban.
     fn bans(&self, list_use: BanListUse) -> Result<Vec<(UserKey, BanTerms)>, CommandError> {
         if let Some(file) = &self.file {
-            return read_bans(file, list_use);
+            return read_bans(file, self.encoding, list_use);
         }
         let terms = match list_use {
             BanListUse::Add { defaults, .. } => defaults,

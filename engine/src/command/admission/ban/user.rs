@@ -5,7 +5,7 @@
 
 use sluice_client::{ReservationId, UserKey};
 use sluice_input::spreadsheet::{protect, unprotect};
-use sluice_input::{InputError, cell_text, is_unprintable, quote, read_id, trim};
+use sluice_input::{ENCODING_ADVICE, InputError, cell_text, is_unprintable, quote, read_id, trim};
 
 use crate::command::input::arguments::parse_user_key;
 
@@ -34,7 +34,7 @@ pub(super) fn read_user(cell: &str) -> Result<ListedUser, String> {
         return Ok(ListedUser::Certain(number));
     }
     if cell.contains(char::REPLACEMENT_CHARACTER) {
-        return Err(format!("{} is not UTF-8: save the file as UTF-8", quote(cell)));
+        return Err(format!("{} is not UTF-8: {ENCODING_ADVICE}", quote(cell)));
     }
     if text.len() < cell.len() {
         let has_single_quotes = cell.ends_with('\'') && text.starts_with(char::is_alphanumeric);

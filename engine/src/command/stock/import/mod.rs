@@ -5,13 +5,14 @@
 //! - `rules`: the refusals that both imports foresee; `changes`: what both show of each product
 //! - `steps`: creates the products, sets their terms and their sale, and then their counts
 //! - `progress`: how far a long import is
-//! - `summary`: what the command prints
+//! - `summary`: what the command prints; `file_report`: the part of it about the file alone
 //! - `redis`: `sluice product import-redis`; `flags`: those of both imports
 //!
 //! Deliberately not here: the formats of the files (`sluice-stock-file`).
 
 mod attempt;
 mod changes;
+mod file_report;
 mod flags;
 mod plan;
 mod progress;
@@ -25,11 +26,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use sluice_client::Client;
+use sluice_input::TextEncoding;
 use sluice_stock_file::{
     StockFile, StockFileError, StockOptions, open_stock_file, read_stock_file,
 };
 
 use self::attempt::ImportAttempt;
+use self::file_report::with_file_report;
 use self::flags::{ImportTargetArgs, parse_import_id};
 use super::change::parse_moment;
 use crate::command::input::file::{input_name, is_standard_input, usage_error};
@@ -40,9 +43,10 @@ use crate::command::server_client::ServerArgs;
 
 /// The end of `sluice product import --help`.
 const EXAMPLES: &str = "\
-It knows the exports of Shopify, WooCommerce and Magento, and headers such as
-`sku,stock`. If a row is unclear, nothing changes. After an interruption, repeat
-the command: it keeps its id and its moment, so nothing sold comes back.
+It knows the exports of Shopify, WooCommerce, Magento, Etsy and Wix, and headers
+such as `sku,stock`. If a row is unclear, nothing changes, and the message names
+the flag that helps. After an interruption, repeat the command: it keeps its id
+and its moment, so nothing sold comes back.
 
 Examples:
   sluice product import inventory.csv --dry-run
@@ -58,6 +62,12 @@ pub struct ProductImportArgs {
     /// Check the file and print what would change, but change nothing
     #[arg(long)]
     dry_run: bool,
+    /// Import the clear products, and list the rows that are left out
+    #[arg(long)]
+    skip_unclear: bool,
+    /// Name the products of an export that lack a SKU of their own. Implies --skip-unclear
+    #[arg(long)]
+    make_names: bool,
     /// Name the products by this column. Repeat the flag to join several with /
     #[arg(long, value_name = "HEADER")]
     key_column: Vec<String>,
@@ -67,9 +77,15 @@ pub struct ProductImportArgs {
     /// Read the locations from this column
     #[arg(long, value_name = "HEADER")]
     location_column: Option<String>,
-    /// Count only this location [default: the sum of all]
+    /// Count only this location. Repeat the flag for several [default: the sum of all]
     #[arg(long, value_name = "NAME")]
-    location: Option<String>,
+    location: Vec<String>,
+    /// Give this column no effect, such as `Reserved`. Repeat the flag for several
+    #[arg(long, value_name = "HEADER")]
+    ignore_column: Vec<String>,
+    /// Read a text in this encoding, such as gbk or windows-1250
+    #[arg(long, value_name = "NAME")]
+    encoding: Option<TextEncoding>,
     /// Read this sheet of a workbook [default: the one with stock]
     #[arg(long, value_name = "NAME")]
     sheet: Option<String>,
@@ -125,18 +141,16 @@ impl ProductImportArgs {
         let mut plan = plan.map_err(|rows| summary::refusal(&name, &rows, Some(&attempt)))?;
         if self.dry_run {
             attempt.try_saving()?;
-            return Ok((summary::dry_run(&file, &plan, &attempt, self.remote.is_json()), None));
+            let output = summary::dry_run(&file, &plan, &attempt, self.remote.is_json());
+            return Ok((with_file_report(output, &file), None));
         }
         summary::warn(&plan, &self.question)?;
         attempt.save()?;
         printer::report(&attempt.announcement());
-        match steps::apply(client, &mut plan, &attempt).await {
-            Ok(result) if result.refused.count == 0 => {
-                Ok((summary::applied(&file, &plan, &attempt, &result), Some(attempt)))
-            }
-            Ok(result) => Ok((summary::applied(&file, &plan, &attempt, &result), None)),
-            Err(error) => Err(summary::interruption(error, &attempt)),
-        }
+        let result = steps::apply(client, &mut plan, &attempt).await;
+        let result = result.map_err(|error| summary::interruption(error, &attempt))?;
+        let output = with_file_report(summary::applied(&file, &plan, &attempt, &result), &file);
+        Ok((output, (result.refused.count == 0).then_some(attempt)))
     }
 
     async fn read_file(&self) -> Result<StockFile, CommandError> {
@@ -144,7 +158,11 @@ impl ProductImportArgs {
         options.key_columns.clone_from(&self.key_column);
         options.count_column.clone_from(&self.count_column);
         options.location_column.clone_from(&self.location_column);
-        options.location.clone_from(&self.location);
+        options.locations.clone_from(&self.location);
+        options.ignored_columns.clone_from(&self.ignore_column);
+        options.encoding = self.encoding;
+        options.skips_unclear = self.skip_unclear;
+        options.makes_names = self.make_names;
         options.sheet.clone_from(&self.sheet);
         options.decimal_mark = self.decimal_mark;
         let name = printable(input_name(&path));
@@ -158,7 +176,7 @@ impl ProductImportArgs {
             StockFileError::File(cause) => {
                 usage_error(format!("cannot import {name}: {cause}. Nothing was done"))
             }
-            StockFileError::Rows(rows) => summary::refusal(&name, &rows, None),
+            StockFileError::Rows(unclear) => file_report::refusal(&name, &unclear),
         })
     }
 }

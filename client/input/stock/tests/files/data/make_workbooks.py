@@ -1,10 +1,11 @@
-"""Writes the workbooks of this folder. It needs openpyxl, and LibreOffice for `saved.xlsx`."""
+"""Writes the workbooks of this folder. It needs openpyxl, XlsxWriter and LibreOffice."""
 
 import datetime
 import shutil
 import subprocess
 import tempfile
 
+import xlsxwriter
 from openpyxl import Workbook
 
 
@@ -44,3 +45,21 @@ workbook({
         [8202450611648205453, 1], [10.1, 1], ["BELT", True], ["CORD", 1.234],
     ],
 }).save("sheets.xlsx")
+
+with xlsxwriter.Workbook("uncalculated.xlsx") as book:
+    sheet = book.add_worksheet()
+    sheet.write_column("A1", ["sku", "A", "B", "C", "D"])
+    sheet.write_column("B1", ["stock", "=5+6", 7])
+    sheet.write_array_formula("B4:B5", "{=B2:B3*2}")
+
+# The results are given, so the workbook need not ask for a calculation.
+with xlsxwriter.Workbook("hidden.xlsx") as book:
+    book.calc_on_load = False
+    sheet = book.add_worksheet()
+    sheet.write_column("A1", ["sku", "A", "B", "C", "Samtals"])
+    sheet.write_column("B1", ["stock", 5, 6])
+    sheet.write_formula("B4", "=SUM(C4:D4)", value=11)
+    sheet.write_row("C4", [5, 6])
+    sheet.write_formula("B5", "=SUM(B2:B4)", value=22)
+    sheet.set_row(2, options={"hidden": True})
+    sheet.set_column("B:B", options={"hidden": True})

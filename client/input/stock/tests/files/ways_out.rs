@@ -1,0 +1,74 @@
+//! The flags that a refusal names, and what the file gives with them.
+
+use sluice_stock_file::StockFileError;
+
+use crate::{assert_left_out, assert_unclear, read, sample, try_read};
+
+fn ways_out(bytes: impl AsRef<[u8]>, flags: &str) -> String {
+    match try_read(bytes, flags) {
+        Err(StockFileError::Rows(unclear)) => unclear.ways_out.join("\n"),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_product_with_an_unclear_row_is_left_out_whole() {
+    let file = "sku,location,qty\nA,N,1\nB,N,2\nB,N,3\nC,N,4\nC,S,many\n,N,5\n,S,6";
+    assert!(ways_out(file, "").starts_with("With --skip-unclear, the import takes 1 product,"));
+    assert_eq!(read(file, "unclear=skip"), "A=1");
+    let causes: [(&[u32], &str); 5] = [
+        (&[3], "row 4 of this product"),
+        (&[4], "also in row 3"),
+        (&[5], "row 6 of this product"),
+        (&[6], "is no count"),
+        (&[7, 8], "no SKU"),
+    ];
+    assert_left_out(&try_read(file, "unclear=skip").unwrap().unclear_rows, &causes);
+}
+
+#[test]
+fn every_row_that_is_left_out_is_listed() {
+    let file = format!("sku,qty\nA,1\n{}", ",1\n".repeat(1500));
+    let rows = Vec::from_iter(3..=1502);
+    assert_left_out(&try_read(file, "unclear=skip").unwrap().unclear_rows, &[(&rows, "no SKU")]);
+}
+
+#[test]
+fn a_flag_that_would_import_nothing_is_not_advised() {
+    for flags in ["", "unclear=skip", "unclear=name"] {
+        assert_eq!(ways_out(sample("unclear.csv"), flags), "");
+    }
+    let file = "ID,Type,SKU,In stock?,Stock\n11,simple,,1,5\n12,simple,,1,0.5";
+    let advice = ways_out(file, "unclear=skip");
+    assert!(advice.starts_with("With --make-names") && !advice.contains("Handle"), "{advice}");
+    assert_eq!(read(file, "unclear=name"), "id:11=5");
+}
+
+#[test]
+fn a_name_is_made_only_for_a_product_without_a_sku_of_its_own() {
+    let file = sample("shopify-without-skus.csv");
+    assert!(ways_out(&file, "").contains("--make-names, the import takes 3 products"));
+    assert_eq!(read(&file, "unclear=name"), "old-clock/Default Title=1 tin-robot/Red=1 ROBOT-B=2");
+    let long = "é".repeat(70);
+    let file = format!(
+        "Handle,Option1 Value,SKU,Location,Available\n{long},S,X,N,1\n{long},M,X,S,2\n\
+        b,S,B,N,3\nb,S,B,S,4"
+    );
+    let products = try_read(file, "unclear=name").unwrap().products;
+    let units = Vec::from_iter(products.iter().map(|row| row.supply.units().unwrap()));
+    assert_eq!((units, products[2].product.to_string()), (vec![1, 2, 7], "B".to_owned()));
+}
+
+#[test]
+fn a_repeated_product_is_named_as_written_with_advice_that_fits() {
+    let plain = "\"1013\" is also in row 2: write one row with the right count";
+    assert_unclear("sku,stock\n1013,1\n1013,2", "", &[(3, plain)]);
+    assert_unclear("sku,shelf,stock\nA,1,1\nA,2,2", "", &[(3, "--location-column")]);
+    let Err(StockFileError::Rows(unclear)) = try_read("sku,location,name,qty\nA,N,,1\nA,N,,2", "")
+    else {
+        panic!("the file is unclear")
+    };
+    let located =
+        "\"A\" is also in row 2 at the location \"N\": write one row with the right count";
+    assert_eq!(unclear.rows.first, [(3, located.to_owned())]);
+}
