@@ -131,7 +131,7 @@ impl<'a> DelimitedRows<'a> {
         let is_end = |byte: &u8| *byte == separator || *byte == b'\n';
         if let Some(inside) = skip_blanks(self.rest).strip_prefix(b"\"") {
             let unclosed = || format!("a quote in row {} is not closed: correct it", self.rows);
-            let (cell, after) = read_quoted(inside).ok_or_else(unclosed)?;
+            let (cell, after) = read_quoted(inside, is_end).ok_or_else(unclosed)?;
             if skip_blanks(after).first().is_none_or(is_end) {
                 self.rest = skip_blanks(after);
                 return Ok(cell);
@@ -170,7 +170,7 @@ fn skip_blanks(bytes: &[u8]) -> &[u8] {
 }
 
 /// Returns the text up to the closing quote, and the bytes after this quote.
-fn read_quoted(mut rest: &[u8]) -> Option<(Cow<'_, [u8]>, &[u8])> {
+fn read_quoted(mut rest: &[u8], is_end: impl Fn(&u8) -> bool) -> Option<(Cow<'_, [u8]>, &[u8])> {
     let mut cell = Vec::new();
     loop {
         let (part, after) = rest.split_at(rest.iter().position(|byte| *byte == b'"')?);
@@ -178,6 +178,11 @@ fn read_quoted(mut rest: &[u8]) -> Option<(Cow<'_, [u8]>, &[u8])> {
             [_, b'"', after @ ..] => {
                 cell.extend_from_slice(&rest[..=part.len()]);
                 rest = after;
+            }
+            // PHP does not double a quote after a backslash.
+            [_, next, ..] if part.ends_with(b"\\") && !is_end(next) => {
+                cell.extend_from_slice(&rest[..=part.len()]);
+                rest = &after[1..];
             }
             _ if cell.is_empty() => return Some((part.into(), &after[1..])),
             _ => return Some(([&cell, part].concat().into(), &after[1..])),

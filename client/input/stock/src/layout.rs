@@ -49,6 +49,8 @@ pub(crate) struct TableLayout {
     pub(crate) title_rows: Vec<u32>,
     /// The header of each column, up to the last one that has a name.
     pub(crate) headers: Vec<String>,
+    /// In a text, the number of cells in the header, also those without a name.
+    pub(crate) header_width: Option<usize>,
     /// Empty in an export that has no column for SKUs.
     pub(crate) keys: Vec<usize>,
     /// One column, or one for each location.
@@ -160,6 +162,7 @@ fn read_layout(
         shop,
         title_rows,
         headers,
+        header_width: names.row.width,
         keys,
         counts,
         has_location_headers,

@@ -333,6 +333,7 @@ fn check_width(row: &TableRow<'_>, layout: &TableLayout) -> Result<(), String> {
     };
     let len = layout.headers.len();
     if row.cells.last().is_some_and(|(column, _)| *column >= len)
+        || layout.shop.format != ShopFormat::Table && Some(width) > layout.header_width
         || width > len && layout.counts.iter().any(is_group)
     {
         return Err("the row has more cells than the header has names: put quotes around a value \

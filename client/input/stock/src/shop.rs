@@ -105,7 +105,7 @@ impl ShopRules {
         if let [kind @ Some(_), in_stock @ Some(_), Some(_)] =
             ["type", "instock", "stock"].map(find)
         {
-            let (parent, identity) = (find("parent"), Vec::from_iter(rules.id));
+            let (parent, identity) = (find("parent"), Vec::from_iter(find("id name")));
             let format = ShopFormat::WooCommerce;
             return Self { format, kind, in_stock, parent, identity, ..rules };
         }
@@ -154,7 +154,7 @@ impl ShopRules {
         if self.format == ShopFormat::Wix && !self.is_kind(row, "variant") {
             options = &[];
         }
-        let prefix = if self.format == ShopFormat::WooCommerce { "id:" } else { "" };
+        let prefix = if self.id == self.identity.first().copied() { "id:" } else { "" };
         let mut name = format!("{prefix}{first}");
         for option in options.iter().map(|column| row.text(*column)).filter(|it| !it.is_empty()) {
             name.extend(["/", option]);

@@ -22,8 +22,8 @@ const JOINED_SUMS: &str = "合计 总计 小计 汇总 总数 总库存 合計 �
 
 /// These only mean a sum in place of a location.
 const ALL_LOCATIONS: &str = "all alllocations allwarehouses allstores allsources allsites overall \
-    combined consolidated tot alle allelager allestandorte tous toutes todos todas tutti soma somme \
-    išviso все 全部";
+    combined consolidated tot alle allelager allestandorte tous toutes todos todas tutti \
+    soma somme išviso все 全部";
 
 /// Units on the shelf that are not for sale.
 const WITHHELD: &str = "reserved reserve reservation reservations committed allocated unavailable \

@@ -72,7 +72,8 @@ pub(crate) fn read_workbook(
 }
 
 fn read_index(archive: &mut PartArchive<'_>) -> Result<(Vec<SheetEntry>, SharedValues), String> {
-    let no_workbook = || "it is an archive, but no xlsx: save it as xlsx or CSV".to_owned();
+    let no_workbook =
+        || "it is an archive, but no xlsx: unpack it, or save it as xlsx or CSV".to_owned();
     let main = read_relations(archive, "")?.into_values().find(|it| it.kind == "officeDocument");
     let path = main.filter(|it| it.path.ends_with(".xml")).ok_or_else(no_workbook)?.path;
     let (xml, relations) = (archive.read(&path)?, read_relations(archive, &path)?);

@@ -165,3 +165,10 @@ fn wix_has_parents_pictures_and_words_for_counts() {
     }
     assert_unclear(old.replace(",5,", ",InStock,"), "", &[(4, "has no count")]);
 }
+
+#[test]
+fn a_description_does_not_move_another_value_into_the_count() {
+    let header = "sku,description,weight,qty,is_in_stock,related_skus,upsell_skus";
+    assert_eq!(read(format!("{header}\nA,\"a, \\\"b\\\" c, d\",9,1,1,,"), ""), "A=1");
+    assert_unclear(format!("{header}\nA,a, b,9,1,1,,"), "", &[(2, "more cells than the header")]);
+}
