@@ -9,7 +9,8 @@ use std::io::Read;
 use sluice_input::{ENCODING_ADVICE, TextEncoding, TextReader, trim};
 
 use crate::layout::{HeaderSearch, TableLayout, find_header};
-use crate::records::{StockRecords, read_records};
+use crate::reader::read_records;
+use crate::records::StockRecords;
 use crate::stock::{StockFileError, StockOptions};
 use crate::table::{COLUMNS_MAX, TableCell, TableRow, TableRows};
 use crate::totals::name_of;

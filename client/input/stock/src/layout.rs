@@ -157,10 +157,12 @@ fn read_layout(
     };
     let width = names.row.cells.last().map_or(0, |(column, _)| column + 1);
     let headers = (0..width).map(|column| names.row.text(column).to_owned()).collect();
-    let (title_rows, side) = Default::default();
-    let mut layout = TableLayout {
+    let taken = keys.iter().chain(&counts).chain(&location).copied();
+    let count = (!has_location_headers).then_some(counts[0]);
+    let side = SideColumns::new(names, &shop, taken, count, options);
+    Ok(Some(TableLayout {
         shop,
-        title_rows,
+        title_rows: Vec::new(),
         headers,
         header_width: names.row.width,
         keys,
@@ -168,9 +170,7 @@ fn read_layout(
         has_location_headers,
         location,
         side,
-    };
-    layout.side = SideColumns::new(names, &layout, options);
-    Ok(Some(layout))
+    }))
 }
 
 /// Empty if one of them is missing.

@@ -13,7 +13,7 @@
 //! - `side_columns`: the other columns that lower a count, or seem to have an effect
 //! - `locations`: which locations count
 //! - `value`: the product or the count in a cell
-//! - `records`: reads each row
+//! - `reader`: reads each row into `records`
 //! - `family`: parents and their variants
 //! - `totals`: adds up the locations of each product
 //! - `sums`: finds sums by their numbers
@@ -30,6 +30,7 @@ mod family;
 mod header;
 mod layout;
 mod locations;
+mod reader;
 mod records;
 mod shop;
 mod side_columns;

@@ -212,7 +212,10 @@ impl ShopRules {
             return Ok(RowRule::Skip(PARENT));
         }
         let has_details = !matches!(row.text_of(self.store_view), "" | "admin")
-            || self.sku.is_some_and(|column| row.text(column).is_empty());
+            || [self.sku, self.kind]
+                .into_iter()
+                .flatten()
+                .any(|column| row.text(column).is_empty());
         if has_details && cell.is_empty() {
             return Ok(RowRule::Skip("a store view or further details of a product"));
         }

@@ -1,13 +1,12 @@
 //! The columns beside the product, the count and the location. Some lower the count. Others look as
 //! if they had an effect, and get a note that they have none.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_input::quote;
 
 use crate::header::HeaderNames;
-use crate::layout::TableLayout;
-use crate::shop::ShopFormat;
+use crate::shop::{ShopFormat, ShopRules};
 use crate::stock::StockOptions;
 use crate::table::{TableRow, flag_with};
 use crate::value::{WrittenCount, read_written_count};
@@ -60,21 +59,23 @@ pub(crate) struct SideColumns {
 }
 
 impl SideColumns {
+    /// `taken` has the columns of products, counts and locations. `count` is `None` if each
+    /// location has a column, which is one of units for sale.
     pub(crate) fn new(
         names: &HeaderNames<'_>,
-        layout: &TableLayout,
+        shop: &ShopRules,
+        taken: impl Iterator<Item = usize>,
+        count: Option<usize>,
         options: &StockOptions,
     ) -> Self {
-        let mut is_taken = vec![false; layout.headers.len()];
-        let taken = layout.keys.iter().chain(&layout.counts).chain(&layout.location).copied();
-        taken.chain(layout.shop.columns()).for_each(|column| is_taken[column] = true);
+        let taken: BTreeSet<usize> = taken.chain(shop.columns()).collect();
         let for_sale = names.all(is_for_sale);
-        let is_net = layout.has_location_headers || for_sale.contains(&layout.counts[0]);
+        let is_net = count.is_none_or(|column| for_sale.contains(&column));
         let is_gross_wanted = options.count_column.is_some() && !for_sale.is_empty();
-        let is_table = layout.shop.format == ShopFormat::Table;
+        let is_table = shop.format == ShopFormat::Table;
         let by_config = names.find("useconfigminqty");
         let mut side = Self::default();
-        for (column, name) in names.folded.iter().filter(|(column, _)| !is_taken[*column]) {
+        for (column, name) in names.folded.iter().filter(|(column, _)| !taken.contains(column)) {
             let role = match &name[..] {
                 name if is_withheld(name) && is_net => None,
                 name if is_withheld(name) && is_gross_wanted => Some(ColumnRole::NotSubtracted),
@@ -87,7 +88,7 @@ impl SideColumns {
                     Some(ColumnRole::Status { stops: true })
                 }
                 name if is_among(name, PUBLICATION_NAMES) => Some(ColumnRole::Publication),
-                name => find_term_flags(&layout.headers[*column], name).map(ColumnRole::Term),
+                name => find_term_flags(names.row.text(*column), name).map(ColumnRole::Term),
             };
             side.roles.extend(role.map(|role| (*column, role)));
             if matches!(role, None | Some(ColumnRole::Term(_) | ColumnRole::Publication)) {

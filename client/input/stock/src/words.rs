@@ -119,7 +119,7 @@ pub(crate) fn read_status(cell: &str) -> Option<bool> {
 /// The flags of the import that set what a header seems to mean.
 pub(crate) fn find_term_flags(header: &str, name: &str) -> Option<&'static str> {
     let contains = |parts: &str| parts.split(' ').any(|part| name.contains(part));
-    if contains("useconfig download charlimit unlimited limited delimit") {
+    if contains("useconfig opengraph download charlimit unlimited limited delimit") {
         return None;
     }
     let words = split_words(header);

@@ -99,7 +99,7 @@ fn the_products_of_magento_have_store_views_and_composed_products() {
 #[test]
 fn magento_1_repeats_a_product_for_its_details_and_stores() {
     let file = "sku,_store,_attribute_set,_type,qty,is_in_stock\nA,,Default,simple,5.0000,1\n\
-        ,de,,,,\nB,,Default,configurable,9.0000,1\n,,,,,x\n";
+        ,de,,,,\nA,,,,,\nB,,Default,configurable,9.0000,1\n,,,,,x\n";
     assert_eq!(read(file, ""), "A=5");
     let file = "store,sku,qty,is_in_stock\nadmin,A,5,1\nde,A,5,1\nfr,A,,\n";
     assert_eq!(read(file, ""), "A=5");
