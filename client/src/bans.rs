@@ -29,7 +29,8 @@ impl Client {
     }
 
     /// Like [`Client::add_bans`], with its errors, for users that can be texts. The list of bans
-    /// then has their names. Pass [`UserKey::id`] to remove such a ban.
+    /// then has their names. To remove such a ban, pass the [`UserKey::id`] of
+    /// [`Client::stored_user`].
     pub async fn add_named_bans(
         &self,
         bans: &[(UserKey, BanTerms)],
@@ -56,7 +57,7 @@ impl Client {
     /// # Errors
     /// No answer arrived in time. You can repeat the call, because it changes nothing.
     pub async fn ban_of(&self, user: impl Into<UserKey>) -> Result<Option<Ban>, Error> {
-        let user = user.into().id();
+        let user = self.stored_user(user).await?.id();
         Ok(self.list_bans(user, 1).await?.pop().filter(|ban| ban.user == user))
     }
 

@@ -3,7 +3,7 @@
 use sluice_protocol::limits::RESERVATIONS_PAGE_MAX;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::response::{LedgerPosition, ReservationReply};
-use sluice_protocol::stock::ListReservationsItem;
+use sluice_protocol::stock::{ListReservationsItem, UserSpelling};
 use sluice_protocol::{ProductId, ProductKey, ReservationState, Status, UserKey};
 use tokio::time::Instant;
 
@@ -74,6 +74,53 @@ pub struct ReservationPage {
 }
 
 impl Client {
+    /// Returns each user as the ledger stores it. In a ledger from release 71fa258f, a text such as
+    /// `007` can be the number 7. Only such texts cost a read.
+    ///
+    /// Calls that take a [`UserKey`] do not need this. Use it before [`UserKey::id`].
+    ///
+    /// # Errors
+    /// No answer arrived in time. You can repeat the call.
+    pub async fn stored_users(&self, mut users: Vec<UserKey>) -> Result<Vec<UserKey>, Error> {
+        let mut common = None;
+        for user in &mut users {
+            let number = user.text().and_then(|text| UserKey::padded_number(text.as_bytes()));
+            let Some(number) = number else { continue };
+            let spelling = match common {
+                Some(spelling) => spelling,
+                None => self.spelling_of(user).await?,
+            };
+            common = Some(spelling).filter(|spelling| !spelling.has_exceptions);
+            if spelling.is_number {
+                *user = number.into();
+            }
+        }
+        Ok(users)
+    }
+
+    /// Like [`Client::stored_users`], with its errors, for one user.
+    pub async fn stored_user(&self, user: impl Into<UserKey>) -> Result<UserKey, Error> {
+        Ok(self.stored_users(vec![user.into()]).await?.remove(0))
+    }
+
+    /// A lookup that starts after the last row reads nothing else.
+    async fn spelling_of(&self, user: &UserKey) -> Result<UserSpelling, Error> {
+        let (product, state) = (ProductId(0), ReservationState::None);
+        let item = ListReservationsItem::new(Some(user.id()), product, state, u32::MAX, 1);
+        let request = CallRequest::new(RequestItems::ListReservations(&item), user_texts(user)?);
+        let reply = match self.send(request).await {
+            Err(Error::NeedsUpgrade) => {
+                return Ok(UserSpelling { is_number: true, has_exceptions: false });
+            }
+            reply => reply?,
+        };
+        let head: &ReservationReply = reply.rows().first().ok_or(Error::Unanswered)?;
+        match head.answer.status() {
+            Some(Status::Done) => Ok(UserSpelling::of_page(&head.answer)),
+            _ => Err(Error::Unanswered),
+        }
+    }
+
     /// Returns a page of reservations, or `None` if the product does not exist. A page is shorter
     /// than its limit only at the end, or if half of the deadline has passed.
     ///

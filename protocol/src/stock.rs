@@ -164,6 +164,31 @@ impl ListReservationsItem {
     }
 }
 
+/// How a ledger reads a user with leading zeros, such as `007`. A lookup of this user says so.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct UserSpelling {
+    /// Whether the text means its number.
+    pub is_number: bool,
+    /// Whether another such text can have another answer.
+    pub has_exceptions: bool,
+}
+
+impl UserSpelling {
+    /// Reads the first row of a page of reservations.
+    pub fn of_page(head: &Answer) -> Self {
+        let [_, bits, _] = head.numbers();
+        Self { is_number: bits & 1 != 0, has_exceptions: bits & 2 != 0 }
+    }
+
+    /// Writes it into the first row of a page of reservations.
+    pub fn add_to_page(self, head: Answer) -> Answer {
+        let [cursor, _, remembers_from_ms] = head.numbers();
+        let bits = u64::from(self.is_number) | u64::from(self.has_exceptions) << 1;
+        head.with_numbers(cursor, bits, remembers_from_ms)
+    }
+}
+
 impl Answer {
     /// A count has this effect. `sequence` is 0 for a preview.
     pub fn counted(at: LedgerPosition, sequence: u64, effect: CountEffect) -> Self {

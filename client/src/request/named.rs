@@ -105,13 +105,16 @@ impl NamedReserve {
         }
     }
 
-    /// The same request for a server without texts, if its only text is a padded number.
+    /// The same request for a server without texts, if its only texts are padded numbers.
     pub(crate) fn as_before_texts(&self) -> Option<Reserve> {
-        let texts = self.texts();
-        let product = ProductKey::padded_number(texts.product)?;
-        (TextFields { product: &[], trace: None, ..texts })
-            .is_empty()
-            .then_some(Reserve { product, ..self.reserve })
+        let (texts, mut reserve) = (self.texts(), self.reserve);
+        if !texts.product.is_empty() {
+            reserve.product = ProductKey::padded_number(texts.product)?;
+        }
+        if !texts.user.is_empty() {
+            reserve.user = UserKey::padded_number(texts.user)?;
+        }
+        (texts.id.is_empty() && texts.note.is_empty()).then_some(reserve)
     }
 }
 

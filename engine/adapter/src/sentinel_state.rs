@@ -60,6 +60,8 @@ pub struct SentinelState {
     /// Set when the Redis port is open. `None` if the node does not know its host.
     pub own_address: OnceLock<Option<RedisAddress>>,
     pub(crate) names: Vec<String>,
+    /// Whether a node that is cut off also closes connections that have not used Sentinel.
+    pub closes_all: bool,
     is_used: AtomicBool,
     dismissal: AtomicU64,
     view: Mutex<SentinelView>,
@@ -75,8 +77,8 @@ struct SentinelView {
 
 impl SentinelState {
     /// `names` are those of the master.
-    pub fn new(names: Vec<String>) -> Self {
-        Self { names, ..Self::default() }
+    pub fn new(names: Vec<String>, closes_all: bool) -> Self {
+        Self { names, closes_all, ..Self::default() }
     }
 
     /// Takes the present topology, or `None` if the node has no leader.
@@ -93,25 +95,24 @@ impl SentinelState {
                 return;
             }
             view.next_dismissal = None;
-            // Without Sentinel, a client would only connect to this node again.
-            view.dismissals += u64::from(self.is_used());
+            view.dismissals += 1;
             self.dismissal.store(view.dismissals, Relaxed);
-            if self.is_used() && view.topology.is_some() {
-                tracing::warn!("no leader: closing Redis connections, so that clients move on");
+            if (self.closes_all || self.is_used.load(Relaxed)) && view.topology.is_some() {
+                tracing::warn!("no leader: closing Redis connections of the clients of Sentinel");
             }
         }
         view.topology = topology.map(Arc::new);
         view.subscribers.values().for_each(Waker::wake_by_ref);
     }
 
-    /// Whether a client has used Sentinel on any node of the cluster.
-    pub fn is_used(&self) -> bool {
-        self.is_used.load(Relaxed)
-    }
-
     /// Records that a client has used Sentinel.
-    pub fn mark_used(&self) {
-        self.is_used.store(true, Relaxed);
+    pub(crate) fn mark_used(&self) {
+        if !self.is_used.swap(true, Relaxed) && !self.closes_all {
+            tracing::warn!(
+                "a client uses Sentinel: if it is redis-py, set adapters.sentinel_closes_all, or \
+                it stays on a node that has lost its leader"
+            );
+        }
     }
 
     /// Whether the node has had no leader yet, or none for a while.
@@ -123,8 +124,8 @@ impl SentinelState {
         self.lock().topology.clone()
     }
 
-    /// 0, or a number that grows while the node is cut off. Connections from before it must end,
-    /// because most libraries ask a Sentinel only when they connect.
+    /// 0, or a number that grows while the node is cut off. Earlier connections of the clients of
+    /// Sentinel must end, because most libraries ask a Sentinel only when they connect.
     #[inline]
     pub(crate) fn dismissal(&self) -> u64 {
         self.dismissal.load(Relaxed)

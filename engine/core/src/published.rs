@@ -33,7 +33,7 @@ use crate::gate::{
 };
 use crate::hash_key::HashKey;
 use crate::ledger::key_reader::{KeyReader, LedgerKeys};
-use crate::ledger::{Ledger, LedgerSale};
+use crate::ledger::{Ledger, LedgerSale, PaddedUsers};
 use crate::refusal_memory::{RefusalLimits, RefusalMemory};
 use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
@@ -84,6 +84,8 @@ pub struct PublishedState {
     pub(crate) product_names: papaya::HashMap<Box<[u8]>, ProductId, HashKey>,
     /// The states of all products. Unlike the gate, a follower has them too.
     pub(crate) products: papaya::HashMap<ProductId, Arc<ProductStateCell>, HashKey>,
+    /// `None` unless the ledger is older than names. It is current while the gate is open.
+    pub(crate) padded_users: ArcSwapOption<PaddedUsers>,
     pub(crate) bans: BannedUsers,
     pub(crate) refusals: RefusalMemory,
     /// All sales. The HTTP port signs tickets with their keys.
@@ -130,6 +132,7 @@ impl PublishedState {
             stream: EventStream::new(recent_events, hash_key),
             product_names: papaya::HashMap::with_hasher(hash_key),
             products: papaya::HashMap::with_hasher(hash_key),
+            padded_users: ArcSwapOption::empty(),
             bans: BannedUsers::new(hash_key),
             refusals: RefusalMemory::new(RefusalLimits::default(), hash_key),
             sales: papaya::HashMap::with_hasher(hash_key),

@@ -22,6 +22,7 @@
 //! | 3 | A change shortens a hold that is too long for a new item. |
 //! | 3 | A pool remembers how far its events were delivered. |
 //! | 3 | A line keeps the place of each user who claims, and takes any number of tiers. |
+//! | 3 | In a ledger of 71fa258f, new users and products with leading zeros are numbers. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -88,12 +89,17 @@ impl Formats {
 
     /// The first format of entries in which a change can make a deadline earlier.
     pub const SHORTENING_CHANGES_FROM: u8 = 3;
+
     /// The first format of entries and snapshots in which a pool has its last delivered event.
     pub const POOL_DELIVERIES_FROM: u8 = 3;
 
     /// The first format of entries and snapshots in which a line keeps the place of each user who
     /// claims, takes any number of tiers, and counts as closed when all its products are.
     pub const KEPT_PLACES_FROM: u8 = 3;
+
+    /// The first format in which a ledger that is older than names reads a new text with leading
+    /// zeros as a number.
+    pub const PADDED_NUMBERS_FROM: u8 = 3;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -3,7 +3,8 @@
 //! ```text
 //! 0 1 version    IMAGE_FORMAT
 //! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups,
-//!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds, 9 return terms
+//!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds, 9 return terms,
+//!                10 names with leading zeros
 //! 2 1 appendix   1 if the archive is followed by an appendix and its length (4 bytes), else 0
 //! 3 1 reserved   zero
 //! 4 4 length     bytes after these twelve
@@ -49,6 +50,7 @@ use crate::id_horizon::IdHorizon;
 use crate::image_parts::RowSection;
 use crate::lines::LineRow;
 use crate::outcome_records::ListHeads;
+use crate::padded_users::{PADDED_USERS_PER_SECTION, PaddedUsers};
 use crate::product::LedgerProduct;
 use crate::record_list::RECORDS_PER_CHUNK;
 use crate::record_row::OutcomeRecord;
@@ -84,6 +86,7 @@ pub(super) enum SectionKind {
     Lines = 7,
     HoldAges = 8,
     Returns = 9,
+    PaddedUsers = 10,
 }
 
 /// The whole state except rows and groups.
@@ -119,6 +122,7 @@ pub struct Image {
     bans: Vec<FrozenChunk<BanRow>>,
     ban_texts: TextTable<BANS_PER_CHUNK>,
     lines: Vec<LineRow>,
+    padded_users: Option<Arc<PaddedUsers>>,
 }
 
 impl fmt::Debug for Image {
@@ -161,6 +165,7 @@ impl Image {
         ))
         .chain(sale_section(format, index, &sales))
         .chain(line_sections(format, index, self.lines))
+        .chain(padded_user_sections(format, index, self.padded_users.as_deref()))
         .chain(self.products.into_iter().flat_map(move |chunk| {
             product_sections(format, index, (chunk.first_row, chunk.rows()))
         }))
@@ -196,6 +201,7 @@ impl Ledger {
             sales: self.sales.freeze(),
             bans: self.bans.rows.freeze(),
             lines: self.lines.freeze(),
+            padded_users: self.padded_users.clone(),
         }
     }
 
@@ -211,6 +217,7 @@ impl Ledger {
         std::iter::once(encode_with(SectionKind::Header, DIGEST_FORMAT, &self.header(), &restores))
             .chain(sale_section(DIGEST_FORMAT, self.index, &sales))
             .chain(line_sections(DIGEST_FORMAT, self.index, lines))
+            .chain(padded_user_sections(DIGEST_FORMAT, self.index, self.padded_users.as_deref()))
             .chain(products.flat_map(|chunk| product_sections(DIGEST_FORMAT, self.index, chunk)))
             .chain(table_sections(
                 SectionKind::Records,
@@ -276,6 +283,16 @@ fn line_sections(format: u8, index: u64, lines: Vec<LineRow>) -> impl Iterator<I
             &extras,
         )
     })
+}
+
+/// Only a ledger that is older than names has these sections.
+fn padded_user_sections(format: u8, index: u64, padded: Option<&PaddedUsers>) -> Vec<Vec<u8>> {
+    let rows = padded.map(PaddedUsers::to_rows).unwrap_or_default();
+    let encode = |(rows, first)| {
+        encode_section(SectionKind::PaddedUsers, format, &RowSection::<u64> { index, first, rows })
+    };
+    let firsts = (0..).step_by(PADDED_USERS_PER_SECTION);
+    rows.chunks(PADDED_USERS_PER_SECTION).zip(firsts).map(encode).collect()
 }
 
 /// The one to three sections for a chunk of products.

@@ -21,6 +21,7 @@ use crate::image_parts::{
 };
 use crate::image_section::{access_archive, open_section, read_header, read_products};
 use crate::join::{Join, in_sequence};
+use crate::padded_users::PaddedUsers;
 use crate::product::LedgerProduct;
 use crate::product_commands::first_out_of_range;
 use crate::product_returns::ProductReturns;
@@ -71,7 +72,7 @@ impl Ledger {
         ledger.horizon = header.horizon;
         ledger.sequence = header.sequence;
         ledger.sales.last_id = header.last_sale_id;
-        let mut groups_len = None;
+        let (mut groups_len, mut padded) = (None, Vec::new());
         for section in sections {
             let (kind, archive, appendix) = section?;
             match kind {
@@ -88,6 +89,9 @@ impl Ledger {
                 }
                 _ if groups_len.is_some() => {
                     return Err(Damaged("another section follows the consumer groups"));
+                }
+                SectionKind::PaddedUsers => {
+                    PaddedUsers::load_rows(&mut padded, header.index, access_archive(archive)?)?;
                 }
                 SectionKind::Sales => ledger.load_sales(access_archive(archive)?)?,
                 SectionKind::Lines => ledger.load_lines(access_archive(archive)?, appendix)?,
@@ -118,6 +122,7 @@ impl Ledger {
         ledger.load_sale_quotas();
         ledger.groups.set_skipped(&restore.skipped);
         ledger.restore = restore;
+        ledger.padded_users = PaddedUsers::from_rows(&padded)?;
         Ok(ledger)
     }
 

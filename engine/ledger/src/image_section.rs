@@ -61,6 +61,7 @@ pub(super) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8], &[u8])
         7 => SectionKind::Lines,
         8 => SectionKind::HoldAges,
         9 => SectionKind::Returns,
+        10 => SectionKind::PaddedUsers,
         _ => return Err(Damaged("the kind of a section is unknown")),
     };
     if prefix[2] == 0 {

@@ -24,6 +24,7 @@
 //! - `product_commands`: put, restock, write-off, seal, retire
 //! - `count`: sets the unsold units, and pays a shortfall
 //! - `names`: the names of products; `text_table`: the texts of records and bans
+//! - `padded_users`: users with leading zeros, in a ledger that is older than names
 //! - `sales`, `sale_commands`: sets of products with a schedule, ticket keys and rate limits;
 //!   `sale_index`: finds certain products of a sale
 //! - `tiers`, `tier_commands`: early opening, own limits and set-aside units
@@ -98,6 +99,7 @@ mod lookup_index;
 mod names;
 mod orders;
 mod outcome_records;
+mod padded_users;
 mod prefetch;
 pub mod prefetch_batch;
 mod product;
@@ -132,6 +134,7 @@ mod view;
 mod wire_bytes;
 
 use std::fmt;
+use std::sync::Arc;
 
 use sluice_protocol::response::LedgerPosition;
 
@@ -162,6 +165,7 @@ use crate::hash_key::HashKey;
 pub use busiest::BusiestProducts;
 pub use hold_ages::{HOLD_AGE_BOUNDS_MS, HoldAges};
 pub use image::{Image, ImageError};
+pub use padded_users::PaddedUsers;
 pub use purchases::PURCHASE_BYTES;
 pub use sales::LedgerSale;
 pub use stored_outcome::IdLookup;
@@ -196,6 +200,7 @@ pub struct Ledger {
     bans: BanTable,
     lines: LineTable,
     restore: RestoreState,
+    padded_users: Option<Arc<PaddedUsers>>,
 }
 
 /// The result of applying one entry.
@@ -247,6 +252,7 @@ impl Ledger {
             bans: BanTable::new(hash_key),
             lines: LineTable::default(),
             restore: RestoreState::default(),
+            padded_users: None,
         }
     }
 
@@ -297,6 +303,7 @@ impl Ledger {
         }
         let payload = EntryPayload::decode(data)?;
         self.index = index;
+        self.settle_padded_users(data[0]);
         self.require_format(data[0]);
         if payload.proposer_term.to_native() != term && !fault::is_on(Mutant::EntryTermIgnored) {
             return Ok(ApplyResult { voided: true, commands: 0 });

@@ -8,7 +8,7 @@ use sluice_protocol::limits::{REPLY_BODY_MAX, RESERVATIONS_PAGE_MAX};
 use sluice_protocol::response::ReservationReply;
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::text::TextList;
-use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
+use sluice_protocol::{Answer, RefusedField, ReservationState, Status, UserKey};
 
 use super::Ledger;
 use crate::fault::{self, Mutant};
@@ -71,7 +71,12 @@ impl Ledger {
         item: &ListReservationsItem,
         user_text: &[u8],
     ) -> Result<(Vec<ReservationReply>, TextList), Answer> {
-        let filter = self.check_lookup(item, user_text)?;
+        let mut filter = self.check_lookup(item, user_text)?;
+        let spelling = self.spelling_of(user_text, item.user().unwrap_or_default());
+        if spelling.is_number {
+            filter.user = UserKey::padded_number(user_text).map(|user| user.0);
+            filter.user_text = &[];
+        }
         let (probes, end) = (filter.probes(), self.records.rows.len());
         let may_match = |block| {
             let Some(index) = &self.records.index else { return true };
@@ -81,7 +86,7 @@ impl Ledger {
         let from_ms = self.horizon.all_ms(retained_ms.saturating_add(1));
         let head = |cursor| {
             let answer = Answer::reservation_page(self.position(), cursor, from_ms);
-            ReservationReply::from((answer, None))
+            ReservationReply::from((spelling.add_to_page(answer), None))
         };
         let (mut rows, mut texts) = (vec![head(0)], TextList::new());
         let blocks = item.cursor() / BLOCK_ROWS..end.div_ceil(BLOCK_ROWS);

@@ -49,6 +49,16 @@ impl Ledger {
             || self.find_name(name).unwrap_or_default().0 == product
     }
 
+    /// The number that a put creates for a text such as `0042`. A shop that began without names,
+    /// and has named no product since, expects the number in its events.
+    pub(super) fn new_padded_number(&self, name: &[u8]) -> Option<u64> {
+        if !self.is_older_than_names() || self.products.has_names() {
+            return None;
+        }
+        let number = ProductKey::padded_number(name)?.0;
+        (number != 0 && self.products.find(number).is_none()).then_some(number)
+    }
+
     /// The number for the next named product.
     pub(super) fn unused_number(&self) -> u64 {
         let mut numbers =

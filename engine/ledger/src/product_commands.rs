@@ -45,6 +45,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             [] => put.product.to_native(),
             name => self.ledger.find_name(name).unwrap_or_default().0,
         };
+        if self.format >= Formats::PADDED_NUMBERS_FROM
+            && let Some(number) = self.ledger.new_padded_number(self.texts.product)
+            && let Some(stock) = put.stock.as_ref().map(|stock| stock.to_native())
+        {
+            return self.create_product(Some(number), stock, put, hold_age_ms.unwrap_or(0));
+        }
         self.put_into(self.ledger.products.find(id), put, hold_age_ms)
     }
 
@@ -94,7 +100,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
                     _ => answer,
                 }
             }
-            (None, Some(stock)) => self.create_product(stock, put, hold_age_ms.unwrap_or(0)),
+            (None, Some(stock)) => self.create_product(None, stock, put, hold_age_ms.unwrap_or(0)),
             (None, None) => Answer::status_only(self.at, Status::UnknownProduct),
         }
     }
@@ -106,8 +112,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             .then_some(flags == PUT_ALLOW_LATE_CONFIRMS)
     }
 
+    /// A product with a `padded_number` gets no name, so that its leading zeros find it.
     fn create_product(
         &mut self,
+        padded_number: Option<u64>,
         stock: u64,
         put: &ArchivedPutProductCommand,
         hold_age_ms: u32,
@@ -120,10 +128,13 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return self.full_answer();
         }
         let name = self.texts.product;
-        let id =
-            if name.is_empty() { put.product.to_native() } else { self.ledger.unused_number() };
+        let id = match padded_number {
+            Some(number) => number,
+            None if name.is_empty() => put.product.to_native(),
+            None => self.ledger.unused_number(),
+        };
         let mut product = LedgerProduct::new(id, stock, terms);
-        if self.format >= Formats::TEXTS_FROM || !name.is_empty() {
+        if padded_number.is_none() && (self.format >= Formats::TEXTS_FROM || !name.is_empty()) {
             product.set_name(name);
         }
         product.set_late_confirms(self.late_confirms_of(put).unwrap_or(true));

@@ -83,6 +83,10 @@ impl ProductTable {
             .map(|entry| entry.slot)
     }
 
+    pub(super) fn has_names(&self) -> bool {
+        !self.slots_by_name.is_empty()
+    }
+
     pub(super) fn find_name(&self, name: &[u8]) -> Option<u32> {
         self.slots_by_name.get(name).copied()
     }

@@ -144,7 +144,7 @@ fn an_isolated_node_and_its_front_node_give_no_old_figure() {
         front.send(&resp_command("GET 7")).unwrap();
         assert_eq!(member.call("GET 7").unwrap().status(), "UNAVAILABLE");
         assert!(matches!(front.receive().unwrap().status(), "UNAVAILABLE" | "4"));
-        // Nobody has used Sentinel, so the connection stays open.
+        // This client has not used Sentinel, so its connection stays open.
         assert_eq!(member.call("PING").unwrap().status(), "PONG");
         proxies.heal(false);
         for reader in readers {

@@ -14,7 +14,7 @@ use crate::shop::TestShop;
 /// Texts that a shell, a terminal, a list or a spreadsheet would interpret.
 fn hostile_texts() -> Vec<String> {
     let texts = "it's \"a\", \"b\"|../%2F|a\nb|\u{1b}[2J\u{202e}\u{9b}|=1+1|-1|01234|1.5E+12|a;b|ann#1|\
-        #N/A|{x}|'q'| a\u{a0}|user|null|😀";
+        #N/A|{x}|'q'| a\u{a0}|user|null|😀| 7";
     texts.split('|').map(str::to_owned).chain(["é".repeat(64), "auth0|7".to_owned()]).collect()
 }
 
@@ -275,5 +275,36 @@ fn a_mistake_in_a_list_does_not_become_a_name() {
         write(list.as_bytes());
         assert_eq!(shop.expect("sluice ban add --file bans", 0, "banned")["users"], 3);
         assert_eq!(shop.expect(&format!("sluice ban remove {users}"), 0, "unbanned")["changed"], 3);
+    }
+}
+
+#[test]
+fn spaces_signs_zeros_and_case_mean_the_same_as_on_the_ports() {
+    let shop = TestShop::start();
+    shop.run("sluice product put 42 --stock 9");
+    let ban = shop.shell("sluice ban add ' 7' +8 09 Ann");
+    assert!(String::from_utf8(ban.stderr).unwrap().contains("warning: \" 7\" is a name"));
+    let listed = json_lines(&shop.run("sluice ban list --json"));
+    let listed: BTreeSet<_> = listed.iter().map(|ban| ban["user_str"].as_str().unwrap()).collect();
+    assert_eq!(listed, [" 7", "+8", "09", "Ann"].into());
+    for user in ["7", "8", "9", "ann"] {
+        shop.expect(&format!("sluice reserve 42 --user {user}"), 0, "reserved");
+    }
+    shop.expect("sluice reserve 42 --user ' 7'", 1, "banned");
+    shop.expect("sluice product restock ' 42' 5", 1, "unknown_product");
+    let id = format!(" {}", "1".repeat(32));
+    let hold = shop.expect(&format!("sluice reserve 42 --user 7 --id '{id}'"), 0, "reserved");
+    assert_eq!(hold["id"], id);
+    shop.expect("sluice ban add '7\r'", 2, "usage");
+
+    let write = |list: &str| fs::write(shop.dir.path().join("bans"), list).unwrap();
+    write("user\n\" 7\"");
+    let error = shop.expect("sluice ban remove --file bans", 2, "usage");
+    let advice = r#"{"user":" 7"}"#;
+    assert!(error["message"].as_str().unwrap().ends_with(advice), "{error}");
+    for list in [advice, r#""="" 7""""#, "user\n\"' 7\""] {
+        write(list);
+        assert_eq!(shop.expect("sluice ban remove --file bans", 0, "unbanned")["changed"], 1);
+        shop.run("sluice ban add ' 7'");
     }
 }

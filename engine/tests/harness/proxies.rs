@@ -52,6 +52,12 @@ pub struct PeerProxies {
 }
 
 impl PeerProxies {
+    /// Like [`PeerNetwork::cluster`], with more flags for each node.
+    pub async fn cluster_with(&self, seed: u64, flags: &[&str]) -> ClusterHarness {
+        let flags = [&["--snapshot-every-bytes", "1GiB"], flags].concat();
+        ClusterHarness::start_checked(seed, &flags, &self.endpoints).await
+    }
+
     /// Starts a proxy for each of `nodes` nodes. All directions are open.
     pub fn start(nodes: u64) -> Self {
         let (state, receiver) = watch::channel(ProxyState::default());
@@ -98,8 +104,7 @@ impl PeerNetwork for PeerProxies {
     /// snapshot allows a node to delete old log entries. So the snapshot threshold is too high to
     /// be reached during a test.
     async fn cluster(&self, seed: u64) -> ClusterHarness {
-        ClusterHarness::start_checked(seed, &["--snapshot-every-bytes", "1GiB"], &self.endpoints)
-            .await
+        self.cluster_with(seed, &[]).await
     }
 
     fn block(&self, from: u64, to: u64) {

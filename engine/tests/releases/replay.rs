@@ -13,6 +13,11 @@ use crate::recorded_nodes::RecordedNodes;
 /// Opens `NAME.tar.gz`, and performs the steps in `NAME.jsonl`. A step is a restart with its
 /// signal, or a command with its answer.
 pub async fn replay(release: &str, name: &str) {
+    replay_with(release, name, str::to_owned).await;
+}
+
+/// Like [`replay`], but changes each command first.
+pub async fn replay_with(release: &str, name: &str, edit: fn(&str) -> String) {
     let mut nodes = RecordedNodes::open(release, name).await;
     let steps = json_lines(&read(release, &format!("{name}.jsonl")));
     assert!(!steps.is_empty());
@@ -26,7 +31,7 @@ pub async fn replay(release: &str, name: &str) {
             nodes.start().await;
             continue;
         }
-        let command = step["command"].as_str().unwrap();
+        let command = &edit(step["command"].as_str().unwrap());
         let what = format!("{name}.jsonl:{line}: {command}");
         let mut recorded = json!({ "code": step["code"], "lines": step["lines"] });
         correct_unlimited_stock(&mut recorded);

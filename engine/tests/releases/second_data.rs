@@ -1,6 +1,6 @@
 //! Opens the data directories of the second release (71fa258f).
 
-use crate::replay::replay;
+use crate::replay::{replay, replay_with};
 
 const RELEASE: &str = "71fa258f";
 
@@ -27,4 +27,10 @@ async fn a_cluster_with_a_replaced_node_opens_whole() {
 #[tokio::test]
 async fn the_holds_of_a_node_that_was_down_for_years_expire() {
     replay(RELEASE, "aged").await;
+}
+
+/// That release has read `007` as user 7.
+#[tokio::test]
+async fn users_with_leading_zeros_get_the_same_answers() {
+    replay_with(RELEASE, "killed", |command| command.replace("--user ", "--user 00")).await;
 }

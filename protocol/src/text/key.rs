@@ -168,3 +168,11 @@ impl ProductKey {
         str::from_utf8(text).ok().filter(|text| text.starts_with('0'))?.parse().ok()
     }
 }
+
+impl UserKey {
+    /// The number that a text of digits with leading zeros was before texts existed.
+    #[doc(hidden)]
+    pub fn padded_number(text: &[u8]) -> Option<UserId> {
+        ProductKey::padded_number(text).map(|number| UserId(number.0))
+    }
+}

@@ -18,6 +18,10 @@ use crate::tls::{PostgresTls, PostgresTlsMode, TrustedAuthorities};
 /// The port of a host for which the connection string names none.
 pub(crate) const PORT_DEFAULT: u16 = 5432;
 
+/// TCP waits at least this long before it sends again, so a shorter `tcp_user_timeout` would end
+/// the connection at the first lost packet. Such a value is in seconds, as in release 71fa258f.
+const USER_TIMEOUT_MS_MIN: u32 = 200;
+
 /// The parameters that have an effect.
 const EFFECTIVE: &str = "host, hostaddr, port, dbname, user, password, passfile, options, \
     application_name, fallback_application_name, connect_timeout, tcp_user_timeout, keepalives, \
@@ -184,7 +188,8 @@ impl ConnectionString {
         if let Some(seconds) = self.take_positive("connect_timeout", "seconds")? {
             config.connect_timeout(Duration::from_secs(seconds.into()));
         }
-        if let Some(ms) = self.take_positive("tcp_user_timeout", "milliseconds")? {
+        if let Some(time) = self.take_positive("tcp_user_timeout", "milliseconds")? {
+            let ms = if time < USER_TIMEOUT_MS_MIN { time * 1000 } else { time };
             config.tcp_user_timeout(Duration::from_millis(ms.into()));
         }
         if let Some(switch) = self.take("keepalives")? {

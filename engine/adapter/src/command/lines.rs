@@ -9,7 +9,8 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sluice_client::{
-    Beacon, ClaimOutcome, Line, LineAnnouncement, LineChange, WaitEstimate, WaitStage, Wish,
+    Beacon, ClaimOutcome, Line, LineAnnouncement, LineChange, UserKey, WaitEstimate, WaitStage,
+    Wish,
 };
 use sluice_protocol::limits::{LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, WISH_ITEMS_MAX};
 use sluice_protocol::outcome::Outcome;
@@ -151,7 +152,8 @@ pub(super) async fn claim_ticket(context: &AdapterContext, input: &ClaimInput) -
     // to a leader that is already overloaded.
     let line = context.line_cache().get(sale).await?;
     let claims = place.claims();
-    let known = line.as_deref().filter(|_| claims.user == user.id());
+    let padded = user.text().and_then(|text| UserKey::padded_number(text.as_bytes()));
+    let known = line.as_deref().filter(|_| claims.user == user.id() || Some(claims.user) == padded);
     let known = known.and_then(|line| Some((line, line.estimate(&place)?)));
     let uncalled =
         known.filter(|(line, it)| !it.should_claim && line.state.tier(claims.tier).is_some());

@@ -321,7 +321,8 @@ commands! { |context, client, it|
     /// Remove the ban of a user
     RemoveBan(UserInput): Sends(Op::RemoveBan);
         http "DELETE /v1/bans/{user}" => CHANGED;
-        call client.remove_bans(&[it.user.0.id()]).await.remove(0)?.report();
+        call client.remove_bans(&[client.stored_user(&it.user.0).await?.id()])
+            .await.remove(0)?.report();
 
     /// Add a user to the line of a sale
     JoinLine(JoinLineInput): Sends(Op::JoinLine);

@@ -21,6 +21,8 @@ pub(super) struct SentinelConnection<'a> {
     waker: Waker,
     /// The number of the node at the start of the connection. `None` if the connection must end.
     dismissal: Option<u64>,
+    /// Whether the client finds its node through Sentinel. Another one would only connect again.
+    is_guided: bool,
     subscriber: Option<Box<SentinelSubscriber>>,
 }
 
@@ -34,12 +36,30 @@ struct SentinelSubscriber {
 impl<'a> SentinelConnection<'a> {
     pub(super) fn new(state: &'a SentinelState, at: Option<SocketAddr>, waker: Waker) -> Self {
         let dismissal = Some(state.dismissal());
-        Self { state, reached_at: at, waker, dismissal, subscriber: None }
+        Self {
+            state,
+            reached_at: at,
+            waker,
+            dismissal,
+            is_guided: state.closes_all,
+            subscriber: None,
+        }
     }
 
     #[inline]
     pub(super) fn is_dismissed(&self) -> bool {
-        self.dismissal.is_none_or(|at_start| at_start < self.state.dismissal())
+        self.is_guided && self.dismissal.is_none_or(|at_start| at_start < self.state.dismissal())
+    }
+
+    pub(super) fn is_guided(&self) -> bool {
+        self.is_guided
+    }
+
+    /// The command that shows this still gets its reply.
+    fn mark_guided(&mut self) {
+        if !self.is_guided && !self.state.names.is_empty() {
+            (self.is_guided, self.dismissal) = (true, Some(self.state.dismissal()));
+        }
     }
 
     /// Returns `false` if the caller must answer the command.
@@ -52,8 +72,12 @@ impl<'a> SentinelConnection<'a> {
         let is_subscribed = self.subscriber.as_ref().is_some_and(|it| !it.subscriptions.is_empty());
         match (verb, words) {
             (RedisVerb::Sentinel, [subcommand, rest @ ..]) => self.sentinel(subcommand, rest, out),
-            (RedisVerb::Role, []) => self.role(out),
+            (RedisVerb::Role, []) => {
+                self.mark_guided();
+                self.role(out);
+            }
             (RedisVerb::Subscribe { by_pattern }, [_, ..]) => {
+                self.mark_guided();
                 self.subscriptions().add(by_pattern, words, out);
             }
             (RedisVerb::Unsubscribe { by_pattern }, _) => {
@@ -141,6 +165,7 @@ impl<'a> SentinelConnection<'a> {
             return out.error("ERR", format_args!("No such master with that name: {advice}"));
         };
         self.state.mark_used();
+        self.mark_guided();
         match (verb, self.state.topology().as_deref()) {
             (b"CKQUORUM", None) => out.error("NOQUORUM", "this node has no leader"),
             (b"CKQUORUM", _) => out.simple("OK this node has a leader"),

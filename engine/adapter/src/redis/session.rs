@@ -352,7 +352,8 @@ impl PortSession for RedisSession<'_> {
         if self.has_stream_commands()
             && let (Some(streams), Ok(login)) = (&mut self.streams, &self.client.login)
         {
-            streams.start(login, self.out.is_resp3);
+            let is_guided = self.sentinel.as_ref().is_some_and(SentinelConnection::is_guided);
+            streams.start(login, self.out.is_resp3, is_guided);
             let is_done = self.poll_streams(input.has_ended);
             return if is_done { SessionNeed::Step } else { SessionNeed::Worker };
         }

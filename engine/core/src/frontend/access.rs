@@ -184,7 +184,9 @@ impl AccessCheck<'_> {
             TicketFault::Malformed
         } else if self.sale.is_none_or(|sale| sale.source.name != claims.sale) {
             TicketFault::WrongSale
-        } else if claims.user.0 != command.user && !fault::is_on(Mutant::TicketUserUnchecked) {
+        } else if !self.published.is_same_user(claims.user, command.user.into())
+            && !fault::is_on(Mutant::TicketUserUnchecked)
+        {
             TicketFault::WrongUser
         } else if is_other_id && !fault::is_on(Mutant::TicketReservationUnchecked) {
             TicketFault::WrongReservation

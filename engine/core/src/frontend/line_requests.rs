@@ -156,8 +156,9 @@ impl Frontend {
             true => position_of(line, &claims)?,
             false => ClaimCommand::OTHER_LINE,
         };
-        self.take_claim_token(line, item.user(), now)?;
-        Ok(ClaimCommand { line_id: line.view.id, position, tier: claims.tier, ..unchecked })
+        let user = if fault::is_on(Mutant::PlaceUserUnchecked) { user } else { claims.user.0 };
+        self.take_claim_token(line, UserId(user), now)?;
+        Ok(ClaimCommand { line_id: line.view.id, user, position, tier: claims.tier, ..unchecked })
     }
 
     /// Answers a wish that waiting cannot fulfil. A called or passed place goes to the log, so
@@ -214,7 +215,9 @@ impl Frontend {
             TicketFault::Malformed
         } else if claims.sale != item.name {
             TicketFault::WrongSale
-        } else if claims.user != item.user() && !fault::is_on(Mutant::PlaceUserUnchecked) {
+        } else if !self.published.is_same_user(item.user(), claims.user)
+            && !fault::is_on(Mutant::PlaceUserUnchecked)
+        {
             TicketFault::WrongUser
         } else if claims.line_id > line.view.id {
             // Another leader may have replaced the line. Only the log may say that it has not.

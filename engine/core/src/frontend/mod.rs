@@ -9,6 +9,7 @@
 //! - `line_requests`: joins of lines, and claims of tickets
 //! - `event_fetches`: fetches that wait for events
 //! - `pool_requests`: the requests of the workers of pools
+//! - `padded_users`: users with leading zeros, in a ledger that is older than names
 //! - `pending_frames`: frames that wait for answers
 //! - `operations`: what the frontend does with each kind of request
 //! - [`mod@fair_queue`]: connections that wait for capacity, and their order
@@ -41,6 +42,7 @@ pub mod fair_queue;
 mod line_requests;
 mod memory_limit;
 mod operations;
+mod padded_users;
 mod pending_frames;
 mod pool_requests;
 mod reserve_decision;
@@ -224,7 +226,8 @@ impl Frontend {
             return;
         }
         let deadline_ms = now.mono_ms + u64::from(self.budget_ms(budget_ms));
-        self.route(NewFrame { target, deadline_ms, texts }, request, now);
+        let route = if texts.is_empty() { Self::route } else { Self::route_texts };
+        route(self, NewFrame { target, deadline_ms, texts }, request, now);
     }
 
     /// Whether there is capacity for a request of `items` items. If not, [`Frontend::submit`] may

@@ -166,6 +166,7 @@ impl Publisher {
             gate.add(*product, Arc::clone(cell), initial_tokens(&state));
         }
         let gate = Arc::new(gate);
+        self.published.padded_users.store(ledger.padded_users());
         self.published.stream.forget_pools();
         self.published.set_gate(Some(Arc::clone(&gate)));
         gate
@@ -208,6 +209,16 @@ impl Publisher {
         let changed_lines = ledger.take_changed_lines();
         names.extend(changed_lines.into_iter().filter_map(|id| Some(ledger.sale(id)?.name)));
         names.into_iter().for_each(|name| self.publish_sale(name, ledger));
+        if let Some(settled) = ledger.settled_padded_users()
+            && self
+                .published
+                .padded_users
+                .load()
+                .as_ref()
+                .is_none_or(|it| !Arc::ptr_eq(it, settled))
+        {
+            self.published.padded_users.store(Some(Arc::clone(settled)));
+        }
         self.published.stream.set_groups(ledger.groups());
         self.published.set_applied(at);
         self.published.set_paused(ledger.is_paused());

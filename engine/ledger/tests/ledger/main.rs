@@ -32,6 +32,7 @@ mod line_support;
 mod line_waves;
 mod line_wishes;
 mod model;
+mod padded_users;
 mod product_scripts;
 mod reservation_scripts;
 mod restore;

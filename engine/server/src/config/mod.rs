@@ -43,7 +43,7 @@ pub use settings::{
     OpsConfig, PeersConfig, StreamConfig, TimeConfig, TlsConfig,
 };
 pub use source::{ConfigArgs, FrontConfigArgs};
-pub use value::{AdapterAddress, IoChoice, SettingValue};
+pub use value::{AdapterAddress, IoChoice, MemoryChoice, SettingValue};
 
 use settings::{SETTINGS, SettingDeclaration};
 
@@ -153,6 +153,21 @@ impl ResolvedConfig {
         if errors.is_empty() { Ok(()) } else { Err(ConfigErrors::new(errors)) }
     }
 
+    /// In release 71fa258f, the adapter threads served the Redis port and the HTTP port. The net
+    /// threads do so now, and must be as many unless the operator has chosen their number.
+    fn raise_net_threads(&mut self) {
+        let count = |key| match self.find(key)?.value {
+            SettingValue::Count(count) => Some(count),
+            _ => None,
+        };
+        let Some(wanted) = count("adapters.threads").max(count("node.net_threads")) else { return };
+        let mut defaults =
+            self.settings.iter_mut().filter(|it| it.origin == SettingOrigin::Default);
+        if let Some(threads) = defaults.find(|setting| setting.key == "node.net_threads") {
+            threads.value = SettingValue::Count(wanted);
+        }
+    }
+
     /// Returns the setting with this key. `None` if its value is invalid. This can happen only
     /// inside [`resolve_config`], which then returns errors instead of this configuration.
     fn find(&self, key: &str) -> Option<&ResolvedSetting> {
@@ -177,7 +192,8 @@ pub fn resolve_config(args: &ConfigArgs) -> Result<ResolvedConfig, ConfigErrors>
             Err(problem) => errors.push(ConfigError::new(setting.key, text, origin, problem)),
         }
     }
-    let resolved = ResolvedConfig { settings };
+    let mut resolved = ResolvedConfig { settings };
+    resolved.raise_net_threads();
     errors.extend(checks::check_combinations(&resolved));
     if errors.is_empty() { Ok(resolved) } else { Err(ConfigErrors::new(errors)) }
 }

@@ -12,7 +12,7 @@ use sluice_protocol::limits::{
 use sluice_storage::wal::Backend;
 
 use super::ResolvedConfig;
-use super::value::{AdapterAddress, FromValue, IoChoice, SettingKind};
+use super::value::{AdapterAddress, FromValue, IoChoice, MemoryChoice, SettingKind};
 
 /// The declaration of a setting.
 #[derive(Debug)]
@@ -139,6 +139,9 @@ sections! {
         redis_stock_keys: Vec<String> = "redis-stock-keys", "stock:{product}", SettingKind::KeyPatterns;
         /// Names of the master for libraries that use Sentinel, or `off`.
         sentinel_names: Vec<String> = "sentinel-names", "mymaster", SettingKind::HostNames;
+        /// Close all Redis connections after 2 s without a leader, and not only those that have
+        /// used Sentinel. redis-py needs this to move to another node.
+        sentinel_closes_all: bool = "sentinel-closes-all", "false", SettingKind::Bool;
         /// Key of the event stream on the Redis port. With `*`, each key names it.
         stream_key: String = "redis-stream-key", "*", SettingKind::RedisKey;
         /// Address of the HTTP port, or `off`. `auto` is port 7380 on loopback, or a free port if
@@ -200,9 +203,9 @@ sections! {
         /// Maximum number of open connections of the client port, the Redis port and the HTTP port
         /// together. Further connections are rejected, except those of operators.
         connections_max: usize = "connections-max", "16000", SettingKind::count(1, 1_000_000);
-        /// Memory that a member of the cluster may use. Reservations get `Full` when the ledger
-        /// needs a fifth of it. `auto` is the limit of the cgroup, if there is one.
-        memory_max: Option<u64> = "memory-max", "auto", SettingKind::Memory;
+        /// Memory that a member of the cluster may use, or `off`. Reservations get `Full` when a
+        /// new ledger needs a fifth of it. `auto` is the limit of the cgroup, if there is one.
+        memory_max: MemoryChoice = "memory-max", "auto", SettingKind::Memory;
         /// Maximum unanswered frames of one connection. Beyond it, the server stops reading from
         /// the connection.
         frames_in_flight_max: u32 = "frames-in-flight-max", "64", SettingKind::count(1, FRAMES_IN_FLIGHT_MAX as u64);

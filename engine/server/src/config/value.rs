@@ -67,7 +67,7 @@ pub(super) enum SettingKind {
     Threads,
     /// A number of bytes, with a unit.
     Size { low: u64, high: u64 },
-    /// A limit of memory, with a unit, or `auto`.
+    /// A limit of memory, with a unit, or `auto` or `off`.
     Memory,
     /// A duration, with a unit. The bounds are in milliseconds.
     Duration { low_ms: u64, high_ms: u64 },
@@ -172,6 +172,7 @@ impl SettingKind {
             {
                 Ok(SettingValue::Off)
             }
+            Self::Memory if word == OFF => Ok(SettingValue::Off),
             Self::AdapterAddress | Self::Advertised | Self::Memory if word == AUTO => {
                 Ok(SettingValue::Text(AUTO.to_owned()))
             }
@@ -247,7 +248,9 @@ impl SettingKind {
             }
             Self::Bool => "true or false".to_owned(),
             Self::Count { low, high } => format!("a whole number from {low} to {high}"),
-            Self::Memory => format!("auto, or a size of at least {}MiB", MEMORY_BYTES_MIN >> 20),
+            Self::Memory => {
+                format!("auto, off, or a size of at least {}MiB", MEMORY_BYTES_MIN >> 20)
+            }
             Self::Threads => format!("auto, or a whole number from 1 to {THREADS_MAX}"),
             Self::Size { low, high } => {
                 format!(
@@ -332,6 +335,17 @@ impl fmt::Display for SettingValue {
     }
 }
 
+/// The setting for the limit of memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemoryChoice {
+    /// The limit of the cgroup, if there is one.
+    Auto,
+    /// No limit.
+    Off,
+    /// This limit.
+    Bytes(u64),
+}
+
 /// Converts a checked value to the type of a configuration field.
 pub(super) trait FromValue: Sized {
     fn from_value(value: &SettingValue) -> Option<Self>;
@@ -369,7 +383,10 @@ from_value! {
     bool: SettingValue::Bool(on) => Some(*on);
     u32: SettingValue::Count(n) => u32::try_from(*n).ok();
     u64: SettingValue::Count(n) => Some(*n), SettingValue::Size(n) => Some(*n);
-    Option<u64>: SettingValue::Size(n) => Some(Some(*n)), SettingValue::Text(_) => Some(None);
+    MemoryChoice:
+        SettingValue::Size(bytes) => Some(Self::Bytes(*bytes)),
+        SettingValue::Text(_) => Some(Self::Auto),
+        SettingValue::Off => Some(Self::Off);
     usize:
         SettingValue::Count(n) => usize::try_from(*n).ok(),
         SettingValue::Size(n) => usize::try_from(*n).ok();

@@ -151,7 +151,8 @@ pub(super) fn adapter_node(
 }
 
 pub(super) fn new_sentinel(config: &Config) -> Arc<SentinelState> {
-    Arc::new(SentinelState::new(config.adapters.sentinel_names.clone()))
+    let adapters = &config.adapters;
+    Arc::new(SentinelState::new(adapters.sentinel_names.clone(), adapters.sentinel_closes_all))
 }
 
 fn new_figures(replica: Option<Box<dyn ReplicaStock>>, metrics: &Metrics) -> Arc<StockFigures> {

@@ -6,15 +6,20 @@
 //!
 //! The size of the process cannot be the main measure, because it does not fall when records are
 //! freed. It only covers what the ledger does not count.
+//!
+//! A ledger that has grown without this rule is *exempt*: one from release 71fa258f, and one that
+//! is far beyond its fifth when it is loaded. A fifth would stop a sale that has fitted so far, so
+//! only the size of the process counts.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 
-use sluice_core::ledger::LedgerTotals;
+use sluice_core::ledger::{LedgerTotals, PURCHASE_BYTES};
 use sluice_core::published::MemoryLevel;
+use sluice_core::replica::Replica;
 
 use super::cgroup;
-use crate::config::Config;
+use crate::config::{Config, MemoryChoice};
 use crate::metrics::Metrics;
 
 /// What a process needs without any data.
@@ -24,16 +29,50 @@ const LEDGER_DIVISOR: u64 = 5;
 const EXHAUSTED_RATIO: f64 = 1.1;
 /// The process counts as full at this part of the limit. The kernel needs the rest for sockets.
 const RESIDENT_RATIO_MAX: f64 = 0.85;
+/// No ledger reaches this ratio of its share under the limit, so a restart does not exempt it.
+const EXEMPT_RATIO: f64 = 1.15;
+/// Like [`RESIDENT_RATIO_MAX`], for an exempt ledger.
+const EXEMPT_RESIDENT_RATIO_MAX: f64 = 0.9;
+/// From the first of these ratios on, a leader forgets purchase records down to the second. Both
+/// are below the warning, so that old orders alone never cause it.
+const SHEDDING_RATIOS: (f64, f64) = (0.75, 0.7);
 /// A byte of the log rarely adds more bytes than this to the ledger. A reservation adds 3.
 const GROWTH_PER_LOG_BYTE: u64 = 8;
+
+/// The memory limit that a node would have in this process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemoryLimit {
+    /// The whole limit.
+    pub bytes: u64,
+    /// The share of a ledger that is not exempt.
+    pub ledger_bytes: u64,
+    /// The size of the process at which an exempt ledger is full.
+    pub process_bytes: u64,
+}
+
+impl MemoryLimit {
+    /// `None` if there is no limit.
+    pub fn of(config: &Config) -> Option<Self> {
+        let bytes = match config.limits.memory_max {
+            MemoryChoice::Auto => cgroup::memory_limit()?,
+            MemoryChoice::Off => return None,
+            MemoryChoice::Bytes(bytes) => bytes,
+        };
+        let process_bytes = (bytes as f64 * EXEMPT_RESIDENT_RATIO_MAX) as u64;
+        Some(Self { bytes, ledger_bytes: ledger_share(bytes), process_bytes })
+    }
+}
 
 /// Returns the configuration with the limit of the cgroup, if it names none itself. Reduces the
 /// settings that would need too much of the limit.
 pub(super) fn fit_to_memory(config: &Config) -> Config {
     let mut config = config.clone();
-    let Some(limit) = config.limits.memory_max.or_else(cgroup::memory_limit) else { return config };
+    let Some(MemoryLimit { bytes: limit, .. }) = MemoryLimit::of(&config) else {
+        config.limits.memory_max = MemoryChoice::Off;
+        return config;
+    };
     let (limits, mut reduced) = (&mut config.limits, Vec::new());
-    limits.memory_max = Some(limit);
+    limits.memory_max = MemoryChoice::Bytes(limit);
     let mut snapshot_every = config.log.snapshot_every_bytes as usize;
     let threads = config.node.net_threads;
     for (name, setting, divisor) in [
@@ -59,15 +98,22 @@ pub(super) fn fit_to_memory(config: &Config) -> Config {
 
 /// A part of the memory limit in bytes. Without a limit, it is larger than any buffer.
 pub(super) fn part_of_memory(config: &Config, divisor: u64) -> u64 {
-    config.limits.memory_max.unwrap_or(u64::MAX).max(BASE_BYTES) / divisor
+    MemoryLimit::of(config).map_or(u64::MAX, |limit| limit.bytes).max(BASE_BYTES) / divisor
 }
 
 /// Compares the ledger and the process with the limit. The replica thread owns it.
 pub(super) struct MemoryMeter {
-    limit: Option<u64>,
+    limit: Option<MemoryLimit>,
     /// What the gate needs for a product. It exists only once, unlike the ledger.
     gate_bytes: u64,
     ledger_bytes: u64,
+    /// Memory of freed records, which the process keeps for new ones.
+    reusable_bytes: u64,
+    is_exempt: bool,
+    /// The number of snapshots that the node had received when it last loaded a ledger.
+    snapshots_received: Option<u64>,
+    /// The log index at which that ledger is complete. `None` after it was measured.
+    loaded_at: Option<u64>,
     /// The ledger is measured again when the node has written this many bytes to the log.
     due_at_log_bytes: u64,
     statm: Option<File>,
@@ -76,9 +122,13 @@ pub(super) struct MemoryMeter {
 impl MemoryMeter {
     pub(super) fn new(config: &Config) -> Self {
         Self {
-            limit: config.limits.memory_max,
+            limit: MemoryLimit::of(config),
             gate_bytes: 512 + 128 * config.node.net_threads.next_power_of_two() as u64,
             ledger_bytes: 0,
+            reusable_bytes: 0,
+            is_exempt: false,
+            snapshots_received: None,
+            loaded_at: None,
             due_at_log_bytes: u64::MAX,
             statm: File::open("/proc/self/statm").ok(),
         }
@@ -90,12 +140,59 @@ impl MemoryMeter {
         metrics.log_bytes.get() >= self.due_at_log_bytes
     }
 
-    pub(super) fn record_totals(&mut self, totals: &LedgerTotals, metrics: &Metrics) {
-        let Some(share) = self.limit.map(ledger_share) else { return };
+    pub(super) fn record_totals(
+        &mut self,
+        replica: &mut Replica,
+        totals: &LedgerTotals,
+        metrics: &Metrics,
+    ) {
+        let Some(limit) = self.limit else { return };
+        self.reusable_bytes = totals.memory.reusable;
         self.ledger_bytes = totals.memory.total() - totals.memory.reusable
             + totals.products * self.gate_bytes / LEDGER_DIVISOR;
-        let distance = share.saturating_sub(self.ledger_bytes).max(share / 32);
+        let is_oversized = self.is_just_loaded(replica)
+            && self.ledger_bytes as f64 >= limit.ledger_bytes as f64 * EXEMPT_RATIO;
+        if !self.is_exempt && (is_oversized || replica.ledger().is_older_than_names()) {
+            self.is_exempt = true;
+            tracing::warn!(
+                "the ledger has grown without this memory limit, so it may fill the process to {} \
+                MiB. Beyond {} MiB of ledger, a start or a snapshot from a peer may run out of \
+                memory",
+                limit.process_bytes >> 20,
+                limit.ledger_bytes >> 20
+            );
+        }
+        replica.shed_purchases(self.purchases_to_shed(limit, metrics));
+        let room = match self.is_exempt {
+            true => limit.process_bytes.saturating_sub(metrics.memory_resident_bytes.get()),
+            false => limit.ledger_bytes.saturating_sub(self.ledger_bytes),
+        };
+        let distance = room.max(limit.ledger_bytes / 32);
         self.due_at_log_bytes = metrics.log_bytes.get() + distance / GROWTH_PER_LOG_BYTE;
+    }
+
+    /// The lines of purchase records whose memory new reservations need.
+    fn purchases_to_shed(&self, limit: MemoryLimit, metrics: &Metrics) -> u32 {
+        let resident = metrics.memory_resident_bytes.get();
+        let (used, most) = match self.is_exempt {
+            true => (resident.saturating_sub(self.reusable_bytes), limit.process_bytes),
+            false => (self.ledger_bytes, limit.ledger_bytes),
+        };
+        let (ratio, (from, down_to)) = (used as f64 / most as f64, SHEDDING_RATIOS);
+        if ratio < from {
+            return 0;
+        }
+        ((ratio - down_to) * most as f64 / PURCHASE_BYTES as f64) as u32
+    }
+
+    /// True once after the node has replayed its log, and once after each snapshot from a peer.
+    fn is_just_loaded(&mut self, replica: &Replica) -> bool {
+        let status = replica.status();
+        let received = Some(status.snapshot_transfers.received);
+        if std::mem::replace(&mut self.snapshots_received, received) != received {
+            self.loaded_at = Some(status.last_index.max(status.incoming_snapshot));
+        }
+        self.loaded_at.take_if(|index| status.applied >= *index).is_some()
     }
 
     /// Measures the process, updates the metrics, and returns the level of this node.
@@ -103,9 +200,13 @@ impl MemoryMeter {
         let resident = self.resident_bytes().unwrap_or(0);
         metrics.memory_resident_bytes.set(resident);
         let Some(limit) = self.limit else { return MemoryLevel::Enough };
-        let of_ledger = self.ledger_bytes as f64 / ledger_share(limit) as f64;
-        let ratio = of_ledger.max(resident as f64 / (limit as f64 * RESIDENT_RATIO_MAX));
-        metrics.memory_limit_bytes.set(limit);
+        let ratio = if self.is_exempt {
+            resident.saturating_sub(self.reusable_bytes) as f64 / limit.process_bytes as f64
+        } else {
+            let of_ledger = self.ledger_bytes as f64 / limit.ledger_bytes as f64;
+            of_ledger.max(resident as f64 / (limit.bytes as f64 * RESIDENT_RATIO_MAX))
+        };
+        metrics.memory_limit_bytes.set(limit.bytes);
         metrics.memory_fill_ratio.set(ratio);
         match ratio {
             ..1.0 => MemoryLevel::Enough,

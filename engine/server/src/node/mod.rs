@@ -84,6 +84,7 @@ pub use self::error::NodeError;
 use self::event_threads::EventThreads;
 pub use self::front::{FrontNode, FrontUpstream};
 use self::log_writer::LogWriter;
+pub use self::memory::MemoryLimit;
 use self::memory::{fit_to_memory, part_of_memory};
 use self::peer_driver::PeerDriver;
 use self::peer_port::PeerPortParts;

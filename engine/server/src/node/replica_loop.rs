@@ -444,7 +444,7 @@ impl ReplicaLoop {
         let hold_ages = self.replica.ledger().hold_ages(now_ms, HOLDS_COUNTED_MAX);
         let totals = self.replica.totals();
         report_capacity(shared, &totals, self.replica.ledger().settings());
-        self.resources.memory.record_totals(&totals, metrics);
+        self.resources.memory.record_totals(&mut self.replica, &totals, metrics);
         metrics.ledger_memory_bytes.set(totals.memory.total());
         let held_units = totals.held.saturating_add(totals.held_unlimited);
         metrics.totals.set(StockTotals {

@@ -89,7 +89,8 @@ impl ResourceMonitor {
         let (node, now_ms) = (shared.published.node().0, shared.clock.now().mono_ms);
         self.next_check_ms = now_ms + CHECK_INTERVAL_MS;
         if self.memory.needs_totals(&shared.metrics) {
-            self.memory.record_totals(&replica.totals(), &shared.metrics);
+            let totals = replica.totals();
+            self.memory.record_totals(replica, &totals, &shared.metrics);
         }
         let memory = self.memory.measure(&shared.metrics);
         let own = ResourceLevels { disk: self.disk.own_level(), memory };

@@ -25,5 +25,6 @@ pub(crate) struct RedisReport {
     pub(crate) address: RedisAddress,
     /// Whether the node is neither cut off nor stopping.
     pub(crate) is_up: bool,
+    /// Only a node of 856d6e24 reads it. It then closes all connections while it is cut off.
     pub(crate) has_sentinel_clients: bool,
 }

@@ -146,6 +146,9 @@ const STEPS = {
 
   async "bans users by their exact names, and lists them"() {
     const banned = async () => (await call("GET", "bans")).bans.map((ban) => ban.user).sort();
+    await change("Ban a user", { user: " 7" }, /^Done/);
+    assert.deepEqual(await banned(), [" 7"]);
+    await change("Unban a user", { user: " 7" }, /^Done/);
     for (const user of ["..", "007"]) await change("Ban a user", { user }, /^Done/);
     assert.deepEqual(await banned(), ["..", "007"]);
     await sees("#bans", /(?=.*007)(?=.*\.\.)/);

@@ -12,6 +12,7 @@ use sluice_server::config::{
     resolve_config,
 };
 use sluice_server::first_release;
+use sluice_server::node::MemoryLimit;
 
 use crate::command::output::layout::WIDTH;
 use crate::command::output::{Exit, printer};
@@ -75,7 +76,18 @@ fn to_toml(resolved: &ResolvedConfig) -> String {
             writeln!(text, "{line:width$}  # {origin}").expect("writing to a string does not fail");
         }
     }
-    text
+    text + &MemoryLimit::of(&resolved.config()).map(memory_comment).unwrap_or_default()
+}
+
+fn memory_comment(limit: MemoryLimit) -> String {
+    let [whole, ledger, process] =
+        [limit.bytes, limit.ledger_bytes, limit.process_bytes].map(|bytes| bytes >> 20);
+    format!(
+        "\n# The memory limit is {whole} MiB. `--memory-max off` switches it off.\n\
+        # Reservations get `Full` when the ledger needs {ledger} MiB. If the ledger is from\n\
+        # release 71fa258f, or far larger at the start, they get it when the\n\
+        # process needs {process} MiB.\n"
+    )
 }
 
 fn section(setting: &ResolvedSetting) -> &'static str {
@@ -95,7 +107,12 @@ fn toml_literal(value: &SettingValue) -> String {
 }
 
 fn to_json(resolved: &ResolvedConfig) -> Json {
-    let mut object = json!({ "ok": true });
+    let limit = MemoryLimit::of(&resolved.config());
+    let mut object = json!({
+        "ok": true,
+        "memory_limit_bytes": limit.map_or(0, |limit| limit.bytes),
+        "ledger_limit_bytes": limit.map_or(0, |limit| limit.ledger_bytes),
+    });
     for setting in resolved.settings() {
         let value = match &setting.value {
             SettingValue::Bool(on) => json!(on),
@@ -145,6 +162,23 @@ mod tests {
         let text = to_toml(&resolved);
         assert!(text.contains(&format!("\n# --data\ndata = {data:?}\n")), "{text}");
         assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
+    }
+
+    #[test]
+    fn the_memory_limit_is_explained_unless_it_is_off() {
+        let with = |max| resolve_config(&ConfigArgs::default().with("limits.memory_max", max));
+        let (limited, off) = (with("128MiB").unwrap(), with("off").unwrap());
+        assert!(to_toml(&limited).contains("`Full` when the ledger needs 19 MiB"));
+        assert_eq!(to_json(&limited)["memory_limit_bytes"], 128 << 20);
+        assert_eq!(to_json(&off)["memory_limit_bytes"], 0);
+    }
+
+    #[test]
+    fn the_threads_of_the_adapters_raise_those_of_the_net_unless_these_are_set() {
+        let args = ConfigArgs::default().with("adapters.threads", "64");
+        let net_threads = |args| resolve_config(&args).unwrap().config().node.net_threads;
+        assert_eq!(net_threads(args.clone()), 64);
+        assert_eq!(net_threads(args.with("node.net_threads", "2")), 2);
     }
 
     #[test]

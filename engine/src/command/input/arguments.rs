@@ -16,6 +16,8 @@ use sluice_protocol::limits::{
 };
 use sluice_server::config::address::split_host_and_port;
 
+use crate::command::output::printer;
+
 /// Lets each argument of a command and of its subcommands that is a path have a `~`, and refuses
 /// what a shell has not replaced.
 pub fn read_paths(command: Command) -> Command {
@@ -70,25 +72,46 @@ pub(crate) fn parse_small(
     parse_number(text, range, rule).map(|number| number as u32)
 }
 
-/// Parses a product: a number, which may have blanks around it, or else exactly this text.
+/// Parses a product: a plain number, or else exactly this text.
 pub(crate) fn parse_product_key(text: &str) -> Result<ProductKey, String> {
     let rule = "a product is a number or a text, for example 42 or SNK-42";
-    let number = trim(text).parse().ok().filter(|key: &ProductKey| key.text().is_none());
-    number.map_or_else(|| text.parse(), Ok).map_err(|error| format!("{rule}; {error}"))
+    check_blanks(text, ProductKey::from(trim(text)).text().is_none())?;
+    text.parse().map_err(|error| format!("{rule}; {error}"))
 }
 
 /// Same as [`parse_product_key`], for a user.
 pub(crate) fn parse_user_key(text: &str) -> Result<UserKey, String> {
+    check_blanks(text, UserKey::from(trim(text)).text().is_none())?;
+    parse_listed_user(text)
+}
+
+/// Same as [`parse_user_key`], for a list, which has its own rules for blanks.
+pub(crate) fn parse_listed_user(text: &str) -> Result<UserKey, String> {
     let rule = "a user is a number or a text, for example 7 or ann@example.com";
-    let number = trim(text).parse().ok().filter(|key: &UserKey| key.text().is_none());
-    number.map_or_else(|| text.parse(), Ok).map_err(|error| format!("{rule}; {error}"))
+    text.parse().map_err(|error| format!("{rule}; {error}"))
 }
 
 /// Parses the id of a reservation or a stock change: a UUID, or else exactly this text.
 pub(crate) fn parse_reservation_key(text: &str) -> Result<ReservationKey, String> {
     let rule = "an id is a UUID or a text, for example 2026-000123";
-    let uuid = trim(text).parse::<ReservationId>().map(ReservationKey::from);
-    uuid.or_else(|_| text.parse()).map_err(|error| format!("{rule}; {error}"))
+    check_blanks(text, trim(text).parse::<ReservationId>().is_ok())?;
+    text.parse().map_err(|error| format!("{rule}; {error}"))
+}
+
+/// Blanks make a name of a number or a UUID, as on all ports. People rarely mean that, so spaces
+/// get a warning. Other blanks come from files, such as the end of a line, and are refused.
+fn check_blanks(text: &str, is_plain_inside: bool) -> Result<(), String> {
+    let inside = trim(text);
+    if !is_plain_inside || inside == text {
+        return Ok(());
+    }
+    if inside != text.trim_matches(' ') {
+        return Err(format!("an invisible character makes {text:?} a name: write only {inside}"));
+    }
+    printer::report(&format!(
+        "warning: {text:?} is a name, and not {inside}, because of its spaces"
+    ));
+    Ok(())
 }
 
 pub(crate) fn parse_note(text: &str) -> Result<String, String> {
@@ -280,8 +303,9 @@ mod tests {
 
     #[test]
     fn only_a_plain_number_is_a_number() {
-        assert_eq!(parse_product_key(" 18446744073709551615\r"), Ok(u64::MAX.into()));
-        for text in ["18446744073709551616", "01234", "+7", " SNK "] {
+        assert_eq!(parse_product_key("18446744073709551615"), Ok(u64::MAX.into()));
+        assert!(parse_product_key("42\r").unwrap_err().ends_with("write only 42"));
+        for text in ["18446744073709551616", "01234", "+7", " SNK ", " 42"] {
             assert_eq!(parse_product_key(text).unwrap().text(), Some(text));
         }
     }

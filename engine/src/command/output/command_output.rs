@@ -2,7 +2,7 @@
 //! the [released spellings](sluice_json::released). The text shows some of the same fields.
 
 use serde_json::{Map, Value as Json, json};
-use sluice_client::{LedgerPosition, ProductKey, UserKey};
+use sluice_client::{Client, LedgerPosition, ProductKey, UserKey};
 use sluice_json::released;
 
 use super::exit::Exit;
@@ -185,6 +185,12 @@ pub(crate) fn product_json(product: &ProductKey) -> Json {
 /// The value of a field `user`: the name, or else the number.
 pub(crate) fn user_json(user: &UserKey) -> Json {
     user.text().map_or(user.id().0.into(), Json::from)
+}
+
+/// Like [`user_json`]. A text such as `007` can be the user 7 of an earlier release, whose scripts
+/// expect a number. A failed read must not hide the result of the command.
+pub(crate) async fn stored_user_json(client: &Client, user: &UserKey) -> Json {
+    user_json(client.stored_user(user).await.as_ref().unwrap_or(user))
 }
 
 fn into_fields(object: Json) -> OutputFields {

@@ -16,7 +16,7 @@ mod shell_command;
 mod text;
 mod units;
 
-pub(super) use command_output::{CommandOutput, merged, product_json, user_json};
+pub(super) use command_output::{CommandOutput, merged, product_json, stored_user_json, user_json};
 pub(super) use exit::EXIT_HELP;
 pub use exit::Exit;
 pub(super) use printer::CommandError;

@@ -14,7 +14,7 @@ use crate::command::input::arguments::{
 };
 use crate::command::input::time::parse_duration;
 use crate::command::input::trace::TraceArgs;
-use crate::command::output::{CommandError, CommandOutput, Exit, product_json, user_json};
+use crate::command::output::{CommandError, CommandOutput, Exit, product_json, stored_user_json};
 use crate::command::server_client::ServerArgs;
 
 /// What a new basket and a change have in common.
@@ -62,7 +62,8 @@ impl BasketContentArgs {
         let name_id = |error: CommandError| error.naming_id(&id);
         let outcome = client.reserve_basket(&basket).await.map_err(|it| name_id(it.into()))?;
         let report = basket_report(client, id.id(), version, self.confirm, outcome.report()).await;
-        let fields = json!({ "id": id.to_string(), "user": user_json(&self.user) });
+        let fields =
+            json!({ "id": id.to_string(), "user": stored_user_json(client, &self.user).await });
         let output = CommandOutput::of(command, fields, &report).map_err(name_id)?;
         let is_refused = report.refusal.is_some() || report.failed_items.is_some();
         let note = match version {

@@ -22,7 +22,9 @@ use crate::command::input::arguments::{
 };
 use crate::command::input::time::{TimeArg, now_ms, parse_duration, parse_time};
 use crate::command::input::trace::TraceArgs;
-use crate::command::output::{CommandError, CommandOutput, Exit, product_json, user_json};
+use crate::command::output::{
+    CommandError, CommandOutput, Exit, product_json, stored_user_json, user_json,
+};
 use crate::command::server_client::ServerArgs;
 
 /// After `limit_reached`, the output has at most this many holds of the user, and as many sales.
@@ -88,7 +90,7 @@ impl ReserveArgs {
         let fields = json!({
             "id": id.to_string(),
             "product": product_json(&as_stored(client, &self.product).await),
-            "user": user_json(&self.user),
+            "user": stored_user_json(client, &self.user).await,
             "quantity": self.quantity,
         });
         let report = with_details(client, &id, report).await;

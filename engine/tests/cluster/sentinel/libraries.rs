@@ -116,7 +116,9 @@ mod thorough {
         for name in OTHERS.into_iter().chain(["redis-py.py", "ioredis.cjs"]) {
             run(async {
                 let proxies = PeerProxies::start(3);
-                let harness = proxies.cluster(seed()).await;
+                // Nothing tells its connections from those of a plain client.
+                let closes_all = format!("--sentinel-closes-all={}", name == "redis-py.py");
+                let harness = proxies.cluster_with(seed(), &[&closes_all]).await;
                 let mut buyer = SentinelBuyer::start(name, &harness, None).await;
                 buyer.buy().await;
                 proxies.isolate(harness.leader().await);

@@ -52,8 +52,9 @@ fn subscribers_learn_the_new_master_and_an_isolated_node_turns_its_clients_away(
         let harness = proxies.cluster(seed()).await;
         let old = agreed_master(&harness).await;
         let [isolated, other] = [old, old % 3 + 1].map(|node| port(&harness, node, "redis"));
-        let [mut buyer, mut by_name, mut by_pattern] =
-            [&isolated, &other, &other].map(|address| RespClient::connect(address).unwrap());
+        let [mut buyer, mut plain, mut by_name, mut by_pattern] =
+            [&isolated, &isolated, &other, &other].map(|at| RespClient::connect(at).unwrap());
+        buyer.call("ROLE").unwrap();
         assert_eq!(by_name.call("SUBSCRIBE +switch-master").unwrap().status(), "subscribe");
         by_pattern.call("HELLO 3").unwrap();
         assert_eq!(by_pattern.call("PSUBSCRIBE [-+]s?*e").unwrap().status(), "psubscribe");
@@ -76,6 +77,8 @@ fn subscribers_learn_the_new_master_and_an_isolated_node_turns_its_clients_away(
             );
         }
         until("the end of the connection", async || buyer.call("PING").is_err()).await;
+        assert_eq!(plain.call("SLUICE.RESERVE 7 A-1 1 1").unwrap().status(), "UNAVAILABLE");
+        assert_eq!(plain.call("PING").unwrap().status(), "PONG");
         assert_eq!(outcome(&isolated, "SENTINEL CKQUORUM mymaster").await.status(), "NOQUORUM");
         assert!(RespClient::connect(&isolated).unwrap().call(ASK_MASTER).is_err());
         until("a replica that is down", async || {
@@ -84,6 +87,17 @@ fn subscribers_learn_the_new_master_and_an_isolated_node_turns_its_clients_away(
         .await;
         proxies.heal(false);
         agreed_master(&harness).await;
+    });
+}
+
+#[test]
+fn a_setting_also_turns_away_the_clients_that_have_not_used_sentinel() {
+    run(async {
+        let mut harness = ClusterHarness::start(seed(), &["--sentinel-closes-all=true"]).await;
+        agreed_master(&harness).await;
+        let mut plain = RespClient::connect(port(&harness, 1, "redis")).unwrap();
+        [2, 3].into_iter().for_each(|node| harness.kill(node));
+        until("the end of the connection", async || plain.call("PING").is_err()).await;
     });
 }
 

@@ -194,6 +194,29 @@ fn a_full_node_sells_again_when_its_records_are_freed() {
     });
 }
 
+#[test]
+fn a_sale_that_has_grown_without_the_limit_goes_on_while_the_process_fits() {
+    run(async {
+        let mut harness = ServerHarness::start(seed(), &["--memory-max", "off"]).await;
+        RawClient::with_handshake(harness.launch.listen).put_product(1, 1 << 30, TERMS);
+        let mut ids = (1..).step_by(FRAME_ITEMS as usize).map(|id| id..id + FRAME_ITEMS);
+        for (limit, frames) in [("off", 80), ("64MiB", 10), ("64MiB", 10)] {
+            harness.kill();
+            let at = harness.launch.flags.iter().position(|flag| flag == "--memory-max").unwrap();
+            limit.clone_into(&mut harness.launch.flags[at + 1]);
+            harness.restart();
+            harness.wait_until_ready().await;
+            let node = harness.server.as_ref().unwrap();
+            for ids in ids.by_ref().take(frames) {
+                assert_ne!(send(&[node], FrameKind::Reserve, ids).await, Status::Full, "{limit}");
+            }
+        }
+        let node = harness.server.as_ref().unwrap();
+        let next = ids.next().unwrap().start;
+        fill(&[node], FrameKind::Reserve, next, 64).await;
+    });
+}
+
 mod thorough {
     #[test]
     #[ignore = "fills three large ledgers"]

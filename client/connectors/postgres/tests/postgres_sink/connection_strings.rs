@@ -164,6 +164,7 @@ fn times_have_the_units_of_libpq() {
 fn what_the_releases_accept_beyond_libpq_still_works() {
     let parse = |text: &str| format!("{:?}", text.parse::<PostgresTarget>().unwrap());
     assert_eq!(parse("postgres://shop:a/b@db/shop"), parse("postgres://shop:a%2Fb@db/shop"));
+    assert_eq!(parse("host=db tcp_user_timeout=30"), parse("host=db tcp_user_timeout=30000"));
     assert_eq!(parse("host=db keepalives_retries=4"), parse("host=db keepalives_count=4"));
 }
 

@@ -50,6 +50,8 @@ pub(super) struct StreamJob {
     /// The first attempt of a read has found nothing. Until then, even a client that has closed its
     /// sending side gets the reply.
     pub(super) is_blocked: Notify,
+    /// Whether the client finds its node through Sentinel.
+    pub(super) is_guided: bool,
 }
 
 /// Encoded replies, and the receipt for the new events in them.
@@ -71,7 +73,7 @@ impl StreamJob {
                     replies = self.answer(request) => Some(replies),
                     () = has_left => None,
                     () = self.context.node.drain.closing() => None,
-                    () = self.await_dismissal() => None,
+                    () = self.await_dismissal(), if self.is_guided => None,
                 }
             }
             [request] => Some(self.answer(request).await),

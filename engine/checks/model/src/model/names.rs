@@ -77,6 +77,16 @@ impl ModelState {
         named.max_by_key(|(_, product)| product.creation_order)
     }
 
+    /// The unused number that digits with a leading zero spell, if the shop is older than names
+    /// and has never named a product.
+    pub(super) fn new_padded_number(&self, name: &[u8]) -> Option<u64> {
+        let number: u64 = str::from_utf8(name).ok()?.parse().ok()?;
+        let is_new = name.starts_with(b"0") && number > 0 && !self.products.contains_key(&number);
+        let is_old_shop = self.products.values().any(|product| product.predates_names);
+        let has_names = self.products.keys().any(|id| !self.product_name(*id).is_empty());
+        (is_new && is_old_shop && !has_names).then_some(number)
+    }
+
     /// The number that the next named product gets.
     pub(super) fn next_named_number(&self) -> u64 {
         let mut number = FIRST_NAMED_PRODUCT + self.products.len() as u64;

@@ -21,9 +21,17 @@ impl ModelApplier<'_> {
         }
         let product = match self.texts.fields().product {
             [] => put.product,
-            name => self.state.find_name(name).unwrap_or(self.state.next_named_number()),
+            name => {
+                let found = self.state.find_name(name).or(self.new_padded_number());
+                found.unwrap_or(self.state.next_named_number())
+            }
         };
         self.put_number(&PutProductCommand { product, ..*put }, hold_age_ms)
+    }
+
+    /// From format 3 on, a put of leading zeros can create a number instead of a name.
+    fn new_padded_number(&self) -> Option<u64> {
+        self.state.new_padded_number(self.texts.fields().product).filter(|_| self.format >= 3)
     }
 
     /// Like a put, but the name gets a new product unless one that is not retired has it.
@@ -118,6 +126,8 @@ impl ModelApplier<'_> {
             return answer;
         }
         let (id, late_confirms) = (put.product, self.late_confirms_after(put, true));
+        let is_padded = self.new_padded_number() == Some(id);
+        let name = if is_padded { Default::default() } else { self.texts.clone() };
         let product = ModelProduct {
             stock_at_creation: stock,
             stock,
@@ -131,8 +141,8 @@ impl ModelApplier<'_> {
             has_forgotten_buyers: false,
             last_sequence: 0,
             creation_order: self.state.products.len(),
-            name: self.state.text_store.add(self.texts.clone()),
-            predates_names: self.format < 2,
+            name: self.state.text_store.add(name),
+            predates_names: self.format < 2 || is_padded,
             shortfall: 0,
             counted_ms: 0,
             knows_sales_from_ms: 0,

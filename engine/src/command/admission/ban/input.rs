@@ -3,18 +3,19 @@
 //! Each row has a user, and optionally the end and the reason of the ban. `columns` finds them in
 //! a row.
 
+use std::collections::HashSet;
 use std::io::{self, BufRead};
 use std::path::Path;
 
 use serde_json::{Value as Json, json};
-use sluice_client::{BanTerms, UserKey};
+use sluice_client::{BanTerms, Client, UserKey};
 use sluice_input::{
     ListReader, ListRow, TextEncoding, cell_text, find_rounded_ids, quote, read_count, read_flag,
 };
 
 use super::columns::{BanCells, BanColumns};
-use super::user::{ListedUser, MARK_ADVICE, read_user};
-use crate::command::input::arguments::{parse_reason, parse_user_key};
+use super::user::{ListedUser, MARK_ADVICE, check_no_quoted_blanks, is_padded, read_user};
+use crate::command::input::arguments::{parse_listed_user, parse_reason};
 use crate::command::input::file::{input_name, read_encoded_input, usage_error};
 use crate::command::input::time::{TimeArg, parse_time};
 use crate::command::output::{CommandError, count_of, printable, printer};
@@ -36,16 +37,57 @@ pub(super) enum BanListUse {
     Remove,
 }
 
-/// Reads a file or standard input. Returns each user once, sorted by id.
+/// The users of a command, before the ledger has said which texts are numbers.
+#[derive(Debug, Default)]
+pub(super) struct BanList {
+    name: String,
+    /// Each with its line.
+    bans: Vec<(UserKey, u64, BanTerms)>,
+    /// Texts such as `007` that are wrong unless they are numbers, with their lines and errors.
+    needed_numbers: Vec<(UserKey, u64, String)>,
+}
+
+impl BanList {
+    pub(super) fn of_arguments(users: &[UserKey], terms: BanTerms) -> Self {
+        let bans = users.iter().map(|user| (user.clone(), 0, terms)).collect();
+        Self { bans, ..Self::default() }
+    }
+
+    /// Returns each user once, as the ledger stores it, sorted by id.
+    pub(super) async fn resolve(
+        mut self,
+        client: &Client,
+    ) -> Result<Vec<(UserKey, BanTerms)>, CommandError> {
+        let padded = self.bans.iter_mut().map(|(user, ..)| user).filter(|user| is_padded(user));
+        let padded: Vec<&mut UserKey> = padded.collect();
+        let stored =
+            client.stored_users(padded.iter().map(|user| (*user).clone()).collect()).await?;
+        let names: HashSet<_> = stored.iter().filter(|user| is_padded(user)).cloned().collect();
+        padded.into_iter().zip(stored).for_each(|(user, stored)| *user = stored);
+        let mut errors = LineErrors::default();
+        for (user, line, message) in self.needed_numbers {
+            if names.contains(&user) {
+                errors.push(line, message);
+            }
+        }
+        remove_repeats(&mut self.bans, &mut errors);
+        if errors.count > 0 {
+            return Err(errors.into_error(&self.name));
+        }
+        Ok(self.bans.into_iter().map(|(user, _, terms)| (user, terms)).collect())
+    }
+}
+
+/// Reads a file or standard input.
 pub(super) fn read_bans(
     path: &Path,
     encoding: Option<TextEncoding>,
     list_use: BanListUse,
-) -> Result<Vec<(UserKey, BanTerms)>, CommandError> {
+) -> Result<BanList, CommandError> {
     let mut errors = LineErrors::default();
-    let bans =
+    let list =
         read_encoded_input(path, encoding, |input| parse_lines(input, list_use, &mut errors))?;
-    let name = input_name(path);
+    let (name, bans) = (input_name(path), &list.bans);
     if errors.count > 0 {
         return Err(errors.into_error(&name));
     }
@@ -54,8 +96,8 @@ pub(super) fn read_bans(
         return Err(usage_error(format!("{name} contains no users; nothing was done")));
     }
     // Bans of rounded ids must be removable.
-    let numbers = bans.iter().filter(|(user, _)| user.text().is_none());
-    let rounded = find_rounded_ids(numbers.map(|(user, _)| user.id().0));
+    let numbers = bans.iter().filter(|(user, ..)| user.text().is_none());
+    let rounded = find_rounded_ids(numbers.map(|(user, ..)| user.id().0));
     if let (BanListUse::Add { .. }, Some((id, bits @ ROUNDED_BITS_WARNED..))) = (list_use, rounded)
     {
         let message = format!(
@@ -69,7 +111,7 @@ pub(super) fn read_bans(
         }
         printer::report(&format!("warning: {message}"));
     }
-    Ok(bans)
+    Ok(BanList { name, ..list })
 }
 
 /// Returns the end of a ban in the format of the protocol. Fails if it has passed.
@@ -112,11 +154,10 @@ fn parse_lines(
     input: &mut dyn BufRead,
     list_use: BanListUse,
     errors: &mut LineErrors,
-) -> io::Result<Vec<(UserKey, BanTerms)>> {
+) -> io::Result<BanList> {
     let (mut bans, mut rows) = (Vec::new(), ListReader::new(input));
     let (mut columns, mut may_be_title) = (BanColumns::default(), true);
-    // The errors that the list has if it turns out to be one of numbers.
-    let (mut words, mut numbers) = (LineErrors::default(), 0);
+    let (mut words, mut numbers) = (Vec::new(), 0);
     while let Some(row) = rows.next_row()? {
         // A header may follow a title, and may be repeated if files were joined.
         let start = row.text.trim_start_matches('"');
@@ -145,11 +186,7 @@ fn parse_lines(
                 bans.push((user, row.line, terms));
             }
             Ok((ListedUser::Word(user), terms)) => {
-                let text = quote(&user.to_string());
-                words.push(
-                    row.line,
-                    format!("{text} is no number, as most users are. {MARK_ADVICE}"),
-                );
+                words.push((user.clone(), row.line));
                 bans.push((user, row.line, terms));
             }
             Err(message) if may_be_title && errors.count == 0 => {
@@ -158,10 +195,29 @@ fn parse_lines(
             Err(message) => errors.push(row.line, message),
         }
     }
-    if numbers >= words.count && !columns.is_complete() {
-        errors.count += words.count;
-        errors.first.extend(words.first);
+    let mut needed_numbers = Vec::new();
+    if !columns.has_header() || (numbers >= words.len() as u64 && !columns.is_complete()) {
+        for (user, line) in words {
+            let message = no_number_message(&user, &columns);
+            match is_padded(&user) {
+                true => needed_numbers.push((user, line, message)),
+                false => errors.push(line, message),
+            }
+        }
     }
+    remove_repeats(&mut bans, errors);
+    Ok(BanList { name: String::new(), bans, needed_numbers })
+}
+
+fn no_number_message(user: &UserKey, columns: &BanColumns) -> String {
+    let text = quote(&user.to_string());
+    match columns.has_header() {
+        true => format!("{text} is no number, as most users are. {MARK_ADVICE}"),
+        false => format!("{text} is no number. A list of such names needs the first line `user`"),
+    }
+}
+
+fn remove_repeats(bans: &mut Vec<(UserKey, u64, BanTerms)>, errors: &mut LineErrors) {
     // The servers may execute the items in any order, so it would be unknown which terms apply.
     bans.sort_unstable_by_key(|(user, line, _)| (user.id(), *line));
     bans.dedup_by(|(user, line, terms), (first_user, first_line, first_terms)| {
@@ -172,7 +228,6 @@ fn parse_lines(
         }
         is_repeated
     });
-    Ok(bans.into_iter().map(|(user, _, terms)| (user, terms)).collect())
 }
 
 fn parse_row(
@@ -184,14 +239,14 @@ fn parse_row(
         columns.cells(row)?;
     let user = match &user[..] {
         "" => return Err(format!("the user is missing in {}", quote(&row.text))),
-        text if is_user_exact => ListedUser::Certain(parse_user_key(text)?),
-        cell => read_user(cell)?,
+        text if is_user_exact => ListedUser::Certain(parse_listed_user(text)?),
+        cell => check_no_quoted_blanks(&row.text, cell).and_then(|()| read_user(cell))?,
     };
-    if let (ListedUser::Word(word), false) = (&user, columns.has_header()) {
-        let word = quote(&word.to_string());
-        return Err(format!(
-            "{word} is no number. A list of such names needs the first line `user`"
-        ));
+    if let ListedUser::Word(word) = &user
+        && !columns.has_header()
+        && !is_padded(word)
+    {
+        return Err(no_number_message(word, columns));
     }
     let until = parse_cell(&until, |text| match read_count(text) {
         Ok(0) if has_names => Ok(TimeArg::Never),
@@ -242,8 +297,9 @@ mod tests {
 
     fn parse(text: &str, list_use: BanListUse) -> (Vec<(u64, u64, u32)>, LineErrors) {
         let mut errors = LineErrors::default();
-        let bans = parse_lines(&mut text.as_bytes(), list_use, &mut errors).unwrap();
-        let numbers = bans.iter().map(|(user, terms)| (user.id().0, terms.until_ms, terms.reason));
+        let bans = parse_lines(&mut text.as_bytes(), list_use, &mut errors).unwrap().bans;
+        let numbers =
+            bans.iter().map(|(user, _, terms)| (user.id().0, terms.until_ms, terms.reason));
         (numbers.collect(), errors)
     }
 

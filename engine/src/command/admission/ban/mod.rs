@@ -25,7 +25,7 @@ use crate::command::output::{
     CommandError, CommandOutput, Exit, grouped, printable, printer, user_json,
 };
 use crate::command::server_client::ServerArgs;
-use input::{BanListUse, read_bans, resolve_end};
+use input::{BanList, BanListUse, read_bans, resolve_end};
 use user::{check_not_damaged, user_cell};
 
 /// The number of users in one call. Each call has its own deadline. A larger number would delay the
@@ -63,24 +63,26 @@ pub enum BanSubcommand {
 impl BanSubcommand {
     pub(crate) fn run(&self) -> Exit {
         match self {
-            Self::Add(args) => args.users.remote.run_with(args.bans(), async |client, bans| {
+            Self::Add(args) => args.users.remote.run_with(args.bans(), async |client, list| {
+                let bans = list.resolve(&client).await?;
                 send_all("banned", &bans, async |bans| client.add_named_bans(bans).await).await
             }),
             Self::Remove(args) => {
-                args.remote.run_with(args.bans(BanListUse::Remove), async |client, bans| {
+                args.remote.run_with(args.bans(BanListUse::Remove), async |client, list| {
+                    let bans = list.resolve(&client).await?;
                     let users: Vec<UserId> = bans.into_iter().map(|(user, _)| user.id()).collect();
                     send_all("unbanned", &users, async |users| client.remove_bans(users).await)
                         .await
                 })
             }
             Self::Show(args) => args.remote.run(async |client| {
-                Ok(match client.ban_of(&args.user).await? {
-                    Some(ban) if args.user.text().is_some() => ban_output(&ban, &args.user),
+                let user = client.stored_user(&args.user).await?;
+                Ok(match client.ban_of(&user).await? {
+                    Some(ban) if user.text().is_some() => ban_output(&ban, &user),
                     Some(ban) => ban_output(&ban, &ban.user_key()),
-                    None => CommandOutput::refusal(
-                        "not_banned",
-                        json!({ "user": user_json(&args.user) }),
-                    ),
+                    None => {
+                        CommandOutput::refusal("not_banned", json!({ "user": user_json(&user) }))
+                    }
                 })
             }),
             Self::List(args) => args.remote.run_lines(async |client| args.print(&client).await),
@@ -106,8 +108,7 @@ pub struct BanUsersArgs {
 }
 
 impl BanUsersArgs {
-    /// Returns each user once, with the terms of the ban.
-    fn bans(&self, list_use: BanListUse) -> Result<Vec<(UserKey, BanTerms)>, CommandError> {
+    fn bans(&self, list_use: BanListUse) -> Result<BanList, CommandError> {
         if let Some(file) = &self.file {
             return read_bans(file, self.encoding, list_use);
         }
@@ -115,10 +116,7 @@ impl BanUsersArgs {
             BanListUse::Add { defaults, .. } => defaults,
             BanListUse::Remove => BanTerms::default(),
         };
-        let mut users = self.users.clone();
-        users.sort_by_key(UserKey::id);
-        users.dedup_by_key(|user| user.id());
-        Ok(users.into_iter().map(|user| (user, terms)).collect())
+        Ok(BanList::of_arguments(&self.users, terms))
     }
 }
 
@@ -140,7 +138,7 @@ pub struct BanAddArgs {
 }
 
 impl BanAddArgs {
-    fn bans(&self) -> Result<Vec<(UserKey, BanTerms)>, CommandError> {
+    fn bans(&self) -> Result<BanList, CommandError> {
         let now_ms = now_ms();
         let until_ms = resolve_end(self.until, now_ms)
             .map_err(|problem| usage_error(format!("--until: {problem}")))?;
@@ -222,7 +220,7 @@ impl BanListArgs {
     async fn print(&self, client: &Client) -> Result<Exit, CommandError> {
         let as_json = self.remote.is_json();
         let mut needs_header = !as_json;
-        let mut next = Some(self.first_user.id());
+        let mut next = Some(client.stored_user(&self.first_user).await?.id());
         let mut remaining = self.limit.unwrap_or(u64::MAX);
         while let Some(first) = next.filter(|_| remaining > 0) {
             let page_max = u64::from(Client::PAGE_MAX).min(remaining) as u32;

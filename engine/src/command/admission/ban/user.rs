@@ -7,7 +7,7 @@ use sluice_client::{ReservationId, UserKey};
 use sluice_input::spreadsheet::{protect, unprotect};
 use sluice_input::{ENCODING_ADVICE, InputError, cell_text, is_unprintable, quote, read_id, trim};
 
-use crate::command::input::arguments::parse_user_key;
+use crate::command::input::arguments::parse_listed_user;
 
 /// What programs write for a missing value, in lower case.
 const MISSING_VALUES: [&str; 8] = ["null", "nil", "none", "undefined", "nan", "n/a", "\\n", "-"];
@@ -26,9 +26,10 @@ pub(super) enum ListedUser {
 
 /// Reads a cell that is not empty. The error quotes it.
 pub(super) fn read_user(cell: &str) -> Result<ListedUser, String> {
-    let parse = |text: &str| parse_user_key(text).map_err(|why| format!("{}: {why}", quote(cell)));
+    let parse =
+        |text: &str| parse_listed_user(text).map_err(|why| format!("{}: {why}", quote(cell)));
     let (value, text) = (cell_text(cell)?, unprotect(cell));
-    if let Ok(number) = parse_user_key(value)
+    if let Ok(number) = parse_listed_user(value)
         && number.text().is_none()
     {
         return Ok(ListedUser::Certain(number));
@@ -47,6 +48,23 @@ pub(super) fn read_user(cell: &str) -> Result<ListedUser, String> {
     let is_address = cell.split_once('@').is_some_and(|(_, domain)| domain.contains('.'));
     let is_certain = is_address || cell.parse::<ReservationId>().is_ok();
     parse(cell).map(if is_certain { ListedUser::Certain } else { ListedUser::Word })
+}
+
+/// A list loses the blanks around its cells. Inside quotes, they may be part of the name.
+pub(super) fn check_no_quoted_blanks(row: &str, cell: &str) -> Result<(), String> {
+    let mut quoted = row.split('"').skip(1).step_by(2);
+    match quoted.find(|text| *text != cell && trim(text) == cell) {
+        None => Ok(()),
+        Some(text) => Err(format!(
+            "{text:?} has blanks: remove them. If they are part of the name, write the line as {}",
+            serde_json::json!({ "user": text })
+        )),
+    }
+}
+
+/// Whether the text is a number with leading zeros. It depends on the ledger whether it is a name.
+pub(super) fn is_padded(user: &UserKey) -> bool {
+    user.text().is_some_and(|text| UserKey::padded_number(text.as_bytes()).is_some())
 }
 
 /// Refuses what a program or a spreadsheet has probably made of a number, such as `8.20245E+18`.

@@ -17,7 +17,9 @@ use super::{SaleNameArgs, parse_place};
 use crate::command::input::arguments::{parse_quantity, parse_tier, parse_user_key};
 use crate::command::input::time::{HumanDuration, parse_duration};
 use crate::command::input::trace::TraceArgs;
-use crate::command::output::{CommandError, CommandOutput, Exit, count_of, printer, user_json};
+use crate::command::output::{
+    CommandError, CommandOutput, Exit, count_of, printer, stored_user_json,
+};
 use crate::command::stock::checkout::parse_item;
 
 /// The shortest pause between two claims of `--wait`.
@@ -59,7 +61,8 @@ impl LineJoinArgs {
         remote.run_lines(async |client| {
             let client = self.trace.apply(&client);
             let outcome = client.join_line(name, &self.user, self.tier.unwrap_or(0)).await?;
-            let fields = json!({ "sale": name, "user": user_json(&self.user) });
+            let fields =
+                json!({ "sale": name, "user": stored_user_json(&client, &self.user).await });
             let mut output = CommandOutput::of("line join", fields, &outcome.report())?;
             if let Some(place) = outcome.place() {
                 if !remote.is_json() {
@@ -109,8 +112,10 @@ impl LineClaimArgs {
         let SaleNameArgs { name, remote } = &self.line;
         remote.run_lines(async |client| {
             let outcome = self.claim(&client).await?;
-            let (report, fields) =
-                (outcome.report(), json!({ "sale": name, "user": user_json(&self.user) }));
+            let (report, fields) = (
+                outcome.report(),
+                json!({ "sale": name, "user": stored_user_json(&client, &self.user).await }),
+            );
             if let ClaimOutcome::Queueing { stage, .. } = outcome {
                 return Err(waiting_error(&report, stage, self.estimate(&client).await));
             }
@@ -207,7 +212,8 @@ impl LineLeaveArgs {
         let SaleNameArgs { name, remote } = &self.line;
         remote.run(async |client| {
             let outcome = client.leave_line(name, &self.user, &self.place).await?;
-            let fields = json!({ "sale": name, "user": user_json(&self.user) });
+            let fields =
+                json!({ "sale": name, "user": stored_user_json(&client, &self.user).await });
             CommandOutput::of("line leave", fields, &outcome.report())
         })
     }

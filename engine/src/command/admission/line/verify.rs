@@ -100,7 +100,8 @@ impl LineVerifyArgs {
     ) -> Result<CommandOutput, CommandError> {
         let Some(line) = client.line(name).await? else { return Ok(unknown_line(name)) };
         let evidence = LineEvidence::from(&line);
-        let mut audit = LineAudit::new(line.state.name, evidence, self.subject());
+        let user = client.stored_users(self.user.iter().cloned().collect()).await?.pop();
+        let mut audit = LineAudit::new(line.state.name, evidence, self.subject(user.as_ref()));
         if let Some(file) = &self.file {
             read_input(file, |input| {
                 read_header(input)?;
@@ -115,7 +116,7 @@ impl LineVerifyArgs {
         }
         known.saved.push(evidence);
         let report = audit.finish(&known);
-        Ok(self.output(name, &evidence, &report).at(line.at))
+        Ok(self.output(name, user.as_ref(), &evidence, &report).at(line.at))
     }
 
     fn verify_file(
@@ -128,26 +129,37 @@ impl LineVerifyArgs {
             let evidence = parse_state(&header).map_err(io::Error::other)?;
             let sale = header["sale"].as_str().and_then(SaleName::new);
             let sale = sale.ok_or_else(|| io::Error::other("its first line names no sale"))?;
-            let mut audit = LineAudit::new(sale, evidence, self.subject());
+            let mut audit = LineAudit::new(sale, evidence, self.subject(self.user.as_ref()));
             read_users(input, evidence.early_joins, |user| audit.push(user))?;
-            Ok(self.output(sale.as_str(), &evidence, &audit.finish(known)))
+            let report = audit.finish(known);
+            let output = self.output(sale.as_str(), self.user.as_ref(), &evidence, &report);
+            let text = self.user.as_ref().and_then(UserKey::text).unwrap_or_default();
+            let is_padded = UserKey::padded_number(text.as_bytes()).is_some();
+            let note = "If this shop began with release 71fa258f, omit the leading zeros.";
+            Ok(output.note_if(is_padded && report.rank.is_none(), note))
         })
     }
 
-    fn subject(&self) -> AuditSubject {
+    fn subject(&self, user: Option<&UserKey>) -> AuditSubject {
         let place = self.place.map(|place| AuditSubject::Place(place.claims()));
-        let user = self.user.as_ref().map(|user| AuditSubject::User(user.id()));
+        let user = user.map(|user| AuditSubject::User(user.id()));
         place.or(user).expect("the parser requires a place or a user")
     }
 
-    fn output(&self, sale: &str, state: &LineEvidence, report: &LineAuditReport) -> CommandOutput {
-        let (user, is_late) = match self.subject() {
+    fn output(
+        &self,
+        sale: &str,
+        key: Option<&UserKey>,
+        state: &LineEvidence,
+        report: &LineAuditReport,
+    ) -> CommandOutput {
+        let (user, is_late) = match self.subject(key) {
             AuditSubject::Place(place) => (place.user, place.is_late),
             AuditSubject::User(user) => (user, false),
         };
         let fields = json!({
             "sale": sale,
-            "user": self.user.as_ref().map_or(user.0.into(), user_json),
+            "user": key.map_or(user.0.into(), user_json),
             "late": is_late,
             "exact_place": report.rank,
             "early_users": state.root.and(Some(report.early_users)),

@@ -196,7 +196,7 @@ form.addEventListener("submit", async (event) => {
   const { action, leaderNow } = started;
   const isRepeat = started.pending !== null;
   const values = Object.fromEntries(
-    [...new FormData(form)].map(([name, text]) => [name, name === "user" ? text.trim() : unpadded(text)]),
+    [...new FormData(form)].map(([name, text]) => [name, name === "user" ? text : unpadded(text)]),
   );
   // The request that has caused a warning keeps its moment, unless the values have changed.
   const isConfirmed = JSON.stringify(started.warned?.values) === JSON.stringify(values);

@@ -87,7 +87,10 @@ impl RedisImportArgs {
         let mut redis = server.connect().await?;
         let found = FoundProducts::search(&mut redis, layout).await?;
         let watch = KeyWatch::start(&server, &found.keys(layout)).await?;
-        let sale = source::read(&mut redis, layout, &found).await?;
+        let mut sale = source::read(&mut redis, layout, &found).await?;
+        for buyers in &mut sale.buyers {
+            buyers.use_stored_users(client).await?;
+        }
         let plan = plan::check(client, sale, layout, target, self.id.as_deref()).await?;
         let mut is_unchanged = async |watch: KeyWatch<'_>| -> Result<bool, CommandError> {
             watch.await_age(self.watch_for).await;

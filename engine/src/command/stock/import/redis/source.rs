@@ -2,8 +2,9 @@
 //! value prevents the import.
 
 use std::cmp::Reverse;
+use std::collections::HashMap;
 
-use sluice_client::{ProductKey, UserId, UserKey};
+use sluice_client::{Client, ProductKey, UserId, UserKey};
 use sluice_input::NamePattern;
 use sluice_protocol::limits::QUANTITY_MAX;
 
@@ -33,8 +34,31 @@ pub(super) struct SourceSale {
 #[derive(Default)]
 pub(super) struct SourceBuyers {
     pub(super) units: Vec<(UserId, u32)>,
+    /// The users with leading zeros, which the ledger may read as numbers.
+    padded: Vec<UserKey>,
     pub(super) is_set: bool,
     pub(super) example: Option<UserKey>,
+}
+
+impl SourceBuyers {
+    /// Gives each user the number under which the ledger applies its limits.
+    pub(super) async fn use_stored_users(&mut self, client: &Client) -> Result<(), CommandError> {
+        let hashes: Vec<UserId> = self.padded.iter().map(UserKey::id).collect();
+        let stored = client.stored_users(std::mem::take(&mut self.padded)).await?;
+        let numbers: HashMap<_, _> =
+            hashes.into_iter().zip(stored.iter().map(UserKey::id)).collect();
+        for (user, _) in &mut self.units {
+            *user = numbers.get(user).copied().unwrap_or(*user);
+        }
+        self.units.sort_unstable_by_key(|(user, _)| *user);
+        self.units.dedup_by(|(user, units), (first, sum)| {
+            if user == first {
+                *sum = (*sum + *units).min(QUANTITY_MAX);
+            }
+            user == first
+        });
+        Ok(())
+    }
 }
 
 #[derive(Default)]
@@ -203,6 +227,9 @@ impl SourceReader<'_, '_> {
             (Ok(_), Some(0)) => return,
             (Ok(user), Some(units @ ..=QUANTITY_MAX)) => {
                 buyers.units.push((user.id(), units));
+                if UserKey::padded_number(user.text().unwrap_or_default().as_bytes()).is_some() {
+                    buyers.padded.push(user.clone());
+                }
                 buyers.example.get_or_insert(user);
                 return;
             }

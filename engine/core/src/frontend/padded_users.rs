@@ -1,0 +1,104 @@
+//! Replaces users such as `007` by their numbers, in a ledger that is older than names. The rest of
+//! the node then sees the request that release 71fa258f would have seen.
+//!
+//! Deliberately not here: which texts are numbers (`PaddedUsers`), and lookups, which a follower
+//! answers from its own ledger.
+
+use sluice_protocol::UserId;
+use sluice_protocol::operation::Operation;
+use sluice_protocol::text::{TextFields, TextList};
+use sluice_protocol::wire_type::WireForm;
+
+use super::Frontend;
+use super::pending_frames::NewFrame;
+use crate::ledger::PaddedUsers;
+use crate::published::PublishedState;
+use crate::request::FrameTexts;
+use crate::session::RequestItems;
+use crate::time::Moment;
+
+/// The requests in which a caller names a user.
+const OPERATIONS: [Operation; 8] = [
+    Operation::Reserve,
+    Operation::ReserveWithTicket,
+    Operation::ReserveFor,
+    Operation::ReserveBasket,
+    Operation::ReserveBasketWithTicket,
+    Operation::Return,
+    Operation::AddBan,
+    Operation::JoinLine,
+];
+
+impl Frontend {
+    /// Like [`Frontend::route`], for a frame with texts.
+    pub(super) fn route_texts(&mut self, frame: NewFrame, request: RequestItems<'_>, now: Moment) {
+        let replaced = match self.published.padded_users.load().as_deref() {
+            Some(padded) => with_numbers(padded, request, &frame.texts),
+            None => None,
+        };
+        let Some((body, texts)) = replaced else { return self.route(frame, request, now) };
+        let request = RequestItems::parse(request.operation(), &body).expect("any user is valid");
+        self.route(NewFrame { texts: texts.into(), ..frame }, request, now);
+    }
+}
+
+impl PublishedState {
+    /// Whether `given` is this user, or the hash of a text that means this user.
+    #[inline]
+    pub(super) fn is_same_user(&self, given: UserId, user: UserId) -> bool {
+        given == user
+            || self.padded_users.load().as_ref().is_some_and(|it| it.is_spelling_of(given, user))
+    }
+}
+
+/// The items and the texts of a frame after the replacement. `None` if nothing changes.
+fn with_numbers(
+    padded: &PaddedUsers,
+    request: RequestItems<'_>,
+    texts: &FrameTexts,
+) -> Option<(Vec<u8>, TextList)> {
+    let may_change = (0..request.len()).any(|nth| texts.get(nth).user.starts_with(b"0"));
+    if !may_change || !OPERATIONS.contains(&request.operation()) {
+        return None;
+    }
+    let declared = request.operation().declaration();
+    let offset = offset_of_user(declared.item_form).expect("these items have a user");
+    let (mut body, mut new_texts) = (request.bytes().to_vec(), TextList::new());
+    // All lines of a basket or a return have the hash, but only the first needs the text.
+    let mut last = None;
+    for (nth, item) in body.chunks_exact_mut(declared.item_len).enumerate() {
+        let field: &mut [u8; 8] = item[offset..].first_chunk_mut().expect("a user has 8 bytes");
+        let (hash, fields) = (UserId(u64::from_le_bytes(*field)), texts.get(nth));
+        if !fields.user.is_empty() {
+            last = padded.number_of(fields.user, hash).map(|number| (hash, number));
+        }
+        match last {
+            Some((replaced, number)) if replaced == hash => {
+                *field = number.0.to_le_bytes();
+                new_texts.set(nth, TextFields { user: &[], ..fields });
+            }
+            _ => new_texts.set(nth, fields),
+        }
+    }
+    Some((body, new_texts))
+}
+
+/// The position of the field `user` in an item, or in an item that it contains.
+fn offset_of_user(form: WireForm) -> Option<usize> {
+    let WireForm::Fields(layout) = form else { return None };
+    layout.fields.iter().find_map(|field| match field.name {
+        "user" => Some(field.offset),
+        _ => offset_of_user(field.form).map(|inner| field.offset + inner),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_listed_request_has_a_user() {
+        let offsets = OPERATIONS.map(|it| offset_of_user(it.declaration().item_form));
+        assert_eq!(offsets, [24, 24, 24, 24, 24, 40, 0, 32].map(Some));
+    }
+}

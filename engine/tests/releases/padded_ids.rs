@@ -1,0 +1,117 @@
+//! A shop of release 71fa258f pads its users and products with zeros, and keeps doing so.
+//!
+//! In the recorded data, users 20 and 21 are banned, and user 1 is at the limit of product 2.
+//! Deliberately not here: the recorded commands with padded users (`second_data`).
+
+use std::fs;
+
+use serde_json::{Value, json};
+use sluice_client::outcome::Outcome;
+use sluice_client::{Basket, NamedReserve, Return, UserKey};
+use sluice_testkit::http_request;
+use sluice_testkit::resp_client::RespClient;
+
+use crate::recorded_nodes::RecordedNodes;
+
+async fn open() -> RecordedNodes {
+    RecordedNodes::open("71fa258f", "stopped").await
+}
+
+/// The outcome of a command, and its whole answer.
+fn run(nodes: &RecordedNodes, line: &str) -> (String, Value) {
+    let answer = nodes.run(line)["lines"][0].clone();
+    (answer["outcome"].as_str().or(answer["error"].as_str()).unwrap().to_owned(), answer)
+}
+
+#[tokio::test]
+async fn bans_and_limits_apply_on_each_port_and_after_each_kind_of_restart() {
+    let mut nodes = open().await;
+    let token = fs::read_to_string(nodes.dir.path().join("admin.token")).unwrap();
+    let bearer = format!("Bearer {}", token.trim());
+    for round in 0..3 {
+        let mut redis = RespClient::connect(nodes.port_address("redis")).unwrap();
+        redis.call(&format!("AUTH {}", token.trim())).unwrap();
+        let client = nodes.client().await;
+        for (product, user, expected) in [(1, "020", "banned"), (2, "001", "limit_reached")] {
+            let line = format!("SLUICE.RESERVE {product} r{round}{user} {user} 1");
+            assert_eq!(redis.call(&line).unwrap().status(), expected);
+            let body = json!({ "product": product, "user": user, "quantity": 1 });
+            let (request, id) =
+                (format!("POST /v1/reservations {body}"), format!("h{round}{user}"));
+            let headers = [
+                ("Authorization", &bearer[..]),
+                ("Content-Type", "application/json"),
+                ("Idempotency-Key", &id),
+            ];
+            let response = http_request::send(nodes.port_address("http"), None, &request, headers);
+            assert!(response.text().contains(&format!("\"{expected}\"")), "{user}");
+            let single = client.reserve_order(&NamedReserve::new(product, user, 1)).await;
+            assert_eq!(single.unwrap().report().status.name(), expected);
+            let basket = Basket::new(user).item(3, 1).item(product, 1);
+            let basket = client.reserve_basket(&basket).await.unwrap();
+            assert_eq!(basket.report().status.name(), expected);
+        }
+        if round == 0 {
+            nodes.kill()
+        } else {
+            nodes.stop()
+        }
+        nodes.start().await;
+    }
+}
+
+#[tokio::test]
+async fn a_padded_user_is_its_number_in_bans_lookups_tickets_lines_and_returns() {
+    let nodes = open().await;
+    assert_eq!(nodes.answer("ban show 0020")["user"], 20);
+    assert_eq!(nodes.answer("ban remove 020 20")["users"], 1);
+    assert_eq!(run(&nodes, "ban show 20").0, "not_banned");
+    let write = |list| fs::write(nodes.dir.path().join("bans"), list).unwrap();
+    write("060 +1h\n60 never");
+    assert!(run(&nodes, "ban add --file bans").1.to_string().contains("with other terms"));
+    write("0060\n61\n0062 never 4");
+    assert_eq!(nodes.answer("ban add --file bans")["changed"], 3);
+    assert_eq!(nodes.answer("ban show 62")["reason"], 4);
+    assert_eq!(nodes.answer("ban list --first-user 061 --limit 1")["user"], 61);
+
+    assert_eq!(nodes.answer("basket 1 3 --user 070 --id B-1 --confirm")["user"], 70);
+    assert_eq!(nodes.answer("show B-1")["user"], 70);
+    assert_eq!(nodes.run("reservations --user 0070"), nodes.run("reservations --user 70"));
+    assert!(nodes.run("reservations --user 0070").to_string().contains("B-1"));
+    let client = nodes.client().await;
+    let returned = client.return_units(&Return::new("B-1").user("070").item(1, 1)).await;
+    assert!(returned.unwrap().report().is_success);
+    let users = ["070", "+70", " 70", "00"].map(UserKey::from).to_vec();
+    assert_eq!(
+        client.stored_users(users).await.unwrap(),
+        ["70", "+70", " 70", "0"].map(Into::into)
+    );
+
+    let issue =
+        "sale ticket drop --key 1 --key-file 1.key --earliest 1 --valid-for 200000d --tier 1";
+    let ticket = nodes.answer(&format!("{issue} --user 071"))["ticket"].clone();
+    for (user, expected) in [("072", "bad_ticket"), ("071", "reserved"), ("71", "reserved")] {
+        let line = format!("reserve 10 --user {user} --ticket {}", ticket.as_str().unwrap());
+        assert_eq!(run(&nodes, &line).0, expected, "{user}");
+    }
+    let place = nodes.answer("line join later --user 073")["place"].clone();
+    for (user, expected) in [("074", "bad_ticket"), ("0073", "queueing"), ("73", "queueing")] {
+        let line = format!("line claim later --user {user} --place {}", place.as_str().unwrap());
+        assert_eq!(run(&nodes, &line).0, expected, "{user}");
+    }
+    assert!(nodes.answer("line verify queue --user 031")["exact_place"].is_u64());
+}
+
+#[tokio::test]
+async fn a_padded_product_is_created_as_its_number_until_the_shop_uses_names() {
+    let nodes = open().await;
+    for _ in 0..2 {
+        assert_eq!(nodes.answer("product put 0055 --stock 5")["product"], 55);
+    }
+    for product in ["55", "055"] {
+        assert_eq!(nodes.answer(&format!("reserve {product} --user 7"))["product"], 55);
+    }
+    nodes.answer("product put SNK --stock 5");
+    assert_eq!(nodes.answer("product put 0056 --stock 5")["product"], "0056");
+    assert_eq!(nodes.answer("product show 0055")["free"], 3);
+}
