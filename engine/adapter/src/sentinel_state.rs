@@ -109,8 +109,8 @@ impl SentinelState {
     pub(crate) fn mark_used(&self) {
         if !self.is_used.swap(true, Relaxed) && !self.closes_all {
             tracing::warn!(
-                "a client uses Sentinel: if it is redis-py, set adapters.sentinel_closes_all, or \
-                it stays on a node that has lost its leader"
+                "a client uses Sentinel: if it is redis-py or ioredis, set \
+                adapters.sentinel_closes_all, or it stays on a node that has lost its leader"
             );
         }
     }

@@ -21,7 +21,7 @@ use crate::image_parts::{
 };
 use crate::image_section::{access_archive, open_section, read_header, read_products};
 use crate::join::{Join, in_sequence};
-use crate::padded_users::PaddedUsers;
+use crate::padded_users::PaddedUserRows;
 use crate::product::LedgerProduct;
 use crate::product_commands::first_out_of_range;
 use crate::product_returns::ProductReturns;
@@ -66,13 +66,12 @@ impl Ledger {
         // so a damaged header cannot cause a huge allocation.
         let mut ledger = Self::with_capacity(header.settings, hash_key, capacity);
         ledger.require_format(format.expect("the header was read from this section"));
-        ledger.index = header.index;
-        ledger.now_ms = header.now_ms;
+        (ledger.index, ledger.now_ms) = (header.index, header.now_ms);
         ledger.grace = header.grace;
         ledger.horizon = header.horizon;
         ledger.sequence = header.sequence;
         ledger.sales.last_id = header.last_sale_id;
-        let (mut groups_len, mut padded) = (None, Vec::new());
+        let (mut groups_len, mut padded) = (None, PaddedUserRows::default());
         for section in sections {
             let (kind, archive, appendix) = section?;
             match kind {
@@ -90,9 +89,7 @@ impl Ledger {
                 _ if groups_len.is_some() => {
                     return Err(Damaged("another section follows the consumer groups"));
                 }
-                SectionKind::PaddedUsers => {
-                    PaddedUsers::load_rows(&mut padded, header.index, access_archive(archive)?)?;
-                }
+                SectionKind::PaddedUsers => padded.load(header.index, access_archive(archive)?)?,
                 SectionKind::Sales => ledger.load_sales(access_archive(archive)?)?,
                 SectionKind::Lines => ledger.load_lines(access_archive(archive)?, appendix)?,
                 SectionKind::Bans => ledger.load_bans(access_archive(archive)?, appendix)?,
@@ -122,7 +119,7 @@ impl Ledger {
         ledger.load_sale_quotas();
         ledger.groups.set_skipped(&restore.skipped);
         ledger.restore = restore;
-        ledger.padded_users = PaddedUsers::from_rows(&padded)?;
+        ledger.padded_users = padded.finish()?;
         Ok(ledger)
     }
 

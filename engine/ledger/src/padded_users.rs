@@ -60,26 +60,31 @@ impl PaddedUsers {
     pub(super) fn to_rows(&self) -> Vec<u64> {
         [&[self.names.len() as u64], &self.names[..]].concat()
     }
+}
 
-    /// Adds a section of an image to the rows that are already loaded.
-    pub(super) fn load_rows(
-        rows: &mut Vec<u64>,
+/// The rows of [`PaddedUsers::to_rows`] while an image is loaded.
+#[derive(Default)]
+pub(super) struct PaddedUserRows(Vec<u64>);
+
+impl PaddedUserRows {
+    pub(super) fn load(
+        &mut self,
         index: u64,
         section: &ArchivedRowSection<'_, u64>,
     ) -> Result<(), ImageError> {
         let (section_index, first) = (section.index.to_native(), section.first.to_native());
-        check_section_position(index, rows.len() as u32, section_index, first)?;
-        rows.extend(section.rows.iter().map(|row| row.to_native()));
+        check_section_position(index, self.0.len() as u32, section_index, first)?;
+        self.0.extend(section.rows.iter().map(|row| row.to_native()));
         Ok(())
     }
 
-    /// The inverse of [`Self::to_rows`]. `None` if the image has no rows.
-    pub(super) fn from_rows(rows: &[u64]) -> Result<Option<Arc<Self>>, ImageError> {
-        let Some((len, names)) = rows.split_first() else { return Ok(None) };
+    /// `None` if the image has no rows.
+    pub(super) fn finish(self) -> Result<Option<Arc<PaddedUsers>>, ImageError> {
+        let Some((len, names)) = self.0.split_first() else { return Ok(None) };
         if *len != names.len() as u64 || !names.is_sorted_by(|name, next| name < next) {
             return Err(ImageError::Damaged("the names with leading zeros are invalid"));
         }
-        Ok(Some(Arc::new(Self { names: names.to_vec() })))
+        Ok(Some(Arc::new(PaddedUsers { names: names.to_vec() })))
     }
 }
 

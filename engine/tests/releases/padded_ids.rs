@@ -1,6 +1,7 @@
 //! A shop of release 71fa258f pads its users and products with zeros, and keeps doing so.
 //!
 //! In the recorded data, users 20 and 21 are banned, and user 1 is at the limit of product 2.
+//! Its ledger time is in the future, so a new reservation needs an id without a time.
 //! Deliberately not here: the recorded commands with padded users (`second_data`).
 
 use std::fs;
@@ -45,9 +46,11 @@ async fn bans_and_limits_apply_on_each_port_and_after_each_kind_of_restart() {
             ];
             let response = http_request::send(nodes.port_address("http"), None, &request, headers);
             assert!(response.text().contains(&format!("\"{expected}\"")), "{user}");
-            let single = client.reserve_order(&NamedReserve::new(product, user, 1)).await;
+            let single = NamedReserve::new(product, user, 1).with_id(format!("s{round}{user}"));
+            let single = client.reserve_order(&single).await;
             assert_eq!(single.unwrap().report().status.name(), expected);
             let basket = Basket::new(user).item(3, 1).item(product, 1);
+            let basket = basket.with_id(format!("b{round}{user}"));
             let basket = client.reserve_basket(&basket).await.unwrap();
             assert_eq!(basket.report().status.name(), expected);
         }
@@ -79,7 +82,8 @@ async fn a_padded_user_is_its_number_in_bans_lookups_tickets_lines_and_returns()
     assert_eq!(nodes.run("reservations --user 0070"), nodes.run("reservations --user 70"));
     assert!(nodes.run("reservations --user 0070").to_string().contains("B-1"));
     let client = nodes.client().await;
-    let returned = client.return_units(&Return::new("B-1").user("070").item(1, 1)).await;
+    let returned =
+        client.return_units(&Return::new("B-1").with_id("R-1").user("070").item(1, 1)).await;
     assert!(returned.unwrap().report().is_success);
     let users = ["070", "+70", " 70", "00"].map(UserKey::from).to_vec();
     assert_eq!(
@@ -87,19 +91,19 @@ async fn a_padded_user_is_its_number_in_bans_lookups_tickets_lines_and_returns()
         ["70", "+70", " 70", "0"].map(Into::into)
     );
 
-    let issue =
-        "sale ticket drop --key 1 --key-file 1.key --earliest 1 --valid-for 200000d --tier 1";
+    let issue = "sale ticket drop --key 1 --key-file 1.key --earliest 2026-01-01T00:00Z --valid-for 100000d --tier 1";
     let ticket = nodes.answer(&format!("{issue} --user 071"))["ticket"].clone();
+    let ticket = ticket.as_str().unwrap();
     for (user, expected) in [("072", "bad_ticket"), ("071", "reserved"), ("71", "reserved")] {
-        let line = format!("reserve 10 --user {user} --ticket {}", ticket.as_str().unwrap());
+        let line = format!("reserve 10 --user {user} --id T{user} --ticket {ticket}");
         assert_eq!(run(&nodes, &line).0, expected, "{user}");
     }
     let place = nodes.answer("line join later --user 073")["place"].clone();
-    for (user, expected) in [("074", "bad_ticket"), ("0073", "queueing"), ("73", "queueing")] {
+    for (user, expected) in [("074", "bad_place"), ("0073", "queueing"), ("73", "queueing")] {
         let line = format!("line claim later --user {user} --place {}", place.as_str().unwrap());
         assert_eq!(run(&nodes, &line).0, expected, "{user}");
     }
-    assert!(nodes.answer("line verify queue --user 031")["exact_place"].is_u64());
+    assert!(run(&nodes, "line verify queue --user 031").1["exact_place"].is_u64());
 }
 
 #[tokio::test]
@@ -109,8 +113,12 @@ async fn a_padded_product_is_created_as_its_number_until_the_shop_uses_names() {
         assert_eq!(nodes.answer("product put 0055 --stock 5")["product"], 55);
     }
     for product in ["55", "055"] {
-        assert_eq!(nodes.answer(&format!("reserve {product} --user 7"))["product"], 55);
+        assert_eq!(
+            nodes.answer(&format!("reserve {product} --user 7 --id P{product}"))["product"],
+            55
+        );
     }
+    assert_eq!(nodes.answer("product tier set 055 1 --per-user-limit 2")["product"], 55);
     nodes.answer("product put SNK --stock 5");
     assert_eq!(nodes.answer("product put 0056 --stock 5")["product"], "0056");
     assert_eq!(nodes.answer("product show 0055")["free"], 3);

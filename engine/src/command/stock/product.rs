@@ -226,6 +226,7 @@ impl ProductPutArgs {
             }
             result => result?.report(),
         };
+        let key = as_stored(client, &key).await;
         let output = CommandOutput::of("product put", id_field(&key), &report)?;
         if !output.is_success() {
             return Ok(output);

@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, ProductKey, Tier, TierTerms};
 
+use super::product::as_stored;
 use crate::command::input::arguments::{
     parse_product_key, parse_stock, parse_tier, parse_user_limit,
 };
@@ -62,10 +63,8 @@ impl TierIdArgs {
         terms: Option<TierTerms>,
     ) -> Result<CommandOutput, CommandError> {
         let outcome = client.put_tier(&self.product, self.tier, terms.unwrap_or_default()).await?;
-        let (report, fields) = (
-            outcome.report(),
-            json!({ "product": product_json(&self.product), "tier": self.tier }),
-        );
+        let product = product_json(&as_stored(client, &self.product).await);
+        let (report, fields) = (outcome.report(), json!({ "product": product, "tier": self.tier }));
         let Some(terms) = terms else {
             return CommandOutput::of("product tier remove", fields, &report);
         };
