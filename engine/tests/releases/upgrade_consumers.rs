@@ -100,7 +100,9 @@ async fn connectors_of_the_third_release_store_baskets_and_returns() {
         let equal = json!({ "ok": true, "equal": 7, "returns": { "equal": 5 } });
         assert_subset(&equal, &answer(binary, line).await, name);
     }
-    shop.assert_stream("old", &[], &[]).await;
+    let connection = async_nats::connect(shop.nats.url()).await.unwrap();
+    let stream = async_nats::jetstream::new(connection).get_stream("old").await.unwrap();
+    assert_eq!(stream.cached_info().state.last_sequence, shop.last_sequence().await);
 }
 
 #[test]
