@@ -40,6 +40,7 @@ const EXAMPLES: &str = "
     product count 1 9
     product tier set 1 1 --per-user-limit 4
     product draw 1 --none
+    product returns 1 --period 30d
     product show 1
     product list
     product export stock.csv

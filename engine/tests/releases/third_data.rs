@@ -59,3 +59,16 @@ async fn a_pool_delivers_only_what_it_had_not_acknowledged() {
         assert_eq!(quantities, [2, 1, 1, 3], "{name}: OLD-1, both items of OLD-3, and OLD-4");
     }
 }
+
+#[tokio::test]
+async fn the_orders_that_it_has_folded_come_back_unverified() {
+    let nodes = RecordedNodes::open(RELEASE, "stopped").await;
+    let outcome = |line: &str| nodes.run(line)["lines"][0]["outcome"].clone();
+    assert_eq!(nodes.answer("product returns PLAIN")["unverifiable"], 5);
+    assert_eq!(outcome("return OLD-2"), "folded");
+    assert_eq!(nodes.answer("return OLD-2 PLAIN=2 --user bob")["unverified"], true);
+    assert_eq!(outcome("return OLD-1 LIMITED=2 --user cy"), "not_sold");
+    assert_eq!(outcome("return OLD-6 SEASON --user fay"), "retired");
+    nodes.answer("product returns LIMITED --unverified forbid");
+    assert_eq!(outcome("return OLD-1 LIMITED=2 --user ann"), "unverifiable");
+}

@@ -2,9 +2,13 @@
 //! must agree with each answer, also after the ledger was loaded from an image.
 
 use sluice_ledger::command::{
-    BasketLine, CancelCommand, CommandBatch as Batch, PutProductCommand, RaiseLimitsCommand,
+    BasketLine, CancelCommand, CommandBatch as Batch, EntryPayload, PutProductCommand,
+    RaiseLimitsCommand,
 };
-use sluice_ledger::effect::LedgerChange;
+use sluice_ledger::effect::{DiscardEffects, LedgerChange};
+use sluice_ledger::hash_key::HashKey;
+use sluice_ledger::settings::LedgerSettings;
+use sluice_ledger::{Ledger, LedgerTotals};
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
 use sluice_protocol::returns::{RETURN_PERIOD_MS_DEFAULT, ReturnTerms, ReturnTermsItem};
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
@@ -250,4 +254,28 @@ fn a_repeated_request_says_what_has_come_back_of_its_order() {
     {
         assert_eq!(answer.order_returns(), Some((1, 3)));
     }
+}
+
+/// The manual states this size.
+#[test]
+fn a_purchase_record_takes_about_75_bytes() {
+    const ORDERS: u64 = 25 * 4096;
+    let settings = LedgerSettings { retention_ms: 1, ..LedgerSettings::default() };
+    let mut ledger = Ledger::new(settings, HashKey::new(1));
+    let mut apply = |time_ms, batches| {
+        let payload =
+            EntryPayload { proposer_term: 1, proposer_time_ms: time_ms, grace_ms: 0, batches };
+        ledger.apply(ledger.index() + 1, 1, &payload.encode(), &mut DiscardEffects).unwrap();
+    };
+    apply(1, vec![Batch::PutProduct(vec![put_command(TEE, ORDERS, 100)])]);
+    for first in (0..ORDERS).step_by(1024) {
+        let ids = (first + 1..=first + 1024).map(u128::from);
+        let reserves = ids.clone().map(|id| reserve_command(id, TEE, id as u64, 1)).collect();
+        apply(first + 1, vec![Batch::Reserve(reserves), Batch::Confirm(ids.collect())]);
+    }
+    apply(ORDERS + 1, Vec::new());
+    let LedgerTotals { purchases, records, memory, .. } = ledger.totals();
+    let bytes = (memory.records - memory.reusable + memory.ids) / ORDERS;
+    assert_eq!((purchases, records), (ORDERS, 0));
+    assert!((72..=80).contains(&bytes), "{bytes} bytes");
 }

@@ -208,3 +208,26 @@ fn a_relay_continues_its_stream_with_a_gap() {
         assert_eq!(context.get_stream("SLUICE").await.unwrap().cached_info().state.messages, 7);
     });
 }
+
+#[test]
+fn a_restored_cluster_checks_the_return_of_a_folded_order() {
+    run(async {
+        let mut site = OperatorSite::new();
+        let old = site.serve("old", "--outcome-retention 1s").await;
+        site.ok("product put SHOE --stock 9; product returns SHOE --period 30d");
+        site.ok("basket SHOE --user ann --id order-1 --confirm");
+        until("the folding", async || {
+            // Only a log entry moves ledger time.
+            site.ok("product put SOCK --stock 1");
+            metric(&old, "sluice_ledger_purchase_records") == Some(1)
+        })
+        .await;
+        site.ok("backup b; restore b --data new");
+        drop(old);
+        let _new = site.serve("new", "").await;
+        site.ok("resume --skip-catch-up --accept-risk --yes");
+        assert_eq!(site.ok("product returns SHOE")["period_ms"], 30 * 86_400_000_u64);
+        let done = site.ok("return order-1");
+        assert_eq!((&done["returned"], &done["unverified"]), (&json!(1), &Value::Null));
+    });
+}

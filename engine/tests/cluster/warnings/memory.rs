@@ -190,7 +190,22 @@ fn a_full_node_sells_again_when_its_records_are_freed() {
         confirm(&[node], held.clone()).await;
         let ratio = || OnCall::default().metric(node, "sluice_memory_fill_ratio");
         until("the end of the warning", async || ratio() < 0.8).await;
+        let metric = |name| OnCall::default().metric(node, name);
+        until("purchase records", async || metric("sluice_ledger_purchase_records") > 0.0).await;
         assert!(!fill(&[node], FrameKind::Reserve, held.end, 64).await.is_empty());
+        // Old orders give their memory to new holds.
+        until("space for holds", async || {
+            fill(
+                &[node],
+                FrameKind::Reserve,
+                (1 << 30) + metric("sluice_ledger_records") as u64,
+                64,
+            )
+            .await;
+            metric("sluice_ledger_purchase_records") == 0.0
+        })
+        .await;
+        assert!(metric("sluice_ledger_purchase_records_forgotten_early") > 0.0);
     });
 }
 
