@@ -34,6 +34,27 @@ const EXPECTED: &[ExpectedGrowth] = &[
     },
     ExpectedGrowth { rows: &[TIME_ENTRY], dimensions: &[Lines], reason: "each line takes a step" },
     ExpectedGrowth {
+        rows: &[
+            "claim_ticket, not called",
+            "claim_ticket, called",
+            "claim_ticket, admitted",
+            "claim_ticket, over the limit",
+            "claim_items, sold out",
+            "claim_items, called",
+            "claim_items, admitted",
+            "confirm, late",
+            "leave_line",
+            "query_line",
+        ],
+        dimensions: &[LineTiers],
+        reason: "it reads each tier of the line",
+    },
+    ExpectedGrowth {
+        rows: &["list_reservations"],
+        dimensions: &[SaleProducts, Draws, Tiers, Buyers, Holds, Orders],
+        reason: "it reads a filter for each 1,024 records",
+    },
+    ExpectedGrowth {
         rows: &["add_sale_product, with a buyer", "remove_sale_product, with a buyer"],
         dimensions: &[SaleProducts, Draws, Tiers, Buyers, Holds],
         reason: "the next entries search the units of all users",

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use sluice_core::request::ReplyItems;
 use sluice_core::session::RequestItems as R;
 use sluice_protocol::group::GroupName;
-use sluice_protocol::line::{JoinLineItem, LineView, Place, SignedReply};
+use sluice_protocol::line::{ClaimItem, JoinLineItem, LineView, Place, SignedReply};
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::{TextFields, TextList};
@@ -148,10 +148,21 @@ impl SweepShop {
         for _ in 0..WAIT_SECONDS_MAX {
             self.pass_second();
             if self.node.ledger().line(line_sale()).is_some_and(|line| is_ready(&line)) {
-                return Ok(());
+                return self.warm_caches();
             }
         }
         Err(BenchError::Protocol("the line of the sweep does not advance".to_owned()))
+    }
+
+    /// The step of a large line fills the processor's caches, which would count against the next
+    /// request. So a user who is not measured joins and leaves first.
+    fn warm_caches(&mut self) -> SweepResult {
+        let user = self.new_user();
+        let reply =
+            self.send(R::JoinLine(&[JoinLineItem::new(line_sale(), user, 0)]), Status::Done)?;
+        let claim = ClaimItem::new(line_sale(), user, 1, reply.to_rows::<SignedReply>()[0].place());
+        self.send(R::LeaveLine(&[claim]), Status::Done)?;
+        self.send(R::QueryLine(&line_sale()), Status::Done).map(drop)
     }
 
     fn record(&mut self, row: &str, time: Duration) {

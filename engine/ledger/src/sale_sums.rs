@@ -3,7 +3,7 @@
 //!
 //! A product that has buyers can come under a limit or leave it, but its units cannot move to
 //! another sum in one step. Until they have moved, the product is a *stray*, whose units each check
-//! adds or subtracts. A *pass* moves them: after each entry, it reads the next shards of the quotas.
+//! adds or subtracts. A *pass* moves them: after each entry, it reads some shards of the quotas.
 //!
 //! The sums are not part of an image, and loading one builds them without strays. So nodes can
 //! differ in their strays, but not in their results.

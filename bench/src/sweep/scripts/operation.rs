@@ -9,6 +9,7 @@ use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::line::order::Bytes32;
 use sluice_protocol::line::{Beacon, BeaconSource, BeaconValueItem, LineAnnouncement, LineChange};
 use sluice_protocol::request::{ListProductsItem, ProductIdItem, StockChangeItem};
+use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SalePageItem, SaleProductItem};
 use sluice_protocol::stock::{BuyerItem, CountItem};
 use sluice_protocol::text::TextFields;
@@ -35,6 +36,8 @@ pub(super) fn manage_products(shop: &mut SweepShop) -> SweepResult {
     let buyer = BuyerItem::new(product, shop.new_user(), 1, shop.node.ledger().now_ms());
     shop.time_done(R::ImportBuyers(&[buyer]))?;
     shop.time_done(R::ListProducts(&ListProductsItem::new(HOT, 2)))?;
+    shop.time_done(R::SetReturnTerms(&[ReturnTermsItem::new(product, Some(1000), None)]))?;
+    shop.time_done(R::QueryReturnTerms(&[id]))?;
     shop.time_done(R::Seal(&[id]))?;
     shop.time_done(R::Retire(&[id]))?;
 
