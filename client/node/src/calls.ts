@@ -57,7 +57,7 @@ export interface ReturnUnitsOptions {
   id?: string | undefined;
   /** What comes back. Default: all units that are left. */
   items?: readonly Item[] | undefined;
-  /** The buyer. An order that the ledger has folded needs this, and `items`. */
+  /** The buyer. A return after the return period needs this, and `items`. */
   user?: Name | undefined;
   /** Whether the units leave the stock, instead of being sold again. */
   writeOff?: boolean | undefined;

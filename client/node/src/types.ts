@@ -3,7 +3,7 @@
 export const STATUSES = [
   "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",
   "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
-  "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "nested",
+  "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable", "nested",
   "unknown_product", "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired",
   "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line",
   "joined", "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
@@ -24,7 +24,7 @@ export const LONG_FIELDS = {
     "earliest_return_ms", "limit", "user_units", "opens_ms", "opens_in_ms", "closes_ms", "stock",
     "line_id", "joined_ms", "earliest_ms", "latest_ms", "server_time_ms", "value", "min", "max",
     "last_sequence", "products", "records", "records_max", "retention_ms", "shortfall",
-    "returnable", "returned",
+    "returnable", "returned", "free_before", "may_be_sold",
   ],
   failed_items: [
     "free", "limit", "returnable",
@@ -183,10 +183,18 @@ export interface Answer {
   readonly returnable?: bigint;
   /** The units that have come back. */
   readonly returned?: bigint;
-  /** Whether the ledger has forgotten the order, and so could not check its items. */
+  /** In the first answer to a return, the same as `unverified`, and present if it is false. */
   readonly folded?: boolean;
   /** The items for which the basket or the return was refused. */
   readonly failedItems?: readonly FailedItem[];
+  /** True if the ledger had no record of the returned order, and so could not check its items. */
+  readonly unverified?: boolean;
+  /** The product that lacks the units or has the limit, if the ordered one draws on it. */
+  readonly drawnProduct?: string;
+  /** The free units before the count. */
+  readonly freeBefore?: bigint;
+  /** How many of the units that the count adds may be sold ones that are not shipped yet. */
+  readonly mayBeSold?: bigint;
   /** After `limit_reached`, the path that lists what the user has. */
   readonly lookup?: string;
   /** The id of the key that has signed it. */
@@ -206,6 +214,8 @@ export interface FailedItem {
   readonly limit?: bigint;
   /** The sold units that can still come back. */
   readonly returnable?: bigint;
+  /** The product that lacks the units or has the limit, if this item draws on it. */
+  readonly drawnProduct?: string;
 }
 
 /** A committed change. */
@@ -267,6 +277,8 @@ export interface Event {
   readonly keepsLimit?: boolean;
   /** The W3C `traceparent` of the request that has caused the event. */
   readonly traceparent?: string;
+  /** Whether the ledger had no record of the returned order, and so could not check its items. */
+  readonly unverified?: boolean;
   /** The failed deliveries of the event. */
   readonly attempts: number;
   /** Whether this is a dead letter that is delivered again. */

@@ -171,7 +171,7 @@ class Calls(ABC, Generic[Result]):
         :param order: The id of the confirmed reservation or basket.
         :param id: Your own id. Default: a new one.
         :param items: What comes back. Default: all units that are left.
-        :param user: The buyer. An order that the ledger has folded needs this, and `items`.
+        :param user: The buyer. A return after the return period needs this, and `items`.
         :param write_off: Whether the units leave the stock, instead of being sold again.
         :param keep_limit: Whether the units still count towards the limits of the buyer.
         """

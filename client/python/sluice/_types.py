@@ -10,10 +10,10 @@ __version__ = "0.1.0"
 Status = Literal[
     "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",
     "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
-    "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "nested",
-    "unknown_product", "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired",
-    "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line",
-    "joined", "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase",
+    "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable",
+    "nested", "unknown_product", "unknown_reservation", "stock_differs", "sealed", "bad_moment",
+    "retired", "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key",
+    "has_line", "joined", "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase",
     "unknown_group", "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old",
     "maybe_forgotten", "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden",
 ]
@@ -39,6 +39,8 @@ class FailedItem(Record):
     """The most units for one user."""
     returnable: int | None = None
     """The sold units that can still come back."""
+    drawn_product: str | None = None
+    """The product that lacks the units or has the limit, if this item draws on it."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -193,9 +195,17 @@ class Answer(Record):
     returned: int | None = None
     """The units that have come back."""
     folded: bool | None = None
-    """Whether the ledger has forgotten the order, and so could not check its items."""
+    """In the first answer to a return, the same as `unverified`, and present if it is false."""
     failed_items: tuple[FailedItem, ...] | None = None
     """The items for which the basket or the return was refused."""
+    unverified: bool | None = None
+    """True if the ledger had no record of the returned order, and so could not check its items."""
+    drawn_product: str | None = None
+    """The product that lacks the units or has the limit, if the ordered one draws on it."""
+    free_before: int | None = None
+    """The free units before the count."""
+    may_be_sold: int | None = None
+    """How many of the units that the count adds may be sold ones that are not shipped yet."""
     lookup: str | None = None
     """After `limit_reached`, the path that lists what the user has."""
     key: int | None = None
@@ -264,6 +274,8 @@ class Event(Record):
     """Whether the returned units still count towards the limits of their user."""
     traceparent: str | None = None
     """The W3C `traceparent` of the request that has caused the event."""
+    unverified: bool | None = None
+    """Whether the ledger had no record of the returned order, and so could not check its items."""
     attempts: int
     """The failed deliveries of the event."""
     redriven: bool

@@ -237,11 +237,25 @@ public final class Answer extends View {
     /** The units that have come back. */
     public Long returned() { return number("returned"); }
 
-    /** Whether the ledger has forgotten the order, and so could not check its items. */
+    /**
+     * In the first answer to a return, the same as {@code unverified}, and present if it is false.
+     */
     public Boolean folded() { return flag("folded"); }
 
     /** The items for which the basket or the return was refused. */
     public List<FailedItem> failedItems() { return list("failed_items", FailedItem::new); }
+
+    /** True if the ledger had no record of the returned order, and so could not check its items. */
+    public Boolean unverified() { return flag("unverified"); }
+
+    /** The product that lacks the units or has the limit, if the ordered one draws on it. */
+    public String drawnProduct() { return text("drawn_product"); }
+
+    /** The free units before the count. */
+    public Long freeBefore() { return number("free_before"); }
+
+    /** How many of the units that the count adds may be sold ones that are not shipped yet. */
+    public Long mayBeSold() { return number("may_be_sold"); }
 
     /** After {@code limit_reached}, the path that lists what the user has. */
     public String lookup() { return text("lookup"); }

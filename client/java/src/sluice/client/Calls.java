@@ -284,7 +284,7 @@ public abstract class Calls {
             return this;
         }
 
-        /** The buyer. An order that the ledger has folded needs this, and {@code items}. */
+        /** The buyer. A return after the return period needs this, and {@code items}. */
         public ReturnUnitsOptions user(String user) {
             fields.put("user", user);
             return this;

@@ -93,6 +93,9 @@ public final class Event extends View {
     /** The W3C {@code traceparent} of the request that has caused the event. */
     public String traceparent() { return text("traceparent"); }
 
+    /** Whether the ledger had no record of the returned order, and so could not check its items. */
+    public Boolean unverified() { return flag("unverified"); }
+
     /** The failed deliveries of the event. */
     public long attempts() { return number("attempts"); }
 

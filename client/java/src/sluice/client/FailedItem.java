@@ -25,4 +25,7 @@ public final class FailedItem extends View {
 
     /** The sold units that can still come back. */
     public Long returnable() { return number("returnable"); }
+
+    /** The product that lacks the units or has the limit, if this item draws on it. */
+    public String drawnProduct() { return text("drawn_product"); }
 }
