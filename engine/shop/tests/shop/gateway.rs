@@ -235,7 +235,8 @@ async fn a_page_of_another_site_cannot_call_the_gateway() {
 #[tokio::test]
 async fn the_gateway_explains_each_request_that_it_cannot_read() {
     let mut fixture = GatewayFixture::new("1h").await;
-    fixture.send("/api/time", None).await;
+    fixture.open_sale().await;
+    fixture.send("/api/login", Some(json!({ "name": "a" }))).await;
     let login = "POST /api/login HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
     for (request, status, text) in [
         (format!("{login}Content-Length: 12\r\n\r\n{{\"name\":\"a\"}}"), 200, "state"),

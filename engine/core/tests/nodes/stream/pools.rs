@@ -236,5 +236,6 @@ fn after_a_restart_only_a_delivered_event_can_be_acknowledged() {
     let mut node = node.crash();
     let answers = node.request(R::AckEvents(&[ack_item(taken[1] + 1), ack_item(taken[0])]));
     assert_eq!((answers[0].numbers()[0], answers[1].numbers()[0]), (0, 1));
-    assert_eq!(take(&mut node, 0, 9, 0).1, [taken[1] + 1]);
+    let pool = node.replica.ledger().groups().by_name(group_name()).unwrap();
+    assert_eq!(pool.acked_after(taken[0] - 1), taken[1]);
 }
