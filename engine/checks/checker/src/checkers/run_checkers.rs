@@ -57,7 +57,10 @@ impl RunCheckers {
         self.linearizability.on_request();
         if let Some(id) = call.request.id() {
             self.outcome.on_request(id);
-            self.outcome.changed_ids.extend(call.request.is_change().then_some(id));
+            if call.request.is_change() {
+                self.outcome.changed_ids.insert(id);
+                self.time.on_change(id);
+            }
         }
         if let RecordedRequest::Extend(item) = call.request {
             self.time.on_extension(item.id().0, item.deadline_ms());

@@ -1,8 +1,10 @@
 //! Invariant 9: ledger time never decreases. A hold ends only once. It does not end before its
 //! deadline, unless a client confirms or cancels the reservation, or a ban cancels it. Confirmed
-//! reservations never expire. A deadline moves only to a later time that a client has asked for.
+//! reservations never expire. A deadline moves only to a later time that a client has asked for,
+//! or to an earlier one when a client changes the order.
 //!
-//! Deliberately not here: the true time, which only the simulator knows.
+//! Deliberately not here: the true time, which only the simulator knows, and how much a change
+//! shortens a hold, which the model checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,6 +34,8 @@ pub struct TimeChecker {
     promises: BTreeMap<u128, PromisedDeadline>,
     /// The id and the deadline of each extension that a client has sent.
     extensions: BTreeSet<(u128, u64)>,
+    /// The ids for which a client has sent a change.
+    changed_ids: BTreeSet<u128>,
     /// For each id, the earliest ledger time at which an answer reported the hold as expired.
     expired_ms: BTreeMap<u128, u64>,
 }
@@ -47,7 +51,16 @@ impl TimeChecker {
         self.extensions.insert((id, deadline_ms));
     }
 
+    /// Records that a client changes an order. A new item can have a shorter hold.
+    pub fn on_change(&mut self, id: u128) {
+        self.changed_ids.insert(id);
+    }
+
     fn may_move(&self, id: u128, from_ms: u64, to_ms: u64) -> bool {
+        if self.changed_ids.contains(&id) {
+            let mut not_earlier = self.extensions.range((id, to_ms)..=(id, u64::MAX));
+            return to_ms <= from_ms || not_earlier.next().is_some();
+        }
         from_ms == to_ms || from_ms < to_ms && self.extensions.contains(&(id, to_ms))
     }
 
@@ -101,7 +114,9 @@ impl TimeChecker {
         let reason = match (before.0, after.0) {
             (Confirmed, Confirmed) => return Ok(()),
             (Confirmed, _) => "a confirmed reservation changed",
-            (Held, Expired) if at.time_ms < before.1 => "the hold expired before its deadline",
+            (Held, Expired) if at.time_ms < before.1 && !self.changed_ids.contains(&id) => {
+                "the hold expired before its deadline"
+            }
             (Held, Held) if !self.may_move(id, before.1, after.1) => {
                 "the deadline of the hold changed"
             }
@@ -151,7 +166,7 @@ impl TimeChecker {
         else {
             return Ok(());
         };
-        if *expired_ms < promise.deadline_ms {
+        if *expired_ms < promise.deadline_ms && !self.changed_ids.contains(&id) {
             return violation!(
                 "time",
                 "the deadline of {id:032x} was {}, but it was reported as expired at {expired_ms}",

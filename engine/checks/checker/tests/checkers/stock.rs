@@ -166,6 +166,16 @@ fn a_hold_that_ends_wrongly_is_found() {
 }
 
 #[test]
+fn a_change_may_shorten_its_own_hold_but_not_extend_it() {
+    let mut time = TimeChecker::default();
+    time.on_change(1);
+    let held = |left_ms| (ReservationState::Held, START_MS + left_ms);
+    time.check_transition((1, AT), 1, held(5), held(4)).unwrap();
+    assert_found(time.check_transition((1, AT), 1, held(5), held(6)), "time");
+    assert_found(time.check_transition((1, AT), 2, held(5), held(4)), "time");
+}
+
+#[test]
 fn a_hold_that_is_shorter_than_promised_is_found() {
     let claim = |time_ms, state, deadline_ms| Claim {
         at: LedgerPosition { index: time_ms, time_ms },

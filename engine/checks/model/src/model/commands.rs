@@ -130,16 +130,12 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
         Batch::PutProductWithHoldAge(items) => {
             each(items, |item| Stock(put_command(&item.0).with_duration(item.1.into())))
         }
-        Batch::Confirm(ids) => {
-            each(ids, |id| Stock(LogCommand::new(CommandKind::Confirm, id.to_native(), [])))
-        }
+        Batch::Confirm(ids) => each(ids, |id| id_command(CommandKind::Confirm, id.into())),
         Batch::Cancel(items) => each(items, |item| {
             let reason = u64::from(item.reason.to_native());
             Stock(LogCommand::new(CommandKind::Cancel, item.id.to_native(), [reason]))
         }),
-        Batch::Resolve(ids) => {
-            each(ids, |id| Stock(LogCommand::new(CommandKind::Resolve, id.to_native(), [])))
-        }
+        Batch::Resolve(ids) => each(ids, |id| id_command(CommandKind::Resolve, id.into())),
         Batch::PutProduct(items) => each(items, |item| Stock(put_command(item))),
         Batch::Restock(items) => {
             each(items, |item| Stock(stock_change_command(CommandKind::Restock, item)))
@@ -149,10 +145,9 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
         }
         Batch::Seal(ids) => each(ids, |id| product_command(CommandKind::Seal, id.into())),
         Batch::Retire(ids) => each(ids, |id| product_command(CommandKind::Retire, id.into())),
-        Batch::RaiseLimits(items) => each(items, |item| {
-            let limits = [item.records_max.to_native(), item.retention_ms.to_native()];
-            Stock(LogCommand::new(CommandKind::RaiseLimits, 0, limits))
-        }),
+        Batch::RaiseLimits(items) => {
+            each(items, |it| raise_limits(it.records_max.into(), it.retention_ms.into()))
+        }
         Batch::Sales(items) => each(items, |item| Access(AccessOperation::Sale(item.into()))),
         Batch::PutTier(items) => {
             each(items, |bytes| Access(AccessOperation::PutTier(transmute!(*bytes))))
@@ -188,6 +183,14 @@ fn batch_commands(batch: &ArchivedCommandBatch) -> Vec<ModelCommand> {
         Batch::Texts(_) | Batch::PauseLines | Batch::HandOver(_) => Vec::new(),
         Batch::ConsumerGroups(items) => each(items, |item| Group(GroupOperation::from(item))),
     }
+}
+
+fn raise_limits(records_max: u64, retention_ms: u64) -> ModelCommand {
+    ModelCommand::Stock(LogCommand::new(CommandKind::RaiseLimits, 0, [records_max, retention_ms]))
+}
+
+fn id_command(kind: CommandKind, id: u128) -> ModelCommand {
+    ModelCommand::Stock(LogCommand::new(kind, id, []))
 }
 
 fn product_command(kind: CommandKind, product: u64) -> ModelCommand {
