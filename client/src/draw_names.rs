@@ -16,7 +16,7 @@ const AGE_MAX: Duration = Duration::from_secs(1);
 /// With more products than this, all lists are read again.
 const PRODUCTS_MAX: usize = 4096;
 
-/// The last list for one product, and when it arrived. A task holds the lock while it asks a server.
+/// The last list for one product, and when it arrived. A task locks it while it asks a server.
 type CacheSlot = tokio::sync::Mutex<Option<(Instant, Vec<ProductKey>)>>;
 
 #[derive(Debug, Default)]

@@ -2,7 +2,7 @@
 //!
 //! `data/<commit>/examples/` contains copies of those that a release has added or changed. They are
 //! modules of this test program, because a program for each of them takes longer to build. A test
-//! starts this program again with the arguments of the example, and the new process calls its `main`.
+//! starts this program again with the arguments of the example, and that process calls its `main`.
 
 use std::any::type_name;
 use std::error::Error;

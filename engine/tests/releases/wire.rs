@@ -72,7 +72,7 @@ fn a_server_answers_the_released_requests_like_the_released_servers() {
     }
 }
 
-/// `recorder/record_frames.py` has written the file: a command, and its requests with their replies.
+/// `recorder/record_frames.py` has written the file: a command, its requests and their replies.
 #[test]
 fn a_server_answers_the_command_line_of_the_third_release_like_its_server() {
     let server = serving_server();

@@ -1,7 +1,7 @@
 //! Limits for the connections to the ops port: their number, the size of a request, and the time
 //! from accept to close.
 //!
-//! Each connection has one request, so its limits are those of the request. The time is checked when
+//! Each connection has one request, so its limits are the request's. The time is checked when
 //! the HTTP library reads from the socket or writes to it. So the same deadline ends a connection
 //! whose client sends its headers slowly, and one whose client does not read the response. A
 //! handler can grant more time ([`TimeExtension`]) to a request that needs it.
