@@ -52,37 +52,37 @@ impl SaleArgs {
             let share = self.stock.saturating_sub(nth).div_ceil(SIZES.len() as u64);
             let stock = if size.is_some() { share } else { self.socks };
             let product = client.put_product(&sku, stock, terms).await?;
-            require(product.is_done(), &sku, product)?;
+            require(product.is_done(), &sku, &product)?;
         }
         let catalogue = ShopCatalogue::read(settings, client).await?;
 
         let user_rate = Some(RateLimit { burst: 20, ..RateLimit::per_second(5) });
         let sale = client.put_sale(SALE, SaleChange { user_rate, ..SaleChange::default() }).await?;
-        require(sale.is_done(), "the sale", sale)?;
+        require(sale.is_done(), "the sale", &sale)?;
         let limit = client.set_sale_limit(SALE, 1).await?;
-        require(limit.is_done(), "the limit of the sale", limit)?;
+        require(limit.is_done(), "the limit of the sale", &limit)?;
         // The socks stay outside the sale, so neither its limit nor its line counts them.
         let shoes: Vec<_> = catalogue.shoes().map(|shoe| shoe.id).collect();
         for added in client.add_sale_products(SALE, &shoes).await {
             let added = added?;
-            require(added.is_done(), "a product of the sale", added)?;
+            require(added.is_done(), "a product of the sale", &added)?;
         }
 
         let (wave_ms, ticket_ms) = (Some(millis(self.wave)), Some(millis(self.ticket_time)));
         let line = client
             .put_line(SALE, LineChange { wave_ms, ticket_ms, ..LineChange::default() })
             .await?;
-        require(line.is_done(), "the line", line)?;
+        require(line.is_done(), "the line", &line)?;
 
         let opens_ms = Some(now_ms().saturating_add(self.opens_in.as_millis() as u64));
         let schedule =
             client.put_sale(SALE, SaleChange { opens_ms, ..SaleChange::default() }).await?;
-        require(schedule.is_done(), "the opening time", schedule)?;
+        require(schedule.is_done(), "the opening time", &schedule)?;
         Ok(catalogue)
     }
 }
 
-fn require(is_done: bool, what: &str, outcome: impl Outcome) -> Result<(), ShopError> {
+fn require(is_done: bool, what: &str, outcome: &impl Outcome) -> Result<(), ShopError> {
     if is_done {
         return Ok(());
     }

@@ -55,9 +55,9 @@ async fn bans_and_limits_apply_on_each_port_and_after_each_kind_of_restart() {
             assert_eq!(basket.report().status.name(), expected);
         }
         if round == 0 {
-            nodes.kill()
+            nodes.kill();
         } else {
-            nodes.stop()
+            nodes.stop();
         }
         nodes.start().await;
     }

@@ -115,9 +115,10 @@ impl SideColumns {
             };
             match role {
                 ColumnRole::Threshold { by_config } if row.text_of(by_config) == "1" => {
-                    if has_value(text) {
-                        note(&|| "is not subtracted where `use_config_min_qty` is 1".to_owned());
+                    if !has_value(text) {
+                        continue;
                     }
+                    note(&|| "is not subtracted where `use_config_min_qty` is 1".to_owned());
                 }
                 ColumnRole::Withheld | ColumnRole::Threshold { .. } => {
                     let units = read_withheld(row, *column, role).map_err(|cause| {

@@ -100,6 +100,7 @@ struct ProductSum {
 }
 
 /// What one record adds to its product.
+#[derive(Clone, Copy)]
 struct NetCount {
     supply: Supply,
     note: Option<&'static str>,

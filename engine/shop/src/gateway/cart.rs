@@ -163,7 +163,7 @@ impl ShopGateway {
         match outcome {
             ReserveOutcome::Reserved { id, .. } => {
                 let order = self.engine.whole_order(id).await?;
-                self.state_of_order(&order.ok_or_else(|| ApiError::unexpected(outcome))?).await
+                self.state_of_order(&order.ok_or_else(|| ApiError::unexpected(&outcome))?).await
             }
             ReserveOutcome::LimitReached { .. } => Ok(BuyerRefusal::LimitReached.into()),
             ReserveOutcome::NotOpen { .. } => Ok(BuyerRefusal::NotOpen.into()),
@@ -187,7 +187,7 @@ impl ShopGateway {
             | ReserveOutcome::BadTicket { .. }
             | ReserveOutcome::RefusedEarlier { .. }
             | ReserveOutcome::Invalid(_) => self.state_of(buyer).await,
-            other => Err(ApiError::unexpected(other)),
+            other => Err(ApiError::unexpected(&other)),
         }
     }
 
@@ -226,7 +226,7 @@ impl ShopGateway {
                 | ReserveOutcome::Invalid(_) => {
                     Ok(result.failed_items.iter().map(|item| item.product.to_string()).collect())
                 }
-                other => Err(ApiError::unexpected(other)),
+                other => Err(ApiError::unexpected(&other)),
             };
         }
         Err(ApiError::Invalid("This cart cannot change again. Pay it, or give it back.".to_owned()))

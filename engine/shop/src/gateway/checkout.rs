@@ -111,9 +111,9 @@ pub(super) async fn join(
             return Err(ApiError::AccountLimited(retry_after));
         }
         JoinLineOutcome::UnknownLine { .. } | JoinLineOutcome::Invalid(_) => {
-            return Err(ApiError::unexpected(outcome));
+            return Err(ApiError::unexpected(&outcome));
         }
-        other => return Err(ApiError::unexpected(other)),
+        other => return Err(ApiError::unexpected(&other)),
     };
     Ok((None, reply(buyer, refusal.into())))
 }
@@ -164,8 +164,8 @@ pub(super) async fn leave(
         }
         LeaveLineOutcome::BadPlace { .. }
         | LeaveLineOutcome::UnknownLine { .. }
-        | LeaveLineOutcome::Invalid(_) => return Err(ApiError::unexpected(outcome)),
-        other => return Err(ApiError::unexpected(other)),
+        | LeaveLineOutcome::Invalid(_) => return Err(ApiError::unexpected(&outcome)),
+        other => return Err(ApiError::unexpected(&other)),
     }
     Ok((Some(set_cookie("place", "", source)), reply(buyer, BuyerState::New)))
 }
@@ -221,9 +221,9 @@ impl ShopGateway {
             ClaimOutcome::UnknownLine { .. }
             | ClaimOutcome::UnknownProduct { .. }
             | ClaimOutcome::Invalid(_) => {
-                return Err(ApiError::unexpected(outcome));
+                return Err(ApiError::unexpected(&outcome));
             }
-            other => return Err(ApiError::unexpected(other)),
+            other => return Err(ApiError::unexpected(&other)),
         };
         // Another tab may have used the ticket a moment ago.
         match self.order_of_place(&line, &place).await? {

@@ -44,7 +44,7 @@ impl From<JsonRejection> for ApiError {
 
 impl ApiError {
     /// The error for an outcome that the settings of this shop cannot cause.
-    pub(super) fn unexpected(outcome: impl Outcome) -> Self {
+    pub(super) fn unexpected(outcome: &impl Outcome) -> Self {
         let report = outcome.report();
         Self::Unavailable(format!("unexpected answer of Sluice: {}", report.explanation()).into())
     }

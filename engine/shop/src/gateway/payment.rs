@@ -140,7 +140,7 @@ impl ShopGateway {
             | CancelOutcome::RefusedEarlier { .. }
             | CancelOutcome::IdConflict { .. }
             | CancelOutcome::Invalid(_) => PaymentOutcome::Refunded,
-            other => return Err(ApiError::unexpected(other)),
+            other => return Err(ApiError::unexpected(&other)),
         })
     }
 }

@@ -50,7 +50,7 @@ async fn find_pending(pool: &Pool, ids: &[EntryId]) -> Result<BTreeSet<EntryId>,
         found.extend(rows.iter().map(|row| EntryId::from((row.sequence, row.time_ms))));
         match rows.last() {
             Some(row) if rows.len() == wanted.len() => {
-                wanted = wanted.split_off(&(row.sequence + 1))
+                wanted = wanted.split_off(&(row.sequence + 1));
             }
             _ => break,
         }
