@@ -361,6 +361,31 @@ pub async fn with_drawn_product(client: &Client, product: &ProductKey, report: R
     }
 }
 
+/// If draws are refused because one of the drawn products is unknown or retired, names this one.
+pub async fn with_refused_draw(
+    client: &Client,
+    product: &ProductKey,
+    draws: &[(ProductKey, u32)],
+    report: Report,
+) -> Report {
+    if !matches!(report.status, ReportStatus::UnknownProduct | ReportStatus::Retired) {
+        return report;
+    }
+    for key in std::iter::once(product).chain(draws.iter().map(|(drawn, _)| drawn)) {
+        let cause = match (client.product(key).await, report.status) {
+            (Ok(None), ReportStatus::UnknownProduct) => "does not exist",
+            (Ok(Some(found)), ReportStatus::Retired) if found.retired => "is retired",
+            _ => continue,
+        };
+        if key == product {
+            return report.detail(format!("The product {key} {cause}."));
+        }
+        let detail = format!("{product} cannot draw on {key}, which {cause}.");
+        return report.detail(detail).drawn_product(NumberOrText::new(key.id().0, key.text()));
+    }
+    report
+}
+
 /// Completes the report of a count, or of its preview, with a later read of the product.
 pub fn count_report(
     report: Report,

@@ -111,3 +111,19 @@ fn a_refused_id_shows_its_cause() {
         assert!(text.contains(cause) && !text.contains("reason"), "{text}");
     }
 }
+
+#[test]
+fn a_refused_draw_names_the_product_at_fault() {
+    let shop = TestShop::start();
+    shop.run(
+        "for p in KIT CAP OLD; do sluice product put $p --stock 5; done; sluice product retire OLD",
+    );
+    for (items, outcome, detail) in [
+        ("KIT CAP NOPE", "unknown_product", "KIT cannot draw on NOPE, which does not exist."),
+        ("KIT CAP OLD", "retired", "KIT cannot draw on OLD, which is retired."),
+        ("NOPE CAP", "unknown_product", "The product NOPE does not exist."),
+    ] {
+        let refused = shop.expect(&format!("sluice product draw {items}"), 1, outcome);
+        assert_eq!(refused["detail"], detail);
+    }
+}

@@ -31,6 +31,7 @@ fn a_digest_shows_names_shortfalls_and_counts() {
         assert_eq!(json!(fields), json!([SKU, SKU, 1]));
         assert!(row["product_number"].is_u64(), "{row}");
     }
+    assert!(shop.run("sluice digest --product NOPE").contains("There is no product NOPE"));
     let all: Value = serde_json::from_str(&shop.run("sluice digest --json")).unwrap();
     let numbered = &all["products"][0];
     assert_eq!((&numbered["product"], numbered.get("product_number")), (&json!(7), None));

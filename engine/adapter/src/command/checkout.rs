@@ -6,7 +6,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sluice_client::{Basket, Client, ProductKey, Return};
-use sluice_json::views::{basket_report, order_report};
+use sluice_json::views::{basket_report, order_report, with_refused_draw};
 use sluice_protocol::limits::{BASKET_LINES_MAX, PRODUCT_DRAWS_MAX};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus;
@@ -146,7 +146,8 @@ pub struct DrawsInput {
 
 pub(super) async fn set_draws(client: &Client, input: &DrawsInput) -> AdapterResult {
     let draws: Vec<_> = input.draws.iter().flat_map(|it| &it.0).map(ItemInput::to_pair).collect();
-    Ok(client.set_draws(&input.product.0, &draws).await?.report().into())
+    let report = client.set_draws(&input.product.0, &draws).await?.report();
+    Ok(with_refused_draw(client, &input.product.0, &draws, report).await.into())
 }
 
 pub(super) async fn show_order(client: &Client, id: &IdValue) -> AdapterResult {

@@ -94,6 +94,9 @@ impl DigestArgs {
             return printer::print(&printer::json_line(object), exit);
         }
         let mut text = digest_output(first).text();
+        if let Some(product) = self.product.as_ref().filter(|_| first.products.is_empty()) {
+            text += &wrap(&format!("There is no product {product} as of this event.\n"));
+        }
         if first.counts.is_some() {
             text += &format!("\n{}", counts_output(first).text());
         }

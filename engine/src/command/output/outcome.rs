@@ -113,7 +113,7 @@ impl CommandOutput {
             });
         }
         output.text.notes = notes(command, report);
-        if report.status == Is::Retired && has_name {
+        if report.status == Is::Retired && has_name && report.drawn_product.is_none() {
             output = output.json_only(json!({ "hint": REUSE_NAME }));
             output.text.notes = vec![REUSE_NAME.to_owned()];
         }

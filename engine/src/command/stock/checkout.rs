@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{Basket, Client, ProductKey, ReservationKey, Return, Ticket, UserKey};
-use sluice_json::views::basket_report;
+use sluice_json::views::{basket_report, with_refused_draw};
 
 use crate::command::input::arguments::{
     parse_note, parse_product_key, parse_quantity, parse_reservation_key, parse_ticket,
@@ -183,6 +183,7 @@ impl ProductDrawArgs {
     pub(super) fn run(&self) -> Exit {
         self.remote.run(async |client| {
             let report = client.set_draws(&self.product, &self.items).await?.report();
+            let report = with_refused_draw(client, &self.product, &self.items, report).await;
             let fields = json!({ "product": product_json(&self.product) });
             Ok(with_items(
                 CommandOutput::of("product draw", fields, &report)?,
