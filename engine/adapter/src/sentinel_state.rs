@@ -63,6 +63,7 @@ pub struct SentinelState {
     /// Whether a node that is cut off also closes connections that have not used Sentinel.
     pub closes_all: bool,
     is_used: AtomicBool,
+    has_silent_clients: AtomicBool,
     dismissal: AtomicU64,
     view: Mutex<SentinelView>,
 }
@@ -107,12 +108,19 @@ impl SentinelState {
 
     /// Records that a client has used Sentinel.
     pub(crate) fn mark_used(&self) {
-        if !self.is_used.swap(true, Relaxed) && !self.closes_all {
-            tracing::warn!(
-                "a client uses Sentinel: if it is redis-py or ioredis, set \
-                adapters.sentinel_closes_all, or it stays on a node that has lost its leader"
-            );
-        }
+        self.is_used.store(true, Relaxed);
+    }
+
+    /// Whether redis-py or ioredis has used Sentinel on any node. Their connections to the master
+    /// do not show it, so all that name these libraries then count as clients of Sentinel.
+    pub fn has_silent_clients(&self) -> bool {
+        self.has_silent_clients.load(Relaxed)
+    }
+
+    /// Makes [`Self::has_silent_clients`] true.
+    pub fn mark_silent_clients(&self) {
+        self.mark_used();
+        self.has_silent_clients.store(true, Relaxed);
     }
 
     /// Whether the node has had no leader yet, or none for a while.

@@ -13,6 +13,9 @@ use crate::sentinel_state::{RedisAddress, RedisMember, RedisTopology, SentinelSt
 
 static NEXT_SUBSCRIBER_ID: AtomicU64 = AtomicU64::new(0);
 
+/// Libraries whose connections to the master look the same with and without Sentinel.
+const SILENT_LIBRARIES: [&[u8]; 2] = [b"redis-py", b"ioredis"];
+
 /// The part of a connection that acts as a Sentinel.
 pub(super) struct SentinelConnection<'a> {
     state: &'a SentinelState,
@@ -23,6 +26,8 @@ pub(super) struct SentinelConnection<'a> {
     dismissal: Option<u64>,
     /// Whether the client finds its node through Sentinel. Another one would only connect again.
     is_guided: bool,
+    /// Whether the client has named one of the [`SILENT_LIBRARIES`].
+    is_silent: bool,
     subscriber: Option<Box<SentinelSubscriber>>,
 }
 
@@ -42,17 +47,18 @@ impl<'a> SentinelConnection<'a> {
             waker,
             dismissal,
             is_guided: state.closes_all,
+            is_silent: false,
             subscriber: None,
         }
     }
 
     #[inline]
     pub(super) fn is_dismissed(&self) -> bool {
-        self.is_guided && self.dismissal.is_none_or(|at_start| at_start < self.state.dismissal())
+        self.is_guided() && self.dismissal.is_none_or(|at_start| at_start < self.state.dismissal())
     }
 
     pub(super) fn is_guided(&self) -> bool {
-        self.is_guided
+        self.is_guided || self.is_silent && self.state.has_silent_clients()
     }
 
     /// The command that shows this still gets its reply.
@@ -87,6 +93,12 @@ impl<'a> SentinelConnection<'a> {
                 out.array(2);
                 out.bulk("pong");
                 out.bulk(words.concat());
+            }
+            (RedisVerb::Client, [_, attribute, library])
+                if attribute.eq_ignore_ascii_case(b"LIB-NAME") =>
+            {
+                self.is_silent = SILENT_LIBRARIES.iter().any(|it| library.starts_with(it));
+                return false;
             }
             (RedisVerb::Reset, []) => {
                 self.end_subscriptions();
@@ -165,6 +177,9 @@ impl<'a> SentinelConnection<'a> {
             return out.error("ERR", format_args!("No such master with that name: {advice}"));
         };
         self.state.mark_used();
+        if self.is_silent {
+            self.state.mark_silent_clients();
+        }
         self.mark_guided();
         match (verb, self.state.topology().as_deref()) {
             (b"CKQUORUM", None) => out.error("NOQUORUM", "this node has no leader"),

@@ -140,7 +140,7 @@ sections! {
         /// Names of the master for libraries that use Sentinel, or `off`.
         sentinel_names: Vec<String> = "sentinel-names", "mymaster", SettingKind::HostNames;
         /// Close all Redis connections after 2 s without a leader, and not only those that have
-        /// used Sentinel. redis-py and ioredis need this to move to another node.
+        /// used Sentinel. Old versions of redis-py and ioredis need this to move to another node.
         sentinel_closes_all: bool = "sentinel-closes-all", "false", SettingKind::Bool;
         /// Key of the event stream on the Redis port. With `*`, each key names it.
         stream_key: String = "redis-stream-key", "*", SettingKind::RedisKey;

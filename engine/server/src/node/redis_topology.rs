@@ -37,6 +37,9 @@ impl RedisPorts {
         for peer in &peers {
             let mut is_up = false;
             if let Some(report) = driver.report_of(peer.node).and_then(|report| report.redis) {
+                if report.has_sentinel_clients {
+                    state.mark_silent_clients();
+                }
                 is_up = report.is_up && peer.silent_ms.is_some_and(|ms| ms <= SILENT_MS_MAX);
                 self.0.insert(peer.node, report.address);
             }
@@ -59,7 +62,8 @@ impl RedisPorts {
         let master = RedisMember { is_up: true, ..members.remove(0) };
         let epoch = replica.status().term;
         state.update(has_leader.then_some(RedisTopology { own, master, replicas: members, epoch }));
-        let (is_up, has_sentinel_clients) = (is_up && !state.is_cut_off(), state.closes_all);
+        let (is_up, has_sentinel_clients) =
+            (is_up && !state.is_cut_off(), state.has_silent_clients());
         Some(RedisReport { address: address?, is_up, has_sentinel_clients })
     }
 }

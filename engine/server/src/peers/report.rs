@@ -25,6 +25,6 @@ pub(crate) struct RedisReport {
     pub(crate) address: RedisAddress,
     /// Whether the node is neither cut off nor stopping.
     pub(crate) is_up: bool,
-    /// Only a node of 856d6e24 reads it. It then closes all connections while it is cut off.
+    /// Whether redis-py or ioredis has used Sentinel. A node of 856d6e24 sets it for any client.
     pub(crate) has_sentinel_clients: bool,
 }

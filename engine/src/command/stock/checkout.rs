@@ -183,7 +183,7 @@ impl ProductDrawArgs {
     pub(super) fn run(&self) -> Exit {
         self.remote.run(async |client| {
             let report = client.set_draws(&self.product, &self.items).await?.report();
-            let report = with_refused_draw(client, &self.product, &self.items, report).await;
+            let report = with_refused_draw(&client, &self.product, &self.items, report).await;
             let fields = json!({ "product": product_json(&self.product) });
             Ok(with_items(
                 CommandOutput::of("product draw", fields, &report)?,

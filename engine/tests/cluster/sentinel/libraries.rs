@@ -116,9 +116,7 @@ mod thorough {
         for name in OTHERS.into_iter().chain(["redis-py.py", "ioredis.cjs"]) {
             run(async {
                 let proxies = PeerProxies::start(3);
-                // Nothing tells the connections of the last two from those of a plain client.
-                let closes_all = format!("--sentinel-closes-all={}", !OTHERS.contains(&name));
-                let harness = proxies.cluster_with(seed(), &[&closes_all]).await;
+                let harness = proxies.cluster(seed()).await;
                 let mut buyer = SentinelBuyer::start(name, &harness, None).await;
                 buyer.buy().await;
                 proxies.isolate(harness.leader().await);
