@@ -11,7 +11,7 @@ use sluice_client::{
 };
 use sluice_protocol::header::{Header, complete_frame};
 use sluice_protocol::operation::{Operation, RequestItems};
-use sluice_protocol::{Answer, FrameType, HEADER_LEN};
+use sluice_protocol::{Answer, FrameType, HEADER_LEN, PROTOCOL_VERSION_MAX};
 use sluice_testkit::TestServer;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -36,7 +36,7 @@ struct ProxyScript {
 async fn read_frame(stream: &mut TcpStream) -> io::Result<(Header, Vec<u8>)> {
     let mut bytes = vec![0; HEADER_LEN];
     stream.read_exact(&mut bytes).await?;
-    let header = Header::parse(&bytes, 2).unwrap().unwrap();
+    let header = Header::parse(&bytes, PROTOCOL_VERSION_MAX).unwrap().unwrap();
     bytes.resize(header.frame_len(), 0);
     stream.read_exact(&mut bytes[HEADER_LEN..]).await?;
     Ok((header, bytes))
@@ -75,7 +75,7 @@ async fn forward(
             complete_frame(
                 &mut reply,
                 FrameType::Reply(kind),
-                2,
+                header.version,
                 header.count,
                 0,
                 header.correlation,

@@ -12,7 +12,7 @@ fn the_client_sends_a_valid_hello() {
     header.check_body(&frame).unwrap();
     let hello = Hello::decode(&frame[HEADER_LEN..]).unwrap();
     assert_eq!((header.kind, header.version), (FrameKind::Hello, 0));
-    assert_eq!((hello.version_min, hello.version_max), (1, 2));
+    assert_eq!((hello.version_min, hello.version_max), (1, 3));
     assert_eq!((hello.name, hello.credentials), ("shop", &b""[..]));
 }
 
@@ -45,7 +45,7 @@ fn limits_above_those_of_the_protocol_are_reduced() {
 fn an_unusable_welcome_is_rejected() {
     let invalid_frames = [
         welcome_frame(|welcome| welcome.version = 0),
-        welcome_frame(|welcome| welcome.version = 3),
+        welcome_frame(|welcome| welcome.version = 4),
         welcome_frame(|welcome| welcome.items_max = 0),
         // Too small for one item of some kinds. For example, a PutProduct item has 48 bytes.
         welcome_frame(|welcome| welcome.body_max = 47),

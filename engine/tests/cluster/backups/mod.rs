@@ -225,7 +225,7 @@ fn a_restored_cluster_checks_the_return_of_a_folded_order() {
         site.ok("backup b; restore b --data new");
         drop(old);
         let _new = site.serve("new", "").await;
-        site.ok("resume --skip-catch-up --accept-risk --yes");
+        site.ok("resume --skip-catch-up --accept-risk");
         assert_eq!(site.ok("product returns SHOE")["period_ms"], 30 * 86_400_000_u64);
         let done = site.ok("return order-1");
         assert_eq!((&done["returned"], &done["unverified"]), (&json!(1), &Value::Null));
