@@ -30,6 +30,7 @@ const LIMITS: FrontendLimits = FrontendLimits {
 
 /// A cluster of one node. Each call returns when the node has no work left.
 pub(super) struct SweepNode {
+    published: Arc<PublishedState>,
     frontend: Frontend,
     replica: Replica,
     now: Moment,
@@ -79,7 +80,7 @@ impl SweepNode {
     }
 
     fn start(ledger: Ledger, term: u64, now: Moment) -> Self {
-        let events = RecentEvents::new(64 << 20, 1024);
+        let events = RecentEvents::new(usize::MAX, 1 << 15);
         let published =
             PublishedState::with_recent_events(NodeId(1), 1024, HashKey::new(3), events);
         let (published, index) = (Arc::new(published), ledger.index());
@@ -107,7 +108,8 @@ impl SweepNode {
         };
         let replica = Replica::new(config, recovered, Arc::clone(&published));
         let mut node = Self {
-            frontend: Frontend::new(0, published, LIMITS),
+            frontend: Frontend::new(0, Arc::clone(&published), LIMITS),
+            published,
             replica: replica.expect("no entry follows the snapshot"),
             now,
             log: Vec::new(),
@@ -134,6 +136,9 @@ impl SweepNode {
                 self.log.extend(step.entries);
                 self.replica.persisted(number);
             }
+            // A full ring copies its newest block with each entry, until its events are in files.
+            let events = &self.published.stream.recent;
+            events.set_stored_upto(events.last());
             if is_idle {
                 return;
             }
