@@ -65,10 +65,10 @@ async fn the_orders_that_it_has_folded_come_back_unverified() {
     let nodes = RecordedNodes::open(RELEASE, "stopped").await;
     let outcome = |line: &str| nodes.run(line)["lines"][0]["outcome"].clone();
     assert_eq!(nodes.answer("product returns PLAIN")["unverifiable"], 5);
-    assert_eq!(outcome("return OLD-2"), "folded");
-    assert_eq!(nodes.answer("return OLD-2 PLAIN=2 --user bob")["unverified"], true);
-    assert_eq!(outcome("return OLD-1 LIMITED=2 --user cy"), "not_sold");
-    assert_eq!(outcome("return OLD-6 SEASON --user fay"), "retired");
+    assert_eq!(outcome("return OLD-2 --id X-1"), "folded");
+    assert_eq!(nodes.answer("return OLD-2 PLAIN=2 --user bob --id X-2")["unverified"], true);
+    assert_eq!(outcome("return OLD-1 LIMITED=2 --user cy --id X-3"), "not_sold");
+    assert_eq!(outcome("return OLD-6 SEASON --user fay --id X-4"), "retired");
     nodes.answer("product returns LIMITED --unverified forbid");
-    assert_eq!(outcome("return OLD-1 LIMITED=2 --user ann"), "unverifiable");
+    assert_eq!(outcome("return OLD-1 LIMITED=2 --user ann --id X-5"), "unverifiable");
 }

@@ -46,6 +46,7 @@ fn roles_of(operation: &str) -> &'static [&'static str] {
         }
         "listUserReservations" | "listProductReservations" => &["buy"],
         "reserveBasket" | "changeItems" | "showOrder" | "listDraws" | "showAvailable" => &["buy"],
+        "showReturnTerms" => &["buy"],
         "showGroup" => &["consume", "observe", "buy"],
         "join" | "leave" | "poll" | "streamEvents" | "ack" | "nak" => &["consume"],
         "createPool" | "takeEvents" | "ackEvents" => &["consume"],
