@@ -289,10 +289,9 @@ fn a_sale_with_a_line_issues_no_other_tickets_and_says_why() {
     assert!(refusal["detail"].as_str().unwrap().contains("Remove the line"), "{refusal}");
 
     let join = |tier: u8| format!(r#"POST /v1/sales/drop/line/join {{"user":"1","tier":{tier}}}"#);
-    for tier in 0..17 {
+    for tier in (0..=17).chain([255]) {
         assert_eq!(http.expect(&join(tier), 200, "joined")["tier"], tier);
     }
-    assert_eq!(http.expect(&join(17), 409, "invalid")["field"], "tier");
     let claim = json!({ "user": "1", "place": "A".repeat(150) });
     let malformed = http.expect(&format!("POST /v1/sales/drop/line/claim {claim}"), 400, "invalid");
     assert_eq!(malformed["field"], "place");
