@@ -56,6 +56,7 @@ impl ApiListing {
     /// Returns what a line says, whichever of the crates defines its types. So a type may move, if
     /// its old paths remain. The path on the left of `path = …` keeps its crate.
     pub fn fact(&self, line: &str) -> String {
+        let line = &*without_field_bounds(line);
         let is_path = |c: char| c.is_alphanumeric() || matches!(c, '_' | ':');
         let (first, rest) = line.split_at(line.find(|c| !is_path(c)).unwrap_or(line.len()));
         let (path, rest) = if rest.starts_with(" = ") { (first, rest) } else { ("", line) };
@@ -73,6 +74,17 @@ impl ApiListing {
         // Lines name `core::error::Error` and `core::fmt::Error` without their crate.
         let is_ours = self.declarations.contains_key(name) && name != "Error";
         (is_ours && self.crate_names.iter().any(|ours| ours == crate_name)).then_some(rest)
+    }
+}
+
+/// A derive of zerocopy lists the types of the private fields as bounds. For a type without
+/// parameters they always hold, so they promise nothing.
+fn without_field_bounds(line: &str) -> String {
+    match (line.split_once(": impl<"), line.rsplit_once("> zerocopy::")) {
+        (Some((owner, _)), Some((_, rest))) if !rest.contains('<') => {
+            format!("{owner}: impl zerocopy::{rest}")
+        }
+        _ => line.to_owned(),
     }
 }
 
