@@ -242,7 +242,7 @@ describe("the dashboard of a follower", () => {
     await sees("#catalog .product", "3 for each user");
     await sees(
       "#sale-drop",
-      /90 tickets a minute · 7 requests in 1 s for each user · 900 requests/,
+      /90 tickets a minute · 1 unit for each user · 7 requests in 1 s for each user · 900 requests/,
     );
   });
 
