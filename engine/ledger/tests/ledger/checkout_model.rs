@@ -181,6 +181,8 @@ impl RandomShop {
         let (user, ticket) = (self.mostly(order.user, &[0]), self.ticket());
         let (ticket_sale, confirms) = (sale(self.pick(&[0, 0, 1])), self.one_in(5));
         let version = self.mostly(order.version, &[0, 1, BASKET_VERSION_MAX + 1]);
+        // A change can arrive after a newer one.
+        let version = if version > 2 && self.one_in(3) { version - 1 } else { version };
         let lines = self.mostly(order.items.len() as u8, &[0, 1, 2, 101]);
         let hold_ms = if version == 1 { self.pick(&[0, 0, 0, 0, 90, 200]) } else { 0 };
         let hold_ms = self.mostly(hold_ms, &[500]);
