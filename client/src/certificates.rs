@@ -136,7 +136,7 @@ fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Certif
 }
 
 fn read_pem(path: &Path) -> Result<String, CertificateFileError> {
-    sluice_input::read_pem_file(path).map_err(|error| file_error(path, &error.to_string()))
+    sluice_text_file::read_pem_file(path).map_err(|error| file_error(path, &error.to_string()))
 }
 
 fn file_error(path: &Path, why: &str) -> CertificateFileError {

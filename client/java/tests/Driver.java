@@ -22,7 +22,7 @@ import java.util.logging.LogManager;
 import java.util.stream.Stream;
 import sluice.client.SluiceException.Rejected;
 
-/** Runs the commands of client/packages/tests. It is in this package only to borrow its JSON. */
+/** Runs the commands of engine/tests/clients. It is in this package only to borrow its JSON. */
 final class Driver extends View {
     private static final Map<String, Client> CLIENTS = new ConcurrentHashMap<>();
     private static final Map<String, AtomicBoolean> STOPS = new ConcurrentHashMap<>();

@@ -1,4 +1,4 @@
-// Runs the commands of client/packages/tests with the installed package.
+// Runs the commands of engine/tests/clients with the installed package.
 const { createInterface } = require("node:readline");
 const { setTimeout: sleep } = require("node:timers/promises");
 const sluice = require("sluice-client");

@@ -1,4 +1,4 @@
-"""Lets the suite in client/packages/tests use the plain client, or with --async the other one."""
+"""Lets the suite in engine/tests/clients use the plain client, or with --async the other one."""
 
 import asyncio
 import dataclasses

@@ -290,7 +290,7 @@ impl Client {
     /// # Errors
     /// No answer arrived in time. You can repeat the call, because it changes nothing.
     pub async fn sequence_at(&self, time_ms: u64) -> Result<u64, Error> {
-        if sluice_input::check_time_ms(time_ms).is_err() {
+        if !sluice_protocol::limits::is_time_ms(time_ms) {
             let allowed = "a time in milliseconds since 1970, and not in another unit";
             return Err(Error::InvalidSetting {
                 setting: "time_ms",

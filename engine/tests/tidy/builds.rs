@@ -43,11 +43,19 @@ fn the_product_contains_nothing_that_only_checks_it() {
 }
 
 #[test]
-fn no_client_and_no_connector_contains_a_part_of_the_engine() {
+fn the_client_contains_nothing_of_the_engine() {
     let engine = root().join("engine").display().to_string();
-    let mut found =
-        packages(&["-p", "sluice-client", "-p", "sluice-postgres", "-p", "sluice-relay"]);
+    let mut found = packages(&["-p", "sluice-client"]);
     found.retain(|package| package.contains(&engine));
+    tidy(&found.into_iter().collect::<Vec<_>>());
+}
+
+#[test]
+fn no_connector_contains_a_part_of_a_node() {
+    let parts = ["sluice-ledger ", "sluice-core ", "sluice-storage ", "sluice-access "];
+    let mut found =
+        packages(&["-p", "sluice-mysql", "-p", "sluice-postgres", "-p", "sluice-relay"]);
+    found.retain(|package| parts.iter().any(|part| package.starts_with(part)));
     tidy(&found.into_iter().collect::<Vec<_>>());
 }
 

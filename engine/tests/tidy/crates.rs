@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::scan::{code_only, without_test_modules};
-use super::{files, is_test, tidy};
+use super::{files, is_test, source_folder, tidy};
 
 /// Dependencies that are needed although no source file mentions them, each with the reason.
 const USED_UNNAMED: &[(&str, &str)] =
@@ -63,7 +63,7 @@ const KEYLESS_HASHERS: &[&str] = &["BuildHasherDefault", "DefaultHasher", "SipHa
 
 /// Folders of programs for tests and measurements. They serve no clients, so their hash tables need
 /// no secret key.
-const NO_CLIENTS: &[&str] = &["bench/", "engine/audit/", "engine/checks/", "fuzz/"];
+const NO_CLIENTS: &[&str] = &["bench/", "engine/sale-audit/", "engine/checks/", "fuzz/"];
 
 fn manifests() -> Vec<(String, toml::Table)> {
     let found = files(&["toml"]).into_iter().filter(|(path, _)| path.ends_with("Cargo.toml"));
@@ -121,7 +121,7 @@ fn every_dependency_is_used() {
             // comments.
             let word = name.replace('-', "_");
             let is_for = |source: &&String| {
-                for_tests || source.starts_with(&format!("{folder}src/")) || folder == "fuzz/"
+                for_tests || source.starts_with(&source_folder(folder)) || folder == "fuzz/"
             };
             let mut paths = sources.keys().filter(own).filter(is_for);
             let excused = USED_UNNAMED.iter().any(|(unnamed, _)| *unnamed == name);

@@ -385,3 +385,11 @@ fn anchors(page: &Path) -> Vec<String> {
     };
     headings.map(slug).collect()
 }
+
+/// The folder with the sources of the package in this folder.
+fn source_folder(package: &str) -> String {
+    match package {
+        "engine/" => "engine/cli/".to_owned(),
+        _ => format!("{package}src/"),
+    }
+}

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::scan::{code_only, without_test_modules};
-use super::{files, is_test, tidy};
+use super::{files, is_test, source_folder, tidy};
 
 /// For each module, the modules that it uses. For each of these, the places as `file: path`.
 type Imports = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
@@ -41,7 +41,7 @@ fn imports_between_modules_form_no_cycle() {
     let mut complaints = Vec::new();
     for manifest in files(&["toml"]).keys().filter(|path| path.ends_with("/Cargo.toml")) {
         let package = manifest.strip_suffix("Cargo.toml").unwrap_or_default();
-        let folder = format!("{package}src/");
+        let folder = source_folder(package);
         let code: BTreeMap<String, String> = sources
             .iter()
             .filter(|(path, _)| !is_test(path))

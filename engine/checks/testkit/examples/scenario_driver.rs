@@ -1,4 +1,4 @@
-//! Lets the suite in `client/packages/tests` use the Rust client. Its `driver.py` has the protocol.
+//! Lets the suite in `engine/tests/clients` use the Rust client. Its `driver.py` has the protocol.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};

@@ -15,7 +15,7 @@ use self::example::LoyaltyPoints;
 use super::fixture::{MysqlFixture, assert_ends_with};
 use crate::shop::block_on;
 
-#[path = "../../../../client/connectors/mysql/examples/loyalty_points.rs"]
+#[path = "../../../connectors/mysql/examples/loyalty_points.rs"]
 #[allow(dead_code, reason = "the example has its own `main`")]
 mod example;
 

@@ -1,7 +1,9 @@
 //! Whole numbers. A count may have groups of digits, and an id may not, because `7,123` may also be
 //! two ids.
 
-use crate::error::{InputError, trim};
+use sluice_text_file::trim;
+
+use crate::error::InputError;
 
 /// The characters that separate groups of digits. The point does so only if there are two.
 pub(crate) const GROUP_SEPARATORS: [char; 7] =

@@ -10,7 +10,6 @@
 //! - `word`: flags and names
 //! - `path`: paths
 //! - `pattern`: the forms of names in Redis
-//! - `text_file`: the encodings and line endings of files
 //! - `encoding`: the code pages that a flag can name
 //! - `list`: the rows and cells of lists
 //! - [`spreadsheet`]: CSV that a spreadsheet opens unharmed
@@ -30,11 +29,10 @@ mod number;
 mod path;
 mod pattern;
 pub mod spreadsheet;
-mod text_file;
 mod word;
 
 pub use encoding::{ENCODING_ADVICE, TextEncoding};
-pub use error::{InputError, is_unprintable, quote, trim};
+pub use error::{InputError, is_unprintable, quote};
 pub use list::{ListReader, ListRow, cell_text, find_rounded_ids};
 pub use measure::{read_duration, read_millis, read_size};
 pub use moment::{
@@ -44,5 +42,5 @@ pub use moment::{
 pub use number::{plain_digits, read_count, read_id};
 pub use path::read_path;
 pub use pattern::NamePattern;
-pub use text_file::{TextReader, decode, read_pem_file, read_secret, read_text_file};
+pub use sluice_text_file::{TextReader, decode, read_pem_file, read_secret, read_text_file, trim};
 pub use word::{NEW_NAME_RULE, is_usable_name, read_flag};

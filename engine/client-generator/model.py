@@ -7,7 +7,7 @@ Schema = dict[str, Any]
 # `int` is an unsigned JSON number of 32 bits, and `long` one of 64 bits in a string.
 Kind = Literal["text", "bool", "int", "long", "status", "event_kind", "items", "failed_items"]
 
-NOTICE = "Do not edit: client/packages/generate/main.py writes this file from /openapi.json."
+NOTICE = "Do not edit: engine/client-generator/main.py writes this file from /openapi.json."
 
 # For each call of a package: its operation, and the order of its positional arguments.
 CALLS = {

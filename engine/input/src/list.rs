@@ -11,8 +11,9 @@
 use std::io::{self, BufRead, Read};
 
 use csv_core::{ReadFieldResult, ReaderBuilder};
+use sluice_text_file::trim;
 
-use crate::error::{quote, trim};
+use crate::error::quote;
 use crate::number::{has_exponent, is_digits};
 
 /// The longest row in bytes. A longer one means that the input is not a list.

@@ -5,8 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use encoding_rs::Encoding;
-
-use crate::error::trim;
+use sluice_text_file::trim;
 
 /// How a message asks for the encoding of a file.
 pub const ENCODING_ADVICE: &str = "save the file as UTF-8, or name its encoding with --encoding, \

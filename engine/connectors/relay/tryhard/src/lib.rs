@@ -1,8 +1,12 @@
 //! The three functions of the crate `tryhard` that async-nats calls.
 //!
-//! Each version 0.5 of that crate switches on tokio's feature `test-util`, which would put a clock
-//! for tests into every thread of a node. So the manifest of the workspace puts this package in its
-//! place. Delete it when async-nats builds without that feature.
+//! That crate switches on tokio's feature `test-util`, which would put a clock for tests into every
+//! thread of a node. So the manifest of the workspace puts this package in its place.
+//!
+//! No version avoids this. Each async-nats up to 0.53 needs `tryhard` 0.5 for JetStream, and 0.5.0,
+//! 0.5.1 and 0.5.2 all name the feature. No other client does either: `nats`, the only other one of
+//! the NATS project, blocks its thread and is deprecated. Delete this package when
+//! `cargo tree --edges features --invert tokio` shows no `test-util` without it.
 
 use std::time::Duration;
 

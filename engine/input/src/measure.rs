@@ -5,7 +5,9 @@
 
 use std::time::Duration;
 
-use crate::error::{InputError, trim};
+use sluice_text_file::trim;
+
+use crate::error::InputError;
 use crate::number::{is_digits, may_be_thousands, read_count, unclear_point, without_groups};
 
 /// Reads a duration, such as `200ms`, `15min`, `1h30m`, `15m 0s`, `1.5 hours` or `7d`.

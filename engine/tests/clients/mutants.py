@@ -6,7 +6,7 @@ from pathlib import Path
 
 from driver import Driver
 
-PACKAGE = Path(__file__).resolve().parents[2] / "python"
+PACKAGE = Path(__file__).resolve().parents[3] / "client/python"
 # The scenario that must fail, the file, the right code, and the wrong code.
 MUTANTS = {
     "retries with a new id": (

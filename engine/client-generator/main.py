@@ -14,7 +14,7 @@ import node
 import python
 
 BACK_ENDS = [python.files, node.files, java.files]
-CLIENT = Path(__file__).resolve().parents[2]
+CLIENT = Path(__file__).resolve().parents[2] / "client"
 
 
 def describe(sluice: str) -> model.Schema:

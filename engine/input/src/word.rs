@@ -2,7 +2,9 @@
 //!
 //! Deliberately not here: the characters and the length of a name, which the protocol defines.
 
-use crate::error::{InputError, trim};
+use sluice_text_file::trim;
+
+use crate::error::InputError;
 
 /// What [`is_usable_name`] checks, for messages.
 pub const NEW_NAME_RULE: &str = "a new name cannot start with '-', which the command line reads as \

@@ -1,14 +1,14 @@
 //! Text files as editors and shells save them: in UTF-8 or UTF-16, with or without a byte order
 //! mark, and with any line ending.
 //!
-//! The standard library decodes UTF-16. Deliberately not here: code pages (`encoding`), because a
-//! file does not say which one it has. No message quotes a file, because it may contain a secret.
+//! The standard library decodes UTF-16. Deliberately not here: code pages, because a file does
+//! not say which one it has. No message quotes a file, because it may contain a secret.
+
+#![forbid(unsafe_code)]
 
 use std::fs::File;
 use std::io::{self, BufRead, Chain, Cursor, Read};
 use std::path::Path;
-
-use crate::error::trim;
 
 /// The number of bytes that show the encoding.
 const START_LEN: u64 = 4;
@@ -155,6 +155,16 @@ pub fn read_secret(text: &str) -> &str {
         }
         _ => trim(text),
     }
+}
+
+/// Removes the blanks around a text, and the invisible characters that are copied with it: byte
+/// order marks, marks of the writing direction, and the end-of-file character of DOS.
+pub fn trim(text: &str) -> &str {
+    text.trim_matches(|c: char| {
+        c.is_whitespace()
+            || matches!(c, '\u{1a}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}')
+            || matches!(c, '\u{2060}' | '\u{feff}')
+    })
 }
 
 fn read_all(input: impl Read) -> io::Result<Vec<u8>> {

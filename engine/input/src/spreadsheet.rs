@@ -12,7 +12,9 @@
 
 use std::borrow::Cow;
 
-use crate::error::{is_unprintable, trim};
+use sluice_text_file::trim;
+
+use crate::error::is_unprintable;
 use crate::number::is_digits;
 
 /// The start of a file. Without it, Excel reads UTF-8 in the code page of the system.

@@ -3,7 +3,9 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use crate::error::{InputError, trim};
+use sluice_text_file::trim;
+
+use crate::error::InputError;
 
 /// Reads a path. `~` is the home folder. A path that exists as it is written always means this
 /// file, because an earlier release may have stored data there.

@@ -7,10 +7,11 @@ use std::ops::RangeInclusive;
 
 use sluice_protocol::limits::is_time_ms;
 pub use sluice_protocol::limits::{TIME_RANGES_MS, TIME_UNIT_HINT};
+use sluice_text_file::trim;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::error::{InputError, trim};
+use crate::error::InputError;
 use crate::number::{is_digits, read_count};
 
 /// The range of times from 1979 on that a refusal names.

@@ -46,16 +46,6 @@ pub fn quote(text: &str) -> String {
     format!("{start:?}{}", if start.len() < text.len() { "…" } else { "" })
 }
 
-/// Removes the blanks around a text, and the invisible characters that are copied with it: byte
-/// order marks, marks of the writing direction, and the end-of-file character of DOS.
-pub fn trim(text: &str) -> &str {
-    text.trim_matches(|c: char| {
-        c.is_whitespace()
-            || matches!(c, '\u{1a}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}')
-            || matches!(c, '\u{2060}' | '\u{feff}')
-    })
-}
-
 /// Whether a character controls a terminal, breaks the line, changes the writing direction, or has
 /// no width. The two joiners are printable, because emoji and some scripts need them.
 pub fn is_unprintable(c: char) -> bool {
