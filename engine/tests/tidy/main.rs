@@ -17,14 +17,16 @@ mod messages;
 mod modules;
 mod outcomes;
 mod scan;
+mod tables;
 
 use commands::KnownCommands;
 use scan::{code_only, functions, without_test_modules};
+use tables::is_flat_table;
 
 /// Maximum lines of a Rust file.
 const FILE_LINES_MAX: usize = 500;
 
-/// Maximum lines of a function, from `fn` to its closing brace.
+/// Maximum lines of a function, from `fn` to its closing brace. A flat table may be longer.
 const FUNCTION_LINES_MAX: usize = 70;
 
 /// Maximum columns of a line that consists of a comment. rustfmt limits only code.
@@ -188,7 +190,7 @@ fn functions_are_short() {
     let mut excused: Vec<_> = LONG_FUNCTIONS.iter().map(|(name, _)| *name).collect();
     for (path, text) in files(&["rs"]) {
         for function in functions(&code_only(&text)) {
-            if function.lines <= FUNCTION_LINES_MAX {
+            if function.lines <= FUNCTION_LINES_MAX || is_flat_table(function.body) {
                 continue;
             }
             let name = format!("{path}: {}", function.name);

@@ -12,10 +12,12 @@ const TEST_ONLY: [&str; 2] = ["#[cfg(test)]", "#[cfg(all(test,"];
 
 /// A function in a file.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Function {
+pub(crate) struct Function<'a> {
     pub(crate) name: String,
     /// Lines from its `fn` to its closing brace.
     pub(crate) lines: usize,
+    /// The text between its braces.
+    pub(crate) body: &'a str,
 }
 
 /// Replaces comments, strings and character literals by spaces. Line breaks stay in place.
@@ -121,10 +123,11 @@ fn character(rest: &str) -> Option<usize> {
 
 /// The functions with a body, in the order of their closing braces. The text must have been
 /// processed by [`code_only`].
-pub(crate) fn functions(code: &str) -> Vec<Function> {
+pub(crate) fn functions(code: &str) -> Vec<Function<'_>> {
     let mut found = Vec::new();
-    // Functions whose body is open: name, first line, and the depth of braces around the function.
-    let mut open: Vec<(String, usize, usize)> = Vec::new();
+    // Functions whose body is open: name, first line, offset of the body, and the depth of braces
+    // around the function.
+    let mut open: Vec<(String, usize, usize, usize)> = Vec::new();
     // A function whose body has not started yet: name, line, and the depth of brackets.
     let mut head: Option<(String, usize, usize)> = None;
     let (mut line, mut braces, mut brackets) = (1, 0, 0);
@@ -141,6 +144,7 @@ pub(crate) fn functions(code: &str) -> Vec<Function> {
             rest = after;
             continue;
         }
+        let offset = code.len() - rest.len();
         match first {
             '\n' => line += 1,
             '(' | '[' => brackets += 1,
@@ -150,14 +154,15 @@ pub(crate) fn functions(code: &str) -> Vec<Function> {
             ';' if head.as_ref().is_some_and(|(_, _, depth)| *depth == brackets) => head = None,
             '{' => {
                 if let Some((name, start, _)) = head.take_if(|(_, _, depth)| *depth == brackets) {
-                    open.push((name, start, braces));
+                    open.push((name, start, offset + 1, braces));
                 }
                 braces += 1;
             }
             '}' => {
                 braces -= 1;
-                if let Some((name, start, _)) = open.pop_if(|(_, _, depth)| *depth == braces) {
-                    found.push(Function { name, lines: line - start + 1 });
+                if let Some((name, start, from, _)) = open.pop_if(|(.., depth)| *depth == braces) {
+                    let body = &code[from..offset];
+                    found.push(Function { name, lines: line - start + 1, body });
                 }
             }
             _ => {}
