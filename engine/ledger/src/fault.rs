@@ -22,6 +22,44 @@ pub enum ApplyStage {
     Published,
 }
 
+/// The switch of a mutant. It is one line of its own, and reads like an arm of a `match`. If the
+/// mutant is on, the line runs a statement, or replaces the value of a variable, which needs no
+/// `mut`. A condition is optional:
+///
+/// ```text
+/// mutant!(PathNotSynced => return Ok(()));
+/// mutant!(HalfBasket if item > 0 => self.take(first_items));
+/// mutant!(TermsReset => let kept = 0);
+/// ```
+///
+/// The code around a switch is correct without it. A build without the feature `failpoints` shows
+/// this, because there the line compiles to nothing.
+#[cfg(feature = "failpoints")]
+#[doc(hidden)]
+#[macro_export]
+macro_rules! mutant_switch {
+    ($mutant:ident $(if $condition:expr)? => let $variable:ident = $wrong:expr) => {
+        let is_on = $crate::fault::is_on($crate::fault::Mutant::$mutant) $(&& $condition)?;
+        let $variable = if is_on { $wrong } else { $variable };
+    };
+    ($mutant:ident $(if $condition:expr)? => $wrong:expr) => {
+        if $crate::fault::is_on($crate::fault::Mutant::$mutant) $(&& $condition)? {
+            $wrong;
+        }
+    };
+}
+
+/// Without the feature `failpoints`, the switch of a mutant compiles to nothing.
+#[cfg(not(feature = "failpoints"))]
+#[doc(hidden)]
+#[macro_export]
+macro_rules! mutant_switch {
+    ($($switch:tt)+) => {};
+}
+
+#[doc(inline)]
+pub use mutant_switch as mutant;
+
 macro_rules! mutants {
     ($($(#[doc = $doc:literal])+ $mutant:ident = $name:literal;)*) => {
         /// A known bug that tests can switch on. Bugs of other crates are listed here too, so that
