@@ -1,23 +1,25 @@
 //! Runs `sluice-bench` and reads its report.
 
+use std::fs::File;
 use std::process::Command;
-use std::sync::{PoisonError, RwLock};
 
 use serde_json::Value;
 
-/// Lets one measurement have the machine to itself: this measurement takes the write lock, and all
-/// others take the read lock.
-static MACHINE: RwLock<()> = RwLock::new(());
+/// Lets one measurement have the machine to itself: it locks this file exclusively, and all others
+/// share the lock. Tests can run in separate processes, so a lock in memory would not be enough.
+const MACHINE_LOCK: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/measurements.lock");
 
 /// Runs a measurement, possibly next to others.
 pub(crate) fn report(arguments: &[&str]) -> Value {
-    let _shared = MACHINE.read().unwrap_or_else(PoisonError::into_inner);
+    let machine = File::create(MACHINE_LOCK).unwrap();
+    machine.lock_shared().unwrap();
     run(arguments)
 }
 
 /// Runs a measurement while no other one runs.
 pub(crate) fn report_alone(arguments: &[&str]) -> Value {
-    let _alone = MACHINE.write().unwrap_or_else(PoisonError::into_inner);
+    let machine = File::create(MACHINE_LOCK).unwrap();
+    machine.lock().unwrap();
     run(arguments)
 }
 

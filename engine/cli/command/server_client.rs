@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn a_missing_server_is_unavailable() {
         // The port was bound and released, so no process listens on it.
-        let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = sluice_launcher::free_address().unwrap().port();
         let args = server_args(&format!("--server sluice://127.0.0.1:{port} --deadline 50ms"));
         let error = args
             .connect_and_run::<CommandOutput>(async |_| panic!("there is no server"))

@@ -6,7 +6,7 @@
 //! server is needed.
 //!
 //! [`cluster`] starts several servers as one cluster. [`cluster_view`] reads their status.
-//! [`FrontProcess`] is a front node.
+//! [`FrontProcess`] is a front node. [`free_address`] finds their ports.
 //!
 //! Deliberately not here: a server inside this process (`sluice-testkit`).
 //!
@@ -15,14 +15,14 @@
 pub mod cluster;
 pub mod cluster_view;
 mod front;
+mod ports;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{SocketAddr, TcpListener};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -31,47 +31,11 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 
 pub use self::front::{FrontLaunch, FrontProcess};
-
-/// The ports for servers. They lie below the range from which operating systems choose the local
-/// port of an outgoing connection. Otherwise an outgoing connection could get the port of a killed
-/// server, and the server could not restart on it.
-const PORTS: std::ops::Range<u16> = 15_000..32_000;
-
-/// How many ports are tried before [`LaunchError::NoPort`].
-const PORTS_TRIED_MAX: u16 = 64;
-
-/// Distance between the first ports of two processes with consecutive process ids.
-const PORT_STEP: u16 = 521;
-
-/// The number of ports that this process has tried. Each port is tried only once, until all of
-/// [`PORTS`] have been tried. So a server that is being restarted does not lose its port to another
-/// server of this process.
-static PORTS_TRIED: AtomicU16 = AtomicU16::new(0);
+use self::ports::PORTS_TRIED_MAX;
+pub use self::ports::free_address;
 
 /// Interval between checks whether a process has ended.
 const EXIT_POLL: Duration = Duration::from_millis(2);
-
-/// Returns a loopback address on which no process listens.
-///
-/// The function binds the port for a moment to test that it is free. This is faster than starting a
-/// server that then fails. Another process can still take the port after the test.
-///
-/// # Errors
-/// [`LaunchError::NoPort`].
-pub fn free_address() -> Result<SocketAddr, LaunchError> {
-    let port_count = PORTS.end - PORTS.start;
-    // Processes that run at the same time begin their search at different ports.
-    let first = (std::process::id() as u16).wrapping_mul(PORT_STEP) % port_count;
-    for _ in 0..PORTS_TRIED_MAX {
-        let tried = PORTS_TRIED.fetch_add(1, Ordering::Relaxed) % port_count;
-        let address =
-            SocketAddr::from((Ipv4Addr::LOCALHOST, PORTS.start + (first + tried) % port_count));
-        if TcpListener::bind(address).is_ok() {
-            return Ok(address);
-        }
-    }
-    Err(LaunchError::NoPort)
-}
 
 /// How to start a [`ServerProcess`].
 #[derive(Clone, Debug)]

@@ -31,7 +31,7 @@ fn json(output: &Output) -> Value {
 
 /// Returns a port of this machine on which no process listens.
 fn closed_port() -> u16 {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
+    sluice_launcher::free_address().unwrap().port()
 }
 
 /// Parses command lines. Each row says whether the line is valid.

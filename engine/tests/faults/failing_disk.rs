@@ -281,8 +281,7 @@ fn a_nearly_full_disk_stops_only_new_reservations() {
     assert_eq!(server.outcome("group create orders").0, 0);
     assert_eq!(server.stop(Signal::TERM), 0);
     // This server never becomes ready and does not print its ports, so the test chooses them.
-    let port =
-        || std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let port = || sluice_launcher::free_address().unwrap().to_string();
     let (listen, ops) = (port(), port());
     let mut full_server = Command::new(env!("CARGO_BIN_EXE_sluice"));
     full_server

@@ -54,6 +54,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-client",
             "sluice-access",
             "sluice-server",
+            "sluice-launcher",
         ],
     ),
     (
