@@ -26,7 +26,7 @@ use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
 use sluice_protocol::ticket::TicketKey;
 use sluice_protocol::{Answer, NodeId, ProductId, ProductKey, ReservationId};
 
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::gate::{
     AppliedCell, AppliedPosition, BannedUsers, Gate, ProductStateCell, PublishedLine,
     PublishedLines, PublishedSale, UserBucket, UserBuckets,
@@ -380,7 +380,8 @@ impl PublishedState {
         user: u64,
         mono_ms: u64,
     ) -> Result<(), Answer> {
-        let bucket = sale.bucket.as_ref().filter(|_| !fault::is_on(Mutant::SaleRateIgnored));
+        mutant!(SaleRateIgnored => return Ok(()));
+        let bucket = sale.bucket.as_ref();
         bucket.map_or(Ok(()), |bucket| bucket.take(mono_ms)).map_err(|empty| {
             // The retry also needs a token of its user, and this request may have taken the last
             // one. So the client must wait for both buckets.
@@ -393,9 +394,7 @@ impl PublishedState {
 
     /// Publishes that ids with an earlier time may be forgotten. Only the replica thread calls it.
     pub(crate) fn set_id_horizon(&self, time_ms: u64) {
-        if self.id_horizon_ms.load(Ordering::Relaxed) != time_ms
-            && !fault::is_on(Mutant::HorizonNotPublished)
-        {
+        if self.id_horizon_ms.load(Ordering::Relaxed) != time_ms {
             self.id_horizon_ms.store(time_ms, Ordering::Release);
         }
     }
@@ -444,9 +443,8 @@ impl ReadIndexes {
     /// is necessary. If the number is greater than [`ReadIndexes::last_confirmed`], the caller must
     /// wake the replica thread.
     pub fn request(&self) -> u64 {
-        if self.is_only_member.load(Ordering::Acquire)
-            || fault::is_on(Mutant::RefusalWithoutReadIndex)
-        {
+        mutant!(RefusalWithoutReadIndex => return 0);
+        if self.is_only_member.load(Ordering::Acquire) {
             return 0;
         }
         // SeqCst: this request must not join a ReadIndex that started before it.

@@ -42,7 +42,7 @@ use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ReservationId, Status};
 
 use self::inherited::InheritedRefusals;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::hash_key::HashKey;
 use crate::ledger::command::{ArchivedHandedRefusals, HandedRefusals, ReserveCommand};
 use crate::ledger::settings::REFUSED_ID_LEAD_MS_MAX;
@@ -217,9 +217,8 @@ impl RefusalMemory {
 
     /// Records how far the ledger clock is ahead of the clocks of the voters.
     pub(crate) fn set_lead(&self, lead_ms: u64) {
-        if !fault::is_on(Mutant::IdsAgeByLedgerTime) {
-            self.lead_ms.store(lead_ms, Ordering::Relaxed);
-        }
+        mutant!(IdsAgeByLedgerTime => return);
+        self.lead_ms.store(lead_ms, Ordering::Relaxed);
     }
 
     pub(crate) fn key(&self, command: &ReserveCommand, ticket: Option<&Ticket>) -> CopyKey {
@@ -248,14 +247,14 @@ impl RefusalMemory {
         let is_by_request =
             matches!(status, Status::BadTicket | Status::Banned | Status::UnknownProduct);
         let hash = if is_by_request { key.request_hash } else { key.id_hash };
-        if shard.flights(hash) > own_flights && !fault::is_on(Mutant::CopyInFlightIgnored) {
+        if shard.flights(hash) > own_flights {
             return Err(RefusalObstacle::CopyInFlight);
         }
         if may_have_outcome() {
             return Err(RefusalObstacle::MayHaveOutcome);
         }
         let table = if is_by_request { &mut shard.by_request } else { &mut shard.by_id };
-        if table.find(hash).is_some() || fault::is_on(Mutant::UnmarkedRefusalForgotten) {
+        if table.find(hash).is_some() {
             (table.newer_refused_ms, table.older_refused_ms) = (clock_ms, clock_ms);
             return Ok(());
         }
@@ -264,9 +263,10 @@ impl RefusalMemory {
         let created_ms = key.id.plausible_created_ms(clock_ms).filter(|_| !is_by_request);
         let lead_ms = self.lead_ms.load(Ordering::Relaxed);
         let until_ms = created_ms.map_or(0, |created_ms| (created_ms + lead_ms).min(latest_ms) + 1);
-        let has_fresh_ids = table.older_until_ms + FRESH_ID_MS > clock_ms
-            && !fault::is_on(Mutant::FreshRefusalEvicted);
+        let has_fresh_ids = table.older_until_ms + FRESH_ID_MS > clock_ms;
+        mutant!(FreshRefusalEvicted => let has_fresh_ids = false);
         let len_max = if has_fresh_ids { self.grown_len } else { self.generation_len };
+        mutant!(UnmarkedRefusalForgotten => return Ok(()));
         table.insert(hash, status, until_ms, len_max);
         table.newer_refused_ms = clock_ms;
         Ok(())
@@ -320,7 +320,7 @@ impl RefusalMemory {
     /// Prevents further refusals, and returns those that the next leader needs at this ledger time.
     pub(crate) fn seal(&self, ledger_ms: u64) -> Vec<HandedRefusals> {
         // Each lock below makes the seal visible to all refusals that the copy does not contain.
-        self.is_sealed.store(!fault::is_on(Mutant::RefusesAfterHandOver), Ordering::Relaxed);
+        self.is_sealed.store(true, Ordering::Relaxed);
         let mut own = HandedRefusals { secret: self.secret, ..HandedRefusals::default() };
         for shard in &self.shards {
             let shard = shard.lock().expect("a panic ends the process");
@@ -351,7 +351,8 @@ impl RefusalMemory {
 
     /// Adds refusals that a leader has handed over. Only the replica thread calls it.
     pub(crate) fn inherit(&self, handed: &ArchivedHandedRefusals) {
-        if handed.secret.to_native() != self.secret && !fault::is_on(Mutant::HandOverIgnored) {
+        mutant!(HandOverIgnored => return);
+        if handed.secret.to_native() != self.secret {
             self.change_inherited(|inherited| inherited.add(handed));
         }
     }
@@ -375,11 +376,8 @@ impl RefusalMemory {
     fn missed_horizon_ms(&self, key: CopyKey, evicted_until_ms: u64, clock_ms: u64) -> Option<u64> {
         let lead_ms = self.lead_ms.load(Ordering::Relaxed);
         let created_ms = key.id.plausible_created_ms(clock_ms)? + lead_ms;
-        if created_ms < evicted_until_ms && !fault::is_on(Mutant::EvictedCopyAdmitted) {
+        if created_ms < evicted_until_ms {
             return Some(evicted_until_ms - lead_ms);
-        }
-        if fault::is_on(Mutant::OldCopyAdmitted) {
-            return None;
         }
         // The clock of the client may be ahead, so a slightly newer id counts as older too.
         let since_ms = self.leader_since_ms.load(Ordering::Relaxed) + REFUSED_ID_LEAD_MS_MAX;

@@ -10,7 +10,6 @@ use super::Ledger;
 use crate::bans::{BanRow, BanSweep};
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
-use crate::fault::{self, Mutant};
 use crate::settings::{BAN_SWEEP_ROWS_PER_ENTRY, FORGOTTEN_PER_ENTRY_MAX};
 
 /// If at most this many products have holds, a new ban first checks whether its user has units of
@@ -54,9 +53,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     pub(super) fn remove_ban(&mut self, user: UserId) -> Answer {
         let was_banned = self.ledger.ban(user).is_some();
         self.ledger.bans.remove(user.0);
-        if !fault::is_on(Mutant::BanRemovalNotPublished) {
-            self.effects.on_ban_change(user);
-        }
+        self.effects.on_ban_change(user);
         if was_banned {
             self.announce_ban(&Definition::NoBan(UserIdItem::new(user)));
         }
@@ -68,9 +65,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         for _ in 0..FORGOTTEN_PER_ENTRY_MAX {
             let first = self.ledger.bans.ends.first().copied();
             let ended = first.filter(|(until_ms, _)| *until_ms <= self.at.time_ms);
-            let Some((_, user)) = ended.filter(|_| !fault::is_on(Mutant::BanNeverEnds)) else {
-                break;
-            };
+            let Some((_, user)) = ended else { break };
             self.ledger.bans.remove(user);
             self.effects.on_ban_change(UserId(user));
         }
@@ -81,7 +76,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     /// Makes the ban sweep read all records again, if the new ban may have revoked a hold.
     fn request_sweep(&mut self, user: UserId, terms: BanTerms) {
-        if !terms.cancels_holds || fault::is_on(Mutant::BanKeepsHolds) {
+        if !terms.cancels_holds {
             return;
         }
         let may_have_holds = |(number, product): (usize, u32)| {

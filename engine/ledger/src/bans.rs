@@ -20,7 +20,6 @@ use sluice_protocol::{Texts, UserId};
 
 use super::Ledger;
 use crate::chunked_table::ChunkedTable;
-use crate::fault::{self, Mutant};
 use crate::hash_key::HashKey;
 use crate::prefetch_batch::prefetch_all;
 use crate::sharded_table::{KeySlot, ShardedTable};
@@ -98,7 +97,7 @@ impl BanTable {
     #[inline]
     pub(super) fn in_force(&self, user: u64, time_ms: u64) -> Option<BanView> {
         let view = self.rows.get(self.find(user)?).view();
-        (view.terms.is_in_force(time_ms) || fault::is_on(Mutant::BanNeverEnds)).then_some(view)
+        view.terms.is_in_force(time_ms).then_some(view)
     }
 
     /// The reason code if the holds of this user are revoked at this ledger time.

@@ -23,7 +23,7 @@ use super::Ledger;
 use crate::chunked_table::NO_ROW;
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::{EntryApplier, TextSource};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::COUNT_LEAD_MS_MAX;
 
@@ -102,17 +102,14 @@ impl Ledger {
     /// The earliest moment that a count of this product may name.
     fn earliest_count_ms(&self, product_slot: u32) -> u64 {
         let Some(extras) = &self.products.get(product_slot).extras else { return 0 };
-        match fault::is_on(Mutant::OlderCountAccepted) {
-            true => extras.unfolded_ms,
-            false => extras.unfolded_ms.max(extras.counted_ms),
-        }
+        extras.unfolded_ms.max(extras.counted_ms)
     }
 
     /// The unsold units now, if there were `units` at this moment.
     fn unsold_after(&self, product_slot: u32, units: u32, moment_ms: u64) -> u64 {
         let product = self.products.get(product_slot);
         let sold_before = self.sales_history.sold_before(product_slot, moment_ms);
-        let sold_before = sold_before.filter(|_| !fault::is_on(Mutant::CountIgnoresSales));
+        mutant!(CountIgnoresSales => let sold_before = None);
         let mut removed = product.ever_sold() - sold_before.unwrap_or(product.ever_sold());
         let (mut added, mut slot) = (u64::from(units), product.stock_changes.tail);
         while slot != NO_ROW && self.records.get(slot).time_ms >= moment_ms {
@@ -245,9 +242,6 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     #[cold]
     fn write_off_shortfall(&mut self, slot: u32) {
-        if fault::is_on(Mutant::ShortfallNotPaid) {
-            return self.ledger.products.get_mut(slot).extras.get_or_insert_default().shortfall = 0;
-        }
         let product = self.ledger.products.get_mut(slot);
         let paid = product.shortfall().min(product.free());
         // Another line of the same order can have paid, or a change has taken the units again.

@@ -12,7 +12,7 @@ use super::Ledger;
 use crate::command::TicketVerdict;
 use crate::demand::BasketDemand;
 use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::record_row::OutcomeRecord;
 use crate::settings::{
@@ -104,10 +104,8 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     #[inline]
     pub(super) fn emit_about(&mut self, change: LedgerChange, slot: u32) -> u64 {
         let OutcomeRecord { product, user, quantity, id, .. } = *self.ledger.records.get(slot);
-        let source = match fault::is_on(Mutant::EventLosesTexts) {
-            true => TextSource::None,
-            false => TextSource::Record(slot),
-        };
+        let source = TextSource::Record(slot);
+        mutant!(EventLosesTexts => let source = TextSource::None);
         self.emit(change, product, (user.into(), quantity.into(), id.into()), source)
     }
 
@@ -146,10 +144,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         };
         if may_have_texts || product.extras.is_some() {
             // Any command can sweep the due holds of other buyers. A restock belongs to no buyer.
-            let is_traced = match change {
-                LedgerChange::Expired => fault::is_on(Mutant::ExpiryHasTrace),
-                other => !matches!(other, LedgerChange::Restocked),
-            };
+            let is_traced = !matches!(change, LedgerChange::Expired | LedgerChange::Restocked);
             self.emit_texts(product_slot, source, is_traced);
         }
         sequence

@@ -27,7 +27,7 @@ use sluice_protocol::{ProductId, ReservationState};
 use crate::chunked_table::NO_ROW;
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::EntryApplier;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::outcome_records::OutcomeRecords;
 use crate::prefetch_batch::PREFETCH_BATCH;
 use crate::product::LedgerProduct;
@@ -279,9 +279,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         product.tiers.give_back(record.tier(), record.set_aside_units());
         let has_stock_limit = !product.is_unlimited();
 
-        if !fault::is_on(Mutant::LimitNotReleased) {
-            self.release_user_units(record.user, record.product, record.quantity.into());
-        }
+        let user_units = u64::from(record.quantity);
+        mutant!(LimitNotReleased => let user_units = 0);
+        self.release_user_units(record.user, record.product, user_units);
         let sequence = self.emit_about(change, slot);
         if has_stock_limit {
             self.effects.on_available_change(product_id, i64::from(record.quantity));

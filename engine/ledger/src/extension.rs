@@ -12,7 +12,6 @@ use super::Ledger;
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::EntryApplier;
 use crate::expiry;
-use crate::fault::{self, Mutant};
 use crate::record_row::OutcomeRecord;
 use crate::reservation::is_stock_change;
 
@@ -38,8 +37,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             }
             _ => return self.ledger.outcome_answer(&hold),
         };
-        let shortens = fault::is_on(Mutant::ExtensionShortens) && deadline_ms > began_ms;
-        if deadline_ms <= hold.time_ms && !shortens {
+        if deadline_ms <= hold.time_ms {
             return self.ledger.outcome_answer(&hold);
         }
         let (ledger, lines) = (&*self.ledger, self.ledger.lines_of(slot));
@@ -55,10 +53,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             let product = products.get_mut(records.get(slot).product);
             expiry::remove_hold(records, deadlines, product, slot);
             records.get_mut(slot).time_ms = deadline_ms;
-            let length_ms = match fault::is_on(Mutant::ExtensionRestartsAge) {
-                true => product.terms().hold_ms,
-                false => (deadline_ms - began_ms) as u32,
-            };
+            let length_ms = (deadline_ms - began_ms) as u32;
             deadlines.add_own_hold(product, (records.get_mut(slot), slot), length_ms);
             self.emit_about(LedgerChange::Extended { deadline_ms }, slot);
         }

@@ -12,7 +12,6 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, ReservationId, Status};
 
-use crate::fault::{self, Mutant};
 use crate::record_row::OutcomeRecord;
 use crate::settings::REFUSED_ID_LEAD_MS_MAX;
 
@@ -37,7 +36,6 @@ impl IdHorizon {
     #[inline]
     pub(super) fn record_forgotten(&mut self, record: &OutcomeRecord, created_ms: Option<u64>) {
         match created_ms {
-            _ if fault::is_on(Mutant::ForgottenIdLooksUnused) => {}
             Some(created_ms) => self.timed_ms = self.timed_ms.max(created_ms + 1),
             None => self.untimed_ms = self.untimed_ms.max(record.time_ms.saturating_add(1)),
         }

@@ -9,7 +9,6 @@ use std::fmt;
 use sluice_protocol::ProductId;
 
 use super::Ledger;
-use crate::fault::{self, Mutant};
 use crate::hash_key::{HashKey, HashMemo};
 use crate::outcome_records::{RecordSlot, hash_id};
 use crate::quota::{Quota, hash_buyer};
@@ -71,7 +70,6 @@ impl KeyReader {
     pub fn may_contain_id(&self, id: u128) -> bool {
         let hash = hash_id(&self.ids, id);
         self.keys.ids.may_contain(hash, |entry| entry.hash_part == position_hash(hash))
-            && !fault::is_on(Mutant::KnownIdNotFiltered)
     }
 
     /// Whether the user may have units of the product in this slot.

@@ -160,7 +160,7 @@ use sale_sums::SaleSums;
 use sales::SaleTable;
 use settings::LedgerSettings;
 
-use crate::fault::Mutant;
+use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::hash_key::HashKey;
 
@@ -308,7 +308,7 @@ impl Ledger {
         self.index = index;
         self.settle_padded_users(data[0]);
         self.require_format(data[0]);
-        if payload.proposer_term.to_native() != term && !fault::is_on(Mutant::EntryTermIgnored) {
+        if payload.proposer_term.to_native() != term {
             return Ok(ApplyResult { voided: true, commands: 0 });
         }
         if data[0] >= Formats::TEXTS_FROM && !self.sales_history.is_dated {
@@ -333,7 +333,8 @@ impl Ledger {
     /// `grace_ms` is 0.
     fn advance_time(&mut self, proposer_time_ms: u64, grace_ms: u32) {
         let before_ms = self.now_ms;
-        if proposer_time_ms > before_ms || fault::is_on(Mutant::TimeGoesBack) {
+        mutant!(TimeGoesBack => self.now_ms = proposer_time_ms);
+        if proposer_time_ms > before_ms {
             self.now_ms = proposer_time_ms;
         }
         if self.restore.is_paused {

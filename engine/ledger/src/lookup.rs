@@ -11,7 +11,7 @@ use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status, UserKey};
 
 use super::Ledger;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::lookup_index::{BLOCK_ROWS, FilterProbe, LookupIndex};
 
 /// The most blocks that one page reads. They have 4 MiB.
@@ -98,7 +98,8 @@ impl Ledger {
             }
             for slot in slots.filter(|slot| self.is_listed(*slot, &filter)) {
                 if rows.len() > item.limit() as usize || texts.byte_len() >= REPLY_BODY_MAX {
-                    rows[0] = head(slot + u32::from(fault::is_on(Mutant::LookupSkipsRow)));
+                    mutant!(LookupSkipsRow => let slot = slot + 1);
+                    rows[0] = head(slot);
                     return Ok((rows, texts));
                 }
                 texts.set(rows.len(), self.record_texts(slot));

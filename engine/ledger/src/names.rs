@@ -10,7 +10,6 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{ProductId, ProductKey, ReservationId, UserId};
 
 use super::Ledger;
-use crate::fault::{self, Mutant};
 use crate::formats::Formats;
 use crate::settings::PRODUCTS_MAX;
 
@@ -39,9 +38,7 @@ impl Ledger {
     /// Whether the product exists, and was created by an entry of a format without names.
     pub fn predates_names(&self, product: ProductId) -> bool {
         let slot = self.products.find(product.0);
-        slot.is_some_and(|slot| {
-            self.products.get(slot).predates_names() || fault::is_on(Mutant::PaddedNameIsNumber)
-        })
+        slot.is_some_and(|slot| self.products.get(slot).predates_names())
     }
 
     /// The name of a product. Empty if it has none, or does not exist.
@@ -116,6 +113,5 @@ impl Ledger {
     pub fn belongs_to_other_text(&self, id: u128, text: &[u8]) -> bool {
         !text.is_empty()
             && self.records.find(id).is_some_and(|slot| self.records.texts.get(slot).id != text)
-            && !fault::is_on(Mutant::TextsNotCompared)
     }
 }

@@ -20,7 +20,7 @@ use sluice_protocol::ReservationState;
 
 use crate::bulk_load::insert_by_region;
 use crate::chunked_table::{ChunkedTable, NO_ROW};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::hash_key::{HashKey, HashMemo, id_words};
 use crate::lookup_index::LookupIndex;
 use crate::record_list::{RECORDS_PER_CHUNK, RecordList, RecordRows};
@@ -256,10 +256,8 @@ impl OutcomeRecords {
         let (rows, ids, tombstones) = (&self.rows, &mut self.ids, &mut self.tombstones);
         let hash_key = self.hashes.hash_key();
         let job = move || {
-            let is_indexed = |row: &OutcomeRecord| {
-                let is_lost = fault::is_on(Mutant::IdsNotInSnapshot) && row.user_units() == 0;
-                !row.has_state(ReservationState::None) && row.is_indexed() && !is_lost
-            };
+            let is_indexed =
+                |row: &OutcomeRecord| !row.has_state(ReservationState::None) && row.is_indexed();
             let slots = (0..).zip(rows.iter()).filter(|(_, row)| is_indexed(row));
             let slots = slots.map(|(slot, row)| {
                 *tombstones += u32::from(row.counts_as_tombstone());
@@ -293,13 +291,17 @@ impl OutcomeRecords {
 
     /// Appends a record to the list of ended records. It must be in no list.
     pub(super) fn push_ended(&mut self, slot: u32) {
+        mutant!(StateDiverges if self.ids.hash(0).is_multiple_of(2) => return self.prepend(slot));
+        self.list_heads.ended.push(&mut self.rows, slot);
+    }
+
+    /// Puts an ended record at the wrong end of its list. Only a mutant does this.
+    #[cfg(feature = "failpoints")]
+    fn prepend(&mut self, slot: u32) {
         let ended = &mut self.list_heads.ended;
-        if fault::is_on(Mutant::StateDiverges) && self.ids.hash(0).is_multiple_of(2) {
-            let others = std::mem::take(ended);
-            ended.push(&mut self.rows, slot);
-            return ended.append(&mut self.rows, others);
-        }
+        let others = std::mem::take(ended);
         ended.push(&mut self.rows, slot);
+        ended.append(&mut self.rows, others);
     }
 
     /// Moves an evictable refusal to the list of ended records. Its retention time starts again.

@@ -339,7 +339,7 @@ impl LedgerProduct {
 
     /// Whether the units of a folded reservation go into the buyer total of its user.
     pub(super) fn keeps_buyers(&self) -> bool {
-        !self.retired && self.is_limited_per_user() && !fault::is_on(Mutant::FoldReleasesLimit)
+        !self.retired && self.is_limited_per_user()
     }
 
     /// The opening and closing time for users without a tier. The product is open while both its

@@ -22,7 +22,7 @@ use crate::command::{ArchivedPutProductCommand, ArchivedStockChangeCommand};
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::expiry::ExpireOutcome;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::product::LedgerProduct;
 use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
@@ -168,7 +168,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             let (value, allowed) = (u64::from(requested.unlimited), u64::from(current.unlimited));
             return Answer::invalid(self.at, RefusedField::Unlimited, value, allowed, allowed);
         }
-        let kept = if fault::is_on(Mutant::TermsReset) { 0 } else { u32::from(put.flags) };
+        let kept = u32::from(put.flags);
+        mutant!(TermsReset => let kept = 0);
         let terms = TermsChange::new(&requested, kept).terms(&current);
         // The stock does not change, so only the terms are checked.
         if let Some((field, value, low, high)) = first_out_of_range(0, &terms, hold_age_ms) {
@@ -338,18 +339,17 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let definition = if is_restock { Definition::Restock } else { Definition::WriteOff };
         let source = self.add_definition(TextSource::Command, &definition);
         let sequence = self.emit(change, slot, fields, source);
-        if !fault::is_on(Mutant::RestockForgotten) {
-            let record_slot = self.insert_record(OutcomeRecord::new(
-                payload,
-                ReservationState::Applied,
-                slot,
-                sequence,
-                self.at.time_ms,
-            ));
-            let rows = &mut self.ledger.records.rows;
-            self.ledger.products.get_mut(slot).stock_changes.push(rows, record_slot);
-            self.effects.on_known_id(id, true);
-        }
+        mutant!(RestockForgotten => return Answer::done(self.at, sequence));
+        let record_slot = self.insert_record(OutcomeRecord::new(
+            payload,
+            ReservationState::Applied,
+            slot,
+            sequence,
+            self.at.time_ms,
+        ));
+        let rows = &mut self.ledger.records.rows;
+        self.ledger.products.get_mut(slot).stock_changes.push(rows, record_slot);
+        self.effects.on_known_id(id, true);
         Answer::done(self.at, sequence)
     }
 }

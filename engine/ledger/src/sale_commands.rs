@@ -13,7 +13,7 @@ use sluice_protocol::{Answer, RefusedField, Status};
 use crate::command::SaleCommand;
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::sales::{LedgerSale, NO_SALE, SaleKey, first_out_of_range};
 
@@ -74,10 +74,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Whether the early access of a tier has begun, and the sale has neither opened for the other
     /// users nor closed. In an entry of an older format, this makes no difference.
     fn is_open_only_for_tiers(&self, sale: &LedgerSale) -> bool {
+        mutant!(CloseForgetsOpening => return false);
         let (SaleSettings { opens_ms, closes_ms, .. }, now_ms) = (sale.settings(), self.at.time_ms);
         let longest = self.ledger.sales.index(sale.id).early_accesses().next();
         self.format >= Formats::BUYER_PROTECTION_FROM
-            && !fault::is_on(Mutant::CloseForgetsOpening)
             && (now_ms..NOT_SCHEDULED).contains(&opens_ms)
             && !(1..=now_ms).contains(&closes_ms)
             && longest.is_some_and(|(early_ms, _)| early_ms >= opens_ms - now_ms)
@@ -106,7 +106,6 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Err(_) if sale.keys.len() == SALE_KEYS_MAX => {
                 return self.too_many_answer(RefusedField::SaleKeys, SALE_KEYS_MAX);
             }
-            Err(_) if fault::is_on(Mutant::NewKeyReplacesOld) => sale.keys = vec![key],
             Err(position) => sale.keys.insert(position, key),
         }
         self.store_sale(sale)
@@ -126,10 +125,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         self.ledger.sales.put(sale);
         self.changed_sales.insert(id);
-        if !fault::is_on(Mutant::SaleChangeNotPublished) {
-            for slot in self.ledger.sales.products(id).values() {
-                self.ledger.products.mark_changed(*slot);
-            }
+        for slot in self.ledger.sales.products(id).values() {
+            self.ledger.products.mark_changed(*slot);
         }
         self.announce_sale(id);
         Answer::done_without_event(self.at, true)

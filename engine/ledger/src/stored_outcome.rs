@@ -11,7 +11,6 @@ use sluice_protocol::{Answer, ReservationState, Status};
 
 use super::Ledger;
 use crate::command::{ReserveCommand, TicketVerdict};
-use crate::fault::{self, Mutant};
 use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
 
 /// What the ledger knows about the id of a reserve command.
@@ -70,12 +69,11 @@ impl Ledger {
             // A name can have got a product, or a new one, since the first request.
             let is_same_product = (payload.product == first.product && first.product != 0)
                 || (texts.product == stored.product && !texts.product.is_empty());
-            let has_same_texts = (texts.id, texts.user) == (stored.id, stored.user);
             is_same_product
                 && first == IdPayload { product: first.product, ..*payload }
-                && (has_same_texts || fault::is_on(Mutant::TextsNotCompared))
+                && (texts.id, texts.user) == (stored.id, stored.user)
         };
-        match outcome_applies || fault::is_on(Mutant::IdConflictIgnored) {
+        match outcome_applies {
             true => self.outcome_answer(record),
             false => Answer::status_only(self.position(), Status::IdConflict),
         }
@@ -115,9 +113,7 @@ impl Ledger {
     /// Whether no late confirm of this reservation can ever succeed. A ban does not count, because
     /// it can end. The record must have a product.
     pub(super) fn forbids_late_confirm(&self, record: &OutcomeRecord) -> bool {
-        record.is_final == 1
-            || !self.products.get(record.product).can_resell(record)
-            || fault::is_on(Mutant::ExpiryAlwaysFinal)
+        record.is_final == 1 || !self.products.get(record.product).can_resell(record)
     }
 
     /// The contents of the request that created a record.

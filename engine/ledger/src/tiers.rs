@@ -14,8 +14,6 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::sale::NOT_SCHEDULED;
 use sluice_protocol::tier::{TierTerms, TierView};
 
-use crate::fault::{self, Mutant};
-
 /// The tiers of one product, sorted by number. The number 0, and any number that is not listed,
 /// stands for users without privileges. Times are ledger time, in milliseconds.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
@@ -78,9 +76,6 @@ impl ProductTiers {
     #[inline]
     pub(super) fn take(&mut self, tier: u8, time_ms: u64, units: u32) -> u32 {
         let Some(view) = self.0.iter_mut().find(|view| view.tier == tier) else { return 0 };
-        if fault::is_on(Mutant::TierTakesPublicUnitsFirst) {
-            return 0;
-        }
         let taken = view.free(time_ms).min(units.into());
         view.taken += taken;
         taken as u32
@@ -89,7 +84,7 @@ impl ProductTiers {
     /// Returns units that [`Self::take`] has taken.
     #[inline]
     pub(super) fn give_back(&mut self, tier: u8, units: u32) {
-        if units == 0 || fault::is_on(Mutant::TierUnitsNotReturned) {
+        if units == 0 {
             return;
         }
         let view = self.0.iter_mut().find(|view| view.tier == tier);

@@ -4,16 +4,14 @@
 
 use std::io;
 
-use sluice_core::fault::Mutant;
+use sluice_core::fault::mutant;
 
 use crate::failpoint::{self, Point};
 use crate::file_system::{DiskPath, FileHandle, OpenMode, PathKind, SyncScope};
 
 /// Syncs a directory. This makes the creation, renaming and removal of files in it durable.
 pub fn sync_dir(dir: &DiskPath) -> io::Result<()> {
-    if failpoint::is_on(Mutant::DirectoryNotSynced) {
-        return Ok(());
-    }
+    mutant!(DirectoryNotSynced => return Ok(()));
     dir.open(OpenMode::Read)?.sync(SyncScope::All)
 }
 
@@ -58,9 +56,6 @@ pub fn sync_tree(dir: &DiskPath) -> io::Result<()> {
 /// Syncs all parent directories of `path`, so that the path still exists after a crash. If `path`
 /// contains symbolic links, the parents of their targets are synced too.
 pub fn sync_path(path: &DiskPath) -> io::Result<()> {
-    if failpoint::is_on(Mutant::PathNotSynced) {
-        return Ok(());
-    }
     for ancestor in std::path::absolute(path.as_path())?.ancestors() {
         let Some(parent) = ancestor.parent() else { break };
         let parent = path.with_path(parent);

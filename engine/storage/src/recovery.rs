@@ -3,7 +3,7 @@
 //!
 //! Deliberately not here: the detection of damaged files, which each store does itself.
 
-use sluice_core::fault::Mutant;
+use sluice_core::fault::mutant;
 use sluice_core::hash_key::HashKey;
 use sluice_core::join::in_sequence;
 use sluice_core::ledger::Ledger;
@@ -104,9 +104,7 @@ pub fn write_initial_state(
     membership: Membership,
     settings: LedgerSettings,
 ) -> Result<(), StorageError> {
-    if failpoint::is_on(Mutant::IdentityFirst) {
-        data_dir.complete_creation(identity)?;
-    }
+    mutant!(IdentityFirst => data_dir.complete_creation(identity)?);
     let meta = SnapshotMeta { index: 0, term: 0, membership };
     let image = Ledger::new(settings, HashKey::new(0)).freeze();
     SnapshotStore::open(data_dir.path(), identity.cluster)?.save(

@@ -20,7 +20,7 @@ use sluice_protocol::{Answer, ProductId, Status, UserId};
 
 use super::pending_frames::NewFrame;
 use super::{FrameReply, Frontend, ReplyTarget};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::gate::{PublishedLine, UserBucket};
 use crate::ledger::command::{ClaimCommand, CommandBatch, WishCommand};
 use crate::ledger::settings::{blocked_poll_ms, line_poll_ms};
@@ -156,7 +156,7 @@ impl Frontend {
             true => position_of(line, &claims)?,
             false => ClaimCommand::OTHER_LINE,
         };
-        let user = if fault::is_on(Mutant::PlaceUserUnchecked) { user } else { claims.user.0 };
+        let user = claims.user.0;
         self.take_claim_token(line, UserId(user), now)?;
         Ok(ClaimCommand { line_id: line.view.id, user, position, tier: claims.tier, ..unchecked })
     }
@@ -211,22 +211,19 @@ impl Frontend {
 
     fn check_place(&self, line: &PublishedLine, item: &ClaimItem) -> Result<PlaceClaims, Answer> {
         let claims = item.place.claims();
+        mutant!(PlaceUnchecked => return Ok(claims));
         let fault = if !item.place.is_well_formed() {
             TicketFault::Malformed
         } else if claims.sale != item.name {
             TicketFault::WrongSale
-        } else if !self.published.is_same_user(item.user(), claims.user)
-            && !fault::is_on(Mutant::PlaceUserUnchecked)
-        {
+        } else if !self.published.is_same_user(item.user(), claims.user) {
             TicketFault::WrongUser
         } else if claims.line_id > line.view.id {
             // Another leader may have replaced the line. Only the log may say that it has not.
             return Ok(claims);
         } else if claims.line_id < line.view.id {
             TicketFault::UnknownKey
-        } else if !item.place.is_signed_by(line.key())
-            && !fault::is_on(Mutant::PlaceSignatureUnchecked)
-        {
+        } else if !item.place.is_signed_by(line.key()) {
             TicketFault::BadSignature
         } else {
             return Ok(claims);

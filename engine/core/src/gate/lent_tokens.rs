@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use super::ProductGate;
-use crate::fault::{self, Mutant};
 
 /// Tokens, each with the gate from which they came.
 #[derive(Debug, Default)]
@@ -23,9 +22,6 @@ impl LentTokens {
         let before = self.0.len();
         for (gate, units) in wanted {
             if !gate.tokens.try_take(stripe, units) {
-                if fault::is_on(Mutant::BasketKeepsTokens) {
-                    self.0.truncate(before);
-                }
                 self.put_back_from(before, stripe);
                 return false;
             }

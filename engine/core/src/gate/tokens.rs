@@ -35,7 +35,6 @@
 use crossbeam_utils::CachePadded;
 
 use super::sync::{AtomicU64, Ordering, fence};
-use crate::fault::{self, Mutant};
 
 /// The striped token counters of one product. Any thread may call any method.
 #[derive(Debug)]
@@ -78,7 +77,7 @@ impl Tokens {
         // and its stripes remain shared in all caches. Also, a large request that cannot succeed
         // does not collect the last tokens. Other threads would find no tokens until it had
         // returned them.
-        if self.available() < units || fault::is_on(Mutant::StripesNotSwept) {
+        if self.available() < units {
             return false;
         }
         let collected = self.take_from_all(own_stripe, units);

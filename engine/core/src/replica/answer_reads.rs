@@ -15,7 +15,7 @@ use super::ledger_checks::LedgerCheck;
 use super::peer::PeerIdentity;
 use super::read_index::{read_index_context, read_index_number};
 use super::{Replica, ReplicaActions};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::frontend::BUSY_RETRY_MS;
 use crate::ledger::command::CommandBatch;
 use crate::request::{ReplicaOperation, ReplicaRequest};
@@ -55,12 +55,7 @@ impl Replica {
     pub(super) fn record_read_states(&mut self, states: &[ReadState]) {
         let (node, term) = (NodeId(self.config.identity.node), self.node.raft.term);
         for state in states {
-            let number = if fault::is_on(Mutant::ReadIndexReused) {
-                Some(self.applied.published().read_indexes.last_started())
-            } else {
-                read_index_number(&state.request_ctx, node, term)
-            };
-            if let Some(number) = number {
+            if let Some(number) = read_index_number(&state.request_ctx, node, term) {
                 self.read_indexes.record_confirmed(number, state.index);
             }
         }
@@ -89,9 +84,7 @@ impl Replica {
         {
             return;
         }
-        let published = &self.applied.published().read_indexes;
-        let joins_started = fault::is_on(Mutant::ReadIndexJoinsStarted);
-        let number = if joins_started { published.last_started() } else { published.request() };
+        let number = self.applied.published().read_indexes.request();
         self.read_indexes.add_requester(from, request_id, number, &mut self.outbox);
     }
 
@@ -162,12 +155,7 @@ impl Replica {
     /// Answers reads whose index is applied, and asks the leader for a ReadIndex for the others.
     fn answer_follower_reads(&mut self, actions: &mut ReplicaActions) {
         // A net thread may have sent reservations before it noticed that the gate is shut.
-        if !fault::is_on(Mutant::LedgerCheckTakenForRead) {
-            self.reject_ledger_checks(actions);
-        }
-        if fault::is_on(Mutant::FollowerReadWithoutReadIndex) {
-            self.follower_reads.queue_until_applied(0, self.read_queue.take_all());
-        }
+        self.reject_ledger_checks(actions);
         self.follower_reads.answer_applied(self.applied.ledger(), &mut actions.completed);
         // The leader answers only members.
         if !self.members.contains_own_node() {
@@ -182,6 +170,7 @@ impl Replica {
     /// Rejects the waiting reservations that only a leader can check against its ledger. They were
     /// not proposed, so they have had no effect.
     pub(super) fn reject_ledger_checks(&mut self, actions: &mut ReplicaActions) {
+        mutant!(LedgerCheckTakenForRead => return);
         for mut request in self.read_queue.take_ledger_checks() {
             request.answer_all(self.applied.published().gate_shut_answer());
             actions.completed.push(request);

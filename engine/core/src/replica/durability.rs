@@ -12,7 +12,7 @@ use raft::prelude::{Entry, Message};
 
 use super::disk::{HardState, LogStep};
 use super::log;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 
 /// A leader proposes no further entries while this many log steps are in progress. One of them is
 /// being written. The others wait, and their entries are full: they have about the maximum size.
@@ -131,13 +131,9 @@ impl Durability {
             }
             return None;
         }
-        let hard_state = if fault::is_on(Mutant::VoteNotStored) {
-            HardState { vote: 0, ..self.hard_state }
-        } else {
-            self.hard_state
-        };
+        let hard_state = Some(self.hard_state);
         let entries = entries.iter().map(log::to_disk).collect();
-        Some(self.add_step(LogStep { hard_state: Some(hard_state), entries, compact_to, reset }))
+        Some(self.add_step(LogStep { hard_state, entries, compact_to, reset }))
     }
 
     /// Returns a step that stores only the latest HardState, with its number.
@@ -157,7 +153,8 @@ impl Durability {
 
     /// Keeps messages until all steps so far are durable. Returns the messages if they already are.
     pub(super) fn delay_messages(&mut self, messages: Vec<Message>) -> Vec<Message> {
-        if self.is_idle() || fault::is_on(Mutant::AcknowledgeBeforeSync) {
+        mutant!(AcknowledgeBeforeSync => return messages);
+        if self.is_idle() {
             return messages;
         }
         if !messages.is_empty() {

@@ -5,7 +5,7 @@ use std::hash::BuildHasher as _;
 use raft::{Raft, StateRole, Storage};
 
 use super::ticks::{ELECTION_TICKS, HEARTBEAT_TICKS, TICK_MS};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::hash_key::HashKey;
 
 /// Replaces the random election timeouts of Raft by timeouts that depend only on the seed, the
@@ -47,7 +47,8 @@ impl ElectionTimer {
     }
 
     pub(super) fn is_in_quarantine(&self) -> bool {
-        self.quarantine_ticks > 0 && !fault::is_on(Mutant::QuarantineSkipped)
+        mutant!(QuarantineSkipped => return false);
+        self.quarantine_ticks > 0
     }
 
     /// The remaining time of the quarantine, in milliseconds.

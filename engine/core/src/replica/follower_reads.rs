@@ -134,7 +134,7 @@ impl FollowerReads {
     }
 
     /// Adds reads that can be answered when this index is applied.
-    pub(super) fn queue_until_applied(&mut self, index: u64, reads: Vec<QueuedRead>) {
+    fn queue_until_applied(&mut self, index: u64, reads: Vec<QueuedRead>) {
         self.awaiting_apply.push_back((index, reads));
     }
 

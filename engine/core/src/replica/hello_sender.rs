@@ -11,7 +11,7 @@ use super::cluster_members::ClusterMembers;
 use super::outbox::ReplicaOutbox;
 use super::peer::{PeerHello, PeerMessage};
 use super::ticks::ticks_for_ms;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 
 /// Ticks without a message of a leader after which a node sends a hello to all members again.
 const HELLO_AGAIN_TICKS: usize = ticks_for_ms(3_000) as usize;
@@ -41,10 +41,9 @@ impl HelloSender {
 
     /// Sends a hello to these nodes with each tick, until they have accepted it.
     pub(super) fn add_members(&mut self, nodes: impl IntoIterator<Item = u64>) {
-        if !fault::is_on(Mutant::NewMembersNotGreeted) {
-            let own_node = self.own_node;
-            self.unconfirmed.extend(nodes.into_iter().filter(|node| *node != own_node));
-        }
+        mutant!(NewMembersNotGreeted => return);
+        let own_node = self.own_node;
+        self.unconfirmed.extend(nodes.into_iter().filter(|node| *node != own_node));
     }
 
     /// Records that a peer has accepted the hello.

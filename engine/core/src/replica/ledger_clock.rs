@@ -12,7 +12,7 @@
 
 use super::peer::ClockReport;
 use super::voter_clocks::{CLOCK_TOLERANCE_MS, ClockReadings};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::time::Moment;
 
 /// If the cluster cannot commit for longer than this many milliseconds, it has an outage.
@@ -154,7 +154,7 @@ impl LedgerClock {
     pub(super) fn grace_ms(&self) -> u32 {
         let jump = self.running().and_then(|clock| clock.jump);
         let is_due = jump.is_some_and(|jump| jump.follows_outage);
-        if is_due && !fault::is_on(Mutant::NoGracePeriod) { self.rules.grace_ms } else { 0 }
+        if is_due { self.rules.grace_ms } else { 0 }
     }
 
     /// Whether ledger time has caught up with the value at which the ledger clock started on this
@@ -296,8 +296,7 @@ impl LedgerClock {
                 || self.anchor.is_some()
                 || jump_ms > OUTAGE_MS
                 || from_ms.saturating_sub(time_ms) > CLOCK_TOLERANCE_MS;
-            let to_ms =
-                if fault::is_on(Mutant::OutageNotCounted) { from_ms } else { from_ms + jump_ms };
+            let to_ms = from_ms + jump_ms;
             let jump = TimeJump {
                 from_ms: ledger_ms,
                 to_ms,
@@ -316,8 +315,8 @@ impl LedgerClock {
         let Some(anchor) = self.anchor.filter(|anchor| anchor.age_ms(now) <= OUTAGE_MS) else {
             return false;
         };
-        let clock_ms =
-            if fault::is_on(Mutant::OwnClockTrusted) { now.system_ms } else { anchor.read(now) };
+        let clock_ms = anchor.read(now);
+        mutant!(OwnClockTrusted => let clock_ms = now.system_ms);
         self.run(now, clock_ms.max(ledger_ms), anchor, None);
         true
     }

@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::disk::{COUNT_MAX, EntryKind, LogEntry, Membership, REMOVED_MAX, SnapshotMeta};
 use super::recovery::RecoveredState;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 
 /// Maximum number of voters and learners in a cluster. Each node keeps connections to all others,
 /// and a learner costs the leader as much as a voter.
@@ -265,7 +265,7 @@ fn changes_after(
 /// are included, because the removal may not be committed.
 pub(super) fn possible_members(snapshot: &SnapshotMeta, entries: &[LogEntry]) -> BTreeSet<u64> {
     let added = changes_after(snapshot, entries).filter(adds).map(|single| single.node_id);
-    let added = added.filter(|_| !fault::is_on(Mutant::NewMembersNotGreeted));
+    mutant!(NewMembersNotGreeted => return snapshot.membership.nodes().collect());
     snapshot.membership.nodes().chain(added).collect()
 }
 

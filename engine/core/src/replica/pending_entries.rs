@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::request::ReplicaRequest;
 
 /// A proposed entry with its requests.
@@ -49,9 +49,7 @@ impl PendingEntries {
     /// all entries of earlier terms.
     pub(super) fn resolve(&mut self, index: u64, term: u64) -> ResolvedRequests {
         let mut resolved = ResolvedRequests::default();
-        let has_term =
-            |proposed_in: u64| proposed_in == term || fault::is_on(Mutant::IndexWithoutTerm);
-        if self.entries.front().is_some_and(|first| first.index == index && has_term(first.term)) {
+        if self.entries.front().is_some_and(|first| first.index == index && first.term == term) {
             let first = self.entries.pop_front().expect("the queue is not empty");
             resolved.applied = first.requests;
             return resolved;
@@ -63,10 +61,11 @@ impl PendingEntries {
         // would also block time entries, which the leader proposes only when no entry is pending. A
         // new leader may need time entries to open its gate.
         for entry in std::mem::take(&mut self.entries) {
-            let is_outdated = entry.term < term && !fault::is_on(Mutant::IndexWithoutTerm);
+            let is_outdated = entry.term < term;
+            mutant!(OutdatedProposalWaits => let is_outdated = false);
             if entry.index > index && !is_outdated {
                 self.entries.push_back(entry);
-            } else if entry.index == index && has_term(entry.term) {
+            } else if entry.index == index && entry.term == term {
                 resolved.applied = entry.requests;
             } else {
                 resolved.not_applied.extend(entry.requests);

@@ -12,7 +12,7 @@ use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, Status, UserId};
 
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::gate::{
     Gate, ProductRules, ProductStateCell, PublishedLine, PublishedProductState, PublishedSale,
 };
@@ -197,9 +197,7 @@ impl Publisher {
     /// Publishes the changed product states, lines and groups, then the applied index.
     pub(super) fn publish_changes(&mut self, ledger: &mut Ledger, gate: Option<&Arc<Gate>>) {
         let at = ledger.position();
-        if fault::is_on(Mutant::IndexBeforeProductStates) {
-            self.published.set_applied(at);
-        }
+        mutant!(IndexBeforeProductStates => self.published.set_applied(at));
         let mut changed = std::mem::take(&mut self.changed);
         ledger.drain_changed(|state| changed.push(state));
         changed.drain(..).for_each(|state| self.publish_product(state, ledger, gate));
@@ -346,9 +344,8 @@ pub(super) fn reconcile_tokens(
                         continue;
                     };
                     let units = u64::from(item.quantity);
+                    mutant!(TokenNotReturned if has_tokens => continue);
                     match has_tokens {
-                        true if fault::is_on(Mutant::TokenNotReturned) => {}
-                        false if fault::is_on(Mutant::TokenNotDebited) => {}
                         true => product_gate.tokens.put_back(RETURN_STRIPE, units),
                         false => product_gate.tokens.debit(units),
                     }

@@ -10,14 +10,11 @@ use sluice_protocol::NodeId;
 
 use super::outbox::ReplicaOutbox;
 use super::peer::{PeerIdentity, PeerMessage};
-use crate::fault::{self, Mutant};
 
 /// The context that identifies a ReadIndex in Raft's messages. It consists of node, term and
 /// number. It is never reused, because the number only increases, and a node leads each term at
 /// most once. So a late response cannot confirm another ReadIndex.
 pub(super) fn read_index_context(node: NodeId, term: u64, number: u64) -> Vec<u8> {
-    let (term, number) =
-        if fault::is_on(Mutant::ReadIndexReused) { (0, 0) } else { (term, number) };
     let mut context = Vec::with_capacity(24);
     for part in [node.0, term, number] {
         context.extend_from_slice(&part.to_le_bytes());
@@ -99,8 +96,8 @@ impl LeaderReadIndexes {
     ) {
         let requester = ReadIndexRequester { nonce: from.nonce, request_id, read_index };
         self.requesters.insert(from.node, requester);
-        // Normally this sends nothing, because the leader has not started `read_index` yet. With
-        // the mutant `ReadIndexJoinsStarted`, this ReadIndex may already be usable.
+        // Normally this sends nothing, because the leader has not started `read_index` yet. Only
+        // the number 0, which stands for no ReadIndex, is usable at once.
         self.respond(outbox);
     }
 

@@ -8,7 +8,7 @@ use sluice_protocol::Answer;
 use super::applied_ledger::EntryChange;
 use super::disk::SnapshotMeta;
 use super::{Replica, ReplicaActions};
-use crate::fault::{self, ApplyStage, Mutant};
+use crate::fault::{self, ApplyStage, mutant};
 use crate::time::Moment;
 
 /// A snapshot does not contain the refusals that a leader has handed over. So a node starts none
@@ -19,9 +19,6 @@ const POSTPONE_AFTER_HAND_OVER_MS: u64 = 10_000;
 impl Replica {
     /// Handles one `Ready`.
     pub(super) fn handle_ready(&mut self, now: Moment, actions: &mut ReplicaActions) {
-        if fault::is_on(Mutant::AnswerBeforePublish) {
-            self.applied.publish(self.leadership.gate());
-        }
         let mut ready = self.node.ready();
         let mut messages_after_sync = ready.take_persisted_messages();
         // A node that is the only voter becomes the leader before its new term is stored. Its
@@ -53,9 +50,7 @@ impl Replica {
         }
         let number = ready.number();
         self.node.advance_append_async(ready);
-        if fault::is_on(Mutant::AnswerAtAppend) {
-            self.node.on_persist_ready(number);
-        }
+        mutant!(AnswerAtAppend => self.node.on_persist_ready(number));
         if let Some(number) = self.durability.take_unreported_ready() {
             self.node.on_persist_ready(number);
         }
@@ -70,18 +65,13 @@ impl Replica {
             }
             fault::reach_stage(ApplyStage::Applied);
             actions.applied_entries += committed.len();
-            if !fault::is_on(Mutant::AnswerBeforePublish) {
-                self.applied.publish(self.leadership.gate());
-            }
+            self.applied.publish(self.leadership.gate());
             actions.event_log_steps.extend(self.applied.publish_events());
             fault::reach_stage(ApplyStage::Published);
             if committed.iter().any(|entry| entry.get_entry_type() != EntryType::EntryNormal) {
                 self.removed_nodes.after_change();
             }
             self.node.advance_apply_to(last);
-        }
-        if fault::is_on(Mutant::GateBeforeNoOp) {
-            self.leadership.record_first_entry_applied();
         }
         self.keep_time(now, !committed.is_empty());
         self.confirm_read_indexes(actions);

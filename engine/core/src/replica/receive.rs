@@ -11,7 +11,7 @@ use super::peer::{
     Envelope, PeerHello, PeerIdentity, PeerMessage, PeerRefusal, Rejection, SnapshotChunk,
     SnapshotFileId,
 };
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::ledger::image::DIGEST_FORMAT;
 
 /// Maximum difference between the term of a message and the term of this node. Seventy days of
@@ -60,9 +60,7 @@ impl Replica {
         if self.is_ending() || envelope.to != self.config.identity.node {
             return Ok(());
         }
-        if !fault::is_on(Mutant::MessageUnchecked) {
-            envelope.check()?;
-        }
+        envelope.check()?;
         let Envelope { from, body, .. } = envelope;
         match body {
             PeerMessage::Hello(hello) => {
@@ -294,9 +292,7 @@ impl Replica {
             MsgAppend, MsgAppendResponse, MsgHeartbeat, MsgHeartbeatResponse, MsgSnapshot,
             MsgTimeoutNow,
         };
-        if fault::is_on(Mutant::MessageUnchecked) {
-            return Ok(());
-        }
+        mutant!(MessageUnchecked => return Ok(()));
         let raft = &self.node.raft;
         let (term, own_term, last_index) = (message.term, raft.term, raft.raft_log.last_index());
         // A new node may join a cluster with any term.
@@ -313,11 +309,7 @@ impl Replica {
             }
             // The commit index in a heartbeat is never beyond the last entry that this node has
             // acknowledged.
-            MsgHeartbeat
-                if term >= own_term
-                    && message.commit > last_index
-                    && !fault::is_on(Mutant::LostStateAccepted) =>
-            {
+            MsgHeartbeat if term >= own_term && message.commit > last_index => {
                 Err(Rejection::BeyondLog { commit: message.commit, last: last_index })
             }
             MsgTimeoutNow if term > own_term => Err(Rejection::TermLeap { term, own: own_term }),

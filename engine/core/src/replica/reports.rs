@@ -8,7 +8,6 @@ use super::disk::SnapshotMeta;
 use super::peer::{PeerMessage, SnapshotFileId};
 use super::snapshot_transfer::{FinishedTransfer, SnapshotChunkRead};
 use super::{Replica, ReplicaActions, StopReason};
-use crate::fault::{self, Mutant};
 use crate::ledger::image::DIGEST_FORMAT;
 use crate::ledger::{Image, Ledger};
 
@@ -38,9 +37,7 @@ impl Replica {
 
     /// Reports that a write or a sync of the log failed. The replica sends nothing from now on.
     pub fn report_disk_failure(&mut self) {
-        if !fault::is_on(Mutant::DiskFailureIgnored) {
-            self.stop_reason = Some(StopReason::DiskFailed);
-        }
+        self.stop_reason = Some(StopReason::DiskFailed);
     }
 }
 

@@ -3,7 +3,6 @@
 use raft::StateRole;
 
 use super::{Replica, ReplicaActions};
-use crate::fault::{self, Mutant};
 
 impl Replica {
     /// Compares Raft's role with the leadership of this node, and reacts to a change. The node may
@@ -27,12 +26,6 @@ impl Replica {
         self.applied.published().stream.ack_rates.reset();
         self.applied.published().stream.forget_pools();
         self.reject_unproposed(actions);
-        if fault::is_on(Mutant::ProposedReportedAsNotDone) {
-            for mut request in self.pending_entries.take_up_to(u64::MAX) {
-                request.answer_all(self.applied.published().gate_shut_answer());
-                actions.completed.push(request);
-            }
-        }
         self.snapshot_transfers.cancel_outgoing();
         self.members.abandon_proposed();
         self.read_indexes.abandon();

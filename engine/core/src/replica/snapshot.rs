@@ -3,7 +3,7 @@
 //! Deliberately not here: the transfer of snapshots (`snapshot_transfer`), and files.
 
 use super::disk::SnapshotMeta;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 
 /// If a snapshot cannot be saved, the node tries again after the log has grown by `every_bytes`
 /// divided by this number.
@@ -57,7 +57,8 @@ impl SnapshotSchedule {
 
     /// The log on the disk is retained after this index.
     pub(super) fn compact_disk_to(&self) -> u64 {
-        self.durable[usize::from(!fault::is_on(Mutant::CompactToNewest))]
+        mutant!(CompactToNewest => return self.newest_index());
+        self.durable[1]
     }
 
     /// The entries up to this index are removed from memory, even if a member lacks them. It is the

@@ -19,7 +19,7 @@ use super::disk::SnapshotMeta;
 use super::outbox::ReplicaOutbox;
 use super::peer::{PeerMessage, SnapshotChunk, SnapshotFileId};
 use super::ticks::ticks_for_ms;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::ledger::Ledger;
 
 /// Maximum size of a snapshot chunk, in bytes. One message contains one chunk.
@@ -286,9 +286,8 @@ impl SnapshotTransfers {
     /// Forgets the transfer of this file, because the file was deleted after an error. The peer
     /// gets no answer, so it sends a chunk again only after [`RESEND_TICKS`].
     pub(super) fn record_failed(&mut self, file: SnapshotFileId) {
-        if !fault::is_on(Mutant::ChunkFailureIgnored) {
-            self.incoming_transfer.take_if(|transfer| transfer.file == file);
-        }
+        mutant!(ChunkFailureIgnored => return);
+        self.incoming_transfer.take_if(|transfer| transfer.file == file);
     }
 
     /// Acknowledges this file, which is complete and durable, and keeps the loaded snapshot until

@@ -19,7 +19,7 @@ use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, RefusedField, Status};
 
 use super::{EventBlock, EventStream, StreamRange};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::ledger::groups::ConsumerGroup;
 
 /// Maximum number of events that one call scans. Without this limit, a member that gets few of the
@@ -251,10 +251,6 @@ impl EventFetch {
             }
             let next = self.scanned_upto + 1;
             if next < first {
-                if fault::is_on(Mutant::EventGapHidden) {
-                    self.scanned_upto = first - 1;
-                    continue;
-                }
                 return Err(EventsExpired { first_retained: first });
             }
             if let Some((_, to)) =
@@ -262,10 +258,8 @@ impl EventFetch {
             {
                 return Err(EventsExpired { first_retained: to + 1 });
             }
-            let accepts_any_block = fault::is_on(Mutant::WrongColdBlock);
-            let contains_next = |block: &&Arc<EventBlock>| {
-                (block.first() <= next || accepts_any_block) && next <= block.last()
-            };
+            let contains_next =
+                |block: &&Arc<EventBlock>| block.first() <= next && next <= block.last();
             let blocks = match stream.recent.blocks_from(next, SCAN_MAX) {
                 Some(blocks) => blocks,
                 None => match file_blocks.iter().find(contains_next) {
@@ -331,8 +325,8 @@ impl FetchingMember<'_> {
     /// All events up to this sequence are acknowledged in all partitions of the member.
     fn acked_upto(self) -> u64 {
         let Some(group) = self.group else { return 0 };
-        let skipped = u64::from(fault::is_on(Mutant::FirstEventSkipped));
-        group.min_cursor_of(self.partitions).unwrap_or(0) + skipped
+        mutant!(FirstEventSkipped => return group.min_cursor_of(self.partitions).unwrap_or(0) + 1);
+        group.min_cursor_of(self.partitions).unwrap_or(0)
     }
 
     /// Returns the event as it is delivered to this member, or `None` if the member does not get

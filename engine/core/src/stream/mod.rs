@@ -42,7 +42,6 @@ use self::pools::LeaderPools;
 use self::queue_position::AckRates;
 pub(crate) use self::queue_position::QueuePositions;
 pub use self::recent_events::{RecentEvents, StreamRange};
-use crate::fault::{self, Mutant};
 use crate::hash_key::HashKey;
 use crate::ledger::groups::ConsumerGroups;
 
@@ -90,9 +89,6 @@ impl EventStream {
     /// events, even if it has not acknowledged older ones.
     pub fn first_needed(&self) -> u64 {
         let last = self.recent.last();
-        if fault::is_on(Mutant::RetentionIgnoresGroups) {
-            return last + 1;
-        }
         self.groups.load().last_unneeded(last) + 1
     }
 

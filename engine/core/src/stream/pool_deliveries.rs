@@ -22,7 +22,7 @@ use sluice_protocol::text::{TextFields, Texts};
 
 use super::fetch::{EventsExpired, ScanEnd, scan_for_pool};
 use super::{EventBlock, EventStream, SelectedEvents};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::ledger::command::PoolAckCommand;
 use crate::ledger::groups::{AckedRanges, ConsumerGroup};
 
@@ -100,10 +100,7 @@ impl OpenEvent {
 
 impl PoolDeliveries {
     pub(super) fn new(group: &Arc<ConsumerGroup>) -> Self {
-        let scanned_upto = match acked_ranges(group).last() {
-            Some((_, last)) if fault::is_on(Mutant::PoolSkipsOpenEvents) => *last,
-            _ => group.min_cursor(),
-        };
+        let scanned_upto = group.min_cursor();
         Self {
             group: Arc::clone(group),
             scanned_upto,
@@ -302,10 +299,10 @@ impl PoolDeliveries {
     }
 
     pub(super) fn expire_receipts(&mut self, now_ms: u64) {
+        mutant!(PoolStrandsLostDelivery => return);
         let timeout_ms = u64::from(self.group.settings().session_timeout_ms);
         while let Some(&(_, sequence)) = self.unconfirmed.first()
             && self.open[&sequence].idle_ms(now_ms) > timeout_ms
-            && !fault::is_on(Mutant::PoolStrandsLostDelivery)
         {
             self.make_ready(sequence);
         }

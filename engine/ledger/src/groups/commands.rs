@@ -31,7 +31,7 @@ use crate::command::{
 };
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::formats::Formats;
 
 impl<E: EffectSink> EntryApplier<'_, E> {
@@ -82,12 +82,13 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let existing =
             self.ledger.groups.by_name(name).map(|group| (group.id(), *group.settings()));
         let settings = match &existing {
-            Some((_, old_settings)) if !fault::is_on(Mutant::TermsReset) => {
+            Some((_, old_settings)) => {
                 GroupSettingsChange::new(&requested, keep).settings(old_settings)
             }
             None if keep & GROUP_MUST_EXIST != 0 => return self.unknown_group_answer(),
-            _ => requested,
+            None => requested,
         };
+        mutant!(TermsReset => let settings = requested);
         if let Some((field, value, low, high)) =
             settings_rules::first_out_of_range(&settings, self.known_kinds())
         {
@@ -232,7 +233,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         };
         let acknowledged = requested & owned;
         // `get_mut` may copy the group, so call it only if a cursor moves.
-        if group.would_advance(acknowledged, upto) || fault::is_on(Mutant::CursorGoesBack) {
+        if group.would_advance(acknowledged, upto) {
             self.ledger.groups.get_mut(id).advance_cursors(acknowledged, upto);
         }
         answer
@@ -296,9 +297,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let attempts_max = group.settings().attempts_max;
         let becomes_dead_letter =
             command.is_permanent || (attempts_max != 0 && attempts >= attempts_max);
-        if becomes_dead_letter
-            && (group.dead_letters.has_capacity() || fault::is_on(Mutant::DeadLetterLost))
-        {
+        if becomes_dead_letter && group.dead_letters.has_capacity() {
             return self.park_event(id, &event, attempts, command.cause.to_native());
         }
         let delay_ms = match command.delay_ms.to_native() {

@@ -22,7 +22,6 @@ use super::dead_letters::{DeadLetterQueue, GroupDeadLetter};
 use super::partitions::{
     GroupMember, GroupPartition, PARTITION_COUNT, assign_partitions, partitions_in, partitions_of,
 };
-use crate::fault::{self, Mutant};
 
 /// The state of one consumer group. It belongs to the ledger, and only log entries change it. Net
 /// threads read a shared copy to choose events for delivery.
@@ -137,12 +136,7 @@ impl ConsumerGroup {
 
     /// Mask of the member's partitions. 0 if it is not a member.
     pub fn partitions_of(&self, member: u64) -> u64 {
-        let mask = partitions_of(&self.partitions, member);
-        if fault::is_on(Mutant::PartitionHasTwoOwners) && self.has_member(member) {
-            u64::MAX
-        } else {
-            mask
-        }
+        partitions_of(&self.partitions, member)
     }
 
     /// Whether this id belongs to a member.
@@ -293,9 +287,6 @@ impl ConsumerGroup {
         let was_received_later =
             |partition: &u32| self.partitions[*partition as usize].owned_since > epoch;
         let owned = self.partitions_of(member);
-        if fault::is_on(Mutant::StaleEpochAccepted) {
-            return owned;
-        }
         partitions_in(owned)
             .filter(was_received_later)
             .fold(owned, |mask, partition| mask & !(1 << partition))
@@ -354,8 +345,7 @@ impl ConsumerGroup {
     pub(super) fn advance_cursors(&mut self, partitions: u64, upto: u64) {
         for number in partitions_in(partitions) {
             let partition = &mut self.partitions[number as usize];
-            let may_go_back = fault::is_on(Mutant::CursorGoesBack);
-            partition.cursor = if may_go_back { upto } else { partition.cursor.max(upto) };
+            partition.cursor = partition.cursor.max(upto);
             if self.failing.get(&number).is_some_and(|failing| failing.sequence <= upto) {
                 self.failing.remove(&number);
             }
@@ -382,15 +372,7 @@ impl ConsumerGroup {
         // Search all partitions, and not only that of this event. A faulty consumer may have
         // reported the same sequence with another product before, and so for another partition.
         self.failing.retain(|_, failing| failing.sequence != sequence);
-        let dead_letters = Arc::make_mut(&mut self.dead_letters);
-        if fault::is_on(Mutant::DeadLetterLost) {
-            match dead_letters.get(sequence) {
-                Some(_) => return dead_letters.remove(sequence, u64::MAX),
-                None if !dead_letters.has_capacity() => return,
-                None => {}
-            }
-        }
-        dead_letters.park(dead_letter);
+        Arc::make_mut(&mut self.dead_letters).park(dead_letter);
     }
 
     /// Schedules a dead letter for another delivery.

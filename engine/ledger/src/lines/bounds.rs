@@ -8,7 +8,7 @@ use super::admissions::ProductPromise;
 use super::line::LedgerLine;
 use super::wishes::LineWish;
 use crate::Ledger;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::product::LedgerProduct;
 
 /// The units that an unlimited product counts as. It is more than all tickets can need.
@@ -70,7 +70,8 @@ impl Ledger {
         holder: Option<u64>,
     ) -> u64 {
         let free = self.free_for(product, tier);
-        if product.is_unlimited() || fault::is_on(Mutant::TicketTakesPromisedUnits) {
+        mutant!(TicketTakesPromisedUnits => return free);
+        if product.is_unlimited() {
             return free;
         }
         let (set_aside, common) = self.unpromised_units(line, product, tier);

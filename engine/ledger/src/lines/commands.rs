@@ -22,7 +22,7 @@ use super::wishes::LineWish;
 use crate::command::{ClaimCommand, LineCommand, WishCommand};
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::{EntryApplier, TextSource};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::sales::LineKey;
 use crate::settings::{LINE_REACTION_MS, SWEEP_RETRY_MS, blocked_poll_ms, line_poll_ms};
 use crate::{Ledger, LedgerSale};
@@ -120,8 +120,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if line.state.beacon_value == Some(item.value.0) {
             return Answer::done_without_event(self.at, false);
         }
-        let is_too_late = line.state.is_drawn && !fault::is_on(Mutant::BeaconValueAfterDraw);
-        if line.state.listed_ms.is_none() || is_too_late {
+        if line.state.listed_ms.is_none() || line.state.is_drawn {
             return Answer::wrong_phase(self.at, line.phase());
         }
         self.ledger.change_line(sale, |line, _| line.state.beacon_value = Some(item.value.0));
@@ -145,10 +144,11 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             let high = LINE_TIERS_MAX as u64;
             return Answer::invalid(at, RefusedField::LineTiers, high + 1, 0, high);
         }
-        let is_late = line.state.listed_ms.is_some() && !fault::is_on(Mutant::EarlyListNeverCloses);
+        let is_late = line.state.listed_ms.is_some();
         let index = line.add_tier(item.tier, if is_late { line.end() } else { 0 });
         if is_late {
-            if is_new_tier && protects_buyers && !fault::is_on(Mutant::NewTierStartsAtEnd) {
+            mutant!(NewTierStartsAtEnd => let is_new_tier = false);
+            if is_new_tier && protects_buyers {
                 line.move_to_front(index);
             }
             line.state.late_joins += 1;
@@ -347,8 +347,7 @@ impl Ledger {
             return Some(Answer::waiting_in_line(WaitStage::BeforeDraw, 0, poll_ms));
         };
         let ahead = self.places_ahead(line, claim);
-        let is_passed =
-            claim.position < cursor.passed_below && !fault::is_on(Mutant::PassedPlaceAdmitted);
+        let is_passed = claim.position < cursor.passed_below;
         match line.admissions.get(claim.user) {
             Some(it) if it.is_applicant() => Some(self.applicant_answer(line, claim)),
             Some(ticket) => {

@@ -12,7 +12,7 @@ use crate::Ledger;
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
 use crate::expiry::ExpireOutcome;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::record_row::OutcomeRecord;
 use crate::settings::SWEEP_RETRY_MS;
 
@@ -21,10 +21,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// again. Before it refuses, it expires the due holds of their products, because these units
     /// may be enough for all.
     pub(crate) fn ensure_unpromised(&mut self, holds: &[OutcomeRecord]) -> Result<(), Answer> {
-        if !self.ledger.lines.entry.protects_buyers
-            || fault::is_on(Mutant::LateConfirmTakesPromisedUnits)
-            || !self.ledger.breaks_promise(holds)
-        {
+        mutant!(LateConfirmTakesPromisedUnits => return Ok(()));
+        if !self.ledger.lines.entry.protects_buyers || !self.ledger.breaks_promise(holds) {
             return Ok(());
         }
         for hold in holds {

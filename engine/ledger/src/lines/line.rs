@@ -24,7 +24,6 @@ use super::STEP_MS;
 use super::admissions::{LineAdmission, LineAdmissions, ProductPromise};
 use super::early_list::EarlyList;
 use super::wishes::{LineWish, LineWishes};
-use crate::fault::{self, Mutant};
 use crate::wire_bytes::WireBytes;
 
 /// After this many periods without an applicant, a wave calls all remaining users.
@@ -269,14 +268,11 @@ impl LedgerLine {
     /// A basket calls this for each of its products, and uses one ticket.
     pub(super) fn use_ticket(&mut self, user: u64) {
         self.state.used += u64::from(self.admissions.ticket(user).is_some());
-        if !fault::is_on(Mutant::LineTicketReused) {
-            self.admissions.remove(user);
-        }
+        self.admissions.remove(user);
     }
 
     pub(super) fn view(&self, name: SaleName) -> LineView {
         let LineState { early_list, ordering_key, wave, .. } = &self.state;
-        let is_key_public = self.state.is_drawn || fault::is_on(Mutant::OrderingKeyPublishedEarly);
         let tiers = self.state.tiers.iter().map(|cursor| TierProgress {
             tier: cursor.tier,
             turnout_ppm: cursor.turnout_ppm,
@@ -304,7 +300,7 @@ impl LedgerLine {
             commitment: order::commitment(&ordering_key.0),
             root: self.state.listed_ms.map(|_| early_list.root()),
             beacon_value: self.state.beacon_value.map(Bytes32),
-            ordering_key: is_key_public.then_some(Bytes32(ordering_key.0)),
+            ordering_key: self.state.is_drawn.then_some(Bytes32(ordering_key.0)),
             tiers: tiers.collect(),
         }
     }

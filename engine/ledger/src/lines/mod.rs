@@ -38,7 +38,7 @@ use sluice_protocol::ticket::TicketFault;
 
 use super::Ledger;
 use crate::command::{ArchivedCommandBatch, ArchivedEntryPayload, ReserveCommand};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 pub(super) use commands::SupplyMemo;
@@ -204,8 +204,8 @@ impl Ledger {
         let protects_buyers = format >= Formats::BUYER_PROTECTION_FROM;
         let is_disk_full = protects_buyers
             && (self.is_paused()
-                || matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines)))
-            && !fault::is_on(Mutant::LineIgnoresFullDisk);
+                || matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines)));
+        mutant!(LineIgnoresFullDisk => let is_disk_full = false);
         let keeps_places = format >= Formats::KEPT_PLACES_FROM;
         self.lines.entry = EntryConditions { protects_buyers, keeps_places, is_disk_full };
         let due = self.lines.steps.range(..=(self.now_ms, u64::MAX));
@@ -217,8 +217,9 @@ impl Ledger {
     /// Moves the planned draw to the start of a changed sale. Without this, the line would announce
     /// the old start until its next step, and would accept early joins after the new one.
     pub(super) fn reschedule_line(&mut self, sale: u64) {
+        mutant!(LineKeepsOldStart => return);
         let is_waiting = self.lines.lines.get(&sale).is_some_and(|line| !line.state.is_drawn);
-        if is_waiting && !fault::is_on(Mutant::LineKeepsOldStart) {
+        if is_waiting {
             self.change_line(sale, |line, ledger| {
                 // The leader writes a time entry only for a deadline after the ledger time.
                 let earliest_ms = ledger.now_ms.saturating_add(1);

@@ -22,7 +22,7 @@ use super::admissions::LineAdmission;
 use super::line::{LedgerLine, LineState, TierCursor, WIDENINGS_MAX, Wave};
 use super::supply::SaleSupply;
 use crate::Ledger;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::settings::LINE_REACTION_MS;
 
 /// The longest time between two steps that counts as line time, in milliseconds. A working leader
@@ -44,10 +44,9 @@ impl LedgerLine {
         self.survey = ledger.survey(self, supply);
         let gap_ms = now_ms.saturating_sub(self.state.stepped_ms);
         // The disk can have filled up at any time since the last step.
-        let is_outage = (gap_ms > STEP_GAP_MS_MAX || supply.entry.is_disk_full)
-            && !fault::is_on(Mutant::LineTimeNeverPauses);
+        let is_outage = gap_ms > STEP_GAP_MS_MAX || supply.entry.is_disk_full;
         self.state.stepped_ms += gap_ms;
-        if is_outage || self.state.is_paused && !fault::is_on(Mutant::LineTimeNeverPauses) {
+        if is_outage || self.state.is_paused {
             self.state.paused_ms += gap_ms;
         }
         if !self.state.is_drawn {
@@ -69,8 +68,7 @@ impl LedgerLine {
         if !supply.is_shut {
             self.trim(supply);
         }
-        let must_wait =
-            supply.must_wait && supply.has_stock && !fault::is_on(Mutant::LineIgnoresLag);
+        let must_wait = supply.must_wait && supply.has_stock;
         let is_paused =
             self.state.is_drawn && (supply.is_shut || must_wait || supply.entry.is_disk_full);
         self.state.is_paused = is_paused;
@@ -213,7 +211,7 @@ impl LedgerLine {
                 continue;
             }
             self.admissions.remove(last.user);
-            if last.is_applicant() && !fault::is_on(Mutant::LineSkipsApplicant) {
+            if last.is_applicant() {
                 self.stop_calling_at(last.tier, last.position);
                 // A later user of another tier must not take common units that return in this wave.
                 self.state.wave.common_below = self.state.wave.common_below.min(last.position);
@@ -227,8 +225,8 @@ impl LedgerLine {
     /// Finds an admission that must lose units, and the number of these units.
     fn find_excess(&self, supply: &SaleSupply) -> Option<(LineAdmission, u64)> {
         let order = |admission: &LineAdmission| (admission.expires_ms, admission.position);
-        let keeps_set_aside =
-            supply.entry.protects_buyers && !fault::is_on(Mutant::LineRateIgnoresSetAside);
+        let keeps_set_aside = supply.entry.protects_buyers;
+        mutant!(LineRateIgnoresSetAside => let keeps_set_aside = false);
         let (mut last_for_rate, mut last_with_common) = (None, None);
         for (cursor, units) in self.state.tiers.iter().zip(&supply.tiers) {
             let Some(last) = self.admissions.last_of(cursor.tier) else { continue };
@@ -240,7 +238,7 @@ impl LedgerLine {
             }
             let is_too_far = last.is_applicant() && last.position >= self.state.wave.common_below;
             let allowed = if is_too_far { 0 } else { units.common };
-            if common > allowed && !fault::is_on(Mutant::LineAdmitsTooMany) {
+            if common > allowed {
                 return Some((last, common - allowed));
             }
             if common > 0 && last_with_common.is_none_or(|(other, _)| order(&last) > order(&other))
@@ -252,8 +250,7 @@ impl LedgerLine {
             return last_for_rate.map(|(last, _)| (last, u64::MAX));
         }
         let excess = self.promised_common_units(supply).saturating_sub(supply.common());
-        let (last, common) =
-            last_with_common.filter(|_| !fault::is_on(Mutant::LineAdmitsTooMany))?;
+        let (last, common) = last_with_common?;
         (excess > 0).then_some((last, excess.min(common)))
     }
 
@@ -307,7 +304,6 @@ impl LedgerLine {
         let ends =
             lasts.filter(LineAdmission::is_applicant).map(|last| last.position.saturating_add(1));
         let end = ends.max().unwrap_or(0);
-        let end = if fault::is_on(Mutant::LineSkipsApplicant) { u64::MAX } else { end };
         for cursor in &mut self.state.tiers {
             let mut admitted = 0;
             while let Some(last) =

@@ -11,7 +11,6 @@ use super::line::LedgerLine;
 use super::supply::SaleSupply;
 use super::wishes::LineWish;
 use crate::Ledger;
-use crate::fault::{self, Mutant};
 use crate::settings::LINE_REACTION_MS;
 
 /// A line keeps this many equal wishes for each unsold unit, and [`EXTRA_WISHES`] more. That is
@@ -109,9 +108,7 @@ impl LedgerLine {
     pub(super) fn settle_wishes(&mut self) {
         for wish in self.wishes.iter().copied().collect::<Vec<_>>() {
             let is_passed = wish.position < self.cursor(wish.tier).passed_below;
-            if self.admissions.get(wish.user).is_some()
-                || is_passed && fault::is_on(Mutant::LineForgetsWaitingWish)
-            {
+            if self.admissions.get(wish.user).is_some() {
                 self.wishes.remove(wish.user);
             } else if is_passed && !wish.is_overtaken {
                 self.wishes.put(LineWish { is_overtaken: true, ..wish });

@@ -7,7 +7,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use sluice_core::fault::Mutant;
+use sluice_core::fault::mutant;
 use sluice_core::replica::disk::LogStep;
 use sluice_storage::failpoint::{self, Point};
 use sluice_storage::wal::{LogStore, SYNC_MARK_LAG_MAX, merge_steps};
@@ -131,10 +131,7 @@ fn next_task<S>(is_done: impl FnOnce() -> bool, pop: impl FnOnce() -> Option<S>)
 /// Appends a step, and puts the report into the queue of the replica.
 fn write_step(shared: &NodeShared, log: &mut dyn LogStore, number: u64, step: &LogStep) {
     let metrics = &shared.metrics;
-    let reports_early = failpoint::is_on(Mutant::ReportBeforeWrite);
-    if reports_early {
-        shared.report(StorageReport::Persisted(number));
-    }
+    mutant!(ReportBeforeWrite => shared.report(StorageReport::Persisted(number)));
     let result = match log.append(step) {
         Ok(result) => result,
         Err(error) => abort_untrusted(shared, &format!("cannot write the log: {error}")),
@@ -145,9 +142,8 @@ fn write_step(shared: &NodeShared, log: &mut dyn LogStore, number: u64, step: &L
     metrics.log_disk_bytes.set(result.disk_bytes);
     metrics.log_first_index.set(result.first_index);
     metrics.log_last_index.set(result.last_index);
-    if !reports_early {
-        shared.queue_report(StorageReport::Persisted(number));
-    }
+    mutant!(ReportBeforeWrite => return);
+    shared.queue_report(StorageReport::Persisted(number));
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ mod join;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use sluice_core::fault::Mutant;
+use sluice_core::fault::mutant;
 use sluice_protocol::ids::{ClusterId, NodeId};
 use thiserror::Error;
 
@@ -174,9 +174,12 @@ impl DataDir {
         // been killed before it synced them, or the operator may have copied them a moment ago. So
         // everything is synced now, because no answer to a client may depend on data that a power
         // loss would remove.
-        let skips_parents = !is_new && failpoint::is_on(Mutant::PathSyncedOnlyAtCreation);
+        let sync_parents = |()| {
+            mutant!(PathSyncedOnlyAtCreation if !is_new => return Ok(()));
+            files::sync_path(path)
+        };
         files::sync_tree(path)
-            .and_then(|()| if skips_parents { Ok(()) } else { files::sync_path(path) })
+            .and_then(sync_parents)
             .map_err(|e| io_error(path, "syncing the data directory", e))?;
         let identity = read_identity(path)?;
         if identity.is_none() {

@@ -10,7 +10,6 @@
 
 use std::io;
 
-use sluice_core::fault::Mutant;
 use sluice_protocol::ids::ClusterId;
 use zerocopy::IntoBytes;
 
@@ -46,10 +45,7 @@ pub(super) fn open(
         files.push((first, check_header(&dir, first, cluster)?));
     }
     remove_unfinished(&dir).map_err(io)?;
-    let mut dropped_up_to = retention_mark::read(&dir);
-    if failpoint::is_on(Mutant::MissingEventsTakenForDropped) {
-        dropped_up_to = files.first().map_or(last_sequence, |(first, _)| first - 1);
-    }
+    let dropped_up_to = retention_mark::read(&dir);
     failpoint::check(Point::EventsCut).map_err(io)?;
     // The newest segment is removed first, so that a crash leaves no gap.
     while let Some((first, _)) = files.pop_if(|(first, _)| *first > last_sequence) {
@@ -96,10 +92,7 @@ pub(super) fn open(
 /// Returns the sequence after the last event that a segment keeps. Events after `last_sequence` are
 /// not kept. `file_end` is the sequence after the last event in its file.
 fn kept_end(file_end: u64, last_sequence: u64) -> u64 {
-    if failpoint::is_on(Mutant::EventsNotTruncated) {
-        return file_end;
-    }
-    file_end.min(last_sequence + 1 - u64::from(failpoint::is_on(Mutant::EventsTruncatedTooFar)))
+    file_end.min(last_sequence + 1)
 }
 
 /// Removes the temporary files of fetched events that were not complete when the process ended. The

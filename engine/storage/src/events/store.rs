@@ -13,7 +13,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use sluice_core::fault::Mutant;
+use sluice_core::fault::mutant;
 use sluice_core::stream::EventBlock;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::ids::ClusterId;
@@ -278,8 +278,8 @@ impl EventStore {
     ///
     /// If the events are not consecutive, or if some of them are already stored.
     pub fn store_missing(&mut self, block: &EventBlock) -> Result<(), StreamError> {
-        let ignores_retention = failpoint::is_on(Mutant::FetchIgnoresRetention);
-        let dropped_up_to = if ignores_retention { 0 } else { self.stats().dropped_up_to };
+        let dropped_up_to = self.stats().dropped_up_to;
+        mutant!(FetchIgnoresRetention => let dropped_up_to = 0);
         let events = block.events_from(dropped_up_to + 1);
         let Some(first) = events.first().map(EventRecord::sequence) else { return Ok(()) };
         assert!(
@@ -352,8 +352,8 @@ impl EventStore {
         // deleted them. So a segment can end below the retention mark. Then the mark is not
         // written, because it must not decrease.
         let raises_mark = last.next_sequence - 1 > self.index.snapshot().dropped_up_to;
-        if (raises_mark || failpoint::is_on(Mutant::RetentionMarkLowered))
-            && let Err(error) = retention_mark::write(&self.dir, last.next_sequence - 1)
+        mutant!(RetentionMarkLowered => let raises_mark = true);
+        if raises_mark && let Err(error) = retention_mark::write(&self.dir, last.next_sequence - 1)
         {
             // The segments are deleted nevertheless, because this frees space on a full disk. But
             // without the mark, the deleted events count as missing after a restart.

@@ -14,8 +14,6 @@ mod plan;
 
 use std::io;
 
-use sluice_core::fault::Mutant;
-
 /// When the process reaches a point.
 ///
 /// A *hit* is one time that the process reaches the point. In a phase with a number N, such as
@@ -237,8 +235,9 @@ points! {
 #[cfg(feature = "failpoints")]
 pub use plan::PLAN_VARIABLE;
 
-/// Reads the fail point plan and installs the hook through which `sluice_core` reaches its fail
-/// points. The node calls this first when it starts.
+/// Reads the fail point plan, switches on its mutants, and installs the hook through which
+/// `sluice_core` reaches its fail points. The node calls this first when it starts. In other
+/// processes, the first fail point does the same.
 #[inline(always)]
 pub fn load_plan() {
     #[cfg(feature = "failpoints")]
@@ -277,11 +276,4 @@ pub fn check_with(point: Point, before_kill: impl FnOnce()) -> io::Result<()> {
         let _ = (point, before_kill);
         Ok(())
     }
-}
-
-/// Whether a mutant, a deliberate bug, is switched on ([`sluice_core::fault`]).
-#[inline(always)]
-pub fn is_on(mutant: Mutant) -> bool {
-    load_plan();
-    sluice_core::fault::is_on(mutant)
 }

@@ -6,14 +6,13 @@
 
 use std::path::Path;
 
-use sluice_core::fault::Mutant;
+use sluice_core::fault::mutant;
 use sluice_core::replica::disk::LogEntry;
 
 use super::append_steps::StoredKeys;
 use super::record::{self, LogRecordError, LogRecordKind, LogState, STATE_KEY};
 use super::sync_mark::SyncMark;
 use super::{RecoveredLog, StoreError};
-use crate::failpoint;
 
 /// Why a stored log is rejected. Both stores use this type.
 #[derive(Debug, PartialEq, Eq)]
@@ -84,8 +83,7 @@ pub(super) fn scan<K: AsRef<[u8]>, V: AsRef<[u8]>>(
         }
     }
     let state = state.unwrap_or_default();
-    let sync_mark =
-        if failpoint::is_on(Mutant::SyncMarkNotChecked) { &SyncMark::default() } else { sync_mark };
+    mutant!(SyncMarkNotChecked => let sync_mark = &SyncMark::default());
     if state.step < sync_mark.step {
         return lost(format!(
             "the newest step found is {}, but step {} was acknowledged",

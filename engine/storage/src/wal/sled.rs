@@ -21,7 +21,6 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::retry_on_intr;
-use sluice_core::fault::Mutant;
 use sluice_core::replica::disk::LogStep;
 
 use super::append_steps::{AppendStep, StoredKeys};
@@ -290,9 +289,6 @@ fn check_not_lost(dir: &Path, db_file: &Path) -> Result<(), StoreError> {
     if !dir.is_dir() {
         return Err(StoreError::lost_data(dir, "the directory is missing"));
     }
-    if failpoint::is_on(Mutant::SettingsUnchecked) {
-        return Ok(());
-    }
     let conf = dir.join("conf");
     let crc = crc32fast::hash(CONF_TEXT.as_bytes()).to_le_bytes();
     let expected = [CONF_TEXT.as_bytes(), crc.as_slice()].concat();
@@ -371,8 +367,7 @@ fn open_and_scan(
 fn remove_unfinished(dir: &Path) -> io::Result<()> {
     for item in fs::read_dir(dir)? {
         let item = item?;
-        let is_unfinished = item.file_name().to_string_lossy().ends_with(".generating");
-        if is_unfinished && !failpoint::is_on(Mutant::SledLeftoversOpened) {
+        if item.file_name().to_string_lossy().ends_with(".generating") {
             fs::remove_file(item.path())?;
         }
     }

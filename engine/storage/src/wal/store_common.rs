@@ -6,11 +6,8 @@
 use std::io;
 use std::time::{Duration, Instant};
 
-use sluice_core::fault::Mutant;
-
 use super::sync_mark::{SyncMark, SyncMarkFile};
 use super::{MonotonicClock, SYNC_MARK_LAG_MAX, StoreError};
-use crate::failpoint;
 
 /// The common part of a log store. Each store owns one.
 pub(super) struct StoreCommon {
@@ -41,7 +38,7 @@ impl StoreCommon {
 
     /// Writes the current mark to the file, if it has changed.
     pub(super) fn write_mark(&mut self) -> Result<(), StoreError> {
-        if self.mark_file.mark() != self.mark && !failpoint::is_on(Mutant::SyncMarkNeverWritten) {
+        if self.mark_file.mark() != self.mark {
             self.mark_file.advance(self.mark)?;
         }
         self.mark_written_at = (self.clock)();

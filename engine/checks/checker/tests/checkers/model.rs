@@ -151,12 +151,7 @@ fn the_comparison_finds_known_bugs_of_the_ledger() {
     let mutants = [
         "refuse_before_sweep",
         "limit_not_released",
-        "id_conflict_ignored",
-        "held_until_swept",
         "expired_hold_confirmed",
-        "no_tombstone",
-        "entry_term_ignored",
-        "refusal_forgotten",
         "restock_forgotten",
         "time_goes_back",
     ];

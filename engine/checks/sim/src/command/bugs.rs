@@ -8,47 +8,33 @@ use std::time::Instant;
 
 use clap::Args;
 use serde_json::Value;
+use sluice_core::fault::{KeptBecause, ListedMutant};
 use sluice_sim::plan::RunMode;
 
-use super::{RunOptions, mutant_names};
+use super::{RunOptions, known_bugs};
 
 /// Bugs that no simulated run can detect, with the reasons.
 const UNDETECTABLE: &[(&str, &str)] = &[
     ("report_before_write", "the bug is in a thread of the server"),
-    ("sync_mark_never_written", "no simulated fault removes only the end of a synced log"),
     ("sync_mark_not_checked", "no simulated fault removes only the end of a synced log"),
-    ("sled_leftovers_opened", "sled does not run on the simulated disk"),
-    ("settings_unchecked", "sled does not run on the simulated disk"),
     (
         "index_before_product_states",
         "the bug has an effect only if two threads run at the same time",
     ),
     ("chunk_failure_ignored", "simulated leaders soon replace the blocked snapshot"),
-    ("refuses_after_hand_over", "few refusals fall into the milliseconds of a transfer"),
     ("ids_age_by_ledger_time", "the checkers measure the age of an id by ledger time"),
     ("returns_never_pause", "the bug only delays answers"),
-    ("expiry_always_final", "the checkers do not read whether an expiry is final"),
     ("message_unchecked", "simulated nodes never send invalid messages"),
     (
         "new_members_not_greeted",
         "the bug has an effect only if a leader's disk is copied while a member is added and an election takes place, which is very rare",
     ),
-    (
-        "entry_term_ignored",
-        "proposals are never forwarded, so the check is only an additional safeguard",
-    ),
 ];
-
-/// Bugs that show only in a rare order of messages, as when an old leader still believes that it
-/// leads. Small runs create such orders much more often for the same processor time. So the command
-/// searches for these bugs only with small runs, unless the user has chosen a kind of run.
-const FOUND_IN_SMALL_RUNS: &[&str] =
-    &["read_index_reused", "unknown_key_without_read_index", "copy_in_flight_ignored"];
 
 /// Bugs that show only while the users of a line compete for the products that they name. One run
 /// in twelve has such users, and in a long run they rarely meet. So the command searches only with
 /// these runs, and makes them short, unless the user has chosen a kind of run.
-const FOUND_AMONG_WISHES: &[&str] = &["line_forgets_waiting_wish", "ticket_takes_promised_units"];
+const FOUND_AMONG_WISHES: &[&str] = &["ticket_takes_promised_units"];
 const WISHES_SPAN_MINUTES: f64 = 0.5;
 
 /// The runs with which the command searches for a bug.
@@ -78,17 +64,16 @@ pub(crate) fn bugs(args: &BugsArgs) -> Result<bool, String> {
         Some(only) => only == name,
         None => UNDETECTABLE.iter().all(|(other, _)| *other != name),
     };
-    let names = mutant_names()?.filter(|name| is_selected(name));
+    let mutants = known_bugs()?.iter().filter(|mutant| is_selected(mutant.name));
     let (mut times, mut missed) = (Vec::new(), Vec::new());
     // The kinds of runs, each with the highest number of runs that a bug has needed.
-    let mut searches =
-        [(args.run_options.mode, false), (RunMode::Small, false), (RunMode::Liveness, true)]
-            .map(|(mode, only_wishes)| (BugSearch { mode, only_wishes }, 1));
-    for name in names {
+    let mut searches = [(args.run_options.mode, false), (RunMode::Liveness, true)]
+        .map(|(mode, only_wishes)| (BugSearch { mode, only_wishes }, 1));
+    for mutant in mutants {
+        let name = mutant.name;
         let start = Instant::now();
         let (search, runs_max) = match args.run_options.mode {
-            RunMode::Mixed if FOUND_IN_SMALL_RUNS.contains(&name) => &mut searches[1],
-            RunMode::Mixed if FOUND_AMONG_WISHES.contains(&name) => &mut searches[2],
+            RunMode::Mixed if FOUND_AMONG_WISHES.contains(&name) => &mut searches[1],
             _ => &mut searches[0],
         };
         let report = run_with_mutant(args, *search, Some(name), None)?;
@@ -96,12 +81,8 @@ pub(crate) fn bugs(args: &BugsArgs) -> Result<bool, String> {
         let runs = report["runs"].as_u64().unwrap_or(0);
         match report["failed"].get(0) {
             Some(failed) => {
-                println!(
-                    "{name:<33} {seconds:>7.1} s {runs:>5} runs  seed {} {}: {}",
-                    failed["seed"],
-                    failed["mode"].as_str().unwrap_or_default(),
-                    failed["checker"].as_str().unwrap_or_default()
-                );
+                let finding = describe_finding(mutant, failed);
+                println!("{name:<33} {seconds:>7.1} s {runs:>5} runs  {finding}");
                 times.push(seconds);
                 *runs_max = runs.max(*runs_max);
             }
@@ -137,6 +118,23 @@ pub(crate) fn bugs(args: &BugsArgs) -> Result<bool, String> {
     Ok(missed.is_empty() && failed == 0)
 }
 
+/// Names the run that has failed, and its checker. The first violation ends a run, so this may be
+/// another checker than the one that the mutant is meant to prove. The text then names both.
+fn describe_finding(mutant: &ListedMutant, failed: &Value) -> String {
+    let mode = failed["mode"].as_str().unwrap_or_default();
+    let checker = failed["checker"].as_str().unwrap_or_default();
+    let mut text = format!("seed {} {mode}: {checker}", failed["seed"]);
+    for reason in mutant.reasons {
+        if let KeptBecause::Proves(listed) = reason
+            && !listed.contains("::")
+            && *listed != checker
+        {
+            text += &format!(" (listed for {listed})");
+        }
+    }
+    text
+}
+
 /// Starts a simulator process, and returns its report. `mutant` is the bug that it switches on. The
 /// process ends after the first failed run, after `seeds` runs, or at the time limit.
 fn run_with_mutant(
@@ -167,4 +165,17 @@ fn run_with_mutant(
     let output = output.map_err(|error| format!("cannot start a simulator process: {error}"))?;
     serde_json::from_slice(&output.stdout)
         .map_err(|error| format!("the simulator process printed no valid JSON: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_exceptions_name_existing_bugs() {
+        let undetectable = UNDETECTABLE.iter().map(|(name, _)| name);
+        for name in undetectable.chain(FOUND_AMONG_WISHES) {
+            assert!(known_bugs().unwrap().iter().any(|mutant| mutant.name == *name), "{name}");
+        }
+    }
 }

@@ -11,7 +11,7 @@ mod single_run;
 use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand};
-use sluice_core::fault;
+use sluice_core::fault::{self, ListedMutant};
 use sluice_sim::plan::{RunMode, RunScope};
 
 /// Simulates Sluice clusters with faults
@@ -61,18 +61,21 @@ impl RunOptions {
     }
 }
 
-/// The names of the known bugs, or an error if this build has none.
-fn mutant_names() -> Result<impl Iterator<Item = &'static str>, String> {
+/// The known bugs, or an error if this build has none.
+fn known_bugs() -> Result<&'static [ListedMutant], String> {
     if fault::MUTANTS.is_empty() {
         return Err(
             "this build has no known bugs: build it with `--features failpoints`".to_owned()
         );
     }
-    Ok(fault::MUTANTS.iter().map(|(_, name, _)| *name))
+    Ok(fault::MUTANTS)
 }
 
 fn parse_mutant(text: &str) -> Result<&'static str, String> {
-    mutant_names()?.find(|name| *name == text).ok_or_else(|| format!("there is no mutant {text:?}"))
+    match known_bugs()?.iter().find(|mutant| mutant.name == text) {
+        Some(mutant) => Ok(mutant.name),
+        None => Err(format!("there is no mutant {text:?}")),
+    }
 }
 
 /// Options that omit parts of a run.
@@ -181,7 +184,7 @@ mod tests {
                 SimCli::try_parse_from(["sluice-sim", command, "--mutant", mutant])
                     .map_err(|error| error.to_string())
             };
-            assert!(parse("no_tombstone").is_ok());
+            assert!(parse("state_diverges").is_ok());
             let message = parse("x").unwrap_err();
             assert!(message.contains("there is no mutant \"x\""), "{message}");
         }

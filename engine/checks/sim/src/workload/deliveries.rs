@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use sluice_core::fault::{self, Mutant};
+use sluice_core::fault::mutant;
 use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::RecordedDelivery;
 use sluice_protocol::Status;
@@ -93,7 +93,6 @@ impl SimConsumers {
         let (member, epoch) =
             (MemberItem::new(membership.group, consumer.member_id), membership.epoch);
         let fails_one_in = if *is_healed { 0 } else { 30 };
-        let skips_effects = fault::is_on(Mutant::CursorBeforeEffect) && random.chance(1, 20);
         let mut failed = Vec::new();
         for event in &delivery.events {
             let (sequence, partition) = (event.sequence(), partition_of(event.product()));
@@ -129,12 +128,13 @@ impl SimConsumers {
                 continue;
             }
             if sequence > cursor {
+                store.partitions.insert(partition, (sequence, epoch));
+                mutant!(CursorBeforeEffect if random.chance(1, 20) => continue);
                 // A redriven dead letter has already had its effect. After a seek, it may be
                 // delivered again, together with the other events.
-                if !skips_effects && !store.redriven.contains(&sequence) {
+                if !store.redriven.contains(&sequence) {
                     *store.table.effects.entry(sequence).or_default() += 1;
                 }
-                store.partitions.insert(partition, (sequence, epoch));
             }
         }
         push_acks(consumer, &mut membership, delivery, failed);

@@ -15,7 +15,7 @@
 use std::collections::BTreeMap;
 
 use super::{PeerHello, PeerIdentity, PeerRefusal};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::replica::disk::Membership;
 use crate::replica::ticks::ELECTION_TICKS;
 
@@ -80,13 +80,12 @@ impl PeerIdentities {
         if members.is_empty() {
             return Ok(());
         }
-        if was_removed && !fault::is_on(Mutant::RemovedAccepted) {
+        if was_removed {
             return Err(SenderVerdict::Refuse(PeerRefusal::Removed));
         }
+        mutant!(WipedDiskAccepted => return Ok(()));
         match members.incarnation(from.node) {
-            Some(incarnation)
-                if incarnation != from.incarnation && !fault::is_on(Mutant::WipedDiskAccepted) =>
-            {
+            Some(incarnation) if incarnation != from.incarnation => {
                 Err(SenderVerdict::Refuse(PeerRefusal::OtherIncarnation))
             }
             // The incarnation matches or is unknown. A sender that is not a member is accepted too,
@@ -141,8 +140,7 @@ impl PeerIdentities {
             return SenderVerdict::Refuse(PeerRefusal::Superseded);
         }
         let is_new = known.boot < from.boot;
-        let must_check_state = is_new && !fault::is_on(Mutant::LostStateAccepted);
-        if must_check_state
+        if is_new
             && (hello.term < known.term || hello.last_index < known.acknowledged.max(acknowledged))
         {
             return SenderVerdict::Refuse(PeerRefusal::LostState);

@@ -13,6 +13,7 @@ use thiserror::Error;
 
 use super::wire::is_sent_to_peers;
 use super::{Envelope, PeerMessage, SnapshotChunk, SnapshotFileId};
+use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::ledger::command::{EntryError, EntryPayload};
 use crate::replica::disk::COUNT_MAX;
@@ -150,6 +151,7 @@ impl Envelope {
     ///
     /// [`Rejection`] if no replica sends such a message.
     pub fn check(&self) -> Result<(), Rejection> {
+        mutant!(MessageUnchecked => return Ok(()));
         check_positive("the sender's node id", self.from.node)?;
         check_positive("the sender's count of starts", self.from.boot)?;
         match &self.body {

@@ -8,7 +8,7 @@
 //! Deliberately not here: files. The caller passes the bytes of the segments, and adds the name of
 //! the file to an error.
 
-use sluice_core::fault::Mutant;
+use sluice_core::fault::mutant;
 use sluice_core::replica::disk::LogEntry;
 
 use super::super::RecoveredLog;
@@ -17,7 +17,6 @@ use super::super::scan::LogCheckError;
 use super::super::sync_mark::SyncMark;
 use super::FRAME_LEN_MAX;
 use super::frame::{self, DecodedFrame, FramePosition, LogFrame, PAGE_LEN};
-use crate::failpoint;
 
 /// A segment that contains frames, and which entries are in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,11 +84,7 @@ pub(super) struct ReplayedLog {
 
 impl Replay {
     pub(super) fn new(salt: u64, sync_mark: SyncMark) -> Self {
-        let sync_mark = if failpoint::is_on(Mutant::SyncMarkNotChecked) {
-            SyncMark::default()
-        } else {
-            sync_mark
-        };
+        mutant!(SyncMarkNotChecked => let sync_mark = SyncMark::default());
         Self {
             salt,
             sync_mark,
@@ -235,9 +230,9 @@ impl Replay {
         }
         if !entries.is_empty() {
             self.removed_up_to = None;
-        } else if is_first && state.step > 1 && !failpoint::is_on(Mutant::FirstSegmentNeedsEntries)
-        {
+        } else if is_first && state.step > 1 {
             self.removed_up_to = Some(state.end_index);
+            mutant!(FirstSegmentNeedsEntries => self.removed_up_to = None);
         }
         if let (Some(new), Some(old)) = (entries.first(), self.entries.first()) {
             let keep = new.index.saturating_sub(old.index);
