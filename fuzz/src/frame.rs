@@ -5,6 +5,7 @@
 //! checksum. With a valid header, the fuzzer reaches the later checks. Deliberately not here: the
 //! valid order of frames. The fuzz target `session` tests it.
 
+use sluice_protocol::consumer_request::DeadLetterItem;
 use sluice_protocol::handshake::{Hello, ProtocolFault, Welcome};
 use sluice_protocol::header::{self, FrameHeader};
 use sluice_protocol::limits_request::RaiseLimitsItem;
@@ -17,7 +18,7 @@ use sluice_protocol::response::{
     ReservationView,
 };
 use sluice_protocol::{DecodeError, FrameKind};
-use zerocopy::IntoBytes;
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use crate::{allocations, reference};
 
@@ -89,75 +90,127 @@ fn check_frame(header: &FrameHeader, reference_header: &reference::ReferenceHead
     }
 }
 
-/// Decodes a body and encodes it again.
+/// Decodes a body and encodes it again. The rows of a reply are only decoded, and are returned
+/// unchanged.
 fn reencode(kind: FrameKind, body: &[u8]) -> Result<Vec<u8>, DecodeError> {
-    let mut out = Vec::new();
+    use FrameKind as K;
     match kind {
-        FrameKind::Hello => Hello::decode(body)?.encode(&mut out),
-        FrameKind::Welcome => Welcome::decode(body)?.encode(&mut out),
-        FrameKind::Fault => ProtocolFault::decode(body)?.encode(&mut out),
-        FrameKind::Ping | FrameKind::Pong => {}
-        FrameKind::Reserve => return reencode_items(body, reencode_reserve),
-        FrameKind::Confirm
-        | FrameKind::Cancel
-        | FrameKind::Resolve
-        | FrameKind::QueryReservation => {
-            return reencode_items(body, |item: &ReservationIdItem| {
+        K::Hello => Hello::decode(body).map(|hello| encoded(|out| hello.encode(out))),
+        K::Welcome => Welcome::decode(body).map(|welcome| encoded(|out| welcome.encode(out))),
+        K::Fault => ProtocolFault::decode(body).map(|fault| encoded(|out| fault.encode(out))),
+        K::Ping | K::Pong => Ok(Vec::new()),
+
+        K::Reserve => reencode_items(body, reencode_reserve),
+        K::ReserveWithTicket => reencode_items(body, access::reencode_ticket_reserve),
+        K::Confirm | K::Cancel | K::Resolve | K::QueryReservation => {
+            reencode_items(body, |item: &ReservationIdItem| {
                 ReservationIdItem::with_reason(item.id(), item.reason())
-            });
+            })
         }
-        FrameKind::QueryProduct | FrameKind::Seal | FrameKind::Retire => {
-            return reencode_items(body, |item: &ProductIdItem| ProductIdItem::new(item.product()));
+        K::QueryProduct | K::Seal | K::Retire | K::ListTiers => {
+            reencode_items(body, |item: &ProductIdItem| ProductIdItem::new(item.product()))
         }
-        FrameKind::RaiseLimits => {
-            return reencode_items(body, |item: &RaiseLimitsItem| {
-                RaiseLimitsItem::new(item.records_max(), item.retention_ms())
-            });
+        K::RaiseLimits => reencode_items(body, |item: &RaiseLimitsItem| {
+            RaiseLimitsItem::new(item.records_max(), item.retention_ms())
+        }),
+        K::PutProduct => reencode_products(body),
+        K::Restock | K::WriteOff => reencode_items(body, reencode_stock_change),
+        K::ListProducts => reencode_items(body, |item: &ListProductsItem| {
+            ListProductsItem::new(item.first_id(), item.limit())
+        }),
+
+        K::PutSale => reencode_items(body, access::reencode_put_sale),
+        K::OpenSale | K::CloseSale | K::RemoveSale | K::RemoveLine | K::QueryLine => {
+            reencode_items(body, access::reencode_sale_name)
         }
-        FrameKind::PutProduct => return reencode_products(body),
-        FrameKind::Restock | FrameKind::WriteOff => {
-            return reencode_items(body, reencode_stock_change);
+        K::ListSales | K::ListSaleProducts => reencode_items(body, access::reencode_sale_page),
+        K::AddSaleProduct | K::RemoveSaleProduct => {
+            reencode_items(body, access::reencode_sale_product)
         }
-        FrameKind::ListProducts => {
-            return reencode_items(body, |item: &ListProductsItem| {
-                ListProductsItem::new(item.first_id(), item.limit())
-            });
+        K::AddSaleKey | K::RemoveSaleKey => reencode_items(body, access::reencode_sale_key),
+        K::PutTier => reencode_items(body, access::reencode_put_tier),
+        K::AddBan => reencode_items(body, access::reencode_add_ban),
+        K::RemoveBan => reencode_items(body, access::reencode_user),
+        K::ListBans => reencode_items(body, access::reencode_list_bans),
+
+        K::PutLine => reencode_items(body, lines::reencode_put_line),
+        K::PutBeaconValue => reencode_items(body, lines::reencode_beacon_value),
+        K::JoinLine => reencode_items(body, lines::reencode_join),
+        K::ClaimTicket => reencode_items(body, lines::reencode_claim),
+
+        K::PutGroup => reencode_items(body, consumers::reencode_put_group),
+        K::RemoveGroup | K::ListGroups | K::ListMembers => {
+            reencode_items(body, consumers::reencode_group_name)
         }
-        FrameKind::QueryReservationReply => {
-            for item in reply_items::<ReservationReply>(body) {
-                let reencoded = ReservationRecord::from(ReservationView::from(item.record));
-                assert_eq!(reencoded, item.record);
-                out.extend_from_slice(read_answer(&item.answer).as_bytes());
-                out.extend_from_slice(reencoded.as_bytes());
-            }
+        K::SeekGroup | K::Join => reencode_items(body, consumers::reencode_join_or_seek),
+        K::QueryStream => reencode_items(body, consumers::reencode_query_stream),
+        K::Leave => reencode_items(body, consumers::reencode_member),
+        K::Fetch => reencode_items(body, consumers::reencode_fetch),
+        K::Ack => reencode_items(body, consumers::reencode_ack),
+        K::Nak => reencode_items(body, consumers::reencode_nak),
+        K::ListDeadLetters | K::Redrive | K::DropDeadLetter | K::QueryQueuePosition => {
+            reencode_items(body, |item: &DeadLetterItem| *item)
         }
-        FrameKind::QueryProductReply
-        | FrameKind::ListProductsReply
-        | FrameKind::ListSaleProductsReply => {
-            for item in reply_items::<ProductReply>(body) {
-                let view = ProductView::from(item.record);
-                // Decoding ignores reserved bytes and flags of later versions, so the encoded
-                // record does not contain them.
-                assert_eq!(ProductView::from(ProductRecord::from(view)), view);
-                read_answer(&item.answer);
-                out.extend_from_slice(item.as_bytes());
-            }
+
+        K::QueryReservationReply => Ok(read_rows(body, read_reservation)),
+        K::QueryProductReply | K::ListProductsReply | K::ListSaleProductsReply => {
+            Ok(read_rows(body, read_product))
         }
-        FrameKind::ReserveWithTicket => return access::reencode(kind, body),
-        kind if kind as u8 & 0x7f >= FrameKind::PutSale as u8 => {
-            return access::reencode(kind, body);
+        K::ListSalesReply => Ok(read_rows(body, access::read_sale)),
+        K::ListTiersReply => Ok(read_rows(body, access::read_tier)),
+        K::ListBansReply => Ok(read_rows(body, access::read_ban)),
+        K::QueryLineReply => Ok(read_rows(body, lines::read_line)),
+        K::JoinLineReply | K::ClaimTicketReply => Ok(read_rows(body, lines::read_signed)),
+        K::ListGroupsReply => Ok(read_rows(body, consumers::read_group)),
+        K::ListMembersReply => Ok(read_rows(body, consumers::read_member)),
+        K::ListDeadLettersReply => Ok(read_rows(body, consumers::read_dead_letter)),
+        K::FetchReply => {
+            consumers::read_delivery(body);
+            Ok(body.to_vec())
         }
-        // The other kinds from `PutGroup` on, and their replies, belong to consumers.
-        kind if kind as u8 & 0x7f >= FrameKind::PutGroup as u8 => {
-            return consumers::reencode(kind, body);
-        }
-        _ => {
-            for answer in reply_items::<Answer>(body) {
-                out.extend_from_slice(read_answer(answer).as_bytes());
-            }
-        }
+        K::ReserveReply
+        | K::ConfirmReply
+        | K::CancelReply
+        | K::ResolveReply
+        | K::ReserveWithTicketReply
+        | K::PutProductReply
+        | K::RestockReply
+        | K::WriteOffReply
+        | K::SealReply
+        | K::RetireReply
+        | K::RaiseLimitsReply
+        | K::PutGroupReply
+        | K::RemoveGroupReply
+        | K::SeekGroupReply
+        | K::QueryStreamReply
+        | K::JoinReply
+        | K::LeaveReply
+        | K::AckReply
+        | K::NakReply
+        | K::RedriveReply
+        | K::DropDeadLetterReply
+        | K::QueryQueuePositionReply
+        | K::PutSaleReply
+        | K::OpenSaleReply
+        | K::CloseSaleReply
+        | K::RemoveSaleReply
+        | K::AddSaleProductReply
+        | K::RemoveSaleProductReply
+        | K::AddSaleKeyReply
+        | K::RemoveSaleKeyReply
+        | K::PutTierReply
+        | K::AddBanReply
+        | K::RemoveBanReply
+        | K::PutLineReply
+        | K::RemoveLineReply
+        | K::PutBeaconValueReply => Ok(read_rows(body, read_answer)),
     }
-    Ok(out)
+}
+
+fn encoded(encode: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+    let mut out = Vec::new();
+    encode(&mut out);
+    out
 }
 
 /// Decodes the items of a request and encodes them again. `reencode` builds an item from the
@@ -199,16 +252,31 @@ fn reencode_products(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
     Ok(out)
 }
 
-/// Returns the items of a reply.
-fn reply_items<T>(body: &[u8]) -> &[T]
+/// Passes each row of a reply to `read`, and returns the bytes of the rows.
+fn read_rows<T>(body: &[u8], read: impl Fn(&T)) -> Vec<u8>
 where
-    T: zerocopy::FromBytes + zerocopy::KnownLayout + zerocopy::Immutable + zerocopy::Unaligned,
+    T: FromBytes + IntoBytes + KnownLayout + Immutable + Unaligned,
 {
-    response::parse_items(body).expect("the length matches the number of items")
+    let rows: &[T] = response::parse_items(body).expect("the length matches the number of items");
+    rows.iter().for_each(read);
+    rows.as_bytes().to_vec()
 }
 
-/// Decodes all fields of an answer, which must not panic. Returns the answer.
-fn read_answer(answer: &Answer) -> &Answer {
+fn read_reservation(row: &ReservationReply) {
+    assert_eq!(ReservationRecord::from(ReservationView::from(row.record)), row.record);
+    read_answer(&row.answer);
+}
+
+fn read_product(row: &ProductReply) {
+    let view = ProductView::from(row.record);
+    // Decoding ignores reserved bytes and flags of later versions, so the encoded record does not
+    // contain them.
+    assert_eq!(ProductView::from(ProductRecord::from(view)), view);
+    read_answer(&row.answer);
+}
+
+/// Decodes all fields of an answer, which must not panic.
+fn read_answer(answer: &Answer) {
     assert_eq!(
         answer.status().map(|status| status as u8).unwrap_or(answer.status_byte()),
         answer.status_byte()
@@ -216,5 +284,4 @@ fn read_answer(answer: &Answer) -> &Answer {
     assert!(!format!("{answer:?}").is_empty());
     let _ = (answer.state(), answer.refused_with(), answer.refused_field());
     let _ = (answer.ticket_fault(), answer.rate_scope(), answer.wait_stage(), answer.line_phase());
-    answer
 }

@@ -160,6 +160,7 @@ impl ServerArgs {
 /// Except for errors in the arguments or the credentials, all client errors become `Unavailable`,
 /// because a missing answer is not a refusal.
 impl From<Error> for CommandError {
+    #[warn(clippy::wildcard_enum_match_arm)]
     fn from(error: Error) -> Self {
         let (exit, code) = match &error {
             Error::Url(_) | Error::InvalidSetting { .. } => (Exit::Usage, "usage"),
@@ -191,6 +192,11 @@ impl From<Error> for CommandError {
             Error::Handshake { .. } | Error::Protocol { .. } => (Exit::Unavailable, "protocol"),
             Error::Aborted { .. } => (Exit::Unavailable, "killed"),
             Error::Unresolved { .. } => (Exit::Unavailable, UNRESOLVED),
+            Error::NotSent
+            | Error::WrongCluster { .. }
+            | Error::NoServer { .. }
+            | Error::Unanswered
+            | Error::RuntimeStopped => (Exit::Unavailable, "unavailable"),
             _ => (Exit::Unavailable, "unavailable"),
         };
         let command_error = match error.unresolved_id() {

@@ -241,6 +241,7 @@ fn observe(
     }));
 }
 
+#[warn(clippy::wildcard_enum_match_arm)]
 fn describe(
     notice: &SinkNotice,
     product: &str,
@@ -282,11 +283,13 @@ fn describe(
             json!({ "from": from, "to": to }),
             format!("events {from} to {to} are deleted or lost: recorded in sluice_gaps"),
         ),
+        SinkNotice::Committed { .. } => return None,
         _ => return None,
     })
 }
 
 /// A sink ends with an error only if the operator has to change something.
+#[warn(clippy::wildcard_enum_match_arm)]
 fn explain(error: &SinkError) -> CommandError {
     let (exit, code) = match error {
         SinkError::InvalidSetting { .. } => (Exit::Usage, "usage"),
@@ -300,6 +303,9 @@ fn explain(error: &SinkError) -> CommandError {
         SinkError::DatabaseAhead { .. } => (Exit::Usage, "ahead"),
         SinkError::OtherDestination { .. } => (Exit::Usage, "other_destination"),
         SinkError::OtherShard { .. } => (Exit::Usage, "other_shard"),
+        SinkError::Database(_) | SinkError::Refused { .. } | SinkError::CursorsDeleted { .. } => {
+            (Exit::Usage, "database")
+        }
         _ => (Exit::Usage, "database"),
     };
     CommandError::new(exit, code, error.to_string())

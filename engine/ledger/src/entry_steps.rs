@@ -7,7 +7,7 @@
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, UserId};
 
-use crate::command::{ArchivedCommandBatch, ArchivedEntryPayload, ReserveCommand};
+use crate::command::{ArchivedCommandBatch as Batch, ArchivedEntryPayload, ReserveCommand};
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
 use crate::lines::SupplyMemo;
@@ -29,85 +29,21 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         commands
     }
 
-    fn apply_batch(&mut self, batch: &'a ArchivedCommandBatch) -> u32 {
+    /// Executes one batch, and returns its number of commands.
+    fn apply_batch(&mut self, batch: &'a Batch) -> u32 {
         if self.ledger.is_paused()
             && let Some(len) = self.put_off(batch)
         {
             return len;
         }
         match batch {
-            ArchivedCommandBatch::Reserve(items) => {
-                self.apply_each(items, Self::prefetch_reserves, |applier, item| {
+            // Reservations and orders.
+            Batch::Reserve(items) => {
+                self.apply_prefetched(items, Self::prefetch_reserves, |applier, item| {
                     applier.reserve(&item.into())
                 })
             }
-            ArchivedCommandBatch::Confirm(ids) => {
-                self.apply_each(ids, Self::prefetch_ids, |applier, id| {
-                    applier.confirm(id.to_native())
-                })
-            }
-            ArchivedCommandBatch::Cancel(items) => {
-                self.apply_each(items, Self::prefetch_cancels, |applier, item| {
-                    applier.cancel(item.id.to_native(), item.reason.to_native())
-                })
-            }
-            ArchivedCommandBatch::Resolve(ids) => {
-                self.apply_each(ids, Self::prefetch_ids, |applier, id| {
-                    applier.resolve(id.to_native())
-                })
-            }
-            ArchivedCommandBatch::PutProduct(items) => {
-                self.apply_each(items, |_, _| (), |applier, put| applier.put_product(put, None))
-            }
-            ArchivedCommandBatch::Restock(items) => {
-                self.apply_each(items, |_, _| (), Self::restock)
-            }
-            ArchivedCommandBatch::WriteOff(items) => {
-                self.apply_each(items, |_, _| (), Self::write_off)
-            }
-            ArchivedCommandBatch::Seal(products) => {
-                self.apply_each(products, |_, _| (), |applier, id| applier.seal(id.to_native()))
-            }
-            ArchivedCommandBatch::Retire(products) => {
-                self.apply_each(products, |_, _| (), |applier, id| applier.retire(id.to_native()))
-            }
-            ArchivedCommandBatch::RaiseLimits(items) => {
-                self.apply_each(items, |_, _| (), Self::raise_limits)
-            }
-            ArchivedCommandBatch::ConsumerGroups(items) => {
-                self.apply_each(items, |_, _| (), Self::apply_group_command)
-            }
-            ArchivedCommandBatch::HandOver(refusals) => {
-                self.effects.on_hand_over(refusals);
-                0
-            }
-            ArchivedCommandBatch::Texts(texts) => {
-                self.later_texts = texts;
-                0
-            }
-            ArchivedCommandBatch::SetReturnTerms(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, it| applier.set_return_terms(&read_item(it)),
-            ),
-            ArchivedCommandBatch::ForgetPurchases(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, it| applier.shed_purchases(it.to_native()),
-            ),
-            batch => self.apply_later_batch(batch),
-        }
-    }
-
-    /// Executes a batch of commands about stock or pools that format 1 lacks.
-    fn apply_later_batch(&mut self, batch: &ArchivedCommandBatch) -> u32 {
-        match batch {
-            ArchivedCommandBatch::Extend(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.extend(item.0.to_native(), item.1.to_native()),
-            ),
-            ArchivedCommandBatch::ReserveFor(items) => self.apply_each(
+            Batch::ReserveFor(items) => self.apply_prefetched(
                 items,
                 |applier, items| {
                     applier.ledger.prefetch_reserves(items.iter().map(|item| (&item.0).into()));
@@ -117,112 +53,132 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                     applier.reserve(&ReserveCommand { hold_ms, ..(&item.0).into() })
                 },
             ),
-            ArchivedCommandBatch::PutProductWithHoldAge(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.put_product(&item.0, Some(item.1.to_native())),
-            ),
-            ArchivedCommandBatch::ReuseName(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.reuse_name(&item.0, item.1.to_native()),
-            ),
-            ArchivedCommandBatch::SetCount(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.set_count(&read_item(item)),
-            ),
-            ArchivedCommandBatch::ImportBuyers(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.import_buyer(&read_item(item)).unwrap_or_else(|it| it),
-            ),
-            ArchivedCommandBatch::Basket(items) => self.apply_baskets(items),
-            ArchivedCommandBatch::Return(items) => self.apply_returns(items),
-            ArchivedCommandBatch::ConfirmVersion(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.confirm_version(item.0.to_native(), item.1.to_native()),
-            ),
-            ArchivedCommandBatch::SetDraws(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.set_draws(&read_item(item)).unwrap_or_else(|answer| answer),
-            ),
-            ArchivedCommandBatch::TakeOver(items) => self.apply_takeover(items),
-            ArchivedCommandBatch::Resume(items) => {
-                self.apply_each(items, |_, _| (), |applier, item| applier.resume(&read_item(item)))
+            Batch::Basket(items) => self.apply_baskets(items),
+            Batch::Confirm(ids) => self.apply_prefetched(ids, Self::prefetch_ids, |applier, id| {
+                applier.confirm(id.to_native())
+            }),
+            Batch::ConfirmVersion(items) => self.apply_each(items, |applier, item| {
+                applier.confirm_version(item.0.to_native(), item.1.to_native())
+            }),
+            Batch::Cancel(items) => {
+                self.apply_prefetched(items, Self::prefetch_cancels, |applier, item| {
+                    applier.cancel(item.id.to_native(), item.reason.to_native())
+                })
             }
-            ArchivedCommandBatch::CreatePool(items) => {
-                self.apply_each(items, |_, _| (), Self::create_pool)
-            }
-            ArchivedCommandBatch::AckEvents(items) => {
-                self.apply_each(items, |_, _| (), Self::ack_in_pool)
-            }
-            ArchivedCommandBatch::BindGroup(items) => {
-                self.apply_each(items, |_, _| (), |applier, it| applier.bind_group(&read_item(it)))
-            }
-            batch => self.apply_access_batch(batch),
-        }
-    }
+            Batch::Resolve(ids) => self.apply_prefetched(ids, Self::prefetch_ids, |applier, id| {
+                applier.resolve(id.to_native())
+            }),
+            Batch::Extend(items) => self.apply_each(items, |applier, item| {
+                applier.extend(item.0.to_native(), item.1.to_native())
+            }),
+            Batch::Return(items) => self.apply_returns(items),
 
-    /// Executes a batch of commands about sales, tiers, bans or lines.
-    fn apply_access_batch(&mut self, batch: &ArchivedCommandBatch) -> u32 {
-        match batch {
-            ArchivedCommandBatch::Sales(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.apply_sale_command(&item.into()),
-            ),
-            ArchivedCommandBatch::PutTier(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.put_tier(&read_item(item)),
-            ),
-            ArchivedCommandBatch::AddBan(items) => {
-                self.apply_each(items, |_, _| (), |applier, item| applier.add_ban(&read_item(item)))
+            // Products and their stock.
+            Batch::PutProduct(items) => {
+                self.apply_each(items, |applier, put| applier.put_product(put, None))
             }
-            ArchivedCommandBatch::RemoveBan(users) => self.apply_each(
-                users,
-                |_, _| (),
-                |applier, id| applier.remove_ban(UserId(id.into())),
-            ),
-            ArchivedCommandBatch::Lines(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.apply_line_command(&item.into()),
-            ),
-            ArchivedCommandBatch::JoinLine(items) => self.apply_each(
-                items,
-                |_, _| (),
-                |applier, item| applier.join_line(&read_item(item)),
-            ),
-            ArchivedCommandBatch::Claim(items) => {
+            Batch::PutProductWithHoldAge(items) => self.apply_each(items, |applier, item| {
+                applier.put_product(&item.0, Some(item.1.to_native()))
+            }),
+            Batch::ReuseName(items) => self
+                .apply_each(items, |applier, item| applier.reuse_name(&item.0, item.1.to_native())),
+            Batch::SetDraws(items) => self.apply_each(items, |applier, item| {
+                applier.set_draws(&read_item(item)).unwrap_or_else(|refusal| refusal)
+            }),
+            Batch::SetReturnTerms(items) => {
+                self.apply_each(items, |applier, item| applier.set_return_terms(&read_item(item)))
+            }
+            Batch::Restock(items) => self.apply_each(items, Self::restock),
+            Batch::WriteOff(items) => self.apply_each(items, Self::write_off),
+            Batch::SetCount(items) => {
+                self.apply_each(items, |applier, item| applier.set_count(&read_item(item)))
+            }
+            Batch::Seal(ids) => self.apply_each(ids, |applier, id| applier.seal(id.to_native())),
+            Batch::Retire(ids) => {
+                self.apply_each(ids, |applier, id| applier.retire(id.to_native()))
+            }
+
+            // Who may buy.
+            Batch::Sales(items) => {
+                self.apply_each(items, |applier, item| applier.apply_sale_command(&item.into()))
+            }
+            Batch::PutTier(items) => {
+                self.apply_each(items, |applier, item| applier.put_tier(&read_item(item)))
+            }
+            Batch::AddBan(items) => {
+                self.apply_each(items, |applier, item| applier.add_ban(&read_item(item)))
+            }
+            Batch::RemoveBan(users) => {
+                self.apply_each(users, |applier, user| applier.remove_ban(UserId(user.into())))
+            }
+            Batch::ImportBuyers(items) => self.apply_each(items, |applier, item| {
+                applier.import_buyer(&read_item(item)).unwrap_or_else(|refusal| refusal)
+            }),
+
+            // Lines.
+            Batch::Lines(items) => {
+                self.apply_each(items, |applier, item| applier.apply_line_command(&item.into()))
+            }
+            Batch::JoinLine(items) => {
+                self.apply_each(items, |applier, item| applier.join_line(&read_item(item)))
+            }
+            Batch::Claim(items) => {
                 let mut memo = SupplyMemo::default();
-                self.apply_each(
-                    items,
-                    |_, _| (),
-                    |applier, item| applier.claim(&item.into(), &mut memo),
-                )
+                self.apply_each(items, |applier, item| applier.claim(&item.into(), &mut memo))
             }
-            ArchivedCommandBatch::Wish(items) => {
-                self.apply_each(items, |_, _| (), |applier, item| applier.claim_items(&item.into()))
+            Batch::Wish(items) => {
+                self.apply_each(items, |applier, item| applier.claim_items(&item.into()))
             }
-            ArchivedCommandBatch::LeaveLine(items) => {
-                self.apply_each(items, |_, _| (), |applier, item| applier.leave_line(&item.into()))
+            Batch::LeaveLine(items) => {
+                self.apply_each(items, |applier, item| applier.leave_line(&item.into()))
             }
-            ArchivedCommandBatch::RecordCatalogue(items) => {
-                self.apply_each(items, |_, _| (), |applier, _| applier.record_catalogue())
+
+            // Consumer groups and pools.
+            Batch::ConsumerGroups(items) => self.apply_each(items, Self::apply_group_command),
+            Batch::BindGroup(items) => {
+                self.apply_each(items, |applier, item| applier.bind_group(&read_item(item)))
             }
-            ArchivedCommandBatch::PauseLines => 0,
-            _ => unreachable!("`apply_batch` executes the other commands"),
+            Batch::CreatePool(items) => self.apply_each(items, Self::create_pool),
+            Batch::AckEvents(items) => self.apply_each(items, Self::ack_in_pool),
+
+            // The ledger as a whole.
+            Batch::RaiseLimits(items) => self.apply_each(items, Self::raise_limits),
+            Batch::ForgetPurchases(counts) => {
+                self.apply_each(counts, |applier, count| applier.shed_purchases(count.to_native()))
+            }
+            Batch::RecordCatalogue(items) => {
+                self.apply_each(items, |applier, _| applier.record_catalogue())
+            }
+            Batch::TakeOver(items) => self.apply_takeover(items),
+            Batch::Resume(items) => {
+                self.apply_each(items, |applier, item| applier.resume(&read_item(item)))
+            }
+
+            // Batches without commands.
+            Batch::Texts(texts) => {
+                self.later_texts = texts;
+                0
+            }
+            Batch::HandOver(refusals) => {
+                self.effects.on_hand_over(refusals);
+                0
+            }
+            // `step_lines` has read it.
+            Batch::PauseLines => 0,
         }
     }
 
-    /// Executes the items in order, and reports one answer for each. The items are divided into
-    /// chunks, and the memory for each chunk is prefetched first.
+    /// Executes the items in order, and reports one answer for each. It is not inlined, so that
+    /// `apply_batch` contains only the loops of the most frequent commands.
+    #[inline(never)]
+    fn apply_each<T>(&mut self, items: &[T], execute: impl FnMut(&mut Self, &T) -> Answer) -> u32 {
+        self.apply_prefetched(items, |_, _| (), execute)
+    }
+
+    /// Like [`Self::apply_each`]. The items are divided into chunks, and the memory for each chunk
+    /// is prefetched first.
     #[inline]
-    fn apply_each<T>(
+    fn apply_prefetched<T>(
         &mut self,
         items: &[T],
         mut prefetch: impl FnMut(&mut Self, &[T]),
@@ -240,7 +196,8 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 self.effects.on_answer(answer);
             }
         }
-        (self.texts, self.later_texts) = Default::default();
+        self.texts = TextFields::NONE;
+        self.later_texts = &[];
         items.len() as u32
     }
 }

@@ -90,7 +90,7 @@ fn forgotten(code: &str, outcomes: &OutcomeVariants<'_>) -> Vec<String> {
 }
 
 /// The offset of each block with arms, and the patterns of these arms.
-fn match_patterns(code: &str) -> BTreeMap<usize, String> {
+pub(crate) fn match_patterns(code: &str) -> BTreeMap<usize, String> {
     let mut found = BTreeMap::<usize, String>::new();
     // The offsets of each open bracket and of its current arm.
     let mut open = Vec::new();

@@ -49,6 +49,11 @@ impl TextKinds {
         self.0 & Self::TRACE != 0 && self != Self::ALL
     }
 
+    /// Whether this set has all texts of `other`.
+    pub fn contains(self, other: Self) -> bool {
+        self.0 & other.0 == other.0
+    }
+
     /// The names of the texts in this set.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         let names = ["product", "user", "id", "note", "order", "trace"].into_iter().zip(0..);

@@ -187,6 +187,7 @@ impl RelayArgs {
     }
 }
 
+#[warn(clippy::wildcard_enum_match_arm)]
 fn report_notice(report: &GroupReport, group: &str, notice: &RelayNotice<'_>) {
     let mut text = notice.to_string();
     let (state, fields) = match notice {
@@ -212,6 +213,9 @@ fn report_notice(report: &GroupReport, group: &str, notice: &RelayNotice<'_>) {
             let pause_ms = pause.as_millis() as u64;
             text = format!("{message}; starting again in {pause_ms} ms");
             ("restarting", json!({ "message": message, "retry_in_ms": pause_ms }))
+        }
+        RelayNotice::ConsumerError { .. } | RelayNotice::Advice(_) => {
+            ("note", json!({ "message": text }))
         }
         _ => ("note", json!({ "message": text })),
     };
@@ -240,6 +244,7 @@ impl From<SettingError> for CommandError {
 /// The relay returns only errors that an operator has to fix. After all other errors, it retries by
 /// itself.
 impl From<RelayError> for CommandError {
+    #[warn(clippy::wildcard_enum_match_arm)]
     fn from(error: RelayError) -> Self {
         match error {
             RelayError::Call(error) | RelayError::Consume(ConsumeError::Call(error)) => {
@@ -254,7 +259,16 @@ impl From<RelayError> for CommandError {
             RelayError::FilteredGroup { .. }
             | RelayError::DestinationAhead { .. }
             | RelayError::Consume(_) => Self::new(Exit::Usage, "usage", error.to_string()),
-            other => Self::new(Exit::Unavailable, "unavailable", other.to_string()),
+            RelayError::Destination(_)
+            | RelayError::OtherRelayActive
+            | RelayError::OtherMemberJoined
+            | RelayError::AcknowledgedButNotStored { .. }
+            | RelayError::MissingEvent { .. }
+            | RelayError::GroupChanged
+            | RelayError::BindingChanged => {
+                Self::new(Exit::Unavailable, "unavailable", error.to_string())
+            }
+            _ => Self::new(Exit::Unavailable, "unavailable", error.to_string()),
         }
     }
 }

@@ -256,6 +256,7 @@ fn database_error(cause: &sluice_postgres::tokio_postgres::Error, message: Strin
 }
 
 impl From<ComparisonError> for CommandError {
+    #[warn(clippy::wildcard_enum_match_arm)]
     fn from(error: ComparisonError) -> Self {
         let message = error.to_string();
         match error {
@@ -280,6 +281,9 @@ impl From<ComparisonError> for CommandError {
             ComparisonError::OtherShard { .. } => Self::new(Exit::Usage, "other_shard", message),
             ComparisonError::InShard(shard, error) => in_shard(shard, *error),
             ComparisonError::Database(error) => statement_error(error, message),
+            ComparisonError::DatabaseSilent { .. } | ComparisonError::NoData { .. } => {
+                Self::new(Exit::Unavailable, "database_unavailable", message)
+            }
             _ => Self::new(Exit::Unavailable, "database_unavailable", message),
         }
     }

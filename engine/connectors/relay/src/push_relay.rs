@@ -299,6 +299,7 @@ impl PushLoop<'_> {
         Ok(())
     }
 
+    #[warn(clippy::wildcard_enum_match_arm)]
     fn append(&mut self, received: ConsumerMessage) {
         let (message, delivery) = match received {
             ConsumerMessage::Event(delivery) => {

@@ -141,6 +141,7 @@ impl<'a, D: Destination> RelaySession<'a, D> {
     ) -> Result<(), RelayError> {
         let duplicates_before = self.counts.duplicates;
         for message in batch {
+            #[warn(clippy::wildcard_enum_match_arm)]
             match message {
                 ConsumerMessage::Event(delivery) => {
                     let message =

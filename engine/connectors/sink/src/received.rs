@@ -59,6 +59,7 @@ impl ReceivedMessages {
         }
     }
 
+    #[warn(clippy::wildcard_enum_match_arm)]
     fn add_message(&mut self, message: ConsumerMessage) {
         match message {
             ConsumerMessage::Event(delivery) if delivery.is_redriven() => {

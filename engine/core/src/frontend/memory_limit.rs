@@ -1,39 +1,64 @@
 //! Decides which frames get `Full` while memory is short. Like `Busy`, this answer says nothing
 //! about the stock or about an earlier attempt.
 
+use sluice_protocol::request::ReservationIdItem;
+
 use super::Frontend;
 use crate::published::MemoryLevel;
-use crate::session::RequestItems as R;
+use crate::session::RequestItems;
 
 impl Frontend {
     /// Whether a frame must be rejected at a level below [`MemoryLevel::Enough`].
     #[cold]
-    pub(super) fn lacks_memory_for(&self, request: R<'_>, level: MemoryLevel) -> bool {
+    pub(super) fn lacks_memory_for(&self, request: RequestItems<'_>, level: MemoryLevel) -> bool {
+        use RequestItems::*;
+        let is_exhausted = level <= MemoryLevel::Exhausted;
         match request {
-            R::Reserve(_)
-            | R::ReserveWithTicket(_)
-            | R::ReserveFor(_)
-            | R::ReserveBasket(_)
-            | R::ReserveBasketWithTicket(_)
-            | R::ImportBuyers(_)
-            | R::JoinLine(_)
-            | R::ClaimTicket(_)
-            | R::ClaimItems(_) => true,
-            _ if level > MemoryLevel::Exhausted => false,
+            // Each buyer adds to the ledger, so these are rejected first.
+            Reserve(_)
+            | ReserveWithTicket(_)
+            | ReserveFor(_)
+            | ReserveBasket(_)
+            | ReserveBasketWithTicket(_)
+            | ImportBuyers(_)
+            | JoinLine(_)
+            | ClaimTicket(_)
+            | ClaimItems(_) => true,
+            // Operators add little, so they may continue for longer.
+            PutProduct(_)
+            | PutProductWithHoldAge(_)
+            | ReuseName(_)
+            | Restock(_)
+            | WriteOff(_)
+            | SetCount(_)
+            | Return(_)
+            | PutTier(_)
+            | AddBan(_) => is_exhausted,
             // An unknown id would become a tombstone.
-            R::Cancel(items) | R::Resolve(items) => self.keys.as_ref().is_some_and(|keys| {
-                items.iter().any(|item| !self.published.may_know_id(keys, item.id()))
-            }),
-            R::PutProduct(_)
-            | R::PutProductWithHoldAge(_)
-            | R::ReuseName(_)
-            | R::Restock(_)
-            | R::WriteOff(_)
-            | R::SetCount(_)
-            | R::Return(_)
-            | R::PutTier(_)
-            | R::AddBan(_) => true,
-            _ => false,
+            Cancel(items) | Resolve(items) => is_exhausted && self.has_unknown_id(items),
+            // These writes need little or no new memory, or help to free some.
+            Confirm(_) | Extend(_) | ConfirmVersion(_) | Seal(_) | Retire(_) | RaiseLimits(_)
+            | SetDraws(_) | TakeOver(_) | Resume(_) | PutGroup(_) | RemoveGroup(_)
+            | SeekGroup(_) | Join(_) | Leave(_) | Ack(_) | Nak(_) | Redrive(_)
+            | DropDeadLetter(_) | PutSale(_) | OpenSale(_) | CloseSale(_) | RemoveSale(_)
+            | AddSaleProduct(_) | RemoveSaleProduct(_) | AddSaleKey(_) | RemoveSaleKey(_)
+            | RemoveBan(_) | SetSaleLimit(_) | PutLine(_) | RemoveLine(_) | PutBeaconValue(_)
+            | LeaveLine(_) | CreatePool(_) | AckEvents(_) | SetReturnTerms(_) | BindGroup(_)
+            | RecordCatalogue(_) => false,
+            // These write nothing to the log.
+            Ping(()) => false,
+            QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
+            | ListDraws(_) | QueryReturnTerms(_) | SignTicket(_) | ListSales(_)
+            | ListSaleProducts(_) | ListTiers(_) | ListBans(_) | QueryLine(_) => false,
+            Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => false,
+            ListGroups(_) | ListMembers(_) | QueryBinding(_) | ListDeadLetters(_)
+            | TakeEvents(_) | ChangePool(_) | ListPending(_) | QueryPool(_) | QueryRestore(_)
+            | CheckOldNodes(_) => false,
         }
+    }
+
+    fn has_unknown_id(&self, items: &[ReservationIdItem]) -> bool {
+        let Some(keys) = &self.keys else { return false };
+        items.iter().any(|item| !self.published.may_know_id(keys, item.id()))
     }
 }

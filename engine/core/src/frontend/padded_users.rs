@@ -5,8 +5,8 @@
 //! answers from its own ledger.
 
 use sluice_protocol::UserId;
-use sluice_protocol::operation::Operation;
-use sluice_protocol::text::{TextFields, TextList};
+use sluice_protocol::operation::{Effect, Operation};
+use sluice_protocol::text::{TextFields, TextKinds, TextList};
 use sluice_protocol::wire_type::WireForm;
 
 use super::Frontend;
@@ -16,18 +16,6 @@ use crate::published::PublishedState;
 use crate::request::FrameTexts;
 use crate::session::RequestItems;
 use crate::time::Moment;
-
-/// The requests in which a caller names a user.
-const OPERATIONS: [Operation; 8] = [
-    Operation::Reserve,
-    Operation::ReserveWithTicket,
-    Operation::ReserveFor,
-    Operation::ReserveBasket,
-    Operation::ReserveBasketWithTicket,
-    Operation::Return,
-    Operation::AddBan,
-    Operation::JoinLine,
-];
 
 impl Frontend {
     /// Like [`Frontend::route`], for a frame with texts.
@@ -58,11 +46,11 @@ fn with_numbers(
     texts: &FrameTexts,
 ) -> Option<(Vec<u8>, TextList)> {
     let may_change = (0..request.len()).any(|nth| texts.get(nth).user.starts_with(b"0"));
-    if !may_change || !OPERATIONS.contains(&request.operation()) {
+    if !may_change {
         return None;
     }
+    let offset = offset_of_named_user(request.operation())?;
     let declared = request.operation().declaration();
-    let offset = offset_of_user(declared.item_form).expect("these items have a user");
     let (mut body, mut new_texts) = (request.bytes().to_vec(), TextList::new());
     // All lines of a basket or a return have the hash, but only the first needs the text.
     let mut last = None;
@@ -83,6 +71,20 @@ fn with_numbers(
     Some((body, new_texts))
 }
 
+/// The position of the user in the items of a write in which the caller can name a user.
+fn offset_of_named_user(operation: Operation) -> Option<usize> {
+    // These repeat the texts of events, which the ledger has accepted as they are.
+    if matches!(operation, Operation::TakeOver | Operation::Nak) {
+        return None;
+    }
+    let declared = operation.declaration();
+    let is_write = matches!(declared.effect, Effect::Write(_));
+    if !is_write || !declared.item_texts.contains(TextKinds::USER) {
+        return None;
+    }
+    offset_of_user(declared.item_form)
+}
+
 /// The position of the field `user` in an item, or in an item that it contains.
 fn offset_of_user(form: WireForm) -> Option<usize> {
     let WireForm::Fields(layout) = form else { return None };
@@ -97,8 +99,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_listed_request_has_a_user() {
-        let offsets = OPERATIONS.map(|it| offset_of_user(it.declaration().item_form));
-        assert_eq!(offsets, [24, 24, 24, 24, 24, 40, 0, 32].map(Some));
+    fn each_write_that_names_a_user_is_found_with_its_offset() {
+        let found = Operation::ALL.iter().filter_map(|it| Some((*it, offset_of_named_user(*it)?)));
+        let expected = [
+            (Operation::Reserve, 24),
+            (Operation::ReserveWithTicket, 24),
+            (Operation::ReserveFor, 24),
+            (Operation::ReserveBasket, 24),
+            (Operation::ReserveBasketWithTicket, 24),
+            (Operation::Return, 40),
+            (Operation::AddBan, 0),
+            (Operation::JoinLine, 32),
+        ];
+        assert_eq!(found.collect::<Vec<_>>(), expected);
     }
 }

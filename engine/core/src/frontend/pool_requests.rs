@@ -4,6 +4,7 @@
 //! Deliberately not here: which worker gets which event (`stream`).
 
 use sluice_protocol::consumer_response::DeliveryHeader;
+use sluice_protocol::group::GroupNameItem;
 use sluice_protocol::limits::{EVENTS_MAX, FETCH_WAIT_MS_MAX, POOL_PENDING_MAX, POOL_WORKERS_MAX};
 use sluice_protocol::pool::{
     PoolChange, PoolChangeItem, SelectionItem, TAKE_PENDING, TakeItem, done,
@@ -16,9 +17,7 @@ use super::pending_frames::NewFrame;
 use super::{
     BUSY_RETRY_MS, EventFileRead, EventFileReadFailure, FrameReply, Frontend, ReplyTarget,
 };
-use crate::ledger::command::CommandBatch;
-use crate::request::{ReplicaOperation, ReplyItems};
-use crate::session::RequestItems as R;
+use crate::request::ReplyItems;
 use crate::stream::{PoolDeliveries, PoolShortage, SelectedEvents, WorkerName};
 use crate::time::Moment;
 
@@ -37,37 +36,39 @@ pub(super) struct WaitingTake {
 type FailedRead = Option<(u64, EventFileReadFailure)>;
 
 impl Frontend {
-    pub(super) fn route_to_pool(&mut self, frame: NewFrame, request: R<'_>, now: Moment) {
-        let (stream, at, now_ms) = (&self.published.stream, self.published.applied(), now.mono_ms);
-        let (target, worker) = (frame.target, frame.texts.get(0_usize).note);
-        let reply = match request {
-            R::CreatePool(item) => {
-                let batch = CommandBatch::CreatePool(vec![item.into()]);
-                return self.send_to_replica(frame, ReplicaOperation::Commands(batch));
-            }
-            R::AckEvents(items) => {
-                let batch = CommandBatch::AckEvents(stream.pool_acks(items));
-                return self.send_to_replica(frame, ReplicaOperation::Commands(batch));
-            }
-            R::TakeEvents(item) => match self.submit_take(target, item, worker.into(), now_ms) {
-                Ok(()) => return,
-                Err(answer) => Err(answer),
-            },
-            R::ChangePool(item) => stream.with_pool(item.name, at, |pool| {
-                let number = change(pool, item, worker, (at, now_ms))?;
-                Ok(ReplyItems::Answers(vec![Answer::done(at, number)]))
-            }),
-            R::ListPending(item) => stream.with_pool(item.name, at, |pool| {
-                check_count(item, at)?;
-                Ok(ReplyItems::from_named_rows(pool.pending_rows(item, worker, (at, now_ms))))
-            }),
-            R::QueryPool(item) => stream.with_pool(item.name(), at, |pool| {
-                Ok(ReplyItems::from_named_rows(pool.summary_rows(stream, (at, now_ms))))
-            }),
-            _ => unreachable!("the request is about a pool"),
-        };
-        let items = reply.unwrap_or_else(|answer| ReplyItems::Answers(vec![answer]));
-        self.replies.push(FrameReply { target, items });
+    pub(super) fn take_events(&mut self, frame: &NewFrame, item: &TakeItem, now: Moment) {
+        let worker = worker_of(frame).into();
+        if let Err(refusal) = self.submit_take(frame.target, item, worker, now.mono_ms) {
+            self.reply_about_pool(frame.target, Err(refusal));
+        }
+    }
+
+    pub(super) fn change_pool(&mut self, frame: &NewFrame, item: &PoolChangeItem, now: Moment) {
+        let at = self.published.applied();
+        let reply = self.published.stream.with_pool(item.name, at, |pool| {
+            let number = change(pool, item, worker_of(frame), (at, now.mono_ms))?;
+            Ok(ReplyItems::Answers(vec![Answer::done(at, number)]))
+        });
+        self.reply_about_pool(frame.target, reply);
+    }
+
+    pub(super) fn list_pending(&mut self, frame: &NewFrame, item: &SelectionItem, now: Moment) {
+        let at = self.published.applied();
+        let reply = self.published.stream.with_pool(item.name, at, |pool| {
+            check_count(item, at)?;
+            let rows = pool.pending_rows(item, worker_of(frame), (at, now.mono_ms));
+            Ok(ReplyItems::from_named_rows(rows))
+        });
+        self.reply_about_pool(frame.target, reply);
+    }
+
+    pub(super) fn query_pool(&mut self, target: ReplyTarget, item: &GroupNameItem, now: Moment) {
+        let stream = &self.published.stream;
+        let at = self.published.applied();
+        let reply = stream.with_pool(item.name(), at, |pool| {
+            Ok(ReplyItems::from_named_rows(pool.summary_rows(stream, (at, now.mono_ms))))
+        });
+        self.reply_about_pool(target, reply);
     }
 
     /// Tries the waiting requests again, the oldest first. Another thread can make events ready
@@ -157,12 +158,22 @@ impl Frontend {
         self.reply_all(take.target, 1, answer);
     }
 
+    fn reply_about_pool(&mut self, target: ReplyTarget, reply: Result<ReplyItems, Answer>) {
+        let items = reply.unwrap_or_else(|refusal| ReplyItems::Answers(vec![refusal]));
+        self.replies.push(FrameReply { target, items });
+    }
+
     fn reply_events(&mut self, target: ReplyTarget, answer: Answer, events: SelectedEvents) {
         self.counts.delivered_events += events.records.len() as u64;
         let header = DeliveryHeader::new(answer, 0, 0, 0);
         let items = ReplyItems::Delivery(header, events.records, events.texts);
         self.replies.push(FrameReply { target, items });
     }
+}
+
+/// The name of the worker travels as the note of the item.
+fn worker_of(frame: &NewFrame) -> &[u8] {
+    frame.texts.get(0_usize).note
 }
 
 /// Returns the number for the answer.

@@ -62,56 +62,33 @@ impl Replica {
         }
         envelope.check()?;
         let Envelope { from, body, .. } = envelope;
-        match body {
-            PeerMessage::Hello(hello) => {
-                let acknowledged = self.acknowledged_index(from.node, hello);
-                let was_removed = self.removed_nodes.is_removal_durable(from.node);
-                let verdict = self.peer_identities.handle_hello(
-                    &from,
-                    hello,
-                    acknowledged,
-                    self.members.applied(),
-                    was_removed,
-                );
-                if matches!(verdict, SenderVerdict::Accept) {
-                    self.outbox.record_formats(from.node, hello.formats);
-                }
-                self.answer_sender(&from, verdict);
-            }
-            PeerMessage::Welcome { nonce } if nonce == self.config.identity.nonce => {
-                self.hello_sender.confirm(from.node);
-            }
-            PeerMessage::IdentityRequest { nonce } if nonce == self.config.identity.nonce => {
-                self.hello_sender.send(from.node, &mut self.outbox);
-            }
-            PeerMessage::Refused { nonce, refusal, quorum }
-                if nonce == self.config.identity.nonce =>
-            {
-                self.handle_refusal(&from, refusal, quorum);
-            }
-            PeerMessage::Welcome { .. }
-            | PeerMessage::IdentityRequest { .. }
-            | PeerMessage::Refused { .. } => {}
-            PeerMessage::ReadIndexResponse { nonce, .. }
-            | PeerMessage::ClockResponse { nonce, .. }
-                if nonce != self.config.identity.nonce => {}
-            PeerMessage::Raft(_)
-            | PeerMessage::SnapshotChunk(_)
-            | PeerMessage::SnapshotChunkAck { .. }
-            | PeerMessage::Digest { .. }
-            | PeerMessage::ClockRequest { .. }
-            | PeerMessage::ClockResponse { .. }
-            | PeerMessage::ReadIndexRequest { .. }
-            | PeerMessage::ReadIndexResponse { .. } => {
-                let was_removed = self.removed_nodes.is_removal_durable(from.node);
-                match self.peer_identities.check_sender(&from, self.members.applied(), was_removed)
-                {
-                    SenderVerdict::Accept => return self.handle_message(&from, body),
-                    verdict => self.answer_sender(&from, verdict),
+        if receiver_nonce(&body).is_some_and(|nonce| nonce != self.config.identity.nonce) {
+            // The message is for an earlier process of this node.
+            return Ok(());
+        }
+        if !is_greeting(&body) {
+            let was_removed = self.removed_nodes.is_removal_durable(from.node);
+            match self.peer_identities.check_sender(&from, self.members.applied(), was_removed) {
+                SenderVerdict::Accept => self.peer_identities.record_message(from.node),
+                verdict => {
+                    self.answer_sender(&from, verdict);
+                    return Ok(());
                 }
             }
         }
-        Ok(())
+        self.handle_message(&from, body)
+    }
+
+    fn handle_hello(&mut self, from: &PeerIdentity, hello: PeerHello) {
+        let acknowledged = self.acknowledged_index(from.node, hello);
+        let was_removed = self.removed_nodes.is_removal_durable(from.node);
+        let members = self.members.applied();
+        let verdict =
+            self.peer_identities.handle_hello(from, hello, acknowledged, members, was_removed);
+        if matches!(verdict, SenderVerdict::Accept) {
+            self.outbox.record_formats(from.node, hello.formats);
+        }
+        self.answer_sender(from, verdict);
     }
 
     /// The index up to which the sender of a hello must have stored the log. Only the leader knows
@@ -132,8 +109,13 @@ impl Replica {
         body: PeerMessage,
     ) -> Result<(), Rejection> {
         let from = sender.node;
-        self.peer_identities.record_message(from);
         match body {
+            PeerMessage::Hello(hello) => self.handle_hello(sender, hello),
+            PeerMessage::Welcome { .. } => self.hello_sender.confirm(from),
+            PeerMessage::IdentityRequest { .. } => self.hello_sender.send(from, &mut self.outbox),
+            PeerMessage::Refused { refusal, quorum, .. } => {
+                self.handle_refusal(sender, refusal, quorum)
+            }
             PeerMessage::Raft(message) => return self.step_raft(from, *message),
             PeerMessage::SnapshotChunk(chunk) => self.handle_chunk(from, chunk),
             PeerMessage::SnapshotChunkAck { file, received_len } => {
@@ -157,7 +139,6 @@ impl Replica {
             PeerMessage::ClockResponse { report, .. } => {
                 self.voter_clocks.push_report(from, report);
             }
-            _ => unreachable!("`receive` handles the other kinds of messages"),
         }
         Ok(())
     }
@@ -358,4 +339,33 @@ impl Replica {
         (message.index, message.reject, message.request_snapshot) = (append.index, true, 1);
         self.outbox.send(append.from, PeerMessage::Raft(Box::new(message)));
     }
+}
+
+/// The nonce of the process that a message answers. `None` if any process may receive it.
+fn receiver_nonce(body: &PeerMessage) -> Option<u64> {
+    match body {
+        PeerMessage::Welcome { nonce }
+        | PeerMessage::IdentityRequest { nonce }
+        | PeerMessage::Refused { nonce, .. }
+        | PeerMessage::ReadIndexResponse { nonce, .. }
+        | PeerMessage::ClockResponse { nonce, .. } => Some(*nonce),
+        PeerMessage::Hello(_)
+        | PeerMessage::Raft(_)
+        | PeerMessage::SnapshotChunk(_)
+        | PeerMessage::SnapshotChunkAck { .. }
+        | PeerMessage::Digest { .. }
+        | PeerMessage::ClockRequest { .. }
+        | PeerMessage::ReadIndexRequest { .. } => None,
+    }
+}
+
+/// Whether the message serves to identify a process. Only these may come from an unknown sender.
+fn is_greeting(body: &PeerMessage) -> bool {
+    matches!(
+        body,
+        PeerMessage::Hello(_)
+            | PeerMessage::Welcome { .. }
+            | PeerMessage::IdentityRequest { .. }
+            | PeerMessage::Refused { .. }
+    )
 }

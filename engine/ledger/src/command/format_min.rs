@@ -11,43 +11,83 @@ use crate::formats::Formats;
 impl CommandBatch {
     /// The oldest format of entries in which these commands have their whole effect.
     pub fn format_min(&self) -> u8 {
-        let forbids =
-            |put: &PutProductCommand| u32::from(put.flags) & PUT_FORBID_LATE_CONFIRMS != 0;
-        let selects_later_kinds = |command: &ConsumerGroupCommand| {
-            matches!(command, ConsumerGroupCommand::PutGroup(put)
-                if put.settings.kinds > EventKind::all_bits() | 1)
-        };
         match self {
-            Self::Extend(_) | Self::ReserveFor(_) | Self::PutProductWithHoldAge(_) => {
+            // Some values of these commands are newer than the command.
+            Self::Reserve(_) if self.has_hold_times() => Formats::OWN_DEADLINES_FROM,
+            Self::PutProduct(puts) if puts.iter().any(forbids_late_confirms) => {
+                Formats::LATE_CONFIRM_SETTING_FROM
+            }
+            Self::ConsumerGroups(commands) if commands.iter().any(selects_later_kinds) => {
                 Formats::OWN_DEADLINES_FROM
             }
-            Self::Texts(_) | Self::SetCount(_) | Self::ReuseName(_) => Formats::TEXTS_FROM,
-            Self::SetReturnTerms(_) | Self::ForgetPurchases(_) => Formats::PURCHASES_FROM,
-            Self::BindGroup(_) => Formats::BINDINGS_FROM,
-            Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,
+            Self::Sales(commands) => {
+                commands.iter().map(sale_format_min).fold(Formats::OLDEST.entries, u8::max)
+            }
             Self::TakeOver(items) if items.iter().any(TakeOverItem::is_change) => {
                 Formats::DEFINITIONS_FROM
             }
             Self::TakeOver(items) if items.iter().any(TakeOverItem::is_listed) => {
                 Formats::LISTED_ORDERS_FROM
             }
-            Self::TakeOver(_) | Self::Resume(_) => Formats::RESTORES_FROM,
-            Self::Wish(_) | Self::LeaveLine(_) | Self::ImportBuyers(_) => Formats::ORDERS_FROM,
-            Self::CreatePool(_) | Self::AckEvents(_) => Formats::POOLS_FROM,
-            Self::Basket(_) | Self::ConfirmVersion(_) | Self::Return(_) | Self::SetDraws(_) => {
-                Formats::ORDERS_FROM
-            }
-            Self::Sales(all) if all.iter().any(|it| matches!(it, SaleCommand::SetLimit(_))) => {
-                Formats::ORDERS_FROM
-            }
-            Self::Reserve(_) if self.has_hold_times() => Formats::OWN_DEADLINES_FROM,
-            Self::ConsumerGroups(commands) if commands.iter().any(selects_later_kinds) => {
+
+            Self::Reserve(_)
+            | Self::Confirm(_)
+            | Self::Cancel(_)
+            | Self::Resolve(_)
+            | Self::PutProduct(_)
+            | Self::Restock(_)
+            | Self::WriteOff(_)
+            | Self::Seal(_)
+            | Self::Retire(_)
+            | Self::RaiseLimits(_)
+            | Self::ConsumerGroups(_)
+            | Self::PutTier(_)
+            | Self::AddBan(_)
+            | Self::RemoveBan(_)
+            | Self::Lines(_)
+            | Self::JoinLine(_)
+            | Self::Claim(_) => Formats::OLDEST.entries,
+            // No client sends these. The leader checks the format before it creates them.
+            Self::PauseLines | Self::HandOver(_) => Formats::OLDEST.entries,
+            Self::Extend(_) | Self::ReserveFor(_) | Self::PutProductWithHoldAge(_) => {
                 Formats::OWN_DEADLINES_FROM
             }
-            Self::PutProduct(puts) if puts.iter().any(forbids) => {
-                Formats::LATE_CONFIRM_SETTING_FROM
-            }
-            _ => Formats::OLDEST.entries,
+            Self::Texts(_) | Self::SetCount(_) | Self::ReuseName(_) => Formats::TEXTS_FROM,
+            Self::Basket(_)
+            | Self::ConfirmVersion(_)
+            | Self::Return(_)
+            | Self::SetDraws(_)
+            | Self::Wish(_)
+            | Self::LeaveLine(_)
+            | Self::ImportBuyers(_) => Formats::ORDERS_FROM,
+            Self::TakeOver(_) | Self::Resume(_) => Formats::RESTORES_FROM,
+            Self::CreatePool(_) | Self::AckEvents(_) => Formats::POOLS_FROM,
+            Self::SetReturnTerms(_) | Self::ForgetPurchases(_) => Formats::PURCHASES_FROM,
+            Self::BindGroup(_) => Formats::BINDINGS_FROM,
+            Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,
         }
     }
+}
+
+fn sale_format_min(command: &SaleCommand) -> u8 {
+    match command {
+        SaleCommand::Put(_)
+        | SaleCommand::Open(_)
+        | SaleCommand::Close(_)
+        | SaleCommand::Remove(_)
+        | SaleCommand::AddProduct(_)
+        | SaleCommand::RemoveProduct(_)
+        | SaleCommand::AddKey(_)
+        | SaleCommand::RemoveKey(_) => Formats::OLDEST.entries,
+        SaleCommand::SetLimit(_) => Formats::ORDERS_FROM,
+    }
+}
+
+fn forbids_late_confirms(put: &PutProductCommand) -> bool {
+    u32::from(put.flags) & PUT_FORBID_LATE_CONFIRMS != 0
+}
+
+fn selects_later_kinds(command: &ConsumerGroupCommand) -> bool {
+    let ConsumerGroupCommand::PutGroup(put) = command else { return false };
+    put.settings.kinds > EventKind::all_bits() | 1
 }

@@ -145,7 +145,36 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Batch::Extend(items) => items.len(),
             Batch::Return(items) => items.len(),
             Batch::Seal(products) | Batch::Retire(products) => products.len(),
-            _ => return None,
+            Batch::PutProduct(_)
+            | Batch::PutProductWithHoldAge(_)
+            | Batch::ReuseName(_)
+            | Batch::SetDraws(_)
+            | Batch::SetReturnTerms(_)
+            | Batch::Restock(_)
+            | Batch::WriteOff(_)
+            | Batch::SetCount(_)
+            | Batch::Sales(_)
+            | Batch::PutTier(_)
+            | Batch::AddBan(_)
+            | Batch::RemoveBan(_)
+            | Batch::ImportBuyers(_)
+            | Batch::Lines(_)
+            | Batch::JoinLine(_)
+            | Batch::Claim(_)
+            | Batch::Wish(_)
+            | Batch::LeaveLine(_)
+            | Batch::ConsumerGroups(_)
+            | Batch::BindGroup(_)
+            | Batch::CreatePool(_)
+            | Batch::AckEvents(_)
+            | Batch::RaiseLimits(_)
+            | Batch::ForgetPurchases(_)
+            | Batch::RecordCatalogue(_)
+            | Batch::TakeOver(_)
+            | Batch::Resume(_)
+            | Batch::Texts(_)
+            | Batch::HandOver(_)
+            | Batch::PauseLines => return None,
         };
         self.later_texts = &[];
         (0..len).for_each(|_| self.effects.on_answer(Answer::busy(Answer::RESTORED_RETRY_MS)));

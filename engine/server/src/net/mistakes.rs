@@ -8,7 +8,10 @@ use sluice_core::ledger::settings::COUNT_LEAD_MS_MAX;
 use sluice_core::published::PublishedState;
 use sluice_core::session::RequestItems;
 use sluice_input::{allowed_time_range, check_time_ms, is_usable_name};
+use sluice_protocol::group::GroupName;
+use sluice_protocol::line::PutLineItem;
 use sluice_protocol::request::{PutProductItem, TermsChange};
+use sluice_protocol::sale::PutSaleItem;
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::{Answer, RefusedField};
 
@@ -19,73 +22,138 @@ pub(super) fn refuse_mistakes(
     items: RequestItems<'_>,
     published: &PublishedState,
 ) -> Option<Vec<Answer>> {
-    use RefusedField::{BanUntilMs, BeaconMs, ClosesMs, EarlyUntilMs, HoldMs, SetAsideUntilMs};
-    let time = |field, ms: Option<u64>| {
-        let (ms, allowed) = (ms.filter(|ms| check_time_ms(*ms).is_err())?, allowed_time_range());
-        Some(Answer::invalid(published.applied(), field, ms, *allowed.start(), *allowed.end()))
-    };
-    // The protocol has no name for the field of an opening time.
-    let schedule = |opens, closes| time(ClosesMs, opens).or_else(|| time(ClosesMs, closes));
-    let put = |item: &PutProductItem| {
-        let change = TermsChange::new(&item.terms(), item.kept());
-        schedule(change.opens_ms, change.closes_ms)
-    };
-    let name = |field, name: &str, exists: &dyn Fn() -> bool| match published.gate() {
-        _ if is_usable_name(name) || exists() => None,
-        // Only a leader with an open gate knows all names.
-        None => Some(published.gate_shut_answer()),
-        Some(_) => Some(Answer::invalid(published.applied(), field, 0, 0, 0)),
-    };
-    let answer = match items {
-        RequestItems::PutProduct(items) => return refuse_some(items, put),
-        RequestItems::PutProductWithHoldAge(items) | RequestItems::ReuseName(items) => {
-            return refuse_some(items, |it| put(&it.put));
+    use RequestItems::*;
+    let check = MistakeCheck { published };
+    match items {
+        PutProduct(items) => refuse_some(items, |item| check.product(item)),
+        PutProductWithHoldAge(items) | ReuseName(items) => {
+            refuse_some(items, |item| check.product(&item.put))
         }
-        // A moment in seconds would subtract all sales.
-        RequestItems::SetCount(items) => {
-            let (at, low) = (published.applied(), *allowed_time_range().start());
-            let high = at.time_ms + COUNT_LEAD_MS_MAX;
-            let is_mistake = |item: &CountItem| (1..low).contains(&item.taken_ms());
-            return refuse_some(items, |it| {
-                is_mistake(it).then(|| Answer::bad_moment(at, low, high))
-            });
+        SetCount(items) => refuse_some(items, |item| check.count(item)),
+        Extend(items) => refuse_some(items, |item| check.deadline(item.deadline_ms())),
+        PutTier(items) => refuse_some(items, |item| {
+            check.time(RefusedField::SetAsideUntilMs, item.terms().set_aside_until_ms)
+        }),
+        AddBan(items) => {
+            refuse_some(items, |item| check.time(RefusedField::BanUntilMs, item.terms().until_ms))
         }
-        // A duration would be a time in 1970, and the answer would be that nothing had to change.
-        RequestItems::Extend(items) => {
-            let (at, allowed) = (published.applied(), allowed_time_range());
-            return refuse_some(items, |item| {
-                let (ms, (low, high)) = (item.deadline_ms(), allowed.clone().into_inner());
-                (!allowed.contains(&ms)).then(|| Answer::invalid(at, HoldMs, ms, low, high))
-            });
-        }
-        RequestItems::PutTier(items) => {
-            return refuse_some(items, |item| {
-                time(SetAsideUntilMs, Some(item.terms().set_aside_until_ms))
-            });
-        }
-        RequestItems::AddBan(items) => {
-            return refuse_some(items, |item| time(BanUntilMs, Some(item.terms().until_ms)));
-        }
-        RequestItems::PutSale(item) => {
-            let (change, exists) = (item.change(), || published.has_sale(item.name));
-            schedule(change.opens_ms, change.closes_ms)
-                .or_else(|| name(RefusedField::SaleName, item.name.as_str(), &exists))
-        }
-        RequestItems::PutGroup(item) | RequestItems::CreatePool(item) => {
-            let exists = || published.stream.groups().by_name(item.name()).is_some();
-            name(RefusedField::GroupName, item.name().as_str(), &exists)
-        }
-        RequestItems::PutLine(item) => {
-            let announcement = item.change().announcement?;
-            time(EarlyUntilMs, Some(announcement.early_until_ms))
-                .or_else(|| time(BeaconMs, Some(announcement.beacon?.time_ms)))
-        }
-        _ => None,
-    };
-    answer.map(|answer| vec![answer])
+        PutSale(item) => refuse_one(check.sale(item)),
+        PutGroup(item) | CreatePool(item) => refuse_one(check.group(item.name())),
+        PutLine(item) => refuse_one(check.line(item)),
+        // These contain no time and no new name that could be mistaken.
+        Ping(()) => None,
+        Reserve(_) | ReserveWithTicket(_) | ReserveFor(_) | Confirm(_) | ConfirmVersion(_)
+        | Cancel(_) | Resolve(_) | Return(_) | QueryReservation(_) | ListReservations(_) => None,
+        ReserveBasket(_) | ReserveBasketWithTicket(_) => None,
+        SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | Seal(_) | Retire(_)
+        | QueryProduct(_) | ListProducts(_) | ListDraws(_) | QueryReturnTerms(_) => None,
+        OpenSale(_) | CloseSale(_) | RemoveSale(_) | SetSaleLimit(_) | AddSaleProduct(_)
+        | RemoveSaleProduct(_) | AddSaleKey(_) | RemoveSaleKey(_) | SignTicket(_)
+        | ListSales(_) | ListSaleProducts(_) => None,
+        ListTiers(_) | RemoveBan(_) | ListBans(_) | ImportBuyers(_) => None,
+        RemoveLine(_) | PutBeaconValue(_) | JoinLine(_) | ClaimTicket(_) | ClaimItems(_)
+        | LeaveLine(_) | QueryLine(_) => None,
+        Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => None,
+        RemoveGroup(_) | SeekGroup(_) | BindGroup(_) | Join(_) | Leave(_) | Ack(_) | Nak(_)
+        | Redrive(_) | DropDeadLetter(_) | ListGroups(_) | ListMembers(_) | QueryBinding(_)
+        | ListDeadLetters(_) => None,
+        AckEvents(_) | TakeEvents(_) | ChangePool(_) | ListPending(_) | QueryPool(_) => None,
+        RaiseLimits(_) | RecordCatalogue(_) | TakeOver(_) | Resume(_) | QueryRestore(_)
+        | CheckOldNodes(_) => None,
+    }
 }
 
-fn refuse_some<T>(items: &[T], refuse: impl Fn(&T) -> Option<Answer>) -> Option<Vec<Answer>> {
-    items.iter().find_map(&refuse)?;
-    Some(items.iter().map(|item| refuse(item).unwrap_or(Answer::busy(BUSY_RETRY_MS))).collect())
+/// Checks single items. An error is the answer to the item.
+struct MistakeCheck<'a> {
+    published: &'a PublishedState,
+}
+
+impl MistakeCheck<'_> {
+    fn product(&self, item: &PutProductItem) -> Result<(), Answer> {
+        let change = TermsChange::new(&item.terms(), item.kept());
+        self.schedule(change.opens_ms, change.closes_ms)
+    }
+
+    fn sale(&self, item: &PutSaleItem) -> Result<(), Answer> {
+        let change = item.change();
+        self.schedule(change.opens_ms, change.closes_ms)?;
+        if is_usable_name(item.name.as_str()) || self.published.has_sale(item.name) {
+            return Ok(());
+        }
+        Err(self.unusable_name(RefusedField::SaleName))
+    }
+
+    fn group(&self, name: GroupName) -> Result<(), Answer> {
+        if is_usable_name(name.as_str()) || self.published.stream.groups().by_name(name).is_some() {
+            return Ok(());
+        }
+        Err(self.unusable_name(RefusedField::GroupName))
+    }
+
+    fn line(&self, item: &PutLineItem) -> Result<(), Answer> {
+        let Some(announcement) = item.change().announcement else { return Ok(()) };
+        self.time(RefusedField::EarlyUntilMs, announcement.early_until_ms)?;
+        if let Some(beacon) = announcement.beacon {
+            self.time(RefusedField::BeaconMs, beacon.time_ms)?;
+        }
+        Ok(())
+    }
+
+    /// A moment in seconds would subtract all sales.
+    fn count(&self, item: &CountItem) -> Result<(), Answer> {
+        let low = *allowed_time_range().start();
+        if (1..low).contains(&item.taken_ms()) {
+            let at = self.published.applied();
+            return Err(Answer::bad_moment(at, low, at.time_ms + COUNT_LEAD_MS_MAX));
+        }
+        Ok(())
+    }
+
+    /// A duration would be a time in 1970, and the answer would be that nothing had to change.
+    fn deadline(&self, deadline_ms: u64) -> Result<(), Answer> {
+        if !allowed_time_range().contains(&deadline_ms) {
+            return Err(self.bad_time(RefusedField::HoldMs, deadline_ms));
+        }
+        Ok(())
+    }
+
+    /// The protocol has no name for the field of an opening time.
+    fn schedule(&self, opens_ms: Option<u64>, closes_ms: Option<u64>) -> Result<(), Answer> {
+        for time_ms in [opens_ms, closes_ms].into_iter().flatten() {
+            self.time(RefusedField::ClosesMs, time_ms)?;
+        }
+        Ok(())
+    }
+
+    fn time(&self, field: RefusedField, time_ms: u64) -> Result<(), Answer> {
+        if check_time_ms(time_ms).is_err() {
+            return Err(self.bad_time(field, time_ms));
+        }
+        Ok(())
+    }
+
+    fn bad_time(&self, field: RefusedField, time_ms: u64) -> Answer {
+        let (low, high) = allowed_time_range().into_inner();
+        Answer::invalid(self.published.applied(), field, time_ms, low, high)
+    }
+
+    fn unusable_name(&self, field: RefusedField) -> Answer {
+        // Only a leader with an open gate knows all names.
+        if self.published.gate().is_none() {
+            return self.published.gate_shut_answer();
+        }
+        Answer::invalid(self.published.applied(), field, 0, 0, 0)
+    }
+}
+
+fn refuse_one(checked: Result<(), Answer>) -> Option<Vec<Answer>> {
+    checked.err().map(|refusal| vec![refusal])
+}
+
+fn refuse_some<T>(items: &[T], check: impl Fn(&T) -> Result<(), Answer>) -> Option<Vec<Answer>> {
+    if items.iter().all(|item| check(item).is_ok()) {
+        return None;
+    }
+    let answer = |item| check(item).err().unwrap_or(Answer::busy(BUSY_RETRY_MS));
+    Some(items.iter().map(answer).collect())
 }

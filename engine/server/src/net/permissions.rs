@@ -28,44 +28,64 @@ pub(super) fn check_frame(
     items: RequestItems<'_>,
     published: &PublishedState,
 ) -> FrameVerdict {
-    use RequestItems as R;
+    use RequestItems::*;
     let consumes = |name: GroupName| may_consume(account, name);
     let is_allowed = match items {
         // A shop needs the id of one group to ask for a queue position, but not all groups.
-        R::ListGroups(item) if !item.name().is_valid() => {
+        ListGroups(item) if !item.name().is_valid() => {
             consumes(GroupName::NONE) || account.check(Permission::Observe).is_ok()
         }
-        R::CreatePool(item) if item.settings().admission_lag_max != 0 => {
+        CreatePool(item) if item.settings().admission_lag_max != 0 => {
             account.roles.contains(&Role::Operate)
         }
         _ if account.check_request(items.operation(), ALL_GROUPS).is_ok() => true,
         // The rest is what the role `consume` allows if the account names only some groups.
-        R::QueryStream(_) | R::RecordCatalogue(_) => account.roles.contains(&Role::Consume),
-        R::ListGroups(item) | R::ListMembers(item) | R::QueryPool(item) => consumes(item.name()),
-        R::Join(item) | R::SeekGroup(item) => consumes(item.name()),
-        R::PutGroup(item) => is_harmless_creation(item) && consumes(item.name()),
-        R::CreatePool(item) => consumes(item.name()),
-        R::BindGroup(item) => consumes(item.name),
-        R::QueryBinding(item) => consumes(item.name()),
-        R::TakeEvents(item) => consumes(item.selection.name),
-        R::AckEvents(items) => items.iter().all(|item| consumes(item.name)),
-        R::ChangePool(item) => consumes(item.name),
-        R::ListPending(item) => consumes(item.name),
-        R::Fetch(item) if item.member.group_id() != 0 => {
-            return check_ids(account, [item.member.group_id()], published);
-        }
-        R::Leave(item) => return check_ids(account, [item.group_id()], published),
-        R::ListDeadLetters(item) => return check_ids(account, [item.group_id()], published),
-        R::Ack(items) => {
+        QueryStream(_) | RecordCatalogue(_) => account.roles.contains(&Role::Consume),
+        ListGroups(item) | ListMembers(item) | QueryPool(item) => consumes(item.name()),
+        Join(item) | SeekGroup(item) => consumes(item.name()),
+        PutGroup(item) => is_harmless_creation(item) && consumes(item.name()),
+        CreatePool(item) => consumes(item.name()),
+        BindGroup(item) => consumes(item.name),
+        QueryBinding(item) => consumes(item.name()),
+        TakeEvents(item) => consumes(item.selection.name),
+        AckEvents(items) => items.iter().all(|item| consumes(item.name)),
+        ChangePool(item) => consumes(item.name),
+        ListPending(item) => consumes(item.name),
+        // Reading without a group needs all groups.
+        Fetch(item) if item.member.group_id() == 0 => false,
+        Fetch(item) => return check_ids(account, [item.member.group_id()], published),
+        Leave(item) => return check_ids(account, [item.group_id()], published),
+        ListDeadLetters(item) => return check_ids(account, [item.group_id()], published),
+        Ack(items) => {
             return check_ids(account, items.iter().map(|item| item.member.group_id()), published);
         }
-        R::Nak(items) => {
+        Nak(items) => {
             return check_ids(account, items.iter().map(|item| item.member.group_id()), published);
         }
-        R::QueryQueuePosition(items) => {
+        QueryQueuePosition(items) => {
             return check_ids(account, items.iter().map(DeadLetterItem::group_id), published);
         }
-        _ => false,
+        // Some groups are not enough for these.
+        Ping(()) => false,
+        Reserve(_) | ReserveWithTicket(_) | ReserveFor(_) | Confirm(_) | ConfirmVersion(_)
+        | Cancel(_) | Resolve(_) | Extend(_) | Return(_) | QueryReservation(_)
+        | ListReservations(_) => false,
+        ReserveBasket(_) | ReserveBasketWithTicket(_) => false,
+        PutProduct(_) | PutProductWithHoldAge(_) | ReuseName(_) => false,
+        SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetCount(_) | Seal(_)
+        | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_) | QueryReturnTerms(_) => {
+            false
+        }
+        PutSale(_) | OpenSale(_) | CloseSale(_) | RemoveSale(_) | SetSaleLimit(_)
+        | AddSaleProduct(_) | RemoveSaleProduct(_) | AddSaleKey(_) | RemoveSaleKey(_)
+        | SignTicket(_) | ListSales(_) | ListSaleProducts(_) => false,
+        PutTier(_) | ListTiers(_) | AddBan(_) | RemoveBan(_) | ListBans(_) | ImportBuyers(_) => {
+            false
+        }
+        PutLine(_) | RemoveLine(_) | PutBeaconValue(_) | JoinLine(_) | ClaimTicket(_)
+        | ClaimItems(_) | LeaveLine(_) | QueryLine(_) => false,
+        RemoveGroup(_) | Redrive(_) | DropDeadLetter(_) => false,
+        RaiseLimits(_) | TakeOver(_) | Resume(_) | QueryRestore(_) | CheckOldNodes(_) => false,
     };
     if is_allowed { FrameVerdict::Allowed } else { FrameVerdict::Forbidden }
 }

@@ -38,7 +38,11 @@ pub(super) fn authorize(
     })?;
     let permission = match request {
         OperatorRequest::ListMembers | OperatorRequest::ReadFigures => Permission::Observe,
-        _ => Permission::Operate,
+        OperatorRequest::Invite { .. }
+        | OperatorRequest::Promote { .. }
+        | OperatorRequest::Remove { .. }
+        | OperatorRequest::Replace { .. }
+        | OperatorRequest::Transfer { .. } => Permission::Operate,
     };
     login.account().check(permission).map_err(|error| {
         inbox.metrics.requests_forbidden.inc();
