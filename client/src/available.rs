@@ -15,7 +15,8 @@ impl Client {
     /// # Errors
     /// As [`Client::product`].
     pub async fn available(&self, products: &[ProductKey]) -> Result<Vec<Option<u64>>, Error> {
-        let (mut units, mut reads) = (Vec::with_capacity(products.len()), JoinSet::new());
+        let mut units = Vec::with_capacity(products.len());
+        let mut reads = JoinSet::new();
         for (nth, product) in self.find_products(products).await?.into_iter().enumerate() {
             units.push(product.as_ref().map(Product::available));
             if let Some(product) = product.filter(|product| product.draws > 0) {

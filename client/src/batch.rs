@@ -184,7 +184,8 @@ impl Client {
         items: RequestItems<'_>,
         time: Duration,
     ) -> Vec<Result<Answer, Error>> {
-        let (kind, bytes) = (items.operation(), items.bytes());
+        let kind = items.operation();
+        let bytes = items.bytes();
         let item_len = kind.declaration().item_len;
         let mut batch = CallBatch::new(vec![Attempts::new(Idempotency::Inherent, 0); items.len()]);
         let encode = |index: usize, _, body: &mut Vec<u8>| {
@@ -233,7 +234,8 @@ impl Client {
         texts_of: &impl Fn(usize) -> TextFields<'t>,
         encode: impl Fn(usize, &mut Vec<u8>),
     ) -> (&'a [usize], CallRequest) {
-        let (item_len, mut texts) = (kind.declaration().item_len, Vec::new());
+        let item_len = kind.declaration().item_len;
+        let mut texts = Vec::new();
         let mut count = rest.len().min(self.batch_items_max(kind));
         let trace = self.trace_for(kind);
         let texts_of = |index| {
@@ -241,8 +243,8 @@ impl Client {
             TextFields { trace: own.trace.or(trace), ..own }
         };
         if rest[..count].iter().any(|index| !texts_of(*index).is_empty()) {
-            let (candidates, body_max) =
-                (&rest[..std::mem::take(&mut count)], self.text_body_max());
+            let candidates = &rest[..std::mem::take(&mut count)];
+            let body_max = self.text_body_max();
             for fields in candidates.iter().map(|index| texts_of(*index)) {
                 let body_len = (count + 1) * item_len + texts.len() + fields.encoded_len();
                 if body_len > body_max && count > 0 {
@@ -297,7 +299,8 @@ impl Client {
             let leader_generation = self.leader_generation();
             let mut frames = Vec::new();
             for same_kind in open.chunk_by(|first, second| kind_of(*first) == kind_of(*second)) {
-                let (kind, mut rest) = (kind_of(same_kind[0]), same_kind);
+                let kind = kind_of(same_kind[0]);
+                let mut rest = same_kind;
                 while !rest.is_empty() {
                     let (indexes, request) =
                         self.next_frame(kind, &mut rest, texts_of, |index, body| {

@@ -32,7 +32,8 @@ pub(crate) struct CallRequest {
 impl From<RequestItems<'_>> for CallRequest {
     #[inline]
     fn from(item: RequestItems<'_>) -> Self {
-        let (operation, body) = (item.operation(), item.bytes().into());
+        let operation = item.operation();
+        let body = item.bytes().into();
         Self { operation, body, texts: Box::default(), is_batch: false }
     }
 }

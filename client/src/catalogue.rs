@@ -114,12 +114,13 @@ impl Client {
     ) -> Result<Vec<Result<Product, Answer>>, Error> {
         let texts: Vec<TextFields<'_>> =
             products.iter().map(product_texts).collect::<Result<_, _>>()?;
-        let (kind, indexes): (_, Vec<usize>) =
-            (Operation::QueryProduct, (0..products.len()).collect());
+        let kind: _ = Operation::QueryProduct;
+        let indexes: Vec<usize> = (0..products.len()).collect();
         let encode = |index: usize, body: &mut Vec<u8>| {
             body.extend_from_slice(ProductIdItem::new(products[index].id()).as_bytes());
         };
-        let (mut found, mut rest) = (Vec::with_capacity(products.len()), &indexes[..]);
+        let mut found = Vec::with_capacity(products.len());
+        let mut rest = &indexes[..];
         while !rest.is_empty() {
             let (_, request) = self.next_frame(kind, &mut rest, &|index| texts[index], encode);
             let reply = self.send(request).await?;

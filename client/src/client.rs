@@ -119,7 +119,7 @@ impl Client {
 
     #[inline]
     pub(crate) fn trace_for(&self, operation: Operation) -> Option<&TraceParent> {
-        self.trace.as_ref().filter(|_| operation.declaration().item_texts.is_traced())
+        if operation.declaration().item_texts.is_traced() { self.trace.as_ref() } else { None }
     }
 
     /// Returns the deadline of a call. If a reply is lost, the call may take longer to find out its

@@ -274,9 +274,10 @@ impl ConnectionTask {
         *self.state.limits.lock().unwrap_or_else(PoisonError::into_inner) = welcome.limits;
         let context = Arc::clone(&self.context);
         let needs_leader = matches!(self.route, Route::Leader);
-        let watchdog = match needs_leader {
-            true => LeaderWatchdog::new(Arc::clone(&context), server.clone()),
-            false => LeaderWatchdog::disabled(Arc::clone(&context), server.clone()),
+        let watchdog = if needs_leader {
+            LeaderWatchdog::new(Arc::clone(&context), server.clone())
+        } else {
+            LeaderWatchdog::disabled(Arc::clone(&context), server.clone())
         };
         let on_first_answer = || {
             if needs_leader {

@@ -158,7 +158,8 @@ impl ConnectionLoop {
         if !self.outbound.is_empty() || self.drain_until.is_some() {
             return None;
         }
-        let (queues, now) = (&mut call_queue.send_queues, Instant::now());
+        let queues = &mut call_queue.send_queues;
+        let now = Instant::now();
         let held_until = self.pacer.as_mut().and_then(|pacer| {
             pacer.hold_until(queues.items(), self.session.items_in_flight(), now)
         });
@@ -211,7 +212,7 @@ impl ConnectionLoop {
         }
         self.watchdog.cancel_search();
         if self.needs_leader && self.session.reported_leader().is_some() {
-            self.drain_until = self.drain_until.or_else(|| Some(Instant::now() + DRAIN_TIMEOUT));
+            self.drain_until.get_or_insert_with(|| Instant::now() + DRAIN_TIMEOUT);
         } else if !self.has_useful_answer && self.session.has_received() {
             self.has_useful_answer = true;
             on_first_answer();

@@ -53,7 +53,8 @@ struct IdClock {
 
 impl IdClock {
     fn new() -> Self {
-        let (origin_ms, last_server_ms) = (AtomicU64::new(0), AtomicU64::new(0));
+        let origin_ms = AtomicU64::new(0);
+        let last_server_ms = AtomicU64::new(0);
         Self { origin: Instant::now(), origin_ms, last_server_ms }
     }
 
@@ -110,7 +111,8 @@ impl IdGenerator {
     fn next_at(&self, now_ms: u64) -> ReservationId {
         let counter_start = scramble(self.key.load(Ordering::Relaxed) ^ now_ms) & START_MASK;
         let lowest = (now_ms << COUNTER_BITS) | counter_start;
-        let (mut next, mut key) = (0, 0);
+        let mut next = 0;
+        let mut key = 0;
         let advance = |last: u64| {
             next = lowest.max(last + 1);
             if last >> COUNTER_BITS > now_ms + CLOCK_STEP_MS_MAX {

@@ -208,7 +208,8 @@ impl<'a> LeaderSearch<'a> {
             self.next_probe_at += connect_pause(self.unanswered_rounds, &self.context.jitter);
             self.unanswered_rounds += 1;
         }
-        (self.any_answered, self.suggested_leader) = (false, None);
+        self.any_answered = false;
+        self.suggested_leader = None;
     }
 
     /// Handles the answer of a server that is not the leader. `leader_addresses` are the possible

@@ -54,8 +54,10 @@ impl LeaderWatchdog {
 
     /// Returns the time of the next check.
     pub(crate) fn next_check_at(&self, session: &ClientSession) -> Option<Instant> {
-        let silent_since =
-            session.silent_since().filter(|_| self.is_enabled && self.search.is_none())?;
+        if !self.is_enabled || self.search.is_some() {
+            return None;
+        }
+        let silent_since = session.silent_since()?;
         let has_pinged = self.pinged_silence_start == Some(silent_since);
         Some(silent_since + if has_pinged { SEARCH_AFTER } else { PING_AFTER })
     }

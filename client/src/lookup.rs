@@ -105,7 +105,8 @@ impl Client {
 
     /// A lookup that starts after the last row reads nothing else.
     async fn spelling_of(&self, user: &UserKey) -> Result<UserSpelling, Error> {
-        let (product, state) = (ProductId(0), ReservationState::None);
+        let product = ProductId(0);
+        let state = ReservationState::None;
         let item = ListReservationsItem::new(Some(user.id()), product, state, u32::MAX, 1);
         let request = CallRequest::new(RequestItems::ListReservations(&item), user_texts(user)?);
         let reply = match self.send(request).await {
@@ -143,8 +144,8 @@ impl Client {
             },
             None => ProductId(0),
         };
-        let (user, state) =
-            (user.as_ref().map(UserKey::id), state.unwrap_or(ReservationState::None));
+        let user = user.as_ref().map(UserKey::id);
+        let state = state.unwrap_or(ReservationState::None);
         let until = Instant::now() + self.deadline() / 2;
         let mut page = ReservationPage { next: Some(*cursor), ..ReservationPage::default() };
         while let (Some(cursor), missing @ 1..) =
@@ -174,7 +175,8 @@ impl Client {
             page.reservations.extend(views.collect::<Option<Vec<_>>>().ok_or(Error::Unanswered)?);
             let [next, _, remembers_from_ms] = head.answer.numbers();
             page.next = Some(next as u32).filter(|next| *next != 0);
-            (page.remembers_from_ms, page.at) = (remembers_from_ms, head.answer.as_of());
+            page.remembers_from_ms = remembers_from_ms;
+            page.at = head.answer.as_of();
             if Instant::now() >= until {
                 break;
             }

@@ -86,7 +86,8 @@ impl Reserve {
         if let (Some(id), IdOrigin::Generated | IdOrigin::Ticket) =
             (ticket.claims().reservation, self.id_origin)
         {
-            (self.id, self.id_origin) = (id, IdOrigin::Ticket);
+            self.id = id;
+            self.id_origin = IdOrigin::Ticket;
         }
         self.ticket = Some(ticket);
         self
@@ -103,7 +104,8 @@ impl Reserve {
     /// Sets an id that this process or another one may have sent before. Use it for an id that your
     /// database stores with the order. The outcome does not change if the id is sent again.
     pub fn with_id(mut self, id: ReservationId) -> Self {
-        (self.id, self.id_origin) = (id, IdOrigin::Reused);
+        self.id = id;
+        self.id_origin = IdOrigin::Reused;
         self
     }
 
@@ -111,7 +113,8 @@ impl Reserve {
     /// than one with [`Reserve::with_id`]. If the id *was* sent before, the earlier request and
     /// this one could get different refusals.
     pub fn with_new_id(mut self, id: ReservationId) -> Self {
-        (self.id, self.id_origin) = (id, IdOrigin::New);
+        self.id = id;
+        self.id_origin = IdOrigin::New;
         self
     }
 

@@ -59,8 +59,11 @@ impl Client {
     /// Sends as many of these runs as fit into one frame, and returns an answer for each of them.
     #[doc(hidden)]
     pub async fn take_over(&self, runs: &[TakeOverRun]) -> Result<Vec<Answer>, Error> {
-        let (mut items, mut texts, mut starts) = (Vec::new(), TextList::new(), Vec::new());
-        let (items_max, mut bytes) = (self.take_over_items_max(), 0);
+        let mut items = Vec::new();
+        let mut texts = TextList::new();
+        let mut starts = Vec::new();
+        let items_max = self.take_over_items_max();
+        let mut bytes = 0;
         for run in runs {
             bytes += run.items.len() * item_len() + run.texts.fields().encoded_len();
             let fits = bytes <= self.text_body_max() && items.len() + run.items.len() <= items_max;

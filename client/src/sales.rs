@@ -166,7 +166,8 @@ impl Client {
     /// # Errors
     /// As [`Client::sale`].
     pub async fn sale_products(&self, name: &str) -> Result<Option<Vec<Product>>, Error> {
-        let (mut products, mut next) = (Vec::new(), Some(ProductId(0)));
+        let mut products = Vec::new();
+        let mut next = Some(ProductId(0));
         while let Some(first) = next {
             let Some(page) = self.list_sale_products(name, first, Self::PAGE_MAX).await? else {
                 return Ok(None);

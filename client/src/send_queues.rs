@@ -110,6 +110,7 @@ impl SendQueues {
         for queue in &mut self.queues {
             queue.drain(..).for_each(|call| call.reply_sender.send(Err(failure)));
         }
-        (self.len, self.items) = (0, 0);
+        self.len = 0;
+        self.items = 0;
     }
 }

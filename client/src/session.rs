@@ -76,7 +76,8 @@ impl WelcomeInfo {
 
 /// Encodes the hello, which is the first frame of a connection.
 pub(crate) fn hello(name: &str, token: &str) -> Vec<u8> {
-    let (mut frame, credentials) = (vec![0; HEADER_LEN], token.as_bytes());
+    let mut frame = vec![0; HEADER_LEN];
+    let credentials = token.as_bytes();
     Hello { version_min: PROTOCOL_VERSION, version_max: PROTOCOL_VERSION_MAX, name, credentials }
         .encode(&mut frame);
     complete_frame(&mut frame, FrameType::Hello, 0, 0, 0, 0);
@@ -280,7 +281,8 @@ impl ClientSession {
         let was_idle_or_polling = self.non_polling_frames == 0;
         let entry = self.take_entry(kind, now);
         let frame = &mut self.frames[usize::from(entry)];
-        let (mut count, mut deadline) = (0, None);
+        let mut count = 0;
+        let mut deadline = None;
         let mut texts = FrameTextBuffer::new(self.limits.text_body_max());
         frame.long_poll_wait = Duration::ZERO;
         while frame.waiters.len() < calls_max {
@@ -308,7 +310,8 @@ impl ClientSession {
             frame.long_poll_wait = request.long_poll_wait();
             count += request.item_count();
             deadline = Some(call_deadline.min(deadline.unwrap_or(call_deadline)));
-            let (items, is_batch) = (request.item_count() as u16, request.is_batch);
+            let items = request.item_count() as u16;
+            let is_batch = request.is_batch;
             frame.waiters.push(FrameWaiter { reply_sender, items, is_batch });
         }
         // There is no deadline if no call was written. Then the empty frame is removed.
@@ -325,7 +328,8 @@ impl ClientSession {
         let budget_ms = budget_ms(deadline - now);
         let due = now + Duration::from_millis(u64::from(budget_ms)) + self.reply_grace;
         let correlation = self.mark_in_flight(entry, count as u16, due);
-        let (kind, version) = (FrameType::Request(kind), self.limits.version);
+        let kind = FrameType::Request(kind);
+        let version = self.limits.version;
         texts.finish(count, out);
         complete_frame(&mut out[start..], kind, version, count as u16, budget_ms, correlation);
     }
@@ -335,7 +339,8 @@ impl ClientSession {
         self.frames_written += 1;
         let frame = &mut self.frames[usize::from(entry)];
         frame.correlation = (self.frames_written << ENTRY_BITS) | u64::from(entry);
-        (frame.count, frame.due) = (count, due);
+        frame.count = count;
+        frame.due = due;
         self.non_polling_frames += usize::from(frame.long_poll_wait.is_zero());
         self.next_due = Some(self.next_due.map_or(due, |earliest| earliest.min(due)));
         frame.correlation
@@ -356,7 +361,9 @@ impl ClientSession {
             return (self.frames.len() - 1) as u16;
         };
         let frame = &mut self.frames[usize::from(entry)];
-        (frame.kind, frame.written_at, frame.long_poll_wait) = (kind, now, Duration::ZERO);
+        frame.kind = kind;
+        frame.written_at = now;
+        frame.long_poll_wait = Duration::ZERO;
         entry
     }
 

@@ -85,7 +85,8 @@ impl TicketIssuer {
     }
 
     fn claims(&self, user: UserId, tier: u8, period_ms: &RangeInclusive<u64>) -> TicketClaims {
-        let (earliest_ms, latest_ms) = (*period_ms.start(), *period_ms.end());
+        let earliest_ms = *period_ms.start();
+        let latest_ms = *period_ms.end();
         TicketClaims { sale: self.sale, user, tier, earliest_ms, latest_ms, reservation: None }
     }
 }

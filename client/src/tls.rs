@@ -34,7 +34,8 @@ impl ClientTls {
     pub fn from_system() -> Result<Self, Error> {
         let authorities = system_authorities();
         if authorities.is_empty() {
-            let (place, why) = ("the operating system".to_owned(), "it has none".to_owned());
+            let place = "the operating system".to_owned();
+            let why = "it has none".to_owned();
             return Err(Error::Certificates { place, why });
         }
         Ok(Self::trusting(authorities))

@@ -166,7 +166,10 @@ fn parse_port(text: Option<&str>) -> Result<NonZeroU16, UrlError> {
     };
     // `str::parse` would accept a plus sign.
     let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| is_number).ok_or_else(|| UrlError::Port { got: text.to_owned() })
+    match text.parse() {
+        Ok(port) if is_number => Ok(port),
+        _ => Err(UrlError::Port { got: text.to_owned() }),
+    }
 }
 
 /// Returns whether the scheme of a URL requires TLS.

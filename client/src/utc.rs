@@ -18,7 +18,8 @@ impl fmt::Display for Utc {
         let (year, month, day) = time.to_calendar_date();
         // Each event has a time, and `write!` is slow with padded numbers.
         let mut text = *b"0000-00-00T00:00:00.000Z";
-        let (year, ms) = (year as u16, (self.0 % 1000) as u16);
+        let year = year as u16;
+        let ms = (self.0 % 1000) as u16;
         let pairs = [
             (year / 100) as u8,
             (year % 100) as u8,

@@ -97,7 +97,8 @@ impl Product {
 
     /// Decodes the reply. Returns `None` if the product does not exist.
     pub(crate) fn from_reply(reply: &ProductReply, texts: TextFields<'_>) -> Option<Self> {
-        let (at, view) = (position_if_done(&reply.answer)?, ProductView::from(reply.record));
+        let at = position_if_done(&reply.answer)?;
+        let view = ProductView::from(reply.record);
         let [returned, shortfall, counted_ms] = reply.answer.numbers();
         Some(Self {
             id: view.product,
@@ -161,7 +162,8 @@ pub struct Reservation {
 impl Reservation {
     /// Decodes the reply. Returns `None` if no reservation has the id.
     pub(crate) fn from_reply(reply: &ReservationReply) -> Option<Self> {
-        let (at, view) = (position_if_done(&reply.answer)?, ReservationView::from(reply.record));
+        let at = position_if_done(&reply.answer)?;
+        let view = ReservationView::from(reply.record);
         Some(Self {
             id: view.id,
             state: reply.answer.state(),
@@ -265,7 +267,8 @@ impl WholeOrder {
         let first = items.first()?;
         let Reservation { state, is_final, deadline_ms, at, .. } = first.reservation;
         let version = first.texts.order().map_or(1, |part| part.version);
-        let (id, user) = (first.order_key(), first.user_key());
+        let id = first.order_key();
+        let user = first.user_key();
         Some(Self { id, user, version, state, is_final, deadline_ms, items, at })
     }
 }

@@ -32,7 +32,8 @@ pub fn target(data: &[u8]) {
 /// Converts `METHOD TARGET`, a line feed and a body to a request.
 fn with_valid_head(bytes: &[u8]) -> Vec<u8> {
     let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
-    let (line, body) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let line = parts.next().unwrap_or_default();
+    let body = parts.next().unwrap_or_default();
     let key = "01990000-0000-7000-8000-0000000000a1";
     let headers =
         format!(" HTTP/1.1\r\nIdempotency-Key: {key}\r\nContent-Length: {}\r\n\r\n", body.len());

@@ -62,7 +62,8 @@ impl ObservedLedger {
     ///
     /// [`ImageError`] if the sections are not valid.
     pub fn from_sections(sections: &[Vec<u8>]) -> Result<Self, ImageError> {
-        let (mut ledger, second_ledger) = (load(sections, 1)?, load(sections, 2)?);
+        let mut ledger = load(sections, 1)?;
+        let second_ledger = load(sections, 2)?;
         assert_eq!(ledger.digest(), second_ledger.digest());
         let written: Sections = ledger.freeze().sections().collect();
         let mut reloaded = load(&written, 3).expect("a written image can be loaded");
@@ -97,11 +98,12 @@ impl ObservedLedger {
     ///
     /// [`EntryError`] if the entry is not valid. Then nothing has changed.
     pub fn apply(&mut self, index: u64, term: u64, data: &[u8]) -> Result<ApplyResult, EntryError> {
-        let (mut effects, mut second_effects) =
-            (RecordedEffects::default(), RecordedEffects::default());
+        let mut effects = RecordedEffects::default();
+        let mut second_effects = RecordedEffects::default();
         let digest_before = self.ledger.digest();
         let had_bans = self.ledger.totals().bans > 0;
-        let (time_before, units_before) = (self.ledger.now_ms(), self.user_units());
+        let time_before = self.ledger.now_ms();
+        let units_before = self.user_units();
         let result = self.ledger.apply(index, term, data, &mut effects);
         assert_eq!(result, self.second_ledger.apply(index, term, data, &mut second_effects));
         assert_eq!(effects, second_effects, "the same entries have the same effects");

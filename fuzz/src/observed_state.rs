@@ -99,7 +99,9 @@ impl ObservedState {
             ) {
                 return;
             }
-            let (product, user, quantity) = (view.product.0, view.user.0, u64::from(view.quantity));
+            let product = view.product.0;
+            let user = view.user.0;
+            let quantity = u64::from(view.quantity);
             let [returned, ..] = ledger.reservation_reply(id).answer.numbers();
             let returned = if state == ReservationState::Confirmed { returned } else { 0 };
             observed.reservations.insert(
@@ -246,7 +248,8 @@ impl ObservedState {
     }
 
     fn apply_event(&mut self, ledger: &Ledger, event: &LedgerEvent, link: Option<OrderLink>) {
-        let (product, quantity) = (event.product.0, i128::from(event.quantity));
+        let product = event.product.0;
+        let quantity = i128::from(event.quantity);
         let key = (product, event.user.0);
         match event.change {
             LedgerChange::TermsChanged => {
@@ -276,7 +279,8 @@ impl ObservedState {
             LedgerChange::Counted { .. } => self.last_count = (event.sequence, event.id.0),
             LedgerChange::Reserved { .. } => {
                 self.move_units(product, [-quantity, quantity, 0]);
-                let (user, state) = (event.user.0, ReservationState::Held);
+                let user = event.user.0;
+                let state = ReservationState::Held;
                 let reservation = ObservedReservation {
                     product,
                     user,
@@ -304,7 +308,8 @@ impl ObservedState {
     }
 
     fn take_back(&mut self, event: &LedgerEvent, terms: ReturnedUnits, link: OrderLink) {
-        let (key, quantity) = ((event.product.0, event.user.0), event.quantity);
+        let key = (event.product.0, event.user.0);
+        let quantity = event.quantity;
         let units = self.units(key.0);
         units.sold -= i128::from(quantity);
         units.stock -= if units.unlimited { 0 } else { i128::from(quantity) };
@@ -325,7 +330,8 @@ impl ObservedState {
 
     /// Applies an event that changes the state of a reservation.
     fn change_reservation(&mut self, event: &LedgerEvent) {
-        let (product, quantity) = (event.product.0, i128::from(event.quantity));
+        let product = event.product.0;
+        let quantity = i128::from(event.quantity);
         let key = (product, event.user.0);
         let reservation =
             self.reservations.get_mut(&event.id.0).expect("the id was reserved before");

@@ -171,7 +171,8 @@ pub fn parse_hello(body: &[u8]) -> Result<String, u16> {
     if body[3] != 0 || body[6] != 0 || body[7] != 0 {
         return Err(RESERVED_NOT_ZERO);
     }
-    let (name_len, credentials_len) = (usize::from(body[2]), number(&body[4..6]) as usize);
+    let name_len = usize::from(body[2]);
+    let credentials_len = number(&body[4..6]) as usize;
     if name_len > 64 || credentials_len > 4096 || body.len() != 8 + name_len + credentials_len {
         return Err(BAD_LENGTH);
     }
@@ -241,7 +242,8 @@ fn first_message(
     let Some(header) = parse_header(bytes, version).map_err(|fault| (HEADER_LEN, fault))? else {
         return Ok(None);
     };
-    let (kind, has_hello) = (header.row.kind, version != 0);
+    let kind = header.row.kind;
+    let has_hello = version != 0;
     let header_fault = |fault| Err((HEADER_LEN, fault));
     if kind >= 0x80 {
         return header_fault(BAD_KIND);
@@ -269,7 +271,8 @@ fn first_message(
             let (body, rest) = body.split_at(header.row.item_len * usize::from(header.count));
             let texts = texts::parse(kind, header.count, rest).ok_or(body_fault(BAD_TEXT))?;
             check_items(&header.row, body).map_err(body_fault)?;
-            let (correlation, budget_ms) = (header.correlation, header.budget_ms);
+            let correlation = header.correlation;
+            let budget_ms = header.budget_ms;
             ClientMessage::Request { kind, correlation, budget_ms, body: body.to_vec(), texts }
         }
     };

@@ -34,15 +34,20 @@ pub fn target(data: &[u8]) {
     let Some((piece_len, bytes)) = data.split_first() else { return };
     let whole = run(bytes, usize::MAX);
     assert_eq!(whole, run(bytes, usize::from(*piece_len) + 1));
-    if let Some(arrays) = count_arrays(bytes).filter(|_| !whole.is_closed) {
+    if let Some(arrays) = count_arrays(bytes)
+        && !whole.is_closed
+    {
         assert_eq!(whole.replies.len(), arrays);
     }
 }
 
 fn run(bytes: &[u8], piece_len: usize) -> RespTranscript {
-    let (accounts, metrics) = (Accounts::new(None), AdapterMetrics::default());
+    let accounts = Accounts::new(None);
+    let metrics = AdapterMetrics::default();
     let mut session = RedisSession::new(&accounts, &metrics);
-    let (mut commands, mut consumed, mut received) = (Vec::new(), 0, 0);
+    let mut commands = Vec::new();
+    let mut consumed = 0;
+    let mut received = 0;
     while !session.is_closed() {
         let mut input = &bytes[consumed..received];
         let needs_input = session.receive(&mut input);
@@ -61,7 +66,8 @@ fn run(bytes: &[u8], piece_len: usize) -> RespTranscript {
             received = received.saturating_add(piece_len).min(bytes.len());
         }
     }
-    let (is_closed, mut replies) = (session.is_closed(), Vec::new());
+    let is_closed = session.is_closed();
+    let mut replies = Vec::new();
     let mut output = &session.output()[..];
     while !output.is_empty() {
         let mut reply = Vec::new();

@@ -216,7 +216,8 @@ fn stock_change((id_byte, product_byte, quantity_byte): &(u8, u8, u8)) -> StockC
 }
 
 fn count((id_byte, product_byte, units, moment): &(u8, u8, u8, u8)) -> CountItem {
-    let (id, product) = (id(*id_byte).into(), product(*product_byte).into());
+    let id = id(*id_byte).into();
+    let product = product(*product_byte).into();
     CountItem::new(id, product, quantity(*units), time(*moment))
 }
 

@@ -201,7 +201,8 @@ impl ReferenceSegments {
         };
         let compact_to = compact_to.max(state.compact_to);
         if compact_to > state.end_index {
-            (state.end_index, state.hard.commit) = (compact_to, compact_to);
+            state.end_index = compact_to;
+            state.hard.commit = compact_to;
             self.entries.clear();
         }
         state.compact_to = compact_to;

@@ -178,7 +178,8 @@ fn encode_with_texts(kind: u8, texts: &[[Vec<u8>; 5]], rest: Option<&[u8]>) -> V
     let mut frame = vec![0; HEADER_LEN + texts.len() * operation.declaration().item_len];
     for (nth, item) in texts.iter().enumerate() {
         frame.extend(item[..3].iter().map(|text| text.len() as u8));
-        let (has_order, has_trace) = (!item[4].is_empty(), kind >= 128 && nth % 2 == 0);
+        let has_order = !item[4].is_empty();
+        let has_trace = kind >= 128 && nth % 2 == 0;
         let bits = u16::from(has_order) << 15 | u16::from(has_trace) << 14;
         frame.extend((item[3].len() as u16 | bits).to_le_bytes());
         frame.extend(item[..4].concat());

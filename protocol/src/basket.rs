@@ -182,7 +182,9 @@ impl ReturnItem {
     /// Creates the only item of a return of all units that are left of an order.
     pub fn new(id: ReservationId, order: ReservationId, user: Option<UserId>) -> Self {
         let flags = if user.is_some() { FLAG_HAS_USER } else { 0 };
-        let (id, order, user) = (id.0.into(), order.0.into(), user.unwrap_or_default().0.into());
+        let id = id.0.into();
+        let order = order.0.into();
+        let user = user.unwrap_or_default().0.into();
         Self { id, order, user, lines: 1, flags, ..Self::new_zeroed() }
     }
 
@@ -225,7 +227,8 @@ impl DrawsItem {
     pub fn new(product: ProductId, draws: &[(ProductId, u32)]) -> Option<Self> {
         let mut item = Self { product: product.0.into(), ..Self::new_zeroed() };
         for (nth, (source, units)) in draws.iter().enumerate() {
-            (*item.sources.get_mut(nth)?, item.units[nth]) = (source.0.into(), (*units).into());
+            *item.sources.get_mut(nth)? = source.0.into();
+            item.units[nth] = (*units).into();
         }
         Some(item)
     }
@@ -292,7 +295,8 @@ const HAD_PURCHASE_RECORD: u64 = 8;
 #[doc(hidden)]
 impl ReturnedUnits {
     pub fn new(item: &ReturnItem, order_line: u16) -> Self {
-        let (is_written_off, keeps_limit) = (item.writes_off(), item.keeps_limit());
+        let is_written_off = item.writes_off();
+        let keeps_limit = item.keeps_limit();
         Self { is_written_off, keeps_limit, order_line, is_unverified: order_line == 0 }
     }
 
@@ -322,9 +326,10 @@ impl Answer {
     #[must_use]
     pub fn with_free_units(self, free: Option<u64>) -> Self {
         let [a, b, _] = self.numbers();
-        match self.has_free_units_in_c() {
-            true => self.with_numbers(a, b, free.unwrap_or(u64::MAX)),
-            false => self,
+        if self.has_free_units_in_c() {
+            self.with_numbers(a, b, free.unwrap_or(u64::MAX))
+        } else {
+            self
         }
     }
 

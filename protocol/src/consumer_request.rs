@@ -70,7 +70,8 @@ impl FetchItem {
     /// Returns this fetch for the events after the sequence `scanned_upto`, and for the redrives
     /// after the number `last_redrive`.
     pub fn starting_after(mut self, scanned_upto: u64, last_redrive: u64) -> Self {
-        (self.scanned_upto, self.last_redrive) = (U64::new(scanned_upto), U64::new(last_redrive));
+        self.scanned_upto = U64::new(scanned_upto);
+        self.last_redrive = U64::new(last_redrive);
         self
     }
 

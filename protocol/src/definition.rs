@@ -111,7 +111,7 @@ pub enum Definition<'a> {
 impl<'a> Definition<'a> {
     /// The bytes of the definition of an event. The note of a reservation is none.
     pub fn bytes_of(event: &Event, texts: &'a Texts) -> Option<&'a [u8]> {
-        texts.note().filter(|_| !event.kind.has_user())
+        if event.kind.has_user() { None } else { texts.note() }
     }
 
     /// Returns `None` for an unknown kind or a wrong length.

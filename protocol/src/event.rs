@@ -160,7 +160,8 @@ const PRODUCT_FACTOR_INVERSE: u64 = inverse(PRODUCT_FACTOR);
 /// the number itself, because its lowest three bits equal those of the inverse. Each step doubles
 /// the number of correct bits.
 const fn inverse(odd: u64) -> u64 {
-    let (mut inverse, mut step) = (odd, 0);
+    let mut inverse = odd;
+    let mut step = 0;
     while step < 5 {
         inverse = inverse.wrapping_mul(2_u64.wrapping_sub(odd.wrapping_mul(inverse)));
         step += 1;

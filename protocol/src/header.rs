@@ -98,9 +98,18 @@ impl FrameHeader {
     /// [`FrameHeader::frame_len`].
     pub fn check_body(&self, frame: &[u8]) -> Result<(), DecodeError> {
         let Self { kind, version, count, budget_ms, correlation, length, checksum } = *self;
-        let (kind, texts) = (kind.into(), TextKinds::NONE);
-        Header { kind, version, count, budget_ms, correlation, length, checksum, texts }
-            .check_body(frame)
+        let kind = kind.into();
+        Header {
+            kind,
+            version,
+            count,
+            budget_ms,
+            correlation,
+            length,
+            checksum,
+            texts: TextKinds::NONE,
+        }
+        .check_body(frame)
     }
 
     /// The length of header and body in bytes.
@@ -138,7 +147,8 @@ impl Header {
             return Err(DecodeError::ReservedNotZero { offset: 24 + at as u32 });
         }
         let kind = FrameType::from_byte(raw.kind, version)?;
-        let (got, limit) = (raw.length.get(), kind.body_len_max_in(version) as u32);
+        let got = raw.length.get();
+        let limit = kind.body_len_max_in(version) as u32;
         if got > limit {
             return Err(DecodeError::BodyTooLong { got, limit });
         }
@@ -166,7 +176,8 @@ impl Header {
         }
         if let Some(item_len) = self.kind.item_len() {
             let expected = (item_len * self.count as usize) as u32;
-            let (got, limit) = (self.length, TEXT_REQUEST_BODY_MAX as u32);
+            let got = self.length;
+            let limit = TEXT_REQUEST_BODY_MAX as u32;
             if got < expected || (got > expected && self.texts == TextKinds::NONE) {
                 return Err(DecodeError::BadLength { got, expected });
             }

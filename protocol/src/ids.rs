@@ -162,7 +162,8 @@ impl ReservationId {
     /// Builds a UUID of version 7 from a time in milliseconds since 1970, and from the lowest 74
     /// bits of `unique`.
     pub fn with_time(created_ms: u64, unique: u128) -> Self {
-        let (upper, lower) = (unique >> 62 & 0xFFF, unique & ((1 << 62) - 1));
+        let upper = unique >> 62 & 0xFFF;
+        let lower = unique & ((1 << 62) - 1);
         Self(u128::from(created_ms) << UUID_TIME_SHIFT | UUID_KIND_V7 | upper << 64 | lower)
     }
 
@@ -187,15 +188,19 @@ impl ReservationId {
 
 fn parse_decimal(text: &str) -> Result<u64, IdError> {
     // The parser of the standard library also accepts a plus sign.
-    let all_digits = text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| all_digits).ok_or(IdError::Number)
+    if !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(IdError::Number);
+    }
+    text.parse().map_err(|_| IdError::Number)
 }
 
 fn parse_hexadecimal(text: &str) -> Result<u128, IdError> {
-    let (mut value, mut digits) = (0_u128, 0);
+    let mut value = 0_u128;
+    let mut digits = 0;
     for found in text.chars().filter(|c| *c != '-') {
         let digit = found.to_digit(16).ok_or(IdError::Character { found })?;
-        (value, digits) = (value << 4 | u128::from(digit), digits + 1);
+        value = value << 4 | u128::from(digit);
+        digits = digits + 1;
     }
     if digits != HEXADECIMAL_DIGITS {
         return Err(IdError::Digits { got: digits });

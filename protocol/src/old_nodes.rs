@@ -64,7 +64,8 @@ impl OldNodeReply {
             (state == OldNodeState::Answers, FLAG_ANSWERS.into()),
             (state == OldNodeState::Replaced, FLAG_REPLACED.into()),
         ]);
-        let (address, detail) = (padded(address), padded(detail));
+        let address = padded(address);
+        let detail = padded(detail);
         Self { answer, flags: flags as u8, reserved: [0; 7], address, detail }
     }
 
@@ -103,7 +104,8 @@ impl Answer {
 }
 
 fn padded<const LEN: usize>(text: &str) -> [u8; LEN] {
-    let (mut bytes, len) = ([0; LEN], text.floor_char_boundary(LEN));
+    let mut bytes = [0; LEN];
+    let len = text.floor_char_boundary(LEN);
     bytes[..len].copy_from_slice(&text.as_bytes()[..len]);
     bytes
 }

@@ -120,16 +120,28 @@ byte_enum! {
 impl SelectionItem {
     /// Selects any `count` events.
     pub fn new(name: GroupName, count: u32) -> Self {
-        let (first, last, idle_ms_min) = (U64::ZERO, U64::MAX_VALUE, U64::ZERO);
-        Self { name, first, last, idle_ms_min, count: count.into(), flags: U32::ZERO }
+        Self {
+            name,
+            first: U64::ZERO,
+            last: U64::MAX_VALUE,
+            idle_ms_min: U64::ZERO,
+            count: count.into(),
+            flags: U32::ZERO,
+        }
     }
 }
 
 impl TakeItem {
     /// Creates an item that does not wait.
     pub fn new(selection: SelectionItem, flags: u32) -> Self {
-        let (idle_ms, wait_ms, deliveries) = (U64::ZERO, U32::ZERO, U32::ZERO);
-        Self { selection, idle_ms, wait_ms, deliveries, flags: flags.into(), reserved: [0; 4] }
+        Self {
+            selection,
+            idle_ms: U64::ZERO,
+            wait_ms: U32::ZERO,
+            deliveries: U32::ZERO,
+            flags: flags.into(),
+            reserved: [0; 4],
+        }
     }
 
     /// Whether this flag is set.

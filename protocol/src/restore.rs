@@ -143,8 +143,8 @@ impl ResumeItem {
 
     /// Creates the item that only records a complete takeover.
     pub fn caught_up(complete_until_ms: u64) -> Self {
-        let (grace_ms, flags) = (U32::ZERO, FLAG_CAUGHT_UP.into());
-        Self { complete_until_ms: complete_until_ms.into(), grace_ms, flags }
+        let flags = FLAG_CAUGHT_UP.into();
+        Self { complete_until_ms: complete_until_ms.into(), grace_ms: U32::ZERO, flags }
     }
 
     /// Declares the old nodes gone that a check has not reached.
@@ -195,7 +195,8 @@ impl RestoreStatus {
         let [origin, previous] = clusters.map(U128::new);
         let [last_known, gap_end, missing_from_ms, counts_from_ms] = numbers.map(U64::new);
         let flags = flags_where([(is_caught_up, FLAG_IS_CAUGHT_UP), (sells, FLAG_IS_SELLING)]);
-        let (flags, reserved) = (flags.into(), [0; 4]);
+        let flags = flags.into();
+        let reserved = [0; 4];
         Self {
             origin,
             previous,

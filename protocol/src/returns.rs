@@ -42,7 +42,8 @@ impl ReturnTermsItem {
             (unverified == Some(false), FLAG_FORBID_UNVERIFIED.into()),
             (unverified == Some(true), FLAG_ALLOW_UNVERIFIED.into()),
         ]);
-        let (product, period_ms) = (product.0.into(), period_ms.unwrap_or(0).into());
+        let product = product.0.into();
+        let period_ms = period_ms.unwrap_or(0).into();
         Self { product, period_ms, flags: flags as u8, ..Self::new_zeroed() }
     }
 

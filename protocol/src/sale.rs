@@ -271,7 +271,8 @@ layouts! {
 impl SalePageItem {
     /// Creates the item.
     pub fn new(name: SaleName, first_product: ProductId, limit: u32) -> Self {
-        let (first_product, limit) = (U64::new(first_product.0), U32::new(limit));
+        let first_product = U64::new(first_product.0);
+        let limit = U32::new(limit);
         Self { name, first_product, limit, reserved: [0; 4] }
     }
 }

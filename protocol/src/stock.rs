@@ -114,7 +114,8 @@ layouts! {
 impl CountItem {
     /// Creates the item.
     pub fn new(id: ReservationId, product: ProductId, units: u32, taken_ms: u64) -> Self {
-        let (id, product) = (id.0.into(), product.0.into());
+        let id = id.0.into();
+        let product = product.0.into();
         Self { id, product, taken_ms: taken_ms.into(), units: units.into(), reserved: [0; 4] }
     }
 
@@ -133,7 +134,8 @@ impl CountItem {
 impl BuyerItem {
     /// Creates the item.
     pub fn new(product: ProductId, user: UserId, units: u32, started_ms: u64) -> Self {
-        let (product, user) = (product.0.into(), user.0.into());
+        let product = product.0.into();
+        let user = user.0.into();
         Self { product, user, started_ms: started_ms.into(), units: units.into(), reserved: [0; 4] }
     }
 }

@@ -227,7 +227,8 @@ impl Client {
         from: u64,
     ) -> Result<Option<Vec<NamedDeadLetter>>, Error> {
         let Some(Group { id: group_id, .. }) = self.group(name).await? else { return Ok(None) };
-        let (mut from, mut dead_letters) = (from, Vec::new());
+        let mut from = from;
+        let mut dead_letters = Vec::new();
         loop {
             let item = DeadLetterItem::page(group_id, from, DEAD_LETTERS_PAGE_MAX as u32);
             let page =

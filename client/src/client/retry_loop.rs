@@ -74,7 +74,8 @@ impl Client {
         &self,
         request: &impl IdempotentRequest,
     ) -> Result<CallReply, Error> {
-        let (id, mut attempts) = (request.id(), request.new_attempts());
+        let id = request.id();
+        let mut attempts = request.new_attempts();
         let deadline = Instant::now() + self.deadline;
         let make_request = |attempt| request.to_request(attempt);
         match self.retry_until_final(make_request, &mut attempts, deadline).await {
@@ -113,14 +114,16 @@ impl Client {
     /// Sends a request that can be repeated, until it has a final answer. With
     /// [`ReadFrom::Any`](crate::ReadFrom::Any), a read tries the servers of the URL first.
     pub(crate) async fn send(&self, request: impl Into<CallRequest>) -> Result<CallReply, Error> {
-        let (request, deadline) = (request.into(), Instant::now() + self.deadline);
+        let request = request.into();
+        let deadline = Instant::now() + self.deadline;
         if request.operation.declaration().effect == Effect::Read
             && let Some(read_router) = &self.shared.read_router
             && let Some(reply) = read_router.read(&request, deadline).await
         {
-            return match reply.is_forbidden() {
-                true => Err(Error::forbidden(request.operation)),
-                false => Ok(reply),
+            return if reply.is_forbidden() {
+                Err(Error::forbidden(request.operation))
+            } else {
+                Ok(reply)
             };
         }
         let mut attempts = Attempts::new(Idempotency::Inherent, 0);

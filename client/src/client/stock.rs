@@ -41,7 +41,8 @@ impl Client {
         user: impl Into<UserKey>,
         quantity: u32,
     ) -> Result<ReserveOutcome, Error> {
-        let (product, user) = (product.into(), user.into());
+        let product = product.into();
+        let user = user.into();
         let result = self.reserve_order(&NamedReserve::new(&product, &user, quantity)).await;
         let is_time_wrong = match &result {
             Ok(ReserveOutcome::Invalid(invalid)) => invalid.field == RefusedField::IdTimeMs,

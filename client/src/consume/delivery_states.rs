@@ -38,7 +38,8 @@ impl DeliveryEvent {
     /// Decodes an event. Returns `None` if the record is damaged or has a kind that this version
     /// does not know.
     pub(crate) fn from_record(record: &EventRecord, texts: TextFields<'_>) -> Option<Self> {
-        let (attempts, is_redriven) = (record.attempts(), record.is_redriven());
+        let attempts = record.attempts();
+        let is_redriven = record.is_redriven();
         record.event().map(|content| Self { content, texts: texts.into(), attempts, is_redriven })
     }
 
@@ -152,7 +153,8 @@ impl DeliveryStates {
     pub(crate) fn transition(&self, index: usize, from: DeliveryState, to: DeliveryState) -> bool {
         // With this memory ordering, everything that the application did before it acknowledged an
         // event happens before the acknowledgement is sent.
-        let (on_success, on_failure) = (Ordering::AcqRel, Ordering::Acquire);
+        let on_success = Ordering::AcqRel;
+        let on_failure = Ordering::Acquire;
         self.states[index].compare_exchange(from as u8, to as u8, on_success, on_failure).is_ok()
     }
 }

@@ -294,10 +294,8 @@ impl ConsumerDriver {
     /// Sends a request over the consumer's own connection. The time that the request may wait at
     /// the server is added to the normal timeout.
     fn start_request(&self, request: CallRequest) -> ReplyFuture {
-        let (connection, deadline) = (
-            Arc::clone(&self.connection),
-            Instant::now() + request.long_poll_wait() + self.reply_timeout(),
-        );
+        let connection = Arc::clone(&self.connection);
+        let deadline = Instant::now() + request.long_poll_wait() + self.reply_timeout();
         Box::pin(async move { connection.call(request, deadline).await })
     }
 
@@ -350,7 +348,7 @@ impl ConsumerDriver {
         }
         // Even if no event was delivered, the server may have read past events that are not for
         // this member. The next acknowledgement moves the cursors beyond them.
-        self.ack_at = self.ack_at.or_else(|| Some(Instant::now() + self.ack_interval));
+        self.ack_at.get_or_insert_with(|| Instant::now() + self.ack_interval);
         None
     }
 
@@ -405,7 +403,8 @@ impl ConsumerDriver {
         let (pause, reason) = match attempts.next_step(result, Duration::MAX, client.jitter()) {
             RetryDecision::Done(reply) => {
                 *attempts = Attempts::new(Idempotency::Inherent, 0);
-                (self.last_reply_at, self.outage_reported) = (now, false);
+                self.last_reply_at = now;
+                self.outage_reported = false;
                 return Some(reply);
             }
             RetryDecision::Pause(pause) => (pause, NotDoneReason::NotSent),

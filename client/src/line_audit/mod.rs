@@ -155,8 +155,16 @@ impl LineAudit {
             };
             (draw, position)
         });
-        let (list, ahead, others) = Default::default();
-        Self { sale, evidence, subject, draw, list, is_listed: false, ahead, others }
+        Self {
+            sale,
+            evidence,
+            subject,
+            draw,
+            list: EarlyListHasher::default(),
+            is_listed: false,
+            ahead: Vec::new(),
+            others: Vec::new(),
+        }
     }
 
     /// Adds the next join of the early list.
@@ -182,7 +190,9 @@ impl LineAudit {
         findings.extend(subject_finding);
         findings.extend(check_beacon(evidence, known));
         for finding in known.saved.iter().filter_map(|saved| check_saved(evidence, saved)) {
-            findings.extend((!findings.contains(&finding)).then_some(finding));
+            if !findings.contains(&finding) {
+                findings.push(finding);
+            }
         }
         findings.sort_by_key(|finding| finding.verdict() != LineVerdict::Contradicted);
 
@@ -190,7 +200,8 @@ impl LineAudit {
             findings.iter().all(|finding| finding.verdict() != LineVerdict::Contradicted);
         let position = self.draw.as_ref().map(|(_, position)| *position);
         let position = position.filter(|_| is_consistent && subject_finding.is_none());
-        let (ahead, others) = (count_different(self.ahead), count_different(self.others));
+        let ahead = count_different(self.ahead);
+        let others = count_different(self.others);
         let rank = match self.subject {
             AuditSubject::Place(place) if place.is_late => ahead.saturating_add(place.number),
             _ => ahead + 1,

@@ -86,7 +86,9 @@ impl Receipt {
 impl Drop for Receipt {
     fn drop(&mut self) {
         if self.number != 0 {
-            let (pool, change, number) = (self.pool.clone(), self.change, self.number);
+            let pool = self.pool.clone();
+            let change = self.change;
+            let number = self.number;
             // If this fails, the session timeout gives the events back.
             self.runtime.spawn(async move { pool.change(change, number, "").await });
         }
@@ -161,7 +163,8 @@ impl Pool {
         after: u64,
         count: usize,
     ) -> Result<Vec<PoolEvent>, PoolError> {
-        let (mut first, mut events) = (after.saturating_add(1), Vec::new());
+        let mut first = after.saturating_add(1);
+        let mut events = Vec::new();
         while first != 0 && events.len() < count {
             let mut selection = self.selection(first..=u64::MAX, count - events.len());
             selection.flags.set(SELECT_OWN);
@@ -225,7 +228,8 @@ impl Pool {
         worker: Option<&str>,
         idle_ms_min: u64,
     ) -> Result<Vec<Pending>, PoolError> {
-        let (mut first, mut list) = (*range.start(), Vec::new());
+        let mut first = *range.start();
+        let mut list = Vec::new();
         loop {
             let mut item = self.selection(first..=*range.end(), (count - list.len()).max(1));
             item.idle_ms_min.set(idle_ms_min);
@@ -312,7 +316,8 @@ impl Pool {
     /// Also returns whether the leader has more events to examine.
     async fn take_batch(self, worker: String, item: TakeItem) -> Result<(Batch, bool), PoolError> {
         let (events, [number, more, _]) = self.take(&worker, &item).await?;
-        let (change, runtime) = (PoolChange::GiveBack, Handle::current());
+        let change = PoolChange::GiveBack;
+        let runtime = Handle::current();
         Ok((Batch { events, receipt: Receipt { pool: self, number, change, runtime } }, more != 0))
     }
 
@@ -370,7 +375,8 @@ fn claim_item(selection: SelectionItem, claim: &Claim) -> TakeItem {
 
 fn named(item: RequestItems<'_>, worker: &str) -> Result<CallRequest, Error> {
     if worker.len() > NOTE_MAX {
-        let (got, allowed) = (format!("{} bytes", worker.len()), "at most 256 bytes");
+        let got = format!("{} bytes", worker.len());
+        let allowed = "at most 256 bytes";
         return Err(Error::InvalidSetting { setting: "name of a worker", got, allowed });
     }
     Ok(CallRequest::new(item, TextFields { note: worker.as_bytes(), ..TextFields::NONE }))

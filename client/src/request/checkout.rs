@@ -104,7 +104,8 @@ impl Basket {
         if let (Some(id), IdOrigin::Generated | IdOrigin::Ticket) =
             (ticket.claims().reservation, self.id_origin)
         {
-            (self.id, self.id_origin) = (id.into(), IdOrigin::Ticket);
+            self.id = id.into();
+            self.id_origin = IdOrigin::Ticket;
         }
         Self { ticket: Some(ticket), ..self }
     }
@@ -161,12 +162,14 @@ impl IdempotentRequest for Basket {
     }
 
     fn texts(&self) -> TextFields<'_> {
-        let (user, id) = (bytes_of(self.user.text()), bytes_of(self.id.text()));
+        let user = bytes_of(self.user.text());
+        let id = bytes_of(self.id.text());
         TextFields { user, id, note: &self.note, ..TextFields::NONE }
     }
 
     fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {
-        let (count, hold_ms) = (self.items.len() as u8, self.hold_ms.unwrap_or(0));
+        let count = self.items.len() as u8;
+        let hold_ms = self.hold_ms.unwrap_or(0);
         let items = self.items.iter().map(|(product, quantity)| {
             let mut reserve = ReserveItem::new(self.id(), product.id(), self.user.id(), *quantity);
             reserve.attempt = attempt;
@@ -244,7 +247,8 @@ impl Return {
             [] => Ok(()),
             // In the frame, this could mean all units.
             [(product, 0)] if product.id() == ProductId(0) => {
-                let (setting, got) = ("quantity", "0".to_owned());
+                let setting = "quantity";
+                let got = "0".to_owned();
                 Err(Error::InvalidSetting { setting, got, allowed: "at least 1" })
             }
             items => check_items(items),

@@ -27,7 +27,8 @@ pub struct NamedReserve {
 impl NamedReserve {
     /// Creates a request with a new id.
     pub fn new(product: impl Into<ProductKey>, user: impl Into<UserKey>, quantity: u32) -> Self {
-        let (product, user) = (product.into(), user.into());
+        let product = product.into();
+        let user = user.into();
         let reserve = Reserve::new(product.id(), user.id(), quantity);
         Self { reserve, product, user, id: None, note: Vec::new(), trace: None }
     }
@@ -107,7 +108,8 @@ impl NamedReserve {
 
     /// The same request for a server without texts, if its only texts are padded numbers.
     pub(crate) fn as_before_texts(&self) -> Option<Reserve> {
-        let (texts, mut reserve) = (self.texts(), self.reserve);
+        let texts = self.texts();
+        let mut reserve = self.reserve;
         if !texts.product.is_empty() {
             reserve.product = ProductKey::padded_number(texts.product)?;
         }
@@ -120,7 +122,8 @@ impl NamedReserve {
 
 impl From<Reserve> for NamedReserve {
     fn from(reserve: Reserve) -> Self {
-        let (product, user) = (reserve.product.into(), reserve.user.into());
+        let product = reserve.product.into();
+        let user = reserve.user.into();
         Self { reserve, product, user, id: None, note: Vec::new(), trace: None }
     }
 }

@@ -67,14 +67,18 @@ impl StockChange {
     /// Sets an id that may have been sent before, as
     /// [`Reserve::with_id`](super::Reserve::with_id) does.
     pub fn with_id(mut self, id: ReservationId) -> Self {
-        (self.id, self.id_origin, self.id_text) = (id, IdOrigin::Reused, Ok(None));
+        self.id = id;
+        self.id_origin = IdOrigin::Reused;
+        self.id_text = Ok(None);
         self
     }
 
     /// Sets an id that was never sent before, as
     /// [`Reserve::with_new_id`](super::Reserve::with_new_id) does.
     pub fn with_new_id(mut self, id: ReservationId) -> Self {
-        (self.id, self.id_origin, self.id_text) = (id, IdOrigin::New, Ok(None));
+        self.id = id;
+        self.id_origin = IdOrigin::New;
+        self.id_text = Ok(None);
         self
     }
 
@@ -153,7 +157,8 @@ impl Count {
     /// The item that previews the count of the product with this number.
     pub(crate) fn to_preview(self, product: ProductId) -> Result<CountItem, Error> {
         if self.change.quantity > QUANTITY_MAX {
-            let (got, allowed) = (self.change.quantity.to_string(), "0 to 1000000000");
+            let got = self.change.quantity.to_string();
+            let allowed = "0 to 1000000000";
             return Err(Error::InvalidSetting { setting: "units", got, allowed });
         }
         Ok(CountItem::preview(product, self.change.quantity - self.unshipped, self.taken_ms))
@@ -232,8 +237,10 @@ impl ProductPut {
 
     /// The same put for a server without texts, if its name is a number with leading zeros.
     pub(crate) fn as_before_texts(&self) -> Option<Self> {
-        let product =
-            ProductKey::padded_number(bytes_of(&self.name)).filter(|_| !self.reuses_name)?;
+        if self.reuses_name {
+            return None;
+        }
+        let product = ProductKey::padded_number(bytes_of(&self.name))?;
         Some(Self { product, name: Ok(None), ..*self })
     }
 
@@ -286,7 +293,8 @@ impl StockChangeRequest {
 
     pub(crate) fn check(&self) -> Result<(), Error> {
         if self.unshipped > self.change.quantity {
-            let (got, allowed) = (self.unshipped.to_string(), "at most the counted units");
+            let got = self.unshipped.to_string();
+            let allowed = "at most the counted units";
             return Err(Error::InvalidSetting { setting: "unshipped", got, allowed });
         }
         self.change.name.map_err(invalid_text("product"))?;
@@ -304,7 +312,8 @@ impl StockChangeRequest {
     }
 
     pub(crate) fn set_number(&mut self, number: Result<ProductId, Answer>) {
-        (self.change.product, self.unknown) = (number.unwrap_or_default(), number.err());
+        self.change.product = number.unwrap_or_default();
+        self.unknown = number.err();
     }
 }
 

@@ -35,7 +35,8 @@ pub(super) fn deliver_reply(
         let first_row = (body.len() - rest.len()) / declared.row_len;
         let own = rest.split_off(..own_len).expect("the reply has a row for each item");
         let has_records = declared.row_len > size_of::<Answer>();
-        let reply = match (!has_records).then(|| parse_items(own)).flatten() {
+        let answers = if has_records { None } else { parse_items(own) };
+        let reply = match answers {
             Some([answer]) if !waiter.is_batch => CallReply::Answer(*answer),
             Some(answers) if waiter.is_batch => CallReply::Answers(answers.to_vec()),
             _ if texts.is_empty() => CallReply::Rows(own.to_vec()),

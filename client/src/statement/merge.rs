@@ -211,7 +211,9 @@ impl ProductCounters {
         let taken = self.held.checked_add(self.sold)?;
         let free = if stock == 0 { 0 } else { stock.checked_sub(taken)? };
         let is_balanced = self.exists && (self.held_unmatched, self.sold_unmatched) == (0, 0);
-        let (held, sold, hash) = (self.held, self.sold, self.hash);
+        let held = self.held;
+        let sold = self.sold;
+        let hash = self.hash;
         is_balanced.then_some(ProductTotals {
             product,
             stock,

@@ -56,7 +56,8 @@ pub struct Tier {
 impl Tier {
     /// Decodes a row of a reply. Returns `None` if the product does not exist.
     pub(crate) fn from_reply(reply: &TierReply) -> Option<Self> {
-        let (at, view) = (position_if_done(&reply.answer)?, reply.view());
+        let at = position_if_done(&reply.answer)?;
+        let view = reply.view();
         let free = view.free(at.time_ms);
         Some(Self { number: view.tier, terms: view.terms, taken: view.taken, free, at })
     }

@@ -69,7 +69,8 @@ pub struct Group {
 impl Group {
     /// Returns `None` if the group does not exist.
     pub(crate) fn from_reply(reply: &GroupReply) -> Option<Self> {
-        let (at, view) = (position_if_done(&reply.answer)?, GroupView::from(reply.record));
+        let at = position_if_done(&reply.answer)?;
+        let view = GroupView::from(reply.record);
         let [last, kind, acked_after_cursor] = reply.answer.numbers();
         Some(Self {
             id: view.id,

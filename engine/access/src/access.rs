@@ -127,7 +127,8 @@ impl Access {
         if self.settings.accounts.is_none() && self.settings.tls.is_none() {
             return Ok(None);
         }
-        let (access, (stop, stopped)) = (Arc::clone(self), mpsc::channel());
+        let access = Arc::clone(self);
+        let (stop, stopped) = mpsc::channel();
         let watch = move || {
             let mut reported = Vec::new();
             while stopped.recv_timeout(RELOAD_INTERVAL) == Err(RecvTimeoutError::Timeout) {
@@ -160,7 +161,8 @@ impl Access {
     /// while another program was writing it.
     fn reload_accounts(&self, path: &Path, loaded: &mut LoadedFiles) -> Result<(), AccessError> {
         let file = AccountsFile::read(path)?;
-        let (old, new) = (&loaded.accounts.0, &file.0);
+        let old = &loaded.accounts.0;
+        let new = &file.0;
         let names = old.keys().chain(new.keys());
         let changed: BTreeSet<_> = names.filter(|name| old.get(*name) != new.get(*name)).collect();
         if !changed.is_empty() {

@@ -151,7 +151,8 @@ impl Accounts {
 
     fn find(&self, hash: Option<TokenHash>) -> Result<Login, LoginError> {
         // The version is read first, so that the table is at least as new.
-        let (version, table) = (self.version.load(Ordering::Acquire), self.table.load());
+        let version = self.version.load(Ordering::Acquire);
+        let table = self.table.load();
         let account = match hash {
             None => table.anonymous.clone().ok_or(LoginError::MissingToken)?,
             Some(hash) if self.node_token.load().1.contains(&hash) => {
@@ -168,7 +169,8 @@ impl AccountTable {
     fn new(file: &AccountsFile) -> Self {
         let mut table = Self { by_token: HashMap::new(), anonymous: None, is_open: false };
         for (name, entry) in &file.0 {
-            let (roles, groups) = (entry.roles.clone(), entry.groups.clone());
+            let roles = entry.roles.clone();
+            let groups = entry.groups.clone();
             let account = Arc::new(Account { name: name.clone(), roles, groups });
             table.by_token.extend(entry.tokens.iter().map(|hash| (*hash, Arc::clone(&account))));
             if name == ANONYMOUS_ACCOUNT {

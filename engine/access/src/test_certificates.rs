@@ -83,7 +83,8 @@ pub fn with_loopback_hosts(hosts: &[String]) -> Vec<String> {
 
 /// Returns the certificate of a new authority, the certificate of the nodes, and its key.
 fn sign(hosts: &[String]) -> Result<[String; 3], rcgen::Error> {
-    let (ca_key, node_key) = (KeyPair::generate()?, KeyPair::generate()?);
+    let ca_key = KeyPair::generate()?;
+    let node_key = KeyPair::generate()?;
     let mut ca = parameters("Sluice test authority", Vec::new())?;
     ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];
@@ -98,7 +99,8 @@ fn sign(hosts: &[String]) -> Result<[String; 3], rcgen::Error> {
 }
 
 fn parameters(name: &str, hosts: Vec<String>) -> Result<CertificateParams, rcgen::Error> {
-    let (mut parameters, now) = (CertificateParams::new(hosts)?, OffsetDateTime::now_utc());
+    let mut parameters = CertificateParams::new(hosts)?;
+    let now = OffsetDateTime::now_utc();
     parameters.distinguished_name.push(DnType::CommonName, name);
     // The clock of another machine may lag.
     parameters.not_before = now - Duration::days(1);

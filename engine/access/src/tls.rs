@@ -126,7 +126,8 @@ impl NodeTls {
     pub fn check_own_certificate(&self, advertised_hosts: &[String]) -> Vec<String> {
         let Some(mutual) = &self.mutual else { return Vec::new() };
         let (own, intermediates) = mutual.chain.split_first().expect("a chain is never empty");
-        let (now, mut problems) = (UnixTime::now(), Vec::new());
+        let now = UnixTime::now();
+        let mut problems = Vec::new();
         for host in advertised_hosts {
             let as_client = mutual.client_verifier.verify_client_cert(own, intermediates, now);
             let as_server = ServerName::try_from(host.as_str())

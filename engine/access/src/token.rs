@@ -109,7 +109,8 @@ impl From<TokenHash> for String {
 /// Removes the secret part of each token in a message.
 pub(crate) fn redact(message: &str) -> String {
     let is_base64 = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
-    let (mut redacted, mut rest) = (String::new(), message);
+    let mut redacted = String::new();
+    let mut rest = message;
     while let Some((before, after)) = rest.split_once(TOKEN_PREFIX) {
         redacted.extend([before, TOKEN_PREFIX]);
         rest = after;

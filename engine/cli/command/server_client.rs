@@ -129,9 +129,10 @@ impl ServerArgs {
         match id {
             Some(id) => {
                 let mut words = [vec!["resolve".to_owned()], self.arguments()].concat();
-                match id.starts_with('-') {
-                    true => words.extend(["--".to_owned(), id]),
-                    false => words.insert(1, id),
+                if id.starts_with('-') {
+                    words.extend(["--".to_owned(), id]);
+                } else {
+                    words.insert(1, id);
                 }
                 error.command(ShellCommand::new(words))
             }

@@ -153,10 +153,12 @@ impl SinkArgs {
     ) -> Exit {
         let input = targets.and_then(|targets| Ok((shard_groups(group, targets.len())?, targets)));
         self.connector.run(key, input, async |client, (groups, targets), monitor| {
-            let (turns, mut sinks) = (watch::Sender::default(), Vec::new());
+            let turns = watch::Sender::default();
+            let mut sinks = Vec::new();
             for ((shard, group), target) in groups.into_iter().zip(targets) {
                 let mut settings = SinkSettings::new(client.consume(&group));
-                (settings.shard, settings.accepts_skipped) = (shard, self.accept_gap);
+                settings.shard = shard;
+                settings.accepts_skipped = self.accept_gap;
                 observe(
                     &mut settings,
                     product,
@@ -179,13 +181,16 @@ async fn run_in_turn(
     turns: &watch::Sender<SinkTurns>,
     signal: LocalBoxFuture<'_, ()>,
 ) -> Result<(), CommandError> {
-    let (shard, mut failures, mut starts) = (settings.shard, turns.subscribe(), turns.subscribe());
+    let shard = settings.shard;
+    let mut failures = turns.subscribe();
+    let mut starts = turns.subscribe();
     let mut stop = pin!(unless_stopped(signal, failures.wait_for(|it| it.has_failed)).map(drop));
     let turn = starts.wait_for(|it| it.started >= shard.index()).map(drop);
     if unless_stopped(&mut stop, turn).await.is_none() {
         return Ok(());
     }
-    let (consumer, time_limit) = (settings.consumer.clone(), settings.transaction_timeout);
+    let consumer = settings.consumer.clone();
+    let time_limit = settings.transaction_timeout;
     let Err(error) = run_sink(settings, &mut *db, stop).await else { return Ok(()) };
     turns.send_modify(|turns| turns.has_failed = true);
     let mut explained = explain(&error);
@@ -195,7 +200,9 @@ async fn run_in_turn(
             explained = explained.map_message(|_| table_was_taken(stored));
         }
     }
-    if let Some(sql) = db.setup_sql().filter(|_| may_not_create_tables(&error)) {
+    if let Some(sql) = db.setup_sql()
+        && may_not_create_tables(&error)
+    {
         explained = explained.with_advice(&format!("As the owner of the schema, run: {sql}"));
     }
     Err(if shard.count() > 1 { explained.concerning(shard) } else { explained })
@@ -227,7 +234,8 @@ fn observe(
     commands: PrintedCommands,
     turns: watch::Sender<SinkTurns>,
 ) {
-    let (mut counts, next) = (SinkCounts::default(), settings.shard.index() + 1);
+    let mut counts = SinkCounts::default();
+    let next = settings.shard.index() + 1;
     report.count(counts);
     settings.observer = Some(Box::new(move |notice| {
         counts.add(notice);

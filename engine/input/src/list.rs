@@ -67,7 +67,8 @@ impl<R: BufRead> ListReader<R> {
     /// # Errors
     /// The input cannot be read.
     pub fn next_row(&mut self) -> io::Result<Option<ListRow>> {
-        let (mut text, mut line) = (String::new(), self.lines + 1);
+        let mut text = String::new();
+        let mut line = self.lines + 1;
         loop {
             let has_line = self.append_line(&mut text)?;
             let mut row = self.split(line, trim_line(&text));
@@ -87,7 +88,8 @@ impl<R: BufRead> ListReader<R> {
                 }
                 Ok(cells) if cells.is_empty() && !has_line => return Ok(None),
                 Ok(cells) if cells.is_empty() => {
-                    (text, line) = (String::new(), self.lines + 1);
+                    text = String::new();
+                    line = self.lines + 1;
                     continue;
                 }
                 _ => {}
@@ -151,7 +153,9 @@ impl<R: BufRead> ListReader<R> {
         let text = edit_outside_quotes(text, |part| {
             part.strip_suffix(' ').filter(is_padded).unwrap_or(part).to_owned()
         }) + "\n";
-        let (mut rest, mut output, mut cells) = (text.as_bytes(), vec![0; text.len()], Vec::new());
+        let mut rest = text.as_bytes();
+        let mut output = vec![0; text.len()];
+        let mut cells = Vec::new();
         while !rest.is_empty() {
             let (result, read, written) = parser.read_field(rest, &mut output);
             let ReadFieldResult::Field { .. } = result else { return None };
@@ -175,16 +179,29 @@ pub fn cell_text(cell: &str) -> Result<&str, String> {
         let cell = quote(cell);
         return Err(format!("{cell} is an error of a spreadsheet: correct the cell, or delete it"));
     }
-    let formula = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
-    let marked = cell.strip_prefix('\'').map(|rest| rest.trim_end_matches('\''));
-    let whole = cell.strip_suffix(".0").filter(|whole| whole.len() <= SPREADSHEET_DIGITS);
-    Ok(formula.or(marked).or(whole.filter(|whole| is_digits(whole))).unwrap_or(cell))
+    if let Some(rest) = cell.strip_prefix("=\"")
+        && let Some(formula) = rest.strip_suffix('"')
+    {
+        return Ok(formula);
+    }
+    if let Some(marked) = cell.strip_prefix('\'') {
+        return Ok(marked.trim_end_matches('\''));
+    }
+    if let Some(whole) = cell.strip_suffix(".0")
+        && whole.len() <= SPREADSHEET_DIGITS
+        && is_digits(whole)
+    {
+        return Ok(whole);
+    }
+    Ok(cell)
 }
 
 /// Looks for ids that a spreadsheet or JavaScript has rounded, such as 8202450611648200000. If all
 /// long ids look rounded, returns one of them, and n: intact ids look so in one of 2^n lists.
 pub fn find_rounded_ids(ids: impl IntoIterator<Item = u64>) -> Option<(u64, u32)> {
-    let (mut example, mut spreadsheet_bits, mut float_bits) = (None, Some(0_u32), 0_u32);
+    let mut example = None;
+    let mut spreadsheet_bits = Some(0_u32);
+    let mut float_bits = 0_u32;
     for id in ids.into_iter().filter(|id| *id >= 10_u64.pow(SPREADSHEET_DIGITS as u32)) {
         // Both programs print the shortest number that has the same floating-point value.
         if (id as f64).to_string() != id.to_string() {
@@ -232,7 +249,8 @@ fn outside_quotes(text: &str) -> impl Iterator<Item = (usize, char)> {
 
 /// Whether a quote ends a cell that has several lines, and the cell continues.
 fn has_text_after_quote(row: &str, separator: Option<char>) -> bool {
-    let (mut has_lines, mut parts) = (false, row.split('"').skip(1));
+    let mut has_lines = false;
+    let mut parts = row.split('"').skip(1);
     while let (Some(inside), Some(after)) = (parts.next(), parts.next()) {
         has_lines |= inside.contains('\n');
         match after.trim_start_matches(' ').chars().next() {
@@ -246,7 +264,11 @@ fn has_text_after_quote(row: &str, separator: Option<char>) -> bool {
 
 fn find_separator(text: &str) -> Option<char> {
     let has = |separator: &char| outside_quotes(text).any(|(_, c)| c == *separator);
-    let separator = [';', ',', '|'].into_iter().find(has);
+    if let Some(separator) = [';', ',', '|'].into_iter().find(has)
+        && !has_exponent(trim(text))
+    {
+        return Some(separator);
+    }
     // People also align columns with tabs. So they are separators only in a header, and around a
     // cell that is empty.
     let is_tab_separated = match trim(text).split('\t').collect::<Vec<_>>()[..] {
@@ -254,5 +276,5 @@ fn find_separator(text: &str) -> Option<char> {
         [_, "", last] => is_digits(last),
         _ => false,
     };
-    separator.filter(|_| !has_exponent(trim(text))).or(is_tab_separated.then_some('\t'))
+    is_tab_separated.then_some('\t')
 }

@@ -15,7 +15,8 @@ use crate::number::{is_digits, may_be_thousands, read_count, unclear_point, with
 /// # Errors
 /// A unit is missing or has no fixed length, or the duration has a fraction of a millisecond.
 pub fn read_duration(text: &str) -> Result<Duration, InputError> {
-    let (mut rest, mut total_ms) = (trim(text), 0_u64);
+    let mut rest = trim(text);
+    let mut total_ms = 0_u64;
     if read_count(rest) == Ok(0) {
         return Ok(Duration::ZERO);
     }
@@ -97,7 +98,10 @@ fn split_measure(text: &str) -> Result<(String, &str, &str), InputError> {
                 return Err(unclear_point());
             }
             // No measure needs more digits, and the crates would round them.
-            Some(number.to_owned()).filter(|_| number.len() < 19).ok_or(InputError::Malformed)?
+            if number.len() >= 19 {
+                return Err(InputError::Malformed);
+            }
+            number.to_owned()
         }
         _ if is_digits(&number.replacen(',', "", 1)) => {
             return Err(InputError::unclear("write a fraction with a point"));

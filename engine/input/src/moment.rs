@@ -82,7 +82,8 @@ pub fn read_date_time(text: &str) -> Result<u64, InputError> {
     if !parts.iter().map(|part| part.len()).eq([4, 2, 2]) {
         return Err(InputError::unclear("write the date as year-month-day, such as 2026-11-27"));
     }
-    let (date, rest) = (parts.join("-"), trim(rest));
+    let date = parts.join("-");
+    let rest = trim(rest);
     let is_clock = |c: char| c.is_ascii_digit() || matches!(c, ':' | '.' | ',');
     let (clock, zone) = rest.split_at(rest.find(|c| !is_clock(c)).unwrap_or(rest.len()));
     if rest.is_empty() {

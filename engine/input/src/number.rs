@@ -16,7 +16,10 @@ pub fn plain_digits(word: &[u8]) -> Option<u64> {
         let digit = byte.is_ascii_digit().then(|| u64::from(*byte - b'0'))?;
         sum.checked_mul(10)?.checked_add(digit)
     };
-    word.iter().try_fold(0, add_digit).filter(|_| !word.is_empty())
+    if word.is_empty() {
+        return None;
+    }
+    word.iter().try_fold(0, add_digit)
 }
 
 /// Reads the id of a product, a user or a node.
@@ -52,9 +55,10 @@ pub fn read_count(text: &str) -> Result<u64, InputError> {
     }
     Err(match text.split_once(['.', ',']) {
         Some((whole, rest)) if is_digits(whole) && is_digits(rest) => {
-            match may_be_thousands(whole, rest) {
-                true => unclear_point(),
-                false => InputError::unclear("this is a fraction, or a digit is missing"),
+            if may_be_thousands(whole, rest) {
+                unclear_point()
+            } else {
+                InputError::unclear("this is a fraction, or a digit is missing")
             }
         }
         _ => InputError::Malformed,

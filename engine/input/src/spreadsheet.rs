@@ -46,9 +46,10 @@ pub fn push_row(csv: &mut String, cells: impl IntoIterator<Item = impl AsRef<str
         }
         let cell = protect(cell.as_ref());
         // Without quotes, the reader of lists takes a row that starts with a brace as JSON.
-        match cell.contains([',', '"', '|', '{']) {
-            true => csv.extend(["\"", &cell.replace('"', "\"\""), "\""]),
-            false => csv.push_str(&cell),
+        if cell.contains([',', '"', '|', '{']) {
+            csv.extend(["\"", &cell.replace('"', "\"\""), "\""]);
+        } else {
+            csv.push_str(&cell);
         }
     }
     csv.push('\n');
@@ -103,7 +104,8 @@ fn may_be_converted(text: &str) -> bool {
 }
 
 fn to_formula(text: &str) -> String {
-    let (mut formula, mut string_chars) = (String::from("=\""), 0);
+    let mut formula = String::from("=\"");
+    let mut string_chars = 0;
     for c in text.chars() {
         if string_chars == STRING_CHARS_MAX {
             formula.push_str("\"&\"");
@@ -121,7 +123,8 @@ fn to_formula(text: &str) -> String {
 
 /// `None` if [`to_formula`] does not write such a cell.
 fn from_formula(cell: &str) -> Option<String> {
-    let (mut rest, mut text) = (cell.strip_prefix("=\"")?, String::new());
+    let mut rest = cell.strip_prefix("=\"")?;
+    let mut text = String::new();
     loop {
         let (string, after) = rest.split_once('"')?;
         text.push_str(string);

@@ -115,7 +115,8 @@ impl EventJson {
         let reason = (event.kind == EventType::Cancelled).then_some(event.detail as u32);
         let user = event.kind.has_user().then_some(event.user.0);
         let line_id = (event.kind == EventType::Joined).then_some(event.detail);
-        let (order, returned) = (texts.order(), event.returned());
+        let order = texts.order();
+        let returned = event.returned();
         // Not each item of a return has a restock, so these events form no whole.
         let part = order.as_ref().filter(|_| event.kind.has_user());
         Self {

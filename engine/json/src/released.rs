@@ -328,7 +328,9 @@ pub fn add_id_strings(json: &mut Json) -> Option<&'static str> {
                 return Some(id.clone());
             }
             let id = id.as_u64()?;
-            rounded = rounded.or((id > COUNT_MAX).then_some(name));
+            if id > COUNT_MAX {
+                rounded.get_or_insert(name);
+            }
             Some(Json::from(id.to_string()))
         };
         let text = match object.get(name) {

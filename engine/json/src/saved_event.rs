@@ -60,14 +60,16 @@ impl<'a> SavedEvent<'a> {
                 Some(user) => user.id(),
                 None => UserId(self.number("shortfall")?.unwrap_or(0)),
             },
-            quantity: match has_units {
-                true => self.necessary("quantity")?,
-                false => self.number("quantity")?.unwrap_or(0),
+            quantity: if has_units {
+                self.necessary("quantity")?
+            } else {
+                self.number("quantity")?.unwrap_or(0)
             },
             id: id.as_ref().map_or(ReservationId(0), ReservationKey::id),
             detail: self.detail(kind)?,
         };
-        let (note, link) = (self.note()?, self.link(order.as_ref())?);
+        let note = self.note()?;
+        let link = self.link(order.as_ref())?;
         let trace: Option<TraceParent> = self.text("traceparent").and_then(|it| it.parse().ok());
         let texts = TextFields {
             product: bytes(product.text()),

@@ -60,7 +60,8 @@ pub fn read_messages(
     input: &mut dyn BufRead,
     visit: &mut PartVisitor<'_>,
 ) -> Result<(), MessageError> {
-    let (mut scanner, mut part) = (ObjectScanner::default(), Vec::new());
+    let mut scanner = ObjectScanner::default();
+    let mut part = Vec::new();
     for line in 1.. {
         let unreadable = |error: io::Error| MessageError { line, cause: error.to_string() };
         loop {

@@ -198,7 +198,8 @@ impl LocalCluster {
         if id == 1 {
             run_command(&node, &["init"])?;
         } else {
-            let (cluster, token) = (self.peer_addresses().join(","), self.invite().await?);
+            let cluster = self.peer_addresses().join(",");
+            let token = self.invite().await?;
             run_command(&node, &["join", "--cluster", &cluster, "--join-token", &token])?;
         }
         self.nodes.push(LocalNode { launch: node, peer_address, process: None });

@@ -81,7 +81,8 @@ impl ClusterView {
         timeout: Duration,
         node: u64,
     ) -> Result<Duration, LaunchError> {
-        let (started, mut previous_commit) = (Instant::now(), None);
+        let started = Instant::now();
+        let mut previous_commit = None;
         let keeps_up = move |view: &Self| {
             let Some(leader) = view.leader() else { return false };
             let expected = previous_commit.replace(leader.commit);

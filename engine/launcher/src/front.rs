@@ -40,8 +40,15 @@ impl FrontProcess {
             }
         }
         // No method of this type reads the data directory or the client port.
-        let (data, listen) = (PathBuf::new(), (Ipv4Addr::LOCALHOST, 0).into());
-        let launch = ServerLaunch { binary, data, log, listen, flags, variables: Vec::new() };
+        let listen = (Ipv4Addr::LOCALHOST, 0).into();
+        let launch = ServerLaunch {
+            binary,
+            data: PathBuf::new(),
+            log,
+            listen,
+            flags,
+            variables: Vec::new(),
+        };
         let mut process = ServerProcess::spawn(command, &launch)?;
         process.wait_until_ready(timeout).await?;
         Ok(Self(process))

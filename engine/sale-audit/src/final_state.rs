@@ -141,7 +141,8 @@ async fn read_reservations(
 ) -> Result<(), Error> {
     let mut tasks = JoinSet::new();
     for first in 0..READS_IN_FLIGHT_MAX.min(ids.len()) {
-        let (client, ids) = (client.clone(), Arc::clone(ids));
+        let client = client.clone();
+        let ids = Arc::clone(ids);
         tasks.spawn(async move {
             let mut found = Vec::new();
             for position in (first..ids.len()).step_by(READS_IN_FLIGHT_MAX) {

@@ -37,7 +37,8 @@ impl ShopCatalogue {
     /// # Errors
     /// No node answers, or a product does not exist.
     pub async fn read(settings: &ShopSettings, client: &Client) -> Result<Self, ShopError> {
-        let (client, mut articles) = (client.with_deadline(READ_TIMEOUT), Vec::new());
+        let client = client.with_deadline(READ_TIMEOUT);
+        let mut articles = Vec::new();
         for (sku, size) in settings.skus() {
             let missing = || format!("the product {sku} does not exist; create it first");
             let id = client.product_id(&sku).await?.ok_or_else(missing)?;

@@ -59,7 +59,9 @@ impl JsonClient {
     /// down gets the next report.
     pub fn report(&self, settings: &ShopSettings, kind: &str, report: &Value) {
         for address in settings.ops.iter().copied() {
-            let (client, path, report) = (self.clone(), format!("/reports/{kind}"), report.clone());
+            let client = self.clone();
+            let path = format!("/reports/{kind}");
+            let report = report.clone();
             tokio::spawn(async move {
                 if let Ok(response) = client.send(address, &path, &[], Some(&report)).await
                     && !response.status().is_success()

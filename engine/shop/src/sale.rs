@@ -68,7 +68,8 @@ impl SaleArgs {
             require(added.is_done(), "a product of the sale", &added)?;
         }
 
-        let (wave_ms, ticket_ms) = (Some(millis(self.wave)), Some(millis(self.ticket_time)));
+        let wave_ms = Some(millis(self.wave));
+        let ticket_ms = Some(millis(self.ticket_time));
         let line = client
             .put_line(SALE, LineChange { wave_ms, ticket_ms, ..LineChange::default() })
             .await?;

@@ -74,8 +74,8 @@ pub struct SupervisorArgs {
 /// # Errors
 /// A part could not start.
 pub async fn run(args: SupervisorArgs) -> Result<(), ShopError> {
-    let (mut interrupt, mut terminate) =
-        (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     let temporary = args.data.is_none().then(tempfile::tempdir).transpose()?;
     let data = args.data.as_deref().or(temporary.as_ref().map(|dir| dir.path()));
     let data = empty_directory(data.expect("one of the two directories exists"))?;
@@ -171,7 +171,8 @@ impl SupervisorArgs {
                 json!({ "url": url, "data": data, "engine": engine, "ops": ops })
             );
         }
-        let (stock, seconds) = (self.sale.stock, self.sale.opens_in.as_secs());
+        let stock = self.sale.stock;
+        let seconds = self.sale.opens_in.as_secs();
         println!("\nThe sale of {stock} pairs of shoes opens in {seconds} seconds:\n\n    {url}\n");
         if settings.https.is_some() && self.certificate.is_none() {
             println!("The certificate is new, so your browser will ask you to accept it.");
@@ -203,7 +204,8 @@ impl ShopPart {
     }
 
     async fn wait_until_serving(&mut self, settings: &ShopSettings) -> Result<(), ShopError> {
-        let (http, began) = (JsonClient::new(None), std::time::Instant::now());
+        let http = JsonClient::new(None);
+        let began = std::time::Instant::now();
         while http.send(settings.local, "/api/time", &[], None).await.is_err() {
             if self.child.try_wait()?.is_some() || began.elapsed() > STEP_TIMEOUT {
                 let log = log_tail(&settings.data.join(format!("{}.log", self.name)), 5);
@@ -233,7 +235,8 @@ async fn start_cluster(data: &Path) -> Result<(LocalCluster, Vec<SocketAddr>), S
         variables: Vec::new(),
         step_timeout: STEP_TIMEOUT,
     };
-    let (mut cluster, mut ops) = (LocalCluster::start(&launch).await?, Vec::new());
+    let mut cluster = LocalCluster::start(&launch).await?;
+    let mut ops = Vec::new();
     for id in cluster.ids() {
         write_node_pid(&cluster, id, data)?;
         let node = cluster.node_mut(id);

@@ -25,7 +25,8 @@ pub(crate) struct PartArchive<'a> {
 impl<'a> PartArchive<'a> {
     pub(crate) fn open(bytes: &'a [u8]) -> Result<Self, String> {
         let zip = ZipArchive::from_slice(bytes).map_err(damaged)?;
-        let (mut parts, mut declared_bytes) = (HashMap::new(), 0);
+        let mut parts = HashMap::new();
+        let mut declared_bytes = 0;
         for entry in zip.entries() {
             let entry = entry.map_err(damaged)?;
             add_size(&mut declared_bytes, entry.uncompressed_size_hint())?;
@@ -43,7 +44,8 @@ impl<'a> PartArchive<'a> {
         let Some(&(place, method, checksum)) = self.parts.get(&path.to_lowercase()) else {
             return Ok(None);
         };
-        let (len, entry) = (place.uncompressed_size_hint(), self.zip.get_entry(place));
+        let len = place.uncompressed_size_hint();
+        let entry = self.zip.get_entry(place);
         add_size(&mut self.unpacked_bytes, len)?;
         let packed = entry.map_err(damaged)?.data();
         let bytes = match method {
@@ -65,11 +67,12 @@ pub(crate) fn damaged(cause: impl Display) -> String {
 
 fn add_size(sum: &mut u64, bytes: u64) -> Result<(), String> {
     *sum = sum.saturating_add(bytes);
-    match *sum > UNPACKED_BYTES_MAX {
-        true => Err(format!(
+    if *sum > UNPACKED_BYTES_MAX {
+        Err(format!(
             "it unpacks to more than {} MiB: save the sheet as CSV, or divide it",
             UNPACKED_BYTES_MAX >> 20
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }

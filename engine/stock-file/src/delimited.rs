@@ -76,7 +76,8 @@ impl DelimitedText {
 
     /// Its rows with each of the separators.
     pub(crate) fn tables(&self) -> impl Iterator<Item = DelimitedRows<'_>> {
-        let (rest, is_western) = (&self.bytes[..], self.is_western);
+        let rest = &self.bytes[..];
+        let is_western = self.is_western;
         let with = move |separator| DelimitedRows { rest, separator, is_western, rows: 0 };
         SEPARATORS.into_iter().map(with)
     }
@@ -120,7 +121,8 @@ impl<'a> TableRows<'a> for DelimitedRows<'a> {
     fn next_row(&mut self) -> Result<Option<TableRow<'a>>, String> {
         while !self.rest.is_empty() {
             self.rows += 1;
-            let (mut cells, mut width) = (Vec::new(), 0);
+            let mut cells = Vec::new();
+            let mut width = 0;
             loop {
                 let bytes = self.next_cell()?;
                 let cell = self.decode(&bytes);
@@ -134,7 +136,8 @@ impl<'a> TableRows<'a> for DelimitedRows<'a> {
                 }
             }
             if !cells.is_empty() {
-                let (number, width) = (self.rows, Some(width));
+                let number = self.rows;
+                let width = Some(width);
                 return Ok(Some(TableRow { number, cells, width, is_hidden: false }));
             }
         }
@@ -176,8 +179,12 @@ impl<'a> DelimitedRows<'a> {
             return TableCell { text: trim(text).into(), fault: None };
         }
         let is_western = self.is_western && !bytes.iter().any(|it| UNLIKELY_BYTES.contains(it));
-        let text = str::from_utf8(bytes).ok().map(str::to_owned);
-        match text.or_else(|| is_western.then(|| TextEncoding::WESTERN.decode(bytes))) {
+        let text = match str::from_utf8(bytes) {
+            Ok(text) => Some(text.to_owned()),
+            Err(_) if is_western => Some(TextEncoding::WESTERN.decode(bytes)),
+            Err(_) => None,
+        };
+        match text {
             Some(text) => TableCell { text: trim(&text).to_owned().into(), fault: None },
             None => TableCell {
                 text: String::from_utf8_lossy(bytes).into_owned().into(),

@@ -48,7 +48,8 @@ impl<'a> HeaderNames<'a> {
             let cells = self.row.cells.iter().filter(|(_, cell)| is_same(&cell.text));
             cells.map(|(column, _)| *column).collect()
         };
-        let (exact, folded) = (matching(&|text| text == name), fold_name(name));
+        let exact = matching(&|text| text == name);
+        let folded = fold_name(name);
         if exact.is_empty() { matching(&|text| fold_name(text) == folded) } else { exact }
     }
 

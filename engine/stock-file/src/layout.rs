@@ -151,9 +151,10 @@ fn read_layout(
     if let Some(name) = options.ignored_columns.iter().find(|it| names.all_named(it).is_empty()) {
         return Err(format!("it has no column {}: correct --ignore-column", quote(name)));
     }
-    let location = match has_location_headers {
-        true => None,
-        false => find_location(names, options)?.filter(|column| !counts.contains(column)),
+    let location = if has_location_headers {
+        None
+    } else {
+        find_location(names, options)?.filter(|column| !counts.contains(column))
     };
     let width = names.row.cells.last().map_or(0, |(column, _)| column + 1);
     let headers = (0..width).map(|column| names.row.text(column).to_owned()).collect();
@@ -208,9 +209,10 @@ fn find_count(
                 is_among(name, COUNT_NAMES) && !is_on_hand(name)
                     || is_for_sale(name) && !has_withheld
             };
-            let usual = match names.all(is_for_sale).is_empty() {
-                true => among(COUNT_NAMES),
-                false => names.all(is_count),
+            let usual = if names.all(is_for_sale).is_empty() {
+                among(COUNT_NAMES)
+            } else {
+                names.all(is_count)
             };
             let others = [names.all(is_for_sale), names.all(is_on_hand)];
             [[among("unsold"), usual], others].concat()

@@ -93,8 +93,9 @@ pub fn read_stock_file(
 }
 
 fn check_size(bytes: u64) -> Result<(), String> {
-    match bytes > FILE_BYTES_MAX {
-        true => Err(format!("it has more than {} MiB: divide it", FILE_BYTES_MAX >> 20)),
-        false => Ok(()),
+    if bytes > FILE_BYTES_MAX {
+        Err(format!("it has more than {} MiB: divide it", FILE_BYTES_MAX >> 20))
+    } else {
+        Ok(())
     }
 }

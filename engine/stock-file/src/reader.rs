@@ -42,10 +42,18 @@ pub(crate) fn read_records(
     let note = |column: &usize| {
         format!("The column {} is hidden, and has the counts.", quote(&layout.headers[*column]))
     };
-    let (file_notes, separator) = (hidden.map(note).collect(), rows.separator());
-    let (list, locations, marks) = Default::default();
+    let file_notes = hidden.map(note).collect();
+    let separator = rows.separator();
     let mut reader = RecordReader {
-        records: StockRecords { layout, list, locations, marks, separator, left_out, file_notes },
+        records: StockRecords {
+            layout,
+            list: Vec::new(),
+            locations: Default::default(),
+            marks: Vec::new(),
+            separator,
+            left_out,
+            file_notes,
+        },
         options,
         families: ProductFamilies::default(),
         store_views: HashMap::new(),
@@ -88,9 +96,10 @@ impl RecordReader<'_> {
         for index in 0..self.records.layout.counts.len() {
             let StockRecords { layout, locations, left_out, .. } = &mut self.records;
             let column = layout.counts[index];
-            let name = match layout.has_location_headers {
-                true => &layout.headers[column],
-                false => row.text_of(layout.location),
+            let name = if layout.has_location_headers {
+                &layout.headers[column]
+            } else {
+                row.text_of(layout.location)
             };
             let location = locations.find(name, &self.options.locations)?;
             match &locations.all[location].exclusion {
@@ -132,15 +141,17 @@ impl RecordReader<'_> {
         rule: RowRule,
         is_first: bool,
     ) -> Result<RowCount, String> {
-        let (cell, layout) = (row.value(column)?, &mut self.records.layout);
-        let SideValues { withheld, stop } = match is_first {
-            true => layout.side.read(row, &layout.headers)?,
-            false => SideValues::default(),
+        let cell = row.value(column)?;
+        let layout = &mut self.records.layout;
+        let SideValues { withheld, stop } =
+            if is_first { layout.side.read(row, &layout.headers)? } else { SideValues::default() };
+        let stop = match stop {
+            Some(reason) => Some(RowFault::from(reason)),
+            None if rule == RowRule::OutOfStock => {
+                Some("the status says out of stock, so the count is 0".into())
+            }
+            None => None,
         };
-        let stop = stop.map(RowFault::from).or_else(|| {
-            let note = "the status says out of stock, so the count is 0";
-            (rule == RowRule::OutOfStock).then_some(note.into())
-        });
         if let Some(note) = stop {
             let (count, note) = match read_written_count(cell) {
                 Err(_) if cell.eq_ignore_ascii_case("unlimited") => (None, Some(note)),
@@ -167,7 +178,8 @@ impl RecordReader<'_> {
     /// Whether another store view of Magento has had this product with this count.
     fn repeats_store_view(&mut self, row: &TableRow<'_>, cell: &str) -> bool {
         let shop = &self.records.layout.shop;
-        let (sku, view) = (row.text_of(shop.sku), row.text_of(shop.store_view));
+        let sku = row.text_of(shop.sku);
+        let view = row.text_of(shop.store_view);
         if shop.store_view.is_none() || sku.is_empty() || cell.is_empty() {
             return false;
         }
@@ -192,7 +204,8 @@ impl RecordReader<'_> {
             Err(fault) => (Err(fault), Box::default(), None),
         };
         let product = self.read_product(row);
-        let (made_name, row) = (self.records.layout.shop.make_name(row), row.number);
+        let made_name = self.records.layout.shop.make_name(row);
+        let row = row.number;
         let list = &mut self.records.list;
         list.push(StockRecord { row, location, product, made_name, count, withheld, note });
         list.len() - 1
@@ -216,7 +229,8 @@ impl RecordReader<'_> {
     }
 
     fn read_product(&mut self, row: &TableRow<'_>) -> Result<ProductKey, RowFault> {
-        let (mut text, mut is_exact) = (String::new(), false);
+        let mut text = String::new();
+        let mut is_exact = false;
         let TableLayout { keys, shop, .. } = &self.records.layout;
         // A product with fewer options than others has empty cells at the end.
         let parts = keys.iter().rposition(|column| !row.text(*column).is_empty());
@@ -306,8 +320,9 @@ fn check_width(row: &TableRow<'_>, layout: &TableLayout) -> Result<(), String> {
             with a separator, or name each column"
             .to_owned());
     }
-    match layout.counts.iter().any(|column| *column >= width) {
-        true => Err("the row ends before its count: complete it, or delete it".to_owned()),
-        false => Ok(()),
+    if layout.counts.iter().any(|column| *column >= width) {
+        Err("the row ends before its count: complete it, or delete it".to_owned())
+    } else {
+        Ok(())
     }
 }

@@ -86,11 +86,13 @@ impl ShopRules {
             };
             names.all(is_option)
         };
-        let (handle, kind) = (find("handle urlhandle handleid"), find("producttype type typeid"));
+        let handle = find("handle urlhandle handleid");
+        let kind = find("producttype type typeid");
         let rules = Self { sku: find("sku variantsku"), id: find("id"), kind, ..Self::default() };
         if let (Some(handle), Some(kind)) = (handle, find("fieldtype")) {
             let options = numbered("productoptiondescription productoptionchoices", "");
-            let (identity, kind) = ([vec![handle], options].concat(), Some(kind));
+            let identity = [vec![handle], options].concat();
+            let kind = Some(kind);
             return Self { format: ShopFormat::Wix, parent: Some(handle), identity, kind, ..rules };
         }
         let tracker = find("variantinventorytracker inventorytracker");
@@ -105,7 +107,8 @@ impl ShopRules {
         if let [kind @ Some(_), in_stock @ Some(_), Some(_)] =
             ["type", "instock", "stock"].map(find)
         {
-            let (parent, identity) = (find("parent"), Vec::from_iter(find("id name")));
+            let parent = find("parent");
+            let identity = Vec::from_iter(find("id name"));
             let format = ShopFormat::WooCommerce;
             return Self { format, kind, in_stock, parent, identity, ..rules };
         }

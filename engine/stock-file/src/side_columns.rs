@@ -104,10 +104,12 @@ impl SideColumns {
         row: &TableRow<'_>,
         headers: &[String],
     ) -> Result<SideValues, String> {
-        let (mut withheld, mut stop) = (Vec::new(), None);
+        let mut withheld = Vec::new();
+        let mut stop = None;
         for (column, cell) in &row.cells {
             let Some(&role) = self.roles.get(column) else { continue };
-            let (header, text) = (&headers[*column], &*cell.text);
+            let header = &headers[*column];
+            let text = &*cell.text;
             let way_out = || format!("add {}", flag_with("--ignore-column", header));
             let mut note = |make: &dyn Fn() -> String| {
                 let note = || format!("The column {} {}.", quote(header), make());
@@ -135,7 +137,9 @@ impl SideColumns {
                     note(&|| "is not subtracted, so its units are sold again".to_owned());
                 }
                 ColumnRole::Status { stops } if read_status(row.value(*column)?) == Some(stops) => {
-                    let (header, text, way_out) = (quote(header), quote(text), way_out());
+                    let header = quote(header);
+                    let text = quote(text);
+                    let way_out = way_out();
                     stop = Some(format!(
                         "{header} is {text}, so the count is 0. To count it, {way_out}"
                     ));

@@ -39,9 +39,10 @@ pub(crate) fn check_locations(
         quote(name),
         flag_with("--location", name)
     );
-    match halves[index].0 < PRODUCTS_REFUSED_MIN {
-        true => Ok(Some(format!("The {cause}."))),
-        false => Err(format!("the {cause}. Otherwise repeat --location for each location")),
+    if halves[index].0 < PRODUCTS_REFUSED_MIN {
+        Ok(Some(format!("The {cause}.")))
+    } else {
+        Err(format!("the {cause}. Otherwise repeat --location for each location"))
     }
 }
 

@@ -82,9 +82,10 @@ pub(crate) fn flag_with(flag: &str, name: &str) -> String {
     // Columns are found by their letters and digits, so a blank can stand for a line break.
     let name = name.replace(is_unprintable, " ");
     let separator = if name.starts_with('-') { '=' } else { ' ' };
-    match !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_') {
-        true => format!("`{flag} {name}`"),
-        false => format!("`{flag}{separator}'{}'`", name.replace('\'', r"'\''")),
+    if !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_') {
+        format!("`{flag} {name}`")
+    } else {
+        format!("`{flag}{separator}'{}'`", name.replace('\'', r"'\''"))
     }
 }
 

@@ -50,7 +50,8 @@ pub(crate) fn add_up(
     if adder.sums.len() > FILE_PRODUCTS_MAX {
         return Err(format!("it has more than the {FILE_PRODUCTS_MAX} products of a ledger"));
     }
-    let (mut totals, mut last_unclear) = (StockTotals::default(), 0);
+    let mut totals = StockTotals::default();
+    let mut last_unclear = 0;
     for (record, result) in records.list.iter().zip(results) {
         let sum = record.product.as_ref().ok().and_then(|product| adder.sums.get_mut(product));
         match (result, sum) {
@@ -126,9 +127,10 @@ impl<'a> RecordAdder<'a> {
         let new = || ProductSum { first_row: record.row, ..ProductSum::default() };
         let sum = self.sums.entry(product).or_insert_with(new);
         let result = count.and_then(|count| {
-            match self.records.locations.all[record.location].name.is_empty() {
-                true => sum.unlocated_row = Some(record.row),
-                false => sum.located_row = Some(record.row),
+            if self.records.locations.all[record.location].name.is_empty() {
+                sum.unlocated_row = Some(record.row);
+            } else {
+                sum.located_row = Some(record.row);
             }
             sum.add(count.supply).map_err(|cause| format!("{} {cause}", name_of(product)))?;
             Ok(count)
@@ -166,7 +168,10 @@ impl<'a> RecordAdder<'a> {
         // Countries with a decimal comma separate cells with another character.
         let has_english_commas =
             self.records.marks.is_empty() && self.records.separator == Some(b',');
-        let mark = self.mark.or((has_english_commas && cell.contains(',')).then_some('.'));
+        let mark = match self.mark {
+            None if has_english_commas && cell.contains(',') => Some('.'),
+            known => known,
+        };
         match mark.and_then(|mark| read_with_mark(cell, mark)) {
             Some(count) => self.read_units(&count?),
             None => Err(format!(

@@ -46,7 +46,8 @@ pub(crate) fn judge(
 /// Names each record that has no usable SKU, or shares it with another variant. Returns their
 /// number and the first name.
 fn make_names(records: &mut StockRecords) -> Option<(usize, String)> {
-    let (mut owners, mut shared) = (HashMap::new(), HashSet::<ProductKey>::new());
+    let mut owners = HashMap::new();
+    let mut shared = HashSet::<ProductKey>::new();
     for record in &records.list {
         if let (Ok(product), Some(name)) = (&record.product, &record.made_name)
             && *owners.entry(product).or_insert(name) != name
@@ -54,10 +55,15 @@ fn make_names(records: &mut StockRecords) -> Option<(usize, String)> {
             shared.insert(product.clone());
         }
     }
-    let (mut rows, mut last_row, mut example) = (0, 0, None);
+    let mut rows = 0;
+    let mut last_row = 0;
+    let mut example = None;
     for record in &mut records.list {
         let has_own_sku = record.product.as_ref().is_ok_and(|product| !shared.contains(product));
-        let Some(name) = record.made_name.as_ref().filter(|_| !has_own_sku) else { continue };
+        let Some(name) = record.made_name.as_ref() else { continue };
+        if has_own_sku {
+            continue;
+        }
         let Ok(product) = parse_product(name) else { continue };
         example.get_or_insert_with(|| name_of(&product));
         record.product = Ok(product);
@@ -105,8 +111,8 @@ fn accept(records: StockRecords, totals: StockTotals) -> StockFile {
         columns.iter().map(|column| layout.headers[*column].clone()).collect()
     };
     let is_table = layout.shop.format == ShopFormat::Table;
-    let (mut count_columns, unread_columns) =
-        (headers(&layout.counts), headers(&layout.side.unread));
+    let mut count_columns = headers(&layout.counts);
+    let unread_columns = headers(&layout.side.unread);
     if layout.has_location_headers {
         for location in &locations.all {
             let Some(cause) = &location.exclusion else { continue };
@@ -120,7 +126,9 @@ fn accept(records: StockRecords, totals: StockTotals) -> StockFile {
         let names = quote_all(unread_columns.iter().map(String::as_str));
         file_notes.push(format!("These columns are ignored: {names}."));
     }
-    file_notes.extend(check_last_row(&totals).filter(|_| is_table));
+    if is_table {
+        file_notes.extend(check_last_row(&totals));
+    }
     let mut names = totals.products.iter().filter_map(|row| row.product.text());
     if let Some(list) = names.find(|name| is_table && name.contains(',')) {
         file_notes.push(format!("A cell with commas, such as {}, is one product.", quote(list)));

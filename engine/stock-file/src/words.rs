@@ -151,7 +151,8 @@ fn without_fillers(mut name: &str) -> &str {
 
 /// Turns `opens_at` and `opensAt` into `opens at`.
 fn split_words(header: &str) -> String {
-    let (mut words, mut is_after_small) = (String::new(), false);
+    let mut words = String::new();
+    let mut is_after_small = false;
     for c in header.chars() {
         if !c.is_alphabetic() || is_after_small && c.is_uppercase() {
             words.push(' ');

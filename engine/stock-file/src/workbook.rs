@@ -52,7 +52,8 @@ pub(crate) fn read_workbook(
     if !sheets.iter().any(|sheet| is_chosen(&sheet)) {
         return Err(format!("name one of its sheets with --sheet: {}", names()).into());
     }
-    let (mut found, mut search) = (None, HeaderSearch::default());
+    let mut found = None;
+    let mut search = HeaderSearch::default();
     for sheet in sheets.iter().filter(is_chosen) {
         let xml = archive.read(&sheet.path)?.ok_or_else(|| damaged("a sheet is missing"))?;
         let mut rows = SheetRows::new(&xml, &shared);
@@ -77,9 +78,12 @@ fn read_index(archive: &mut PartArchive<'_>) -> Result<(Vec<SheetEntry>, SharedV
         || "it is an archive, but no xlsx: unpack it, or save it as xlsx or CSV".to_owned();
     let main = read_relations(archive, "")?.into_values().find(|it| it.kind == "officeDocument");
     let path = main.filter(|it| it.path.ends_with(".xml")).ok_or_else(no_workbook)?.path;
-    let (xml, relations) = (archive.read(&path)?, read_relations(archive, &path)?);
+    let xml = archive.read(&path)?;
+    let relations = read_relations(archive, &path)?;
     let xml = xml.ok_or_else(no_workbook)?;
-    let (mut cursor, mut sheets, mut is_stale) = (XmlCursor::new(&xml), Vec::new(), false);
+    let mut cursor = XmlCursor::new(&xml);
+    let mut sheets = Vec::new();
+    let mut is_stale = false;
     while let Some(element) = cursor.next_element(None)? {
         is_stale |= element.is("calcPr") && has_stale_results(&element);
         let id = element.attribute("id").filter(|_| element.is("sheet"));
@@ -127,7 +131,8 @@ fn read_relations(
 ) -> Result<HashMap<String, PartRelation>, String> {
     let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     let xml = archive.read(&format!("{folder}_rels/{name}.rels"))?.unwrap_or_default();
-    let (mut cursor, mut relations) = (XmlCursor::new(&xml), HashMap::new());
+    let mut cursor = XmlCursor::new(&xml);
+    let mut relations = HashMap::new();
     while let Some(element) = cursor.next_element(None)? {
         if let [Some(id), Some(kind), Some(target)] =
             ["Id", "Type", "Target"].map(|name| element.attribute(name))
@@ -146,7 +151,9 @@ fn read_relations(
 
 /// Returns how each style of a cell shows a number.
 fn read_styles(xml: &str) -> Result<Vec<NumberStyle>, String> {
-    let (mut cursor, mut custom, mut styles) = (XmlCursor::new(xml), HashMap::new(), Vec::new());
+    let mut cursor = XmlCursor::new(xml);
+    let mut custom = HashMap::new();
+    let mut styles = Vec::new();
     while let Some(list) = cursor.next_element(None)? {
         let is_wanted = list.is("numFmts") || list.is("cellXfs");
         while is_wanted && let Some(element) = cursor.next_element(Some(&list))? {
@@ -164,8 +171,9 @@ fn read_styles(xml: &str) -> Result<Vec<NumberStyle>, String> {
 }
 
 fn check_len(len: usize, max: usize, what: &str) -> Result<(), String> {
-    match len > max {
-        true => Err(format!("it has more than {max} {what}: save the sheet as CSV")),
-        false => Ok(()),
+    if len > max {
+        Err(format!("it has more than {max} {what}: save the sheet as CSV"))
+    } else {
+        Ok(())
     }
 }

@@ -28,7 +28,8 @@ pub fn parse(kind: u8, count: u16, mut bytes: &[u8]) -> Option<Vec<ItemTexts>> {
     }
     for item in &mut items {
         let lengths = bytes.split_off(..5)?;
-        let (has_order, has_trace) = (lengths[4] >= 0x80, lengths[4] & 0x40 != 0);
+        let has_order = lengths[4] >= 0x80;
+        let has_trace = lengths[4] & 0x40 != 0;
         let lengths = [&lengths[..1], &lengths[1..2], &lengths[2..3], &lengths[3..]];
         for (field, length) in lengths.into_iter().enumerate() {
             let text = bytes.split_off(..super::number(length) as usize % 0x4000)?;

@@ -69,8 +69,8 @@ impl ScriptOrder {
                     id(order).into(),
                     buyer.map(user).map(UserId),
                 );
-                let (whole, lines) =
-                    (whole.with_terms(terms[0], terms[1]), lines.unwrap_or(items.len() as u8));
+                let whole = whole.with_terms(terms[0], terms[1]);
+                let lines = lines.unwrap_or(items.len() as u8);
                 let named = items.iter().map(units).map(|it| whole.with_line(it.0, it.1, lines));
                 CommandBatch::Return(named.chain(items.is_empty().then_some(whole)).collect())
             }

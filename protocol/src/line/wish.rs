@@ -86,7 +86,8 @@ impl WantedUnits {
     /// unit takes, and how much there is. Products with the same key share it.
     #[doc(hidden)]
     pub fn count_within(&self, bounds: impl Fn(ProductId) -> Vec<(u64, u64, u64)>) -> u32 {
-        let (mut count, mut taken) = (0, Vec::<(u64, u64)>::new());
+        let mut count = 0;
+        let mut taken = Vec::<(u64, u64)>::new();
         for (product, wanted) in self.items() {
             let bounds = bounds(product);
             let fitting = bounds.iter().map(|(key, each, room)| {

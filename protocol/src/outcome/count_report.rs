@@ -25,7 +25,9 @@ impl Outcome for CountReport {
     fn report(&self) -> Report {
         let mut report = self.outcome.report();
         if report.id.is_some_and(|id| id.0 == 0) {
-            (report.id, report.sequence, report.repeated) = (None, None, None);
+            report.id = None;
+            report.sequence = None;
+            report.repeated = None;
         }
         let Some(effect) = self.effect else { return report };
         report.free_before(effect.free_before).free(effect.free).shortfall(effect.shortfall)

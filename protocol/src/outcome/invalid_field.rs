@@ -132,7 +132,10 @@ impl InvalidField {
     #[doc(hidden)]
     pub fn from_answer(answer: &Answer) -> Option<Self> {
         let is_invalid = answer.status() == Some(Status::Invalid);
-        let (field, value, low, high) = answer.refused_field().filter(|_| is_invalid)?;
+        if !is_invalid {
+            return None;
+        }
+        let (field, value, low, high) = answer.refused_field()?;
         Some(Self { field, value, low, high, at: answer.as_of() })
     }
 }

@@ -129,7 +129,8 @@ impl Answer {
     pub fn with_existing_stock(mut self, stock: u64, unlimited: bool, sealed: bool) -> Self {
         let unlimited = if unlimited { PRODUCT_UNLIMITED } else { 0 };
         let sealed = if sealed { PRODUCT_SEALED } else { 0 };
-        (self.b, self.c) = (U64::new(stock), U64::new(PRODUCT_EXISTED | unlimited | sealed));
+        self.b = U64::new(stock);
+        self.c = U64::new(PRODUCT_EXISTED | unlimited | sealed);
         self
     }
 

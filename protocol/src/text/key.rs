@@ -16,13 +16,19 @@ const UUID_KIND_V8: u128 = 8 << 76 | 0b10 << 62;
 /// The number that a text is, if it has only digits and no leading zero, and fits into 64 bits.
 #[inline]
 pub(super) fn plain_number(text: &str) -> Option<u64> {
-    matches!(text.as_bytes(), [b'0'] | [b'1'..=b'9', ..]).then(|| text.parse().ok()).flatten()
+    match text.as_bytes() {
+        [b'0'] | [b'1'..=b'9', ..] => text.parse().ok(),
+        _ => None,
+    }
 }
 
 /// The UUID that a text is, if it has 32 hexadecimal digits, with or without hyphens.
 #[inline]
 pub(super) fn plain_uuid(text: &str) -> Option<ReservationId> {
-    matches!(text.len(), 32 | 36).then(|| text.parse().ok()).flatten()
+    match text.len() {
+        32 | 36 => text.parse().ok(),
+        _ => None,
+    }
 }
 
 fn sha256_prefix<const LEN: usize>(text: &str) -> [u8; LEN] {

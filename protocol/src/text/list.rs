@@ -137,8 +137,10 @@ impl<'a> TextFields<'a> {
         let mut fields = Self { product, user, id, note, order: &[], trace: None };
         if last_length & HAS_ORDER != 0 {
             let len = usize::from(*rest.split_off_first()?);
-            let is_valid = (size_of::<OrderLink>()..=ORDER_MAX).contains(&len);
-            fields.order = rest.split_off(..len).filter(|_| is_valid)?;
+            if !(size_of::<OrderLink>()..=ORDER_MAX).contains(&len) {
+                return None;
+            }
+            fields.order = rest.split_off(..len)?;
         }
         if last_length & HAS_TRACE != 0 {
             fields.trace = Some(TraceParent::ref_from_bytes(rest.split_off(..TRACE_LEN)?).ok()?);
@@ -231,14 +233,17 @@ impl TextList {
     }
 
     fn decode_entries(bytes: &[u8], count: usize) -> Result<Self, DecodeError> {
-        let (mut starts, mut rest) = (Vec::with_capacity(count.min(bytes.len())), bytes);
-        let (mut entries, mut len) = (0, 0);
+        let mut starts = Vec::with_capacity(count.min(bytes.len()));
+        let mut rest = bytes;
+        let mut entries = 0;
+        let mut len = 0;
         while starts.len() < count {
             starts.push((bytes.len() - rest.len()) as u32);
             let (fields, after) = TextFields::decode(rest).ok_or(DecodeError::BadText)?;
             rest = after;
             if !fields.is_empty() {
-                (entries, len) = (starts.len(), bytes.len() - rest.len());
+                entries = starts.len();
+                len = bytes.len() - rest.len();
             }
         }
         starts.truncate(entries);
@@ -254,7 +259,8 @@ impl TextList {
     #[inline]
     pub fn check(&self, allowed: TextKinds) -> Result<(), DecodeError> {
         let is_valid = self.starts.iter().enumerate().all(|(index, start)| {
-            let (texts, entry) = (self.get(index), &self.bytes[*start as usize..]);
+            let texts = self.get(index);
+            let entry = &self.bytes[*start as usize..];
             texts.is_plainly_valid(entry, allowed) || texts.is_valid(allowed)
         });
         is_valid.then_some(()).ok_or(DecodeError::BadText)

@@ -147,7 +147,8 @@ impl DeliveryTracker {
 
     /// Stores an event for delivery, unless the application has already received it.
     fn accept_event(&mut self, event: DeliveryEvent, pending_fetch: &PendingFetch) {
-        let (partition, sequence) = (partition_index(&event), event.content.sequence);
+        let partition = partition_index(&event);
+        let sequence = event.content.sequence;
         if self.assignment.partitions & (1 << partition) == 0 {
             return;
         }
@@ -235,8 +236,11 @@ impl DeliveryTracker {
         }
         self.revoke_redriven(partitions);
         self.ready.clear();
-        (self.assignment.epoch, self.assignment.partitions) = (epoch, partitions);
-        (self.scanned_upto, self.is_assignment_stale, self.damaged_after) = (0, false, None);
+        self.assignment.epoch = epoch;
+        self.assignment.partitions = partitions;
+        self.scanned_upto = 0;
+        self.is_assignment_stale = false;
+        self.damaged_after = None;
         self.ack_counter.flush_progress.notify_waiters();
         self.wake();
     }
@@ -244,7 +248,9 @@ impl DeliveryTracker {
     /// Revokes the redriven dead letters whose partition has moved. Also forgets those that the
     /// application has not received, because the next fetch returns them again.
     fn revoke_redriven(&mut self, partitions: u64) {
-        let (mut revoked, mut has_lost_acks, mut has_revoked_deliveries) = (0, false, false);
+        let mut revoked = 0;
+        let mut has_lost_acks = false;
+        let mut has_revoked_deliveries = false;
         self.redriven.retain(|delivery| {
             let is_kept = partitions & (1 << partition_index(delivery.event())) != 0;
             let was_received =

@@ -137,7 +137,8 @@ impl DeliveryTracker {
         };
         let failures: Vec<_> =
             self.failing_deliveries().filter_map(unreported).take(NAKS_MAX).collect();
-        let (member, epoch) = (self.member_item(), self.assignment.epoch);
+        let member = self.member_item();
+        let epoch = self.assignment.epoch;
         let start_report = |(position, delay_ms, cause, is_permanent)| {
             let delivery = self.outstanding_mut(position);
             delivery.nak_stage = Some(NakStage::Reporting(DeliveryFailure::Failed {
@@ -244,7 +245,8 @@ impl DeliveryTracker {
         // The event remains failed, so the application cannot acknowledge it until it is delivered
         // again.
         batch.transition(0, DeliveryState::Undelivered, DeliveryState::Failed);
-        (delivery.states, delivery.index) = (batch, 0);
+        delivery.states = batch;
+        delivery.index = 0;
     }
 
     /// Marks deliveries as failed if the application has kept them for too long. The time is

@@ -155,10 +155,16 @@ impl PartitionTracker {
     /// The sequence up to which all events of this partition are done. The client has fetched all
     /// events up to `scanned_upto`.
     pub(crate) fn position(&self, scanned_upto: u64) -> u64 {
-        let ready = (self.ready_count > 0).then_some(self.ready_from);
-        let held = self.held_back.front().map(|event| event.content.sequence);
-        let first = self.outstanding.front().map(OutstandingDelivery::sequence).or(held).or(ready);
-        first.map_or(scanned_upto, |first| scanned_upto.min(first - 1))
+        let first = if let Some(delivery) = self.outstanding.front() {
+            delivery.sequence()
+        } else if let Some(event) = self.held_back.front() {
+            event.content.sequence
+        } else if self.ready_count > 0 {
+            self.ready_from
+        } else {
+            return scanned_upto;
+        };
+        scanned_upto.min(first - 1)
     }
 
     /// Whether there are done events that the server has not confirmed yet.

@@ -81,10 +81,12 @@ impl JoinArgs {
                 return Err(CommandError::new(Exit::Usage, "usage", why));
             }
             let serve = serve_command(&self.config, &config);
-            let (token, deadline) = (self.read_token()?, Instant::now() + self.deadline);
+            let token = self.read_token()?;
+            let deadline = Instant::now() + self.deadline;
             let joined = node::join_cluster(&config, &self.cluster, &token, deadline);
             let identity = joined.map_err(|error| to_command_error(error, &serve))?;
-            let (node, cluster) = (identity.node.0.to_string(), self.cluster.join(","));
+            let node = identity.node.0.to_string();
+            let cluster = self.cluster.join(",");
             let ca = config.tls.ca.as_ref().map(|path| path.display().to_string());
             let trust = ca.iter().flat_map(|path| ["--trust", path.as_str()]);
             let promote = ["node", "promote", &node, "--cluster", &cluster];

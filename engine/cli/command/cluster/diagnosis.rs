@@ -75,7 +75,8 @@ pub(crate) fn find_problems(stats: &Stats) -> Vec<StatusProblem> {
 
 /// Returns one sentence for a node without problems.
 pub(crate) fn all_is_well(stats: &Stats) -> String {
-    let (node, leader) = (stats.node.node, stats.node.leader);
+    let node = stats.node.node;
+    let leader = stats.node.leader;
     match stats.cluster.members.len() {
         _ if leader != node => {
             format!("All is well: node {node} follows node {leader}, which serves the clients.")
@@ -101,7 +102,8 @@ fn wrong_state(stats: &Stats) -> Option<StatusProblem> {
 
 /// Returns a problem if the node neither serves clients nor follows a node that serves them.
 fn unavailable_node(stats: &Stats) -> Option<StatusProblem> {
-    let (node, reason) = (stats.node.node, &stats.node.reason);
+    let node = stats.node.node;
+    let reason = &stats.node.reason;
     let text = match stats.node.condition.as_str() {
         "ready" | "following" => return None,
         "starting" => format!("The node is starting: {reason}. Wait until it is ready."),
@@ -125,17 +127,19 @@ fn is_absent(member: &MemberStatus) -> bool {
 }
 
 fn lag_problem(stats: &Stats) -> StatusProblem {
-    let (node, leader) = (stats.node.node, stats.node.leader);
+    let node = stats.node.node;
+    let leader = stats.node.leader;
     let lag = duration(stats.ledger.lag_seconds);
-    StatusProblem::warning(match leader == node {
-        true => format!(
+    StatusProblem::warning(if leader == node {
+        format!(
             "Ledger time lags by {lag}, so sales open late. Check whether the disk is slow or \
             full, or a clock was changed."
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             "Ledger time lags by {lag} on node {node}. If `sluice status` of node {leader} shows \
             no lag, node {node} is still catching up."
-        ),
+        )
     })
 }
 

@@ -94,7 +94,9 @@ impl DigestArgs {
             return printer::print(&printer::json_line(object), exit);
         }
         let mut text = digest_output(first).text();
-        if let Some(product) = self.product.as_ref().filter(|_| first.products.is_empty()) {
+        if let Some(product) = self.product.as_ref()
+            && first.products.is_empty()
+        {
             text += &wrap(&format!("There is no product {product} as of this event.\n"));
         }
         if first.counts.is_some() {
@@ -166,7 +168,9 @@ fn duplicate_node(digests: &[StatementDigest]) -> Option<u64> {
 /// or of different events never agree.
 fn agrees(left: &StatementDigest, right: &StatementDigest) -> bool {
     // Index, time and counts are ignored, because nodes forget them at different moments.
-    let (node, index, time_ms) = (left.node, left.index, left.time_ms);
+    let node = left.node;
+    let index = left.index;
+    let time_ms = left.time_ms;
     *left == StatementDigest { node, index, time_ms, counts: left.counts.clone(), ..right.clone() }
 }
 

@@ -106,7 +106,8 @@ impl FrontArgs {
         } else {
             let rows = [("redis", redis), ("http", http), ("ops", Some(ops))].into_iter();
             let rows = rows.filter_map(|(name, url)| Some(format!("  {name:5} {}\n", url?)));
-            let (version, ports) = (env!("CARGO_PKG_VERSION"), rows.collect::<String>());
+            let version = env!("CARGO_PKG_VERSION");
+            let ports = rows.collect::<String>();
             format!("sluice {version} is a front node of {}\n{ports}", self.server)
         };
         printer::print(&text, Exit::Done);

@@ -122,7 +122,8 @@ impl ServeArgs {
         let data = node.data_dir().display().to_string();
         let peers = node.peer_address().map(|address| address.to_string());
         let line = if self.json {
-            let (cluster, node) = (cluster.to_string(), id.0);
+            let cluster = cluster.to_string();
+            let node = id.0;
             let object = json!({
                 "url": url, "redis": redis, "http": http, "ops": ops, "peers": peers,
                 "data": data, "cluster": cluster, "node": node,

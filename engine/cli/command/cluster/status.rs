@@ -123,7 +123,8 @@ fn main_fields(stats: &Stats) -> Json {
     }
     // Only the leader decides reservations.
     if stats.node.condition == "ready" {
-        let (granted, refused) = (stats.rates.reserved_per_second, stats.rates.refused_per_second);
+        let granted = stats.rates.reserved_per_second;
+        let refused = stats.rates.refused_per_second;
         let rates = format!("{granted:.1}/s granted, {refused:.1}/s refused");
         fields["reservations"] = json!(rates);
     }
@@ -138,8 +139,8 @@ fn main_fields(stats: &Stats) -> Json {
     let (free, unit) = if free < GIB { (free / MIB, "MiB") } else { (free / GIB, "GiB") };
     fields["free_disk_space"] = json!(format!("{free:.1} {unit}"));
     if stats.node.memory_limit_bytes > 0 {
-        let (percent, mib) =
-            (100.0 * stats.node.memory_fill_ratio, stats.node.memory_limit_bytes >> 20);
+        let percent = 100.0 * stats.node.memory_fill_ratio;
+        let mib = stats.node.memory_limit_bytes >> 20;
         fields["memory"] = json!(format!("{percent:.0} % of what {mib} MiB allow"));
     }
     fields
@@ -147,7 +148,9 @@ fn main_fields(stats: &Stats) -> Json {
 
 /// The figures for people who look for the cause of a problem.
 fn internals(stats: &Stats) -> Json {
-    let (node, ledger, log) = (&stats.node, &stats.ledger, &stats.log);
+    let node = &stats.node;
+    let ledger = &stats.ledger;
+    let log = &stats.log;
     let log_text = format!(
         "{:.1} MiB, entries {} to {}",
         log.disk_bytes as f64 / MIB,
@@ -208,7 +211,8 @@ fn replicas_text(stats: &Stats) -> String {
 }
 
 fn replica_text(member: &MemberStatus) -> String {
-    let (node, role) = (member.node, &member.role);
+    let node = member.node;
+    let role = &member.role;
     match &member.progress {
         _ if !member.connected => {
             format!("{role} {node}: not connected: {}", member.connection_error)

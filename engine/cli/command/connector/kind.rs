@@ -117,11 +117,10 @@ impl ConnectorKind {
 
     fn usage(self) -> String {
         let [_, flag, example] = self.words();
-        match self.is_database() {
-            true => format!(
-                "`sluice {flag}-sink --{flag} {example}`, or this flag of `sluice reconcile`"
-            ),
-            false => format!("`sluice relay --{flag} {example}`"),
+        if self.is_database() {
+            format!("`sluice {flag}-sink --{flag} {example}`, or this flag of `sluice reconcile`")
+        } else {
+            format!("`sluice relay --{flag} {example}`")
         }
     }
 }

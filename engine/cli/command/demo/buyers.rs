@@ -112,7 +112,8 @@ impl DemoBuyers {
                 continue;
             }
             let purchases = (0..product.free.min(QUEUED_BUYERS_IN_FLIGHT)).map(|_| {
-                let (buyers, client) = (Rc::clone(self), self.clients.waiting.clone());
+                let buyers = Rc::clone(self);
+                let client = self.clients.waiting.clone();
                 spawn_local(async move { buyers.buy_and_pay(&client).await })
             });
             for purchase in purchases.collect::<Vec<_>>() {

@@ -108,7 +108,9 @@ fn print_line(text: &str) {
 }
 
 fn units_text(product: &Product) -> String {
-    let (sold, held, free) = (grouped(product.sold), grouped(product.held), grouped(product.free));
+    let sold = grouped(product.sold);
+    let held = grouped(product.held);
+    let free = grouped(product.free);
     format!("  sold {sold}, held {held}, free {free}")
 }
 

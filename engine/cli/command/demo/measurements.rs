@@ -92,8 +92,10 @@ impl DemoMeasurements {
         if self.killed_at.is_some_and(|killed_at| sent_at >= killed_at) {
             // The killed server cannot have answered this request, so the answer comes from its
             // successor.
-            self.first_answer = self.first_answer.or(Some(now));
-            self.first_reservation = self.first_reservation.or(is_granted.then_some(now));
+            self.first_answer.get_or_insert(now);
+            if is_granted {
+                self.first_reservation.get_or_insert(now);
+            }
         }
         if is_granted {
             self.counts.granted += 1;

@@ -152,7 +152,9 @@ pub fn run(args: DemoArgs) -> Exit {
 
 fn report_error(error: &DemoError, dir: Option<&TempDir>, json: bool) -> Exit {
     let mut message = error.to_string();
-    if let Some(dir) = dir.filter(|_| !matches!(error, DemoError::Interrupted)) {
+    if let Some(dir) = dir
+        && !matches!(error, DemoError::Interrupted)
+    {
         message += &cluster::log_tails(dir.path());
     }
     printer::print_result(Err(CommandError::new(Exit::Unavailable, "demo", message)), json)

@@ -116,9 +116,10 @@ impl DemoReport {
     fn funnel_line(&self) -> AuditLine {
         let DemoFunnel { asked, paid, .. } = self.funnel;
         let is_ok = self.funnel.ended() == asked && paid == self.sold();
-        let remark = match is_ok {
-            true => "each in one line; paid = sold".to_owned(),
-            false => format!("of {}; {} paid", grouped(asked), grouped(paid)),
+        let remark = if is_ok {
+            "each in one line; paid = sold".to_owned()
+        } else {
+            format!("of {}; {} paid", grouped(asked), grouped(paid))
         };
         AuditLine { name: "attempts in funnel", value: grouped(self.funnel.ended()), remark, is_ok }
     }
@@ -204,7 +205,8 @@ impl DemoReport {
     /// The report as text.
     pub(super) fn text(&self) -> String {
         let mut page = String::new();
-        let (units, buyers) = (grouped(self.units), grouped(self.buyers));
+        let units = grouped(self.units);
+        let buyers = grouped(self.buyers);
         let seconds = self.duration.as_secs_f64();
         let mut put =
             |line: String| writeln!(page, "{line}").expect("writing to a string does not fail");

@@ -47,7 +47,8 @@ impl DemoSale {
         stock: u64,
         hold: Duration,
     ) -> Result<Self, DemoError> {
-        let (per_user_limit, hold_ms) = (1, hold.as_millis() as u32);
+        let per_user_limit = 1;
+        let hold_ms = hold.as_millis() as u32;
         let terms =
             ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit, hold_ms, unlimited: false };
         let put = client.put_product(PRODUCT, stock, terms).await?;

@@ -117,8 +117,8 @@ impl DemoWorkload {
                 BotKind::Banned => BANNED_USERS.start + rng.below(BANNED_USERS.count() as u64),
                 _ => BANNED_USERS.end + number,
             };
-            let (send_pattern, decision) =
-                (SendPattern::WaitForAnswer, BuyerDecision::Pay(Duration::ZERO));
+            let send_pattern = SendPattern::WaitForAnswer;
+            let decision = BuyerDecision::Pay(Duration::ZERO);
             return BuyerAttempt { user, bot: Some(bot), send_pattern, decision };
         }
         let user = if rng.per_mille() < REPEATED_PER_MILLE && number > 0 {
@@ -146,7 +146,8 @@ impl DemoWorkload {
         let draw = rng.per_mille();
         // Buyers who act in time do so within the first two thirds of the hold.
         let soon = Duration::from_millis(rng.below(hold_ms * 2 / 3 + 1));
-        let (cancel, never) = (CANCEL_PER_MILLE, CANCEL_PER_MILLE + NEVER_PAY_PER_MILLE);
+        let cancel = CANCEL_PER_MILLE;
+        let never = CANCEL_PER_MILLE + NEVER_PAY_PER_MILLE;
         match draw {
             draw if draw < cancel => BuyerDecision::Cancel(soon),
             draw if draw < never => BuyerDecision::LetExpire,
@@ -170,7 +171,8 @@ fn bot_kind(rng: &mut AttemptRng) -> Option<BotKind> {
 }
 
 fn send_pattern(rng: &mut AttemptRng) -> SendPattern {
-    let (draw, wait) = (rng.per_mille(), Duration::from_micros(rng.below(IMPATIENCE_US_MAX)));
+    let draw = rng.per_mille();
+    let wait = Duration::from_micros(rng.below(IMPATIENCE_US_MAX));
     match draw {
         draw if draw < SEND_TWICE_PER_MILLE => SendPattern::SendTwice,
         draw if draw < SEND_TWICE_PER_MILLE + IMPATIENT_PER_MILLE / 2 => {

@@ -53,9 +53,10 @@ pub(crate) fn usage_error(message: impl Into<String>) -> CommandError {
 }
 
 fn open_text(path: &Path, encoding: Option<TextEncoding>) -> io::Result<impl BufRead> {
-    let mut input: Box<dyn Read> = match is_standard_input(path) {
-        true => Box::new(io::stdin().lock()),
-        false => Box::new(File::open(path)?),
+    let mut input: Box<dyn Read> = if is_standard_input(path) {
+        Box::new(io::stdin().lock())
+    } else {
+        Box::new(File::open(path)?)
     };
     if let Some(encoding) = encoding {
         let mut bytes = Vec::new();

@@ -19,7 +19,9 @@ pub struct HumanDuration {
 impl fmt::Display for HumanDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = self.ms / 1000;
-        let (days, hours, minutes) = (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60);
+        let days = seconds / 86_400;
+        let hours = seconds / 3600 % 24;
+        let minutes = seconds / 60 % 60;
         match (days, hours, minutes, seconds % 60) {
             (0, 0, 0, 0) => write!(f, "{}ms", self.ms),
             (0, 0, 0, s) => write!(f, "{s}s"),

@@ -43,8 +43,16 @@ pub(super) struct TextSelection {
 impl CommandOutput {
     /// The exit code is 0.
     pub(crate) fn success(outcome: &'static str, fields: Json) -> Self {
-        let (exit, text) = (Exit::Done, TextSelection::default());
-        Self { exit, outcome, fields: Map::new(), changes: None, at: None, text }.fields(fields)
+        let exit = Exit::Done;
+        Self {
+            exit,
+            outcome,
+            fields: Map::new(),
+            changes: None,
+            at: None,
+            text: TextSelection::default(),
+        }
+        .fields(fields)
     }
 
     /// A final refusal. The exit code is 1.

@@ -98,9 +98,8 @@ pub(crate) fn table(head: &[String], rows: &[Vec<TableCell>]) -> Option<String> 
     let mut text = String::new();
     let mut line = |cells: &[&str]| {
         let cells = cells.iter().zip(&widths).enumerate();
-        let padded = cells.map(|(column, (cell, width))| match is_number[column] {
-            true => format!("{cell:>width$}"),
-            false => format!("{cell:<width$}"),
+        let padded = cells.map(|(column, (cell, width))| {
+            if is_number[column] { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
         });
         let line = padded.collect::<Vec<_>>().join(&" ".repeat(GAP));
         writeln!(text, "{}", line.trim_end()).expect("writing to a string does not fail");

@@ -91,9 +91,12 @@ impl CommandOutput {
 
     fn answer(exit: Exit, command: &str, request: Json, report: &Report) -> Self {
         // The request has the id as its shop names it, and the report has only the hash.
-        let (has_id, has_name) = (request["id"].is_string(), request["product"].is_string());
+        let has_id = request["id"].is_string();
+        let has_name = request["product"].is_string();
         let mut output = Self::success(outcome_word(command, report), request);
-        if let Some(id) = report.id.filter(|_| !has_id) {
+        if let Some(id) = report.id
+            && !has_id
+        {
             output = output.field("id", id.to_string());
         }
         output = output.fields(json!(report));

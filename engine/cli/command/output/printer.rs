@@ -111,7 +111,8 @@ impl CommandError {
     #[must_use]
     pub(crate) fn naming_id(self, id: &ReservationKey) -> Self {
         let Some(text) = id.text() else { return self };
-        let (hash, word) = (id.id().to_string(), shell_word(text));
+        let hash = id.id().to_string();
+        let word = shell_word(text);
         let message = self.message.replace(&format!("--id {hash}"), &format!("--id={hash}"));
         Self { message: message.replace(&hash, &word), ..self }.field("id", text)
     }
@@ -193,9 +194,8 @@ pub(crate) fn row_line(mut object: Json) -> String {
         return line + "\n";
     }
     // JSON requires escapes only for the controls of ASCII, but a terminal obeys others too.
-    let escape = |c: char| match is_unprintable(c) {
-        true => format!("\\u{:04x}", u32::from(c)),
-        false => c.to_string(),
+    let escape = |c: char| {
+        if is_unprintable(c) { format!("\\u{:04x}", u32::from(c)) } else { c.to_string() }
     };
     line.chars().map(escape).collect::<String>() + "\n"
 }

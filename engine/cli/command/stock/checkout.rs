@@ -58,7 +58,8 @@ impl BasketContentArgs {
             .confirm_at_once(self.confirm);
         let basket = id.into_iter().fold(basket, Basket::with_id);
         let basket = self.ticket.into_iter().fold(basket, Basket::with_ticket);
-        let (id, command) = (basket.key(), if version > 1 { "change" } else { "basket" });
+        let id = basket.key();
+        let command = if version > 1 { "change" } else { "basket" };
         let name_id = |error: CommandError| error.naming_id(&id);
         let outcome = client.reserve_basket(&basket).await.map_err(|it| name_id(it.into()))?;
         let report = basket_report(client, id.id(), version, self.confirm, outcome.report()).await;

@@ -97,8 +97,8 @@ struct ExportTable {
 
 impl ExportTable {
     fn new(has_sale_limits: bool) -> Self {
-        let (mut csv, columns) =
-            (BYTE_ORDER_MARK.to_owned(), HEADER.len() - usize::from(!has_sale_limits));
+        let mut csv = BYTE_ORDER_MARK.to_owned();
+        let columns = HEADER.len() - usize::from(!has_sale_limits);
         push_row(&mut csv, HEADER[..columns].iter().copied());
         Self { csv, columns, ..Self::default() }
     }

@@ -135,7 +135,8 @@ impl DeadLetterArgs {
         } else {
             self.sequences.clone()
         };
-        let (mut done, mut not_found) = (0, Vec::new());
+        let mut done = 0;
+        let mut not_found = Vec::new();
         for sequence in sequences {
             let outcome = match action {
                 DeadLetterAction::Redrive => client.redrive(&self.group, sequence).await?,
@@ -161,9 +162,10 @@ impl DeadLetterArgs {
         }
         // With `--all`, a missing dead letter is no failure: another operator processed it after
         // the list was read.
-        Ok(match not_found.is_empty() || self.all {
-            true => CommandOutput::success(word, fields),
-            false => CommandOutput::missing(ReportStatus::UnknownDeadLetter, fields),
+        Ok(if not_found.is_empty() || self.all {
+            CommandOutput::success(word, fields)
+        } else {
+            CommandOutput::missing(ReportStatus::UnknownDeadLetter, fields)
         })
     }
 }

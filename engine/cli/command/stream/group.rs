@@ -188,7 +188,9 @@ impl GroupCreateArgs {
                 settings_fields(client, &change.settings(&before.settings)).await?,
             ));
         }
-        if let Some(group) = before.as_ref().filter(|_| !self.replaces) {
+        if let Some(group) = before.as_ref()
+            && !self.replaces
+        {
             return Ok(exists(group));
         }
         let settings = change.settings(&GroupSettings::default());

@@ -40,9 +40,10 @@ impl PrintedCommands {
                 meaning = format!("the address of shard {nth}");
             }
             self.databases.push(CommandWord::Text(format!("--{kind}")));
-            self.databases.push(match may_have_password(url) {
-                true => CommandWord::Variable(name, meaning),
-                false => CommandWord::Text(url.clone()),
+            self.databases.push(if may_have_password(url) {
+                CommandWord::Variable(name, meaning)
+            } else {
+                CommandWord::Text(url.clone())
             });
         }
         self.with_flag("group", group)
@@ -73,9 +74,10 @@ impl PrintedCommands {
                 }
             }
         }
-        match notes.is_empty() {
-            true => parts.join("`"),
-            false => format!("{}. First set {}", parts.join("`"), notes.join(", and ")),
+        if notes.is_empty() {
+            parts.join("`")
+        } else {
+            format!("{}. First set {}", parts.join("`"), notes.join(", and "))
         }
     }
 
@@ -98,7 +100,9 @@ impl PrintedCommands {
             return Vec::new();
         }
         let token_flag = self.server.iter().position(|word| word == "--token-file");
-        if let Some(flag) = token_flag.filter(|_| command.ends_with("--catch-up")) {
+        if let Some(flag) = token_flag
+            && command.ends_with("--catch-up")
+        {
             server[flag + 1] =
                 variable("TOKEN_FILE", "the token file of an account that may operate");
         }

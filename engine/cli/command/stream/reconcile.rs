@@ -139,9 +139,10 @@ impl ReconcileArgs {
                  with the database",
             ));
         }
-        self.database.targets().map(Some).map_err(|error| match self.database.has_flag() {
-            true => error,
-            false => {
+        self.database.targets().map(Some).map_err(|error| {
+            if self.database.has_flag() {
+                error
+            } else {
                 error.with_advice("Without an order table, use --messages, --nats or --orders")
             }
         })
@@ -152,7 +153,8 @@ impl ReconcileArgs {
         client: &Client,
         tables: Option<OrderTargets>,
     ) -> Result<CommandOutput, CommandError> {
-        let (saved, limit) = (self.files.read(client).await?, self.limit as usize);
+        let saved = self.files.read(client).await?;
+        let limit = self.limit as usize;
         let Some(targets) = tables else {
             return catch_up::run_without_tables(client, saved, limit).await;
         };
@@ -217,7 +219,8 @@ impl ReconcileArgs {
     ) -> Result<(ComparisonReports, RepairPlan), CommandError> {
         let sequence = statement.stock.header.sequence;
         let products = statement.stock.totals.products.iter().map(|it| it.product).collect();
-        let (mut findings, mut repair) = (Vec::new(), RepairPlan::default());
+        let mut findings = Vec::new();
+        let mut repair = RepairPlan::default();
         let compared = compare(client, databases, statement, self.wait, |shard, finding| {
             if (findings.len() as u64) < self.limit {
                 findings.push((shard, finding.clone()));
@@ -237,7 +240,8 @@ impl ReconcileArgs {
                 return Err(error.into());
             }
         };
-        let (report, returns) = (&reports.orders, &reports.returns);
+        let report = &reports.orders;
+        let returns = &reports.returns;
         let mut names = ReportNames::read(client, databases, report, products).await?;
         self.print_findings(client, databases, &findings, texts, &mut names).await?;
         // A count has no user, so the first database has them all.
@@ -252,9 +256,10 @@ impl ReconcileArgs {
         }
         let summary =
             ReconcileSummary { sequence, report, returns, listed, names, counts, counts_total };
-        printer::try_print(&match self.remote.is_json() {
-            true => printer::json_line(summary.json()),
-            false => summary.text(),
+        printer::try_print(&if self.remote.is_json() {
+            printer::json_line(summary.json())
+        } else {
+            summary.text()
         })?;
         Ok((reports, repair))
     }
@@ -318,7 +323,8 @@ impl ReconcileArgs {
         let ops = self.ops_client()?;
         let statement = match ops.get_as_of(&format!("{path}&version=2"), self.wait) {
             Err(error) if error.json()["status"] == HTTP_BAD_REQUEST => {
-                let (body, mut entries) = (ops.get_as_of(&path, self.wait)?, Vec::new());
+                let body = ops.get_as_of(&path, self.wait)?;
+                let mut entries = Vec::new();
                 encoding::read_statement(body, |entry| entries.push(entry))
                     .map(|(header, totals)| StockStatement { header, totals, entries })
                     .map(|stock| {

@@ -71,8 +71,8 @@ impl DatabaseArgs {
 
     pub(super) fn targets(&self) -> Result<OrderTargets, CommandError> {
         // A flag overrides the variable of the other kind of database.
-        let (postgres, mysql) =
-            (rank(&self.postgres, "SLUICE_POSTGRES"), rank(&self.mysql, "SLUICE_MYSQL"));
+        let postgres = rank(&self.postgres, "SLUICE_POSTGRES");
+        let mysql = rank(&self.mysql, "SLUICE_MYSQL");
         if postgres == mysql {
             return Err(usage(
                 "give either --postgres (SLUICE_POSTGRES) or --mysql (SLUICE_MYSQL)",
@@ -175,17 +175,19 @@ impl OrderTarget {
     async fn connect(&self, will_write: bool) -> Result<Box<dyn SavedOrders>, CommandError> {
         match self {
             Self::Postgres(target, tables, orders) => {
-                let db = match will_write {
-                    true => target.connect_to_primary().await?,
-                    false => target.connect().await?,
+                let db = if will_write {
+                    target.connect_to_primary().await?
+                } else {
+                    target.connect().await?
                 };
                 Ok(Box::new(PostgresOrders { db, tables: tables.clone(), orders: orders.clone() }))
             }
             #[cfg(feature = "mysql")]
             Self::Mysql(target, orders) => {
-                let db = match will_write {
-                    true => target.connect_to_primary().await?,
-                    false => target.connect().await?,
+                let db = if will_write {
+                    target.connect_to_primary().await?
+                } else {
+                    target.connect().await?
                 };
                 let timeout = sluice_postgres::reconcile::DATABASE_TIMEOUT_DEFAULT;
                 let tables = tokio::time::timeout(timeout, orders.clone().saved_in(db)).await;
@@ -249,9 +251,10 @@ impl From<PostgresConnectError> for CommandError {
 /// A person must act if the login, the database or a permission is wrong.
 fn database_error(cause: &sluice_postgres::tokio_postgres::Error, message: String) -> CommandError {
     let is_wrong = |code: &str| ["28", "3D", "42501"].iter().any(|start| code.starts_with(start));
-    match cause.code().is_some_and(|state| is_wrong(state.code())) {
-        true => CommandError::new(Exit::Usage, "database_refused", message),
-        false => CommandError::new(Exit::Unavailable, "database_unavailable", message),
+    if cause.code().is_some_and(|state| is_wrong(state.code())) {
+        CommandError::new(Exit::Usage, "database_refused", message)
+    } else {
+        CommandError::new(Exit::Unavailable, "database_unavailable", message)
     }
 }
 

@@ -216,7 +216,8 @@ impl ReconcileSummary<'_> {
     }
 
     fn returns_json(&self) -> Json {
-        let (returns, [missing, extra, different]) = (self.returns, self.wrong_returns());
+        let returns = self.returns;
+        let [missing, extra, different] = self.wrong_returns();
         let retired = returns.retired.iter().map(|(product, (server, table))| {
             let units =
                 json!({ "ok": server == table, "server_units": server, "table_units": table });
@@ -243,9 +244,10 @@ impl ReconcileSummary<'_> {
         }
         for (product, (server, table)) in retired.iter().filter(|(_, units)| units.0 != units.1) {
             let product = printable(self.names.product(*product));
-            let advice = match self.report.began_after > 0 && table < server {
-                true => "The missing ones may be from before the start of the sink",
-                false => "--repair writes those whose events the servers still have",
+            let advice = if self.report.began_after > 0 && table < server {
+                "The missing ones may be from before the start of the sink"
+            } else {
+                "--repair writes those whose events the servers still have"
             };
             text += &format!(
                 "DIFFERENT: returned units of the retired product {product}: {server} / {table}. {advice}\n"
@@ -262,7 +264,9 @@ impl ReconcileSummary<'_> {
             }
         };
         for RecordedCount { id, product, units, shortfall, taken_ms, .. } in &self.counts {
-            let (id, product, taken) = (printable(id), printable(product), Utc(*taken_ms));
+            let id = printable(id);
+            let product = printable(product);
+            let taken = Utc(*taken_ms);
             text += &format!("count   {id}  {units} of product {product} at {taken}");
             text += &if *shortfall > 0 {
                 format!(", shortfall {shortfall}\n")
@@ -275,8 +279,8 @@ impl ReconcileSummary<'_> {
 
     fn shortfalls_text(&self) -> String {
         let line = |product: &Product| {
-            let (name, units) =
-                (printable(product.key()), count_of(product.shortfall, "held unit"));
+            let name = printable(product.key());
+            let units = count_of(product.shortfall, "held unit");
             format!("SHORTFALL: the last count of product {name} has not found {units}\n")
         };
         match &self.names.shortfalls {
@@ -290,9 +294,11 @@ impl ReconcileSummary<'_> {
 
     /// Describes the comparison of the orders that the server has folded into sums.
     fn folded_text(&self) -> String {
-        let (mut text, mut equal) = (String::new(), 0);
+        let mut text = String::new();
+        let mut equal = 0;
         for (product, folded) in &self.report.folded {
-            let (server, table) = (folded.server, folded.table);
+            let server = folded.server;
+            let table = folded.table;
             if folded.is_equal() {
                 equal += server.reservations;
                 continue;
@@ -329,9 +335,10 @@ pub(super) fn finding_line(
     texts: &Texts,
     as_json: bool,
 ) -> String {
-    match as_json {
-        true => json_line(shard, finding_json(finding, texts)),
-        false => text_line(shard, &finding.describe(texts)),
+    if as_json {
+        json_line(shard, finding_json(finding, texts))
+    } else {
+        text_line(shard, &finding.describe(texts))
     }
 }
 
@@ -339,7 +346,8 @@ pub(super) fn return_line(finding: &ReturnFinding, as_json: bool) -> String {
     if !as_json {
         return text_line(finding.shard, &finding.to_string());
     }
-    let (item, texts) = (&finding.item, &finding.item.texts);
+    let item = &finding.item;
+    let texts = &finding.item.texts;
     // A released program takes each `finding` for an order.
     let mut object = json!({
         "return_finding": finding.name, "id": texts.id_key(item.id).to_string(),

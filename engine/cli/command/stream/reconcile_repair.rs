@@ -52,7 +52,9 @@ impl RepairRun<'_> {
         &self,
         databases: &mut [OrderDatabase<'_>],
     ) -> Result<RepairCounts, CommandError> {
-        let (all, mut done, mut total) = (self.plan.orders(), 0, RepairCounts::default());
+        let all = self.plan.orders();
+        let mut done = 0;
+        let mut total = RepairCounts::default();
         let mut on_order = || {
             done += 1;
             if all > SILENT_ORDERS_MAX && done * 10 / all > (done - 1) * 10 / all {

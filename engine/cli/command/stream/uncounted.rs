@@ -7,7 +7,8 @@ use crate::command::output::product_json;
 
 /// The products for which the ledger demands a count.
 pub(super) async fn uncounted(client: &Client, status: &RestoreStatus) -> Result<Vec<Json>, Error> {
-    let (mut products, mut rows) = (client.products(), Vec::new());
+    let mut products = client.products();
+    let mut rows = Vec::new();
     while let Some(it) = products.next().await? {
         if !(it.terms.unlimited || it.retired)
             && it.free + it.held > it.shortfall

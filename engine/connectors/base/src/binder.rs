@@ -106,7 +106,8 @@ impl GroupBinder {
 
     /// Completes when the binding is no longer the one that this connector has confirmed.
     pub fn await_change(&self) -> impl Future<Output = ()> + use<> {
-        let (consumer, accepted) = (self.consumer.clone(), self.accepted);
+        let consumer = self.consumer.clone();
+        let accepted = self.accepted;
         async move {
             loop {
                 sleep(WATCH_INTERVAL).await;
@@ -159,7 +160,8 @@ impl GroupBinder {
         own: &DestinationIdentity,
         stored: &StoredBinding,
     ) -> Result<BindAttempt, BindingError> {
-        let (old, new) = (stored.destination, own.record());
+        let old = stored.destination;
+        let new = own.record();
         if stored.version == 0 {
             // Members can only be connectors of an older release, or this one.
             return self.store(stored, new, BindingChange::First).await;
@@ -237,7 +239,9 @@ impl GroupBinder {
     }
 
     fn belongs_to(&self, other: &DestinationRecord, own: &DestinationIdentity) -> BindingError {
-        let (group, other, own) = (self.consumer.group_name(), other.label(), own.description());
+        let group = self.consumer.group_name();
+        let other = other.label();
+        let own = own.description();
         let own = if own == other { "another path or other settings there" } else { &own };
         BindingError::Refused(format!(
             "group {group} belongs to {other}, but this connector has {own}. Each of them would \

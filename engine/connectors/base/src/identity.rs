@@ -48,9 +48,10 @@ impl DestinationIdentity {
     }
 
     pub(crate) fn description(&self) -> String {
-        match self.hosts.is_empty() {
-            true => self.label.clone(),
-            false => format!("{} at {}", self.label, self.hosts.join(",")),
+        if self.hosts.is_empty() {
+            self.label.clone()
+        } else {
+            format!("{} at {}", self.label, self.hosts.join(","))
         }
     }
 
@@ -70,17 +71,19 @@ impl DestinationIdentity {
         let has_same_id = has_both_ids && own.server == stored.server;
         if self.is_server_unique && has_both_ids && !has_same_id {
             // At the same hosts, it was created again, or each machine has its own `localhost`.
-            return match has_same_hosts {
-                true => DestinationMatch::Successor,
-                false => DestinationMatch::Other,
+            return if has_same_hosts {
+                DestinationMatch::Successor
+            } else {
+                DestinationMatch::Other
             };
         }
         if own.name != stored.name || own.selection != stored.selection {
             return DestinationMatch::Successor;
         }
-        match has_same_hosts || has_same_id {
-            true => DestinationMatch::Same,
-            false => DestinationMatch::Successor,
+        if has_same_hosts || has_same_id {
+            DestinationMatch::Same
+        } else {
+            DestinationMatch::Successor
         }
     }
 }

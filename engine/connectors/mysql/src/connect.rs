@@ -52,7 +52,8 @@ impl MysqlTarget {
         has_connected: bool,
     ) -> Result<MysqlConnection, MysqlError> {
         let time_limit = self.options.connect_timeout.unwrap_or(CONNECT_TIMEOUT_DEFAULT);
-        let (mut permanent, mut reasons) = (Vec::new(), Vec::new());
+        let mut permanent = Vec::new();
+        let mut reasons = Vec::new();
         for (host, port) in &self.hosts {
             let error = match timeout(time_limit, self.try_host(host, *port, must_write)).await {
                 Ok(Ok(connection)) => return Ok(connection),
@@ -116,15 +117,19 @@ impl MysqlTarget {
 }
 
 fn effective_mode(options: &UrlOptions) -> Result<MysqlTlsMode, MysqlError> {
-    let Some(file) = options.authorities.as_ref().filter(|_| options.is_mode_implied) else {
+    let Some(file) = options.authorities.as_ref() else {
         return Ok(options.mode);
     };
+    if !options.is_mode_implied {
+        return Ok(options.mode);
+    }
     let authorities = read_authorities(file).map_err(|error| MysqlError::Tls(error.to_string()))?;
     let is_generated =
         |name: &[u8]| name.windows(GENERATED_AUTHORITY.len()).any(|it| it == GENERATED_AUTHORITY);
-    match authorities.roots.iter().all(|authority| is_generated(&authority.subject)) {
-        true => Ok(MysqlTlsMode::VerifyCa),
-        false => Ok(options.mode),
+    if authorities.roots.iter().all(|authority| is_generated(&authority.subject)) {
+        Ok(MysqlTlsMode::VerifyCa)
+    } else {
+        Ok(options.mode)
     }
 }
 
@@ -163,9 +168,12 @@ fn explain_tls(error: Error) -> MysqlError {
         }
         Error::Driver(DriverError::NoKeyFound) => Some("ssl-key has no private key".to_owned()),
         Error::Io(IoError::Tls(why)) => Some(format!("{why}. Check ssl-ca, ssl-cert and ssl-key")),
-        _ => explain_handshake(&error, names).map(|why| match why.contains("another host") {
-            true => why + ", or set ssl-server-name. ssl-mode=verify_ca checks only the authority",
-            false => why,
+        _ => explain_handshake(&error, names).map(|why| {
+            if why.contains("another host") {
+                why + ", or set ssl-server-name. ssl-mode=verify_ca checks only the authority"
+            } else {
+                why
+            }
         }),
     };
     explanation.map_or(MysqlError::Driver(error), MysqlError::Tls)

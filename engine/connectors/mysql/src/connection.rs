@@ -103,9 +103,10 @@ impl MysqlConnection {
 
     /// The server itself would let an administrator's login write to a replica.
     pub(crate) async fn check_writable(&mut self) -> Result<(), MysqlError> {
-        match self.is_read_only().await? {
-            true => Err(MysqlError::Unavailable("the server is read-only".to_owned())),
-            false => Ok(()),
+        if self.is_read_only().await? {
+            Err(MysqlError::Unavailable("the server is read-only".to_owned()))
+        } else {
+            Ok(())
         }
     }
 

@@ -138,7 +138,8 @@ impl<'a> MysqlTransaction<'a> {
         let failure = self.failure.as_ref().filter(|failure| failure.is_unexplained())?;
         // If the server cannot tell, the first error is the one to report.
         let is_signalled = self.db.is_signalled(failure).await.unwrap_or(false);
-        let (cause, reason) = (failure.code()?.into(), failure.to_string());
+        let cause = failure.code()?.into();
+        let reason = failure.to_string();
         is_signalled.then_some(MysqlError::Refused { cause, reason })
     }
 

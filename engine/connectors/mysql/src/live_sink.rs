@@ -77,8 +77,8 @@ impl MysqlConnection {
             tokio::time::sleep(POLL_INTERVAL).await;
             for session in self.other_sessions(database).await? {
                 if field::<String>(&session, "Info").contains(&reads_cursors) {
-                    let (id, host): (u64, String) =
-                        (field(&session, "Id"), field(&session, "Host"));
+                    let id: u64 = field(&session, "Id");
+                    let host: String = field(&session, "Host");
                     return Ok(Some(format!("connection {id} from {host}")));
                 }
             }

@@ -72,7 +72,8 @@ impl TableDefinition {
         let columns: String =
             self.columns().map(|(name, kind)| format!("`{name}` {kind}, ")).collect();
         let indexes: String = self.indexes.iter().map(|name| format!(", KEY ({name})")).collect();
-        let (key, [mysql, mariadb]) = (self.primary_key, EXACT_COLLATIONS);
+        let key = self.primary_key;
+        let [mysql, mariadb] = EXACT_COLLATIONS;
         format!(
             "CREATE TABLE IF NOT EXISTS {table} ({columns}PRIMARY KEY ({key}){indexes}) \
              ENGINE = InnoDB CHARACTER SET utf8mb4 /*!80017 COLLATE {mysql} */ /*M! COLLATE {mariadb} */"
@@ -92,12 +93,13 @@ impl MysqlConnection {
              AND e.transactions = 'YES'",
             Text(table)
         );
-        match self.rows::<Row>(&select).await?.is_empty() {
-            true => Err(MysqlError::Invalid(format!(
+        if self.rows::<Row>(&select).await?.is_empty() {
+            Err(MysqlError::Invalid(format!(
                 "`{table}` is no table with transactions, so an event could take effect twice. \
                  Run: ALTER TABLE `{table}` ENGINE = InnoDB"
-            ))),
-            false => Ok(()),
+            )))
+        } else {
+            Ok(())
         }
     }
 }
@@ -119,12 +121,15 @@ pub(crate) async fn create_if_missing(
     let show = format!("SHOW FULL COLUMNS FROM {table}");
     let rows = match db.rows::<Row>(&show).await {
         Err(error) if error.code() == Some(NO_SUCH_TABLE) => {
-            db.execute(create).await.map_err(|error| match error.is_transient() {
-                true => error,
-                false => MysqlError::Invalid(format!(
-                    "cannot create {table}: {error}. Start the sink once with a login that may \
+            db.execute(create).await.map_err(|error| {
+                if error.is_transient() {
+                    error
+                } else {
+                    MysqlError::Invalid(format!(
+                        "cannot create {table}: {error}. Start the sink once with a login that may \
                      create tables and views, or run: {create}"
-                )),
+                    ))
+                }
             })?;
             db.rows(&show).await?
         }

@@ -160,7 +160,8 @@ fn complete_mode(options: &mut UrlOptions) -> Result<(), &'static str> {
         options.mode = MysqlTlsMode::VerifyIdentity;
     }
     if options.mode < MysqlTlsMode::VerifyCa {
-        (options.mode, options.is_mode_implied) = (MysqlTlsMode::VerifyIdentity, true);
+        options.mode = MysqlTlsMode::VerifyIdentity;
+        options.is_mode_implied = true;
     }
     Ok(())
 }

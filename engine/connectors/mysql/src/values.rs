@@ -45,8 +45,10 @@ impl Display for TimeMs {
         let ms = self.0.min(TIME_MS_MAX);
         let time = OffsetDateTime::from_unix_timestamp((ms / 1_000).cast_signed())
             .expect("the year is at most 9999");
-        let ((year, month, day), (hour, minute, second)) = (time.to_calendar_date(), time.to_hms());
-        let (month, ms) = (u8::from(month), ms % 1_000);
+        let (year, month, day) = time.to_calendar_date();
+        let (hour, minute, second) = time.to_hms();
+        let month = u8::from(month);
+        let ms = ms % 1_000;
         write!(f, "'{year}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}.{ms:03}'")
     }
 }

@@ -99,7 +99,8 @@ impl HostSearch<'_> {
         &self,
         connector: &MakeRustlsConnect,
     ) -> Result<DrivenClient, PostgresConnectError> {
-        let (mut errors, mut reasons) = (Vec::new(), Vec::new());
+        let mut errors = Vec::new();
+        let mut reasons = Vec::new();
         for host in self.in_order(self.target.hosts.clone()) {
             match self.try_host(&host, connector).await {
                 Ok(connected) => return Ok(connected),
@@ -132,7 +133,9 @@ impl HostSearch<'_> {
                 Err(_) => transient(format!("no answer within {:?}", self.time_limit())).await,
             };
             // `localhost` can have an address that refuses the login, and one without a server.
-            failure = failure.filter(needs_person).or(Some(error));
+            if !failure.as_ref().is_some_and(needs_person) {
+                failure = Some(error);
+            }
         }
         Err(match failure {
             Some(error) => error,
@@ -215,7 +218,8 @@ impl HostSearch<'_> {
             Host::Tcp(name) => name.clone(),
             Host::Unix(folder) => folder.display().to_string(),
         };
-        let (port, dbname) = (host.port.to_string(), config.get_dbname().unwrap_or(user));
+        let port = host.port.to_string();
+        let dbname = config.get_dbname().unwrap_or(user);
         let find = |name: &str| find_password(file, [name, &port, dbname, user]);
         match find(&name) {
             Err(_) if SOCKET_FOLDERS.contains(&name.as_str()) => find("localhost"),

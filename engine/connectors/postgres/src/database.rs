@@ -34,7 +34,8 @@ pub(crate) struct PostgresDatabase<E> {
 impl<E: EventHandler> SinkDatabase for PostgresDatabase<E> {
     fn connect(&mut self, has_connected: bool) -> Statements<'_> {
         Box::pin(async move {
-            let (target, wanted) = (&self.target, self.target.wanted.for_writing());
+            let target = &self.target;
+            let wanted = self.target.wanted.for_writing();
             let search =
                 HostSearch { target, wanted, timeout_default: self.timeout, has_connected };
             let connected = search.run().await;
@@ -80,7 +81,8 @@ impl<E: EventHandler> SinkDatabase for PostgresDatabase<E> {
         let (client, _) = connection.as_mut().expect("the sink has connected");
         let user = target.config.get_user();
         Box::pin(async move {
-            let (db, group) = (begin(client, *timeout).await?, consumer.group_name());
+            let db = begin(client, *timeout).await?;
+            let group = consumer.group_name();
             Ok(Box::new(PostgresStatements { db, handler, tables, group, user })
                 as Box<dyn DatabaseTransaction>)
         })

@@ -99,7 +99,9 @@ pub(crate) mod in_root {
 
     /// Converts the settings of tokio-postgres, in which the hosts cannot be tried one by one.
     fn target_of(old: &Config) -> PostgresTarget {
-        let (names, addresses, ports) = (old.get_hosts(), old.get_hostaddrs(), old.get_ports());
+        let names = old.get_hosts();
+        let addresses = old.get_hostaddrs();
+        let ports = old.get_ports();
         let hosts = (0..names.len().max(addresses.len())).map(|index| {
             let name = names.get(index).cloned();
             PostgresHost {

@@ -100,7 +100,8 @@ async fn rename_undone(
     let name = format!("{prefix}sluice_undone");
     let table = transaction.query_typed_opt(select, &[(&name, Type::TEXT)]).await?;
     let Some(table) = table else { return Ok(()) };
-    let (schema, readers): (String, Vec<String>) = (table.try_get(0)?, table.try_get(1)?);
+    let schema: String = table.try_get(0)?;
+    let readers: Vec<String> = table.try_get(1)?;
     let mut statements = format!(
         "ALTER TABLE {schema}.sluice_undone RENAME TO sluice_skipped;
          CREATE VIEW {schema}.sluice_undone AS SELECT * FROM {schema}.sluice_skipped;"
@@ -118,7 +119,8 @@ async fn record_cluster(
     consumer: &ConsumerBuilder,
 ) -> Result<(), SinkFailure> {
     let SinkTables { groups, cursors, .. } = tables;
-    let (sluice, group) = (consumer.client(), consumer.group_name());
+    let sluice = consumer.client();
+    let group = consumer.group_name();
     let select = format!(
         "SELECT (SELECT coalesce(max(done_through), 0) FROM {cursors} WHERE group_name = $1) \
          FROM {groups} WHERE group_name = $1 AND cluster IS NULL FOR UPDATE"
@@ -130,7 +132,8 @@ async fn record_cluster(
     let bounds = sluice.stream_bounds().await?;
     if stored > bounds.last {
         // The sink may have the address of another cluster, so nothing is committed.
-        let (group, last) = (group.to_owned(), bounds.last);
+        let group = group.to_owned();
+        let last = bounds.last;
         return Err(SinkFailure::Fatal(SinkError::DatabaseAhead { group, stored, last }));
     }
     // cfa2960 does not move the cursor of a partition without events. If retention has deleted the

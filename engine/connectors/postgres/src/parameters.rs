@@ -123,7 +123,8 @@ impl ConnectionString {
     /// Combines the lists `host`, `hostaddr` and `port`. A host without a name and an address gets
     /// an empty name.
     fn take_hosts(&mut self) -> Result<Vec<PostgresHost>, PostgresTargetError> {
-        let (names, addresses) = (self.take_list("host")?, self.take_list("hostaddr")?);
+        let names = self.take_list("host")?;
+        let addresses = self.take_list("hostaddr")?;
         let ports = self.take_list("port")?;
         let count = names.len().max(addresses.len()).max(1);
         if ![names.len(), addresses.len()].iter().all(|len| [0, count].contains(len)) {

@@ -39,7 +39,8 @@ pub(crate) fn find_password(file: &Path, login: [&str; 4]) -> Result<Vec<u8>, St
 
 /// Removes a field and its colon from the line. A backslash escapes the next byte.
 fn read_field(line: &mut &[u8]) -> Vec<u8> {
-    let (mut field, mut bytes) = (Vec::new(), line.iter());
+    let mut field = Vec::new();
+    let mut bytes = line.iter();
     while let Some(byte) = bytes.next().filter(|byte| **byte != b':') {
         field.push(*if *byte == b'\\' { bytes.next().unwrap_or(byte) } else { byte });
     }

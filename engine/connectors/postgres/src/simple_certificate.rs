@@ -74,7 +74,8 @@ impl SimpleCertificate {
         if !self.is_version_1() && key != fields.subject_public_key_info {
             return Some(false);
         }
-        let (message, signature) = (fields.to_der().ok()?, self.0.signature.as_bytes()?);
+        let message = fields.to_der().ok()?;
+        let signature = self.0.signature.as_bytes()?;
         let used = contents(&fields.signature)?;
         let mut fitting = algorithms.iter().filter(|it| *it.signature_alg_id() == used);
         Some(fitting.any(|algorithm| is_signature(&key, *algorithm, &message, signature)))

@@ -150,7 +150,8 @@ impl PostgresTarget {
             let allowed = "any, read-write or primary, because the sink writes";
             return invalid("target_session_attrs", value.to_owned(), allowed);
         }
-        let (consumer, timeout) = (settings.consumer.clone(), settings.transaction_timeout);
+        let consumer = settings.consumer.clone();
+        let timeout = settings.transaction_timeout;
         Ok(Box::new(PostgresDatabase {
             target: self,
             handler,

@@ -271,9 +271,10 @@ impl OrderStream {
     pub async fn next_with_texts(&mut self) -> Option<Result<(Order, Texts), DatabaseReadError>> {
         let row = self.rows.next().await?;
         Some(row.map_err(Into::into).and_then(|row| {
-            let texts = match self.has_texts {
-                true => texts_from_row(&row, row.len() - TEXT_COLUMNS.split(',').count())?,
-                false => Texts::default(),
+            let texts = if self.has_texts {
+                texts_from_row(&row, row.len() - TEXT_COLUMNS.split(',').count())?
+            } else {
+                Texts::default()
             };
             Ok((self.read(Ok(row))?, texts))
         }))

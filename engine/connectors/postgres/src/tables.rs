@@ -167,8 +167,9 @@ impl SinkTables {
         );
         let mut rows = Vec::new();
         for row in db.query_typed(&select, &[(&group, Type::TEXT)]).await? {
-            let (partition, began_after, done_through): (i16, i64, i64) =
-                (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
+            let partition: i16 = row.try_get(0)?;
+            let began_after: i64 = row.try_get(1)?;
+            let done_through: i64 = row.try_get(2)?;
             // The CHECK constraints of the table exclude negative numbers.
             rows.push((partition as usize, began_after as u64, done_through as u64));
         }

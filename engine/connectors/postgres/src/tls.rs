@@ -127,9 +127,10 @@ impl AnyHostVerifier {
             SimpleCertificate::parse(certificate).filter(SimpleCertificate::is_version_1)?;
         let of_scheme = self.algorithms.mapping.iter().find(|it| it.0 == signature.scheme);
         let algorithms = of_scheme.map_or(&[][..], |it| it.1);
-        Some(match simple.has_signed(message, signature.signature(), algorithms) {
-            true => Ok(HandshakeSignatureValid::assertion()),
-            false => Err(CertificateError::BadSignature.into()),
+        Some(if simple.has_signed(message, signature.signature(), algorithms) {
+            Ok(HandshakeSignatureValid::assertion())
+        } else {
+            Err(CertificateError::BadSignature.into())
         })
     }
 }

@@ -42,7 +42,8 @@ const HEADER_LEN: usize = 8;
 impl ToSql for Numeric {
     fn to_sql(&self, _: &Type, out: &mut BytesMut) -> ConversionResult<IsNull> {
         let mut digits = [0_u16; DIGITS_MAX];
-        let (mut rest, mut count) = (self.0, 0);
+        let mut rest = self.0;
+        let mut count = 0;
         while rest > 0 {
             digits[count] = (rest % DIGIT_BASE) as u16;
             rest /= DIGIT_BASE;
@@ -68,7 +69,8 @@ impl FromSql<'_> for Numeric {
             .split_at_checked(HEADER_LEN)
             .ok_or(UnexpectedValue { found: "a truncated numeric" })?;
         let field = |offset: usize| i16::from_be_bytes([header[offset], header[offset + 1]]);
-        let (weight, sign) = (field(2), field(4));
+        let weight = field(2);
+        let sign = field(4);
         if sign != 0 || (weight < 0 && !digits.is_empty()) {
             return Err(UnexpectedValue { found: "a negative or fractional numeric" }.into());
         }

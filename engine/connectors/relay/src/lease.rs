@@ -144,7 +144,8 @@ async fn wait_for_free_group(
         // cursor.
         if let Some(stored) = destination.stand_by().await?.filter(|stored| *stored < group.cursor)
         {
-            let (group, acknowledged) = (name.to_owned(), group.cursor);
+            let acknowledged = group.cursor;
+            let group = name.to_owned();
             return Err(RelayError::AcknowledgedButNotStored { group, acknowledged, stored });
         }
         sleep(with_jitter(POLL_INTERVAL)).await;

@@ -19,7 +19,8 @@ pub(crate) struct RelayBinding {
 
 impl RelayBinding {
     pub(crate) fn new(consumer: ConsumerBuilder) -> Self {
-        let (client, group) = (consumer.client().clone(), consumer.group_name().to_owned());
+        let client = consumer.client().clone();
+        let group = consumer.group_name().to_owned();
         Self { client, group, binder: GroupBinder::new(consumer), has_identity: false }
     }
 
@@ -56,7 +57,8 @@ impl RelayBinding {
 
     /// Completes when the relay must give up its lease, and claim the group again.
     pub(crate) fn await_change(&self) -> impl Future<Output = ()> + use<> {
-        let (has_identity, change) = (self.has_identity, self.binder.await_change());
+        let has_identity = self.has_identity;
+        let change = self.binder.await_change();
         async move { if has_identity { change.await } else { std::future::pending().await } }
     }
 

@@ -206,7 +206,8 @@ impl PushLoop<'_> {
     }
 
     async fn join_free_group(&mut self) -> Result<Consumer, RelayError> {
-        let (client, name) = (&self.relay.client.clone(), &self.relay.group.clone());
+        let client = &self.relay.client.clone();
+        let name = &self.relay.group.clone();
         let mut has_reported_standby = false;
         self.binding.check_name(self.identity()).await?;
         loop {
@@ -243,7 +244,8 @@ impl PushLoop<'_> {
         let group = read_own_group(&self.relay.client, &self.relay.group).await?;
         self.counts.stored_upto = group.cursor;
         self.report_start();
-        let (mut reached_at, mut has_failed) = (Instant::now(), false);
+        let mut reached_at = Instant::now();
+        let mut has_failed = false;
         while !*self.is_stopping.borrow() {
             self.repeat_gaps();
             self.receive(consumer).await?;

@@ -127,7 +127,9 @@ impl<D: Destination> Relay<D> {
         };
         self.counts.stored_upto = self.counts.stored_upto.max(lease.stored_upto);
         let advice = self.destination.advice();
-        if let Some(text) = advice.filter(|_| advice != self.advice) {
+        if let Some(text) = advice
+            && advice != self.advice
+        {
             on_notice(RelayNotice::Advice(text));
         }
         self.advice = advice;

@@ -53,7 +53,6 @@ impl<'a, D: Destination> RelaySession<'a, D> {
     ) -> Self {
         let RelayLease { consumer, epoch, stored_upto: after, .. } = lease;
         let sequence_tracker = SequenceTracker::new(after);
-        let (gaps, redriven) = (Vec::new(), Vec::new());
         Self {
             consumer,
             epoch,
@@ -61,8 +60,8 @@ impl<'a, D: Destination> RelaySession<'a, D> {
             counts,
             sequence_tracker,
             stored_upto: after,
-            gaps,
-            redriven,
+            gaps: Vec::new(),
+            redriven: Vec::new(),
         }
     }
 
@@ -73,8 +72,8 @@ impl<'a, D: Destination> RelaySession<'a, D> {
         stop: &mut (impl Future<Output = ()> + Unpin),
         on_notice: &mut impl FnMut(RelayNotice<'_>),
     ) -> Result<(), RelayError> {
-        let (mut progress_timer, mut membership_timer) =
-            (timer(progress_interval), timer(MEMBERSHIP_CHECK_INTERVAL));
+        let mut progress_timer = timer(progress_interval);
+        let mut membership_timer = timer(MEMBERSHIP_CHECK_INTERVAL);
         let outstanding_max = self.destination.outstanding_max();
         let mut reported = *self.counts;
         loop {
@@ -212,7 +211,8 @@ impl<'a, D: Destination> RelaySession<'a, D> {
             self.counts.gaps += 1;
             self.counts.events -= to + 1 - from;
         }
-        (self.stored_upto, self.counts.stored_upto) = (stored, stored);
+        self.stored_upto = stored;
+        self.counts.stored_upto = stored;
         self.acknowledge();
     }
 

@@ -48,7 +48,8 @@ impl DestinationTls {
         certificate: impl Into<PathBuf>,
         key: impl Into<PathBuf>,
     ) -> Self {
-        let (certificate, key) = (certificate.into(), key.into());
+        let certificate = certificate.into();
+        let key = key.into();
         self.client_certificate = Some(ClientCertificate { certificate, key });
         self
     }

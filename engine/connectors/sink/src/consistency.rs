@@ -102,7 +102,8 @@ impl ConsistencyCheck<'_> {
         };
         let stored = before.as_ref().map_or(0, PartitionProgress::max_done_through);
         if stored > group.last {
-            let (group, last) = (self.group.to_owned(), group.last);
+            let last = group.last;
+            let group = self.group.to_owned();
             return Err(SinkError::DatabaseAhead { group, stored, last }.into());
         }
         let Some(cluster_cursors) = self.sluice.partition_cursors(&group).await? else {
@@ -208,9 +209,12 @@ impl ConsistencyCheck<'_> {
         progress: Option<&PartitionProgress>,
     ) -> Result<Option<Group>, SinkFailure> {
         let group = self.sluice.group(self.group).await?;
-        let Some(new_group) = self.new_group.filter(|_| group.is_none()) else {
+        let Some(new_group) = self.new_group else {
             return Ok(group);
         };
+        if group.is_some() {
+            return Ok(group);
+        }
         let mut new_group = new_group.clone();
         if let Some(progress) = progress {
             new_group = new_group.start(Start::After(progress.min_done_through()));
@@ -234,7 +238,8 @@ impl ConsistencyCheck<'_> {
         // The group is unused if no member has ever joined it (epoch 0), or if no cursor has moved.
         let is_unused = group.epoch == 0 || cluster_cursors.iter().all(|cursor| *cursor == 0);
         if !is_unused && !self.accepts_skipped {
-            let (group, cursor) = (self.group.to_owned(), group.cursor);
+            let cursor = group.cursor;
+            let group = self.group.to_owned();
             return Err(SinkError::GroupInUse { group, cursor }.into());
         }
         let cluster =

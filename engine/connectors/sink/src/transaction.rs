@@ -260,7 +260,8 @@ impl SinkTransaction<'_> {
         let wanted = partitions(|partition| mask & (1 << partition) != 0);
         let cursors = self.lock(&wanted, self.context.acknowledged).await?;
         let sequences = || events.iter().map(|(event, _)| event.sequence);
-        let (from, to) = (sequences().min().unwrap_or(0), sequences().max().unwrap_or(0));
+        let from = sequences().min().unwrap_or(0);
+        let to = sequences().max().unwrap_or(0);
         let skipped = self.db.skipped(from, to).await?.into_iter().collect();
         Ok(LockedCursors { cursors, skipped })
     }

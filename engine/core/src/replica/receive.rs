@@ -114,7 +114,7 @@ impl Replica {
             PeerMessage::Welcome { .. } => self.hello_sender.confirm(from),
             PeerMessage::IdentityRequest { .. } => self.hello_sender.send(from, &mut self.outbox),
             PeerMessage::Refused { refusal, quorum, .. } => {
-                self.handle_refusal(sender, refusal, quorum)
+                self.handle_refusal(sender, refusal, quorum);
             }
             PeerMessage::Raft(message) => return self.step_raft(from, *message),
             PeerMessage::SnapshotChunk(chunk) => self.handle_chunk(from, chunk),

@@ -29,8 +29,8 @@ pub(super) fn of_running_node(shared: &NodeShared, client_address: &str) -> Back
 /// The members that a stopped node has known. A node without a peer port stores none.
 pub(super) fn of_directory(dir: &Path) -> BackupMembers {
     // The disk may come from another machine.
-    let (boot, nodes) = (String::new(), listed(&PeerAddresses::load(dir), &[]));
-    BackupMembers { host: host_name(), boot, nodes }
+    let nodes = listed(&PeerAddresses::load(dir), &[]);
+    BackupMembers { host: host_name(), boot: String::new(), nodes }
 }
 
 /// The nodes of `cluster`, and those before it if its ledger was still paused.

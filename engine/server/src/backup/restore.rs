@@ -140,7 +140,8 @@ impl Rescue<'_> {
         let mut dir = self.create_dir()?;
         let (mut reader, header) = BackupReader::start(input)?;
         let (state, secrets) = self.open_secrets(&header, wants_secrets)?;
-        let (mut sections, mut record) = (Vec::new(), reader.read()?);
+        let mut sections = Vec::new();
+        let mut record = reader.read()?;
         while let Some(BackupRecord::Section(section)) = record {
             (self.progress)("reading the ledger", section.len() as u64);
             sections.push(section);
@@ -188,16 +189,17 @@ impl Rescue<'_> {
         let copy = dir.as_ref().map(NewClusterDir::scratch).or(scratch.map(Into::into));
         let copy = copy.expect("a verification has a folder for the copy");
         survivor::copy(old, copy.as_path(), uses_log, &mut |len| (self.progress)("copying", len))?;
-        let (hash_key, open_timeout) = (HashKey::new(random()), self.config.log.open_timeout);
+        let hash_key = HashKey::new(random());
+        let open_timeout = self.config.log.open_timeout;
         let options = || LogOptions { open_timeout, ..LogOptions::default() };
         let progress = &mut |len| (self.progress)("applying the log", len);
-        let Survivor { identity, mut ledger, log, events } = match uses_log {
-            true => Survivor::replay(copy.as_path(), hash_key, options, progress)?,
-            false => {
-                Survivor::from_snapshot(copy.as_path(), hash_key).map_err(SurvivorError::from)?
-            }
+        let Survivor { identity, mut ledger, log, events } = if uses_log {
+            Survivor::replay(copy.as_path(), hash_key, options, progress)?
+        } else {
+            Survivor::from_snapshot(copy.as_path(), hash_key).map_err(SurvivorError::from)?
         };
-        let (source, members) = ((identity.cluster, identity.node.0), addresses::of_directory(old));
+        let source = (identity.cluster, identity.node.0);
+        let members = addresses::of_directory(old);
         let mut report = self.describe(&ledger, source, Some(&members), log)?;
         let mut reader = events.reader();
         let mut after = reader.first() - 1;
@@ -269,7 +271,8 @@ impl Rescue<'_> {
         {
             return Err(RescueError::Clock(now_ms, ledger.now_ms()));
         }
-        let (groups, sales) = (ledger.groups(), ledger.shared_sales());
+        let groups = ledger.groups();
+        let sales = ledger.shared_sales();
         let sales = sales.iter().filter(|sale| !sale.accepted_keys().is_empty());
         let unfinished = ledger.restore_status().filter(|status| !status.is_selling());
         Ok(RescueReport {
@@ -312,7 +315,8 @@ impl Rescue<'_> {
         image: Image,
         report: RescueReport,
     ) -> Result<RescueReport, RescueError> {
-        let (new, mut before) = (Some((dir.identity().cluster, image.sequence() + 1)), 0);
+        let new = Some((dir.identity().cluster, image.sequence() + 1));
+        let mut before = 0;
         dir.complete(image, self.config.log.backend, |written| {
             (self.progress)(
                 "writing the ledger",

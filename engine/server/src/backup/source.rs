@@ -85,13 +85,15 @@ impl BackupSource {
     ) -> Result<FrozenBackup<'_>, String> {
         let key = self.key_file.as_deref().map(BackupKey::read).transpose()?;
         let events = self.events.try_lock_for(WAIT_MAX).ok_or("another backup is running")?;
-        let (published, started) = (&self.shared.published, Instant::now());
+        let published = &self.shared.published;
+        let started = Instant::now();
         while published.applied().index < index {
             self.wait(started, "this node lags behind the leader")?;
         }
         let taken_ms = system_clock_ms();
         let mut image = self.shared.freeze_ledger().ok_or("the node is stopping")?;
-        let (sequence, secrets) = (image.sequence(), image.take_secrets());
+        let sequence = image.sequence();
+        let secrets = image.take_secrets();
         let unneeded = if has_all_events { 0 } else { image.last_unneeded() };
         let header = BackupHeader {
             cluster: self.identity.0,
@@ -109,7 +111,8 @@ impl BackupSource {
 
     /// Records that a client has stored a whole backup.
     pub(crate) fn record(&self, taken_ms: u64) -> io::Result<()> {
-        let (file, last_ms) = (self.time_file.lock(), &self.shared.metrics.last_backup_ms);
+        let file = self.time_file.lock();
+        let last_ms = &self.shared.metrics.last_backup_ms;
         let taken_ms = taken_ms.max(last_ms.get()).min(system_clock_ms());
         last_ms.set(taken_ms);
         let text = with_checksum(format!("format=1\ntaken_ms={taken_ms}\n"));
@@ -132,7 +135,8 @@ impl FrozenBackup<'_> {
         for section in self.image.sections() {
             writer.write(&BackupRecord::Section(section))?;
         }
-        let (mut after, mut started) = (self.header.events_after, Instant::now());
+        let mut after = self.header.events_after;
+        let mut started = Instant::now();
         while after < self.header.sequence {
             let max = (self.header.sequence - after).min(READ_EVENTS_MAX as u64) as usize;
             match self.events.read_block(after + 1, max) {

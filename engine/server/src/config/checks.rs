@@ -91,7 +91,8 @@ fn check_exposure(resolved: &ResolvedConfig) -> Vec<ConfigError> {
 
 fn check_tls_settings(resolved: &ResolvedConfig) -> Vec<ConfigError> {
     let is_set = |key| resolved.find(key).is_some() && !is_off(resolved, key);
-    let (has_certificate, has_key) = (is_set("tls.certificate"), is_set("tls.key"));
+    let has_certificate = is_set("tls.certificate");
+    let has_key = is_set("tls.key");
     // Each row has a setting, whether it is necessary, and why.
     let rules = [
         (
@@ -108,7 +109,10 @@ fn check_tls_settings(resolved: &ResolvedConfig) -> Vec<ConfigError> {
         ),
     ];
     let error = |(key, is_necessary, why): (&str, bool, &str)| {
-        let setting = resolved.find(key).filter(|_| is_necessary && is_off(resolved, key))?;
+        if !is_necessary || !is_off(resolved, key) {
+            return None;
+        }
+        let setting = resolved.find(key)?;
         let why = format!("must be set, because {why}");
         Some(setting_error(setting, SettingProblem::Conflict { why }))
     };
@@ -143,7 +147,10 @@ fn check_peer_list(resolved: &ResolvedConfig) -> Vec<ConfigError> {
         ),
     ];
     let error = |(key, is_violated, why): (&str, bool, &str)| {
-        let setting = resolved.find(key).filter(|_| is_violated)?;
+        if !is_violated {
+            return None;
+        }
+        let setting = resolved.find(key)?;
         Some(setting_error(setting, SettingProblem::Conflict { why: why.to_owned() }))
     };
     rules.into_iter().filter_map(error).collect()
@@ -167,7 +174,8 @@ fn check_port_conflicts(resolved: &ResolvedConfig) -> Vec<ConfigError> {
     let listeners = listeners(resolved);
     let conflict = |(index, &(setting, address)): (usize, &(&ResolvedSetting, SocketAddr))| {
         let (first, _) = listeners[..index].iter().find(|(_, other)| overlap(address, *other))?;
-        let (key, port) = (first.key, address.port());
+        let key = first.key;
+        let port = address.port();
         let why = format!("must differ from {key}: two listeners cannot share the port {port}");
         Some(setting_error(setting, SettingProblem::Conflict { why }))
     };
@@ -192,7 +200,8 @@ fn check_advertised_addresses(resolved: &ResolvedConfig) -> Vec<ConfigError> {
         return Vec::new();
     }
     let conflict = |(listen, advertise): (&str, &'static str)| {
-        let (listen, advertise) = (resolved.find(listen)?, resolved.find(advertise)?);
+        let listen = resolved.find(listen)?;
+        let advertise = resolved.find(advertise)?;
         let is_auto = advertise.value.to_string() == "auto";
         let why = format!(
             "must be set, because other machines cannot connect to the address in {}",
@@ -212,9 +221,11 @@ fn listeners(resolved: &ResolvedConfig) -> Vec<(&ResolvedSetting, SocketAddr)> {
     let client_address = resolved.find("node.listen").and_then(listen_address);
     let listener = |(key, default_port): (&str, Option<u16>)| {
         let setting = resolved.find(key)?;
-        let automatic =
-            || AdapterAddress::from_value(&setting.value)?.resolve(client_address?, default_port?);
-        Some((setting, listen_address(setting).or_else(automatic)?))
+        if let Some(address) = listen_address(setting) {
+            return Some((setting, address));
+        }
+        let automatic = AdapterAddress::from_value(&setting.value)?;
+        Some((setting, automatic.resolve(client_address?, default_port?)?))
     };
     PORTS.into_iter().filter_map(listener).collect()
 }

@@ -22,9 +22,12 @@ pub fn setting_variables() -> impl Iterator<Item = String> {
 /// Returns a warning for each unknown variable that resembles a setting or its flag.
 pub fn misspelt_variables() -> Vec<String> {
     let warn = |name: String| {
-        let distance = |setting: &SettingDeclaration| match variable_name(setting.flag) == name {
-            true => 0,
-            false => levenshtein(&name, &variable_name(setting.key)),
+        let distance = |setting: &SettingDeclaration| {
+            if variable_name(setting.flag) == name {
+                0
+            } else {
+                levenshtein(&name, &variable_name(setting.key))
+            }
         };
         let nearest = SETTINGS.iter().min_by_key(|setting| distance(setting))?;
         let known = variable_name(nearest.key);

@@ -14,7 +14,9 @@ pub(super) fn read_log_filter(text: &str) -> Result<String, InputError> {
     let unknown = |word: &str| {
         InputError::Unclear(format!("{} is neither a level nor a module of Sluice", quote(word)))
     };
-    let (mut directives, mut has_effect, mut foreign) = (Vec::new(), false, None);
+    let mut directives = Vec::new();
+    let mut has_effect = false;
+    let mut foreign = None;
     for directive in text.split(',').map(trim).filter(|directive| !directive.is_empty()) {
         // The fields of a span have their own syntax.
         if directive.contains(['[', ']']) {
@@ -30,15 +32,18 @@ pub(super) fn read_log_filter(text: &str) -> Result<String, InputError> {
             (None, None) if is_known(directive) => (directive, "trace"),
             (None, None) => return Err(unknown(directive)),
         };
-        match target.is_empty() || is_known(target) {
-            true => has_effect = true,
-            false => foreign = Some(target),
+        if target.is_empty() || is_known(target) {
+            has_effect = true;
+        } else {
+            foreign = Some(target);
         }
         // A crate has hyphens in its name, and underscores as a module.
         let sign = if target.is_empty() { "" } else { "=" };
         directives.push(format!("{}{sign}{level}", target.replace('-', "_")));
     }
-    if let Some(target) = foreign.filter(|_| !has_effect) {
+    if let Some(target) = foreign
+        && !has_effect
+    {
         return Err(unknown(target));
     }
     if directives.is_empty() {

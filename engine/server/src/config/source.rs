@@ -228,7 +228,8 @@ pub(super) fn collect(args: &ConfigArgs) -> (Vec<ConfiguredValue>, Vec<ConfigErr
     let mut configured: Vec<ConfiguredValue> = args.flags.iter().map(from_flag).collect();
     let mut errors = Vec::new();
     for (SettingDeclaration { key, .. }, value) in &args.variables {
-        let (text, origin) = (value.to_string_lossy(), SettingOrigin::Variable(variable_name(key)));
+        let text = value.to_string_lossy();
+        let origin = SettingOrigin::Variable(variable_name(key));
         if value.to_str().is_some() {
             configured.push(ConfiguredValue { key, text: text.into_owned(), origin });
         } else {

@@ -61,7 +61,9 @@ impl EventFetcher {
         let count = usize::try_from(gap.to - gap.from + 1)
             .unwrap_or(usize::MAX)
             .min(FILE_BYTES / EVENT_LEN);
-        let (mut events, mut texts, started) = (Vec::new(), TextList::new(), Instant::now());
+        let mut events = Vec::new();
+        let mut texts = TextList::new();
+        let started = Instant::now();
         let mut bytes = 0;
         while events.len() < count && bytes < FILE_BYTES {
             match self.reader.read_from(gap.from + events.len() as u64).await {

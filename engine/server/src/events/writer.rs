@@ -198,7 +198,8 @@ impl EventWriter {
         recent_events: &RecentEvents,
     ) -> Result<(), StreamError> {
         self.update_metrics(metrics, recent_events);
-        let (mut last_retention, mut has_new_segment) = (Instant::now(), true);
+        let mut last_retention = Instant::now();
+        let mut has_new_segment = true;
         loop {
             let job = match self.jobs.recv_timeout(RETAIN_INTERVAL) {
                 Ok(job) => Some(job),
@@ -214,8 +215,10 @@ impl EventWriter {
             if last_retention.elapsed()
                 >= if has_new_segment { RETAIN_INTERVAL_MIN } else { RETAIN_INTERVAL }
             {
-                (last_retention, has_new_segment) = (Instant::now(), false);
-                let (floor, ledger_ms) = (&self.state.retention_floor, &self.state.ledger_ms);
+                last_retention = Instant::now();
+                has_new_segment = false;
+                let floor = &self.state.retention_floor;
+                let ledger_ms = &self.state.ledger_ms;
                 self.store.apply_retention(
                     floor.load(Ordering::Relaxed),
                     ledger_ms.load(Ordering::Relaxed),

@@ -109,7 +109,9 @@ impl GroupLagMonitor {
     }
 
     fn log_change(&self, id: u32, stats: &GroupStats) {
-        let (group, lag, seconds) = (&stats.group, stats.lag, stats.oldest_unacknowledged_seconds);
+        let group = &stats.group;
+        let lag = stats.lag;
+        let seconds = stats.oldest_unacknowledged_seconds;
         match (self.reported_late.contains(&id), stats.is_late) {
             (false, true) => {
                 tracing::warn!(group, lag, seconds, "consumer group lags: check its consumers");

@@ -123,7 +123,8 @@ impl HistogramSnapshot {
         let mut previous_count = 0_u64;
         for (bucket, bucket_count) in self.buckets.iter().copied().enumerate() {
             if bucket_count > 0 && (previous_count + bucket_count) as f64 >= rank {
-                let (low, high) = (lower_bound(bucket) as f64, lower_bound(bucket + 1) as f64);
+                let low = lower_bound(bucket) as f64;
+                let high = lower_bound(bucket + 1) as f64;
                 let value =
                     low + (high - low) * (rank - previous_count as f64) / bucket_count as f64;
                 return value.min(self.max as f64);

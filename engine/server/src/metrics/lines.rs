@@ -64,8 +64,10 @@ impl LinesCell {
 /// longer use it because the order is drawn.
 fn awaited_beacon_seconds(line: &LineView) -> u64 {
     let is_awaited = line.beacon_value.is_none() && line.ordering_key.is_none();
-    let beacon = line.settings.announcement.beacon.filter(|_| is_awaited);
-    beacon.map_or(0, |beacon| beacon.time_ms / 1000)
+    match line.settings.announcement.beacon {
+        Some(beacon) if is_awaited => beacon.time_ms / 1000,
+        _ => 0,
+    }
 }
 
 /// The estimated places from the threshold of the slowest tier to the end of the line.

@@ -139,5 +139,8 @@ fn check_name(of: &'static str, name: &str) -> Result<(), ReportError> {
 }
 
 fn check_count(count: u64) -> Result<(), ReportError> {
-    (count <= COUNT_MAX).then_some(()).ok_or(ReportError::Count)
+    if count > COUNT_MAX {
+        return Err(ReportError::Count);
+    }
+    Ok(())
 }

@@ -55,7 +55,7 @@ impl Acceptor {
         shared: Arc<NodeShared>,
         handshakes: Option<HandshakeQueue>,
     ) -> Self {
-        let (next_thread, mode, paused_until) = (0, InputMode::Paused, None);
+        let mode = InputMode::Paused;
         Self {
             listener,
             connections_max,
@@ -63,9 +63,9 @@ impl Acceptor {
             server_info,
             shared,
             handshakes,
-            next_thread,
+            next_thread: 0,
             mode,
-            paused_until,
+            paused_until: None,
         }
     }
 

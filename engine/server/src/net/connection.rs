@@ -229,7 +229,8 @@ impl ClientConnection {
 
     /// The next deadline, and the fault that is sent to the client when it passes.
     pub(super) fn next_deadline(&self, context: &NetContext) -> (Instant, FaultCode) {
-        let (progress, limits) = (self.session.progress(), &context.limits);
+        let progress = self.session.progress();
+        let limits = &context.limits;
         if !progress.is_handshake_done {
             let spare = self.spare.as_deref();
             let timeout = SpareConnection::handshake_timeout(spare, limits.handshake_timeout);
@@ -284,7 +285,8 @@ impl ClientConnection {
 
     /// Whether the connection could process more requests.
     fn wants_input(&self, context: &NetContext) -> bool {
-        let (progress, unsent) = (self.session.progress(), self.session.outgoing().len());
+        let progress = self.session.progress();
+        let unsent = self.session.outgoing().len();
         let replies_fit = unsent == 0 || unsent < reply_bytes_max(context);
         let has_ended = progress.is_closed || self.is_half_closed || self.is_aborted;
         replies_fit && !has_ended && !self.is_waiting() && !progress.is_at_frame_limit
@@ -346,7 +348,8 @@ impl ClientConnection {
                 failpoint::reach(Point::NetFrame);
                 let now_us = requests.now_us();
                 let arrived_us = queued_since_us.unwrap_or(now_us);
-                let (connection, operation) = (self.id, items.operation());
+                let connection = self.id;
+                let operation = items.operation();
                 let target = ReplyTarget { connection, correlation, operation, arrived_us };
                 let login = self.login.as_ref().expect("a session without a login has no requests");
                 let waited_ms = now_us.saturating_sub(arrived_us) / 1000;
@@ -401,7 +404,8 @@ impl ClientConnection {
     /// Ends the session, because the token is missing, unknown or revoked.
     fn refuse_login(&mut self, error: LoginError, requests: &RequestExchange) {
         tracing::debug!(connection = self.id, %error, "closing after a refused token");
-        let (metrics, code) = (requests.metrics(), FaultCode::CredentialsRefused);
+        let metrics = requests.metrics();
+        let code = FaultCode::CredentialsRefused;
         metrics.logins_refused.inc();
         metrics.faults.get_or_create(&FaultLabel(code)).inc();
         self.login = None;

@@ -38,7 +38,8 @@ impl FrontPorts {
         let mut ports = Self { must_stop: Arc::default(), nets: Vec::new(), adapters };
         for (((driver, signal), link), waker) in drivers.into_iter().zip(links).zip(wakers) {
             waker.register(signal);
-            let (must_stop, own_waker) = (Arc::clone(&ports.must_stop), Arc::clone(&waker));
+            let must_stop = Arc::clone(&ports.must_stop);
+            let own_waker = Arc::clone(&waker);
             let run = move || {
                 let parts =
                     NetThreadParts { waker: own_waker, driver, acceptor: None, member: None };

@@ -83,7 +83,8 @@ impl ClientPort {
         replica: &Arc<dyn ReplicaScheduler>,
         links: Vec<PortLink>,
     ) -> io::Result<Vec<JoinHandle<()>>> {
-        let (connections_max, info) = (limits.connections_max, server_info.clone());
+        let connections_max = limits.connections_max;
+        let info = server_info.clone();
         let start_handshakes =
             |_| HandshakeQueue::start(Arc::clone(shared), info.clone(), limits.handshake_timeout);
         let (handshakes, thread) = shared.access.tls().map(start_handshakes).transpose()?.unzip();
@@ -96,10 +97,13 @@ impl ClientPort {
         ));
         let mut threads = Vec::from_iter(thread);
         for (index, ((driver, signal), link)) in self.drivers.into_iter().zip(links).enumerate() {
-            let (waker, acceptor) = (Arc::clone(&shared.nets[index].waker), acceptor.take());
+            let waker = Arc::clone(&shared.nets[index].waker);
+            let acceptor = acceptor.take();
             waker.register(signal);
-            let (limits, server_info) = (limits.clone(), server_info.clone());
-            let (node, replica) = (Arc::clone(shared), Arc::clone(replica));
+            let limits = limits.clone();
+            let server_info = server_info.clone();
+            let node = Arc::clone(shared);
+            let replica = Arc::clone(replica);
             let run = move || {
                 let event_loop = EventLoop::new(index, limits, Arc::clone(&node), Instant::now());
                 let shared = Arc::clone(&node);

@@ -115,7 +115,8 @@ fn check_ids(
     published: &PublishedState,
 ) -> FrameVerdict {
     // The gate and the position are loaded first, so that the groups are at least as new.
-    let (is_gate_open, at) = (published.gate().is_some(), published.applied());
+    let is_gate_open = published.gate().is_some();
+    let at = published.applied();
     let groups = published.stream.groups();
     let mut has_unknown = false;
     for id in ids.clone() {

@@ -116,11 +116,12 @@ impl RequestExchange {
     /// Returns the address at which clients reach another node. It is empty if the address is
     /// unknown, or if the node is this one.
     pub(super) fn client_address(&self, node: NodeId) -> String {
-        let is_own = node == self.published().node() || node.0 == 0;
-        let peer_inbox = self.shared.peer_inbox.as_ref().filter(|_| !is_own);
-        peer_inbox
-            .and_then(|peer_inbox| peer_inbox.node_addresses(node.0))
-            .map_or_else(String::new, |addresses| addresses.client_address)
+        if node == self.published().node() || node.0 == 0 {
+            return String::new();
+        }
+        let Some(peer_inbox) = &self.shared.peer_inbox else { return String::new() };
+        let Some(addresses) = peer_inbox.node_addresses(node.0) else { return String::new() };
+        addresses.client_address
     }
 
     /// Passes a frame to the frontend, if the account may send it. The frame has already waited in
@@ -154,7 +155,9 @@ impl RequestExchange {
             return self.own_replies.push(FrameReply { target, items });
         }
         // The Redis port and the HTTP port log their changes themselves, with the real account.
-        if let Some(audit) = self.audit.as_mut().filter(|_| !login.is_node()) {
+        if let Some(audit) = self.audit.as_mut()
+            && !login.is_node()
+        {
             audit.record_request(&account.name, target, items, &texts);
         }
         let remaining_ms = u64::from(self.frontend.budget_ms(budget_ms)).saturating_sub(waited_ms);
@@ -184,7 +187,8 @@ impl RequestExchange {
         if !is_woken && self.next_recheck().is_none_or(|due| now < due) {
             return;
         }
-        let (handle, moment) = (&self.shared.nets[self.index], self.shared.clock.now());
+        let handle = &self.shared.nets[self.index];
+        let moment = self.shared.clock.now();
         while let Some(request) = handle.completed.pop() {
             self.frontend.complete(request);
         }
@@ -204,7 +208,8 @@ impl RequestExchange {
     /// `replies`. Returns whether the replica has new work.
     pub(super) fn flush(&mut self, replies: &mut Vec<FrameReply>) -> bool {
         self.unflushed_items = 0;
-        let (mut is_sent, mut rejected) = (false, Vec::new());
+        let mut is_sent = false;
+        let mut rejected = Vec::new();
         for request in self.frontend.drain_outgoing() {
             failpoint::reach(Point::FrontendAdmitted);
             match self.shared.replica_requests.push(request) {
@@ -253,7 +258,8 @@ impl RequestExchange {
     /// Requests older events from the thread that reads event files. That thread puts the result
     /// into the queue `event_read_results`.
     fn read_from_files(&self, read: EventFileRead) {
-        let (shared, index) = (Arc::clone(&self.shared), self.index);
+        let shared = Arc::clone(&self.shared);
+        let index = self.index;
         let return_result = move |result: EventFileReadResult| {
             let handle = &shared.nets[index];
             handle
@@ -337,7 +343,8 @@ impl PortFrontend for RequestExchange {
 
     fn submit(&mut self, number: u64, items: RequestItems<'_>, texts: TextList, budget_ms: u32) {
         self.count_frame(items.len());
-        let (operation, arrived_us) = (items.operation(), self.now_us());
+        let operation = items.operation();
+        let arrived_us = self.now_us();
         let target =
             ReplyTarget { connection: SHARED_FRAME, correlation: number, operation, arrived_us };
         let now = self.shared.clock.now();

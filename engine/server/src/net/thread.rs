@@ -183,7 +183,10 @@ impl NetThread<'_> {
             self.ports.forward();
             self.send();
             self.update_interests();
-            let Some(member) = self.parts.member.as_ref().filter(|_| must_write) else { return };
+            let Some(member) = self.parts.member.as_ref() else { return };
+            if !must_write {
+                return;
+            }
             member.replica.write_log();
             self.update_time();
         }

@@ -46,7 +46,8 @@ impl ClockMonitor {
         if self.may_lag(replica, now) {
             status.ledger_lag_ms = status.ledger_lag_ms.min(0);
         }
-        let (offset_s, lag_s) = (seconds(status.own_offset_ms), seconds(status.ledger_lag_ms));
+        let offset_s = seconds(status.own_offset_ms);
+        let lag_s = seconds(status.ledger_lag_ms);
         metrics.ledger_lag.set(lag_s);
         metrics.clock_offset.set(offset_s);
         metrics.grace_left.set(seconds(replica.ledger().grace_left_ms() as i64));

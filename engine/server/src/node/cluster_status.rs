@@ -13,7 +13,8 @@ pub(super) fn cluster_status(
     outbox: Option<&PeerOutbox>,
     inbox: Option<&PeerInbox>,
 ) -> ClusterStatus {
-    let (status, membership) = (replica.status(), replica.membership());
+    let status = replica.status();
+    let membership = replica.membership();
     let NodeIdentity { cluster, node } = identity;
     let is_leader = |node| node == status.leader;
     let mut members: Vec<MemberStatus> = replica

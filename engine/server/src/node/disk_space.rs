@@ -85,10 +85,8 @@ impl DiskSpace {
         });
         shared.metrics.disk_free_bytes.set(free_bytes);
         let queued_event_bytes = shared.event_writer.queued_bytes();
-        let (disk_level, event_level) = (
-            self.level_on_disk(free_bytes),
-            level_in_memory(queued_event_bytes, self.queued_event_bytes_max),
-        );
+        let disk_level = self.level_on_disk(free_bytes);
+        let event_level = level_in_memory(queued_event_bytes, self.queued_event_bytes_max);
         let level = disk_level.min(event_level);
         let mut current = self.current.lock();
         if std::mem::replace(&mut current.own, level) == level {

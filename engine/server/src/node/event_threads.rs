@@ -184,9 +184,11 @@ async fn fetch(
         // The peer thread reports this error, because it cannot connect to the member either.
         return Ok(MemberEvents::Unknown);
     };
-    let (token, tls) = (shared.access.accounts.node_token(), tls.map(ClientTls::from_config));
+    let token = shared.access.accounts.node_token();
+    let tls = tls.map(ClientTls::from_config);
     let fetcher = EventFetcher::connect(address, cluster, rate, &token, tls).await?;
-    let (mut range, mut result) = (wanted.range(), MemberEvents::Unknown);
+    let mut range = wanted.range();
+    let mut result = MemberEvents::Unknown;
     while range.from <= range.to && !shared.is_stopping() {
         // One fetch holds its events in memory several times. They get about 1 % of the limit.
         let to = match shared.metrics.memory_limit_bytes.get() {
@@ -202,13 +204,15 @@ async fn fetch(
         match answer {
             NodeEvents::Events(events, texts) => {
                 let events = EventBlock::with_texts(events, texts);
-                let (from, next) = (range.from, events.last() + 1);
+                let from = range.from;
+                let next = events.last() + 1;
                 match wanted {
                     EventsToFetch::Missing(_) => shared.event_writer.store_missing(events),
                     EventsToFetch::Damaged(_) => shared.event_writer.repair(events),
                 }
                 tracing::info!(from, to = next - 1, at = address, "fetched missing events");
-                (range.from, result) = (next, MemberEvents::Progress);
+                range.from = next;
+                result = MemberEvents::Progress;
             }
             NodeEvents::RetainedFrom(first) if first <= shared.published.stream.first_needed() => {
                 // Retention has dropped these events on the other node, because no group needs

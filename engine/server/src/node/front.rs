@@ -41,8 +41,8 @@ impl FrontUpstream {
     /// If it is called outside of a tokio runtime.
     pub fn new(url: &str, builder: Builder, config: &Config) -> Result<Self, Error> {
         let builder = builder.name("sluice-front").deadline(config.adapters.deadline);
-        let (connector, builder) =
-            (builder.tcp_connector(url)?, builder.send_at_once().pace_frames());
+        let connector = builder.tcp_connector(url)?;
+        let builder = builder.send_at_once().pace_frames();
         let probe = builder.clone().start_over(Arc::clone(&connector), url)?;
         Ok(Self { url: url.to_owned(), builder, connector, probe })
     }

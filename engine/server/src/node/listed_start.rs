@@ -78,13 +78,15 @@ fn create_member(
 
 /// Returns a function that shows the reason for a wait on `/readyz` and in the log.
 fn wait_reporter(health: &NodeHealth) -> impl FnMut(&str) {
-    let (mut logged, mut logged_at) = (String::new(), None::<Instant>);
+    let mut logged = String::new();
+    let mut logged_at = None::<Instant>;
     move |reason| {
         let reason = format!("this node waits for its peers: {reason}");
         let interval = if reason == logged { LOG_INTERVAL_MAX } else { LOG_INTERVAL_MIN };
         if logged_at.is_none_or(|time| time.elapsed() >= interval) {
             tracing::warn!("{reason}");
-            (logged, logged_at) = (reason.clone(), Some(Instant::now()));
+            logged = reason.clone();
+            logged_at = Some(Instant::now());
         }
         health.set_starting(reason);
     }

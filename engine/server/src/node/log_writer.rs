@@ -74,7 +74,8 @@ impl LogWriter {
     /// Writes the steps that wait, on a thread other than the log thread. Returns whether the write
     /// was fast, or `None` if no step waited.
     pub(super) fn write_waiting(&mut self, shared: &NodeShared) -> Option<bool> {
-        let (step, had_timer) = (self.pop_step(shared)?, self.mark_due.is_some());
+        let step = self.pop_step(shared)?;
+        let had_timer = self.mark_due.is_some();
         let is_fast = self.write(shared, step);
         if !had_timer || self.next_step.is_some() {
             shared.log_writer.wake();

@@ -71,7 +71,8 @@ pub(super) fn fit_to_memory(config: &Config) -> Config {
         config.limits.memory_max = MemoryChoice::Off;
         return config;
     };
-    let (limits, mut reduced) = (&mut config.limits, Vec::new());
+    let limits = &mut config.limits;
+    let mut reduced = Vec::new();
     limits.memory_max = MemoryChoice::Bytes(limit);
     let mut snapshot_every = config.log.snapshot_every_bytes as usize;
     let threads = config.node.net_threads;
@@ -90,7 +91,8 @@ pub(super) fn fit_to_memory(config: &Config) -> Config {
         }
     }
     config.log.snapshot_every_bytes = snapshot_every as u64;
-    let (limit_mib, ledger_mib) = (limit >> 20, ledger_share(limit) >> 20);
+    let limit_mib = limit >> 20;
+    let ledger_mib = ledger_share(limit) >> 20;
     tracing::info!(limit_mib, ledger_mib, ?reduced, "this node has a memory limit");
     warn_before_loading(&config, limit);
     config
@@ -163,9 +165,10 @@ impl MemoryMeter {
             );
         }
         replica.shed_purchases(self.purchases_to_shed(limit, metrics));
-        let room = match self.is_exempt {
-            true => limit.process_bytes.saturating_sub(metrics.memory_resident_bytes.get()),
-            false => limit.ledger_bytes.saturating_sub(self.ledger_bytes),
+        let room = if self.is_exempt {
+            limit.process_bytes.saturating_sub(metrics.memory_resident_bytes.get())
+        } else {
+            limit.ledger_bytes.saturating_sub(self.ledger_bytes)
         };
         let distance = room.max(limit.ledger_bytes / 32);
         self.due_at_log_bytes = metrics.log_bytes.get() + distance / GROWTH_PER_LOG_BYTE;
@@ -174,11 +177,13 @@ impl MemoryMeter {
     /// The lines of purchase records whose memory new reservations need.
     fn purchases_to_shed(&self, limit: MemoryLimit, metrics: &Metrics) -> u32 {
         let resident = metrics.memory_resident_bytes.get();
-        let (used, most) = match self.is_exempt {
-            true => (resident.saturating_sub(self.reusable_bytes), limit.process_bytes),
-            false => (self.ledger_bytes, limit.ledger_bytes),
+        let (used, most) = if self.is_exempt {
+            (resident.saturating_sub(self.reusable_bytes), limit.process_bytes)
+        } else {
+            (self.ledger_bytes, limit.ledger_bytes)
         };
-        let (ratio, (from, down_to)) = (used as f64 / most as f64, SHEDDING_RATIOS);
+        let ratio = used as f64 / most as f64;
+        let (from, down_to) = SHEDDING_RATIOS;
         if ratio < from {
             return 0;
         }
@@ -220,7 +225,8 @@ impl MemoryMeter {
         let mut text = [0; 160];
         let len = self.statm.as_ref()?.read_at(&mut text, 0).ok()?;
         let mut pages = str::from_utf8(&text[..len]).ok()?.split(' ').map(str::parse::<u64>);
-        let (resident, of_files) = (pages.nth(1)?.ok()?, pages.next()?.ok()?);
+        let resident = pages.nth(1)?.ok()?;
+        let of_files = pages.next()?.ok()?;
         Some(resident.saturating_sub(of_files) * rustix::param::page_size() as u64)
     }
 }

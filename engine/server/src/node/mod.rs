@@ -181,7 +181,8 @@ impl Node {
             .map_err(|error| RecoveryError::Storage(error.into()))?;
         failpoint::reach(Point::StartReplica);
         set_log_metrics(&shared.metrics, &replica, opened.log_first);
-        let (log, data_dir) = (opened.log, Arc::new(opened.data_dir));
+        let log = opened.log;
+        let data_dir = Arc::new(opened.data_dir);
         let records_expected = config.limits.records_expected;
         let snapshot_files =
             SnapshotFiles::new(opened.snapshots, records_expected, opened.hash_key);

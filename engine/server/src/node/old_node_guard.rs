@@ -104,7 +104,8 @@ impl OldNodeGuard {
     /// Starts the next search of a restored cluster that sells, if this node leads it.
     pub(super) fn watch(&mut self, shared: &NodeShared, replica: &Replica) {
         self.update_lineage(shared, replica);
-        let (ledger, now) = (replica.ledger(), shared.clock.now());
+        let ledger = replica.ledger();
+        let now = shared.clock.now();
         if !replica.is_gate_open() {
             self.warning = None;
             return;
@@ -131,11 +132,13 @@ impl OldNodeGuard {
         }
         let Some(identity) = shared.metrics.identity.get() else { return };
         shared.rivals.set_lineage(Lineage::of(identity.cluster, ledger));
-        (self.was_paused, self.warning) = (Some(ledger.is_paused()), None);
+        self.was_paused = Some(ledger.is_paused());
+        self.warning = None;
     }
 
     fn new_search(&self, shared: &NodeShared) -> Option<OldNodeSearch> {
-        let (inbox, members) = (shared.peer_inbox.as_ref(), shared.metrics.members.get());
+        let inbox = shared.peer_inbox.as_ref();
+        let members = shared.metrics.members.get();
         OldNodeSearch::new(&shared.rivals, &shared.access, inbox, members, &self.list)
     }
 
@@ -148,7 +151,8 @@ impl OldNodeGuard {
     ) {
         let settled = findings.iter().filter(|finding| finding.is_settled);
         self.settled.extend(settled.map(|finding| finding.address.clone()));
-        let (answering, fingerprint) = (answering(findings), fingerprint(findings));
+        let answering = answering(findings);
+        let fingerprint = fingerprint(findings);
         if !replica.ledger().is_paused() {
             self.warning = (!answering.is_empty()).then(|| rival_warning(&answering));
         }
@@ -195,7 +199,8 @@ fn declared_nodes(request: &ReplicaRequest) -> Option<u64> {
 
 /// Runs the search on its own thread. `None` if there is no thread.
 fn start(shared: &NodeShared, search: OldNodeSearch) -> Option<Receiver<SearchResult>> {
-    let ((sender, receiver), replica) = (sync_channel(1), Arc::clone(&shared.replica));
+    let (sender, receiver) = sync_channel(1);
+    let replica = Arc::clone(&shared.replica);
     let run = move || {
         // The node may have stopped.
         let _ = sender.send(search.run());

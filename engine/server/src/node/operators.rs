@@ -123,7 +123,8 @@ impl OperatorRequests {
                 JoinTokenError::Revoked.into()
             }
             Ok(None) => {
-                let (node, incarnation) = (1 + last_node(replica), invitation.incarnation(random));
+                let node = 1 + last_node(replica);
+                let incarnation = invitation.incarnation(random);
                 let change = MembershipChange::AddLearner { node, incarnation };
                 let pending = PendingChange { reply, change, secret: Some(secret) };
                 return self.start_change(pending, replica);

@@ -76,11 +76,17 @@ impl RejectionLog {
     /// example from log entries. A time limit would not work, because the transfer of the next
     /// snapshot can take minutes.
     fn upgrade_reason(&self, applied_index: u64) -> Option<String> {
-        let entry = self.unreadable.filter(|(time, _)| time.elapsed() < UNREADABLE_REPORT_TIME);
-        entry.map(|(_, rejection)| rejection.to_string()).or_else(|| {
-            let (index, reason) = self.unreadable_snapshot.as_ref()?;
-            (applied_index < *index).then(|| reason.clone())
-        })
+        if let Some((time, rejection)) = self.unreadable
+            && time.elapsed() < UNREADABLE_REPORT_TIME
+        {
+            return Some(rejection.to_string());
+        }
+        if let Some((index, reason)) = &self.unreadable_snapshot
+            && applied_index < *index
+        {
+            return Some(reason.clone());
+        }
+        None
     }
 }
 
@@ -216,7 +222,8 @@ impl PeerDriver {
             }
         }
         if let Some(identity) = self.shared.metrics.identity.get() {
-            let (outbox, inbox) = (self.outbox.as_ref(), self.shared.peer_inbox.as_deref());
+            let outbox = self.outbox.as_ref();
+            let inbox = self.shared.peer_inbox.as_deref();
             self.shared
                 .metrics
                 .members

@@ -21,8 +21,9 @@ pub(super) fn check_products(request: &mut ReplicaRequest, replica: &Replica) ->
     if texts.is_empty() {
         return true;
     }
-    let (mut indexes, mut kept, mut kept_texts) =
-        (item_indexes.iter(), Vec::new(), TextList::new());
+    let mut indexes = item_indexes.iter();
+    let mut kept = Vec::new();
+    let mut kept_texts = TextList::new();
     let mut keep = |id: u128| {
         let index = *indexes.next().expect("each command has an item");
         let fields = texts.get(index);
@@ -44,7 +45,8 @@ pub(super) fn check_products(request: &mut ReplicaRequest, replica: &Replica) ->
         CommandBatch::Cancel(all) => all.retain(|cancel| keep(cancel.id)),
         _ => return true,
     }
-    (*item_indexes, *texts) = (kept, kept_texts.into());
+    *item_indexes = kept;
+    *texts = kept_texts.into();
     !item_indexes.is_empty()
 }
 

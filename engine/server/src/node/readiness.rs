@@ -29,7 +29,8 @@ pub(super) fn update_readiness(shared: &NodeShared, replica: &Replica, peer_driv
 }
 
 fn update_condition(shared: &NodeShared, replica: &Replica, peer_driver: &PeerDriver) {
-    let (is_open, level) = (replica.is_gate_open(), shared.published.write_level());
+    let is_open = replica.is_gate_open();
+    let level = shared.published.write_level();
     let health = &shared.health;
     let is_ready = health.condition() == NodeCondition::Ready;
     if let Some(wait) = replica.clock_wait() {
@@ -53,7 +54,8 @@ fn update_condition(shared: &NodeShared, replica: &Replica, peer_driver: &PeerDr
 /// Reports why this node does not serve clients: another node is the leader, this node is
 /// becoming the leader, or no leader is known.
 fn report_not_ready(shared: &NodeShared, replica: &Replica, peer_driver: &PeerDriver) {
-    let (health, published) = (&shared.health, &shared.published);
+    let health = &shared.health;
+    let published = &shared.published;
     if let Some(reason) = peer_driver.upgrade_reason(replica.ledger().index()) {
         return health.set_not_ready(format!("this node waits for an upgrade: {reason}"));
     }

@@ -91,7 +91,8 @@ pub(super) fn open(config: &Config) -> Result<RecoveredNode, RecoveryError> {
     };
     first_release::convert(&config.node.data, log_options())?;
     let mut data_dir = DataDir::open(&config.node.data).map_err(StorageError::from)?;
-    let (nonce, hash_key) = (bootstrap::random_u64()?, HashKey::new(bootstrap::random_u128()?));
+    let nonce = bootstrap::random_u64()?;
+    let hash_key = HashKey::new(bootstrap::random_u128()?);
     let identity = match data_dir.identity() {
         Some(identity) => {
             failpoint::reach(Point::StartLocked);
@@ -131,7 +132,8 @@ pub(super) fn open(config: &Config) -> Result<RecoveredNode, RecoveryError> {
 /// Warns if the `[cluster]` settings in the configuration differ from those in the ledger. The
 /// latter stay in effect.
 fn warn_ignored_settings(ledger: &Ledger, config: &Config) {
-    let (effective, configured) = (ledger.settings(), config.cluster.ledger_settings());
+    let effective = ledger.settings();
+    let configured = config.cluster.ledger_settings();
     if effective != configured {
         tracing::warn!(
             records_max = effective.records_max,

@@ -29,7 +29,9 @@ impl RedisPorts {
         replica: &Replica,
         driver: &PeerDriver,
     ) -> Option<RedisReport> {
-        let (state, own, peers) = (&shared.sentinel, shared.published.node().0, replica.peers());
+        let state = &shared.sentinel;
+        let own = shared.published.node().0;
+        let peers = replica.peers();
         let address = state.own_address.get()?.clone();
         let is_up = shared.health.condition() != NodeCondition::Stopping;
         let mut members = vec![RedisMember { node: own, address: address.clone(), is_up }];
@@ -62,8 +64,8 @@ impl RedisPorts {
         let master = RedisMember { is_up: true, ..members.remove(0) };
         let epoch = replica.status().term;
         state.update(has_leader.then_some(RedisTopology { own, master, replicas: members, epoch }));
-        let (is_up, has_sentinel_clients) =
-            (is_up && !state.is_cut_off(), state.has_silent_clients());
+        let is_up = is_up && !state.is_cut_off();
+        let has_sentinel_clients = state.has_silent_clients();
         Some(RedisReport { address: address?, is_up, has_sentinel_clients })
     }
 }
@@ -74,7 +76,8 @@ pub(super) fn own_address(
     listen: SocketAddr,
     is_member: bool,
 ) -> Option<RedisAddress> {
-    let (ip, client_ip) = (listen.ip(), config.node.listen.ip());
+    let ip = listen.ip();
+    let client_ip = config.node.listen.ip();
     let shares_host = is_member && (ip.is_unspecified() || ip == client_ip);
     let advertised = split_host_and_port(&config.node.advertise).filter(|_| shares_host);
     let (host, port) = match (split_host_and_port(&config.adapters.redis_advertise), advertised) {

@@ -276,9 +276,10 @@ impl ReplicaLoop {
             had_input = true;
             item_count += request.len();
             failpoint::reach(Point::ReplicaReceived);
-            match check_products(&mut request, &self.replica) {
-                true => self.resources.old_nodes.submit(request, &mut self.replica),
-                false => self.actions.completed.push(request),
+            if check_products(&mut request, &self.replica) {
+                self.resources.old_nodes.submit(request, &mut self.replica);
+            } else {
+                self.actions.completed.push(request);
             }
         }
         let completed = &mut self.actions.completed;
@@ -442,7 +443,8 @@ impl ReplicaLoop {
     /// Samples the totals of the ledger, which has applied the entries up to `index`. Returns the
     /// number of products.
     fn sample_totals(&mut self, index: u64, now_ms: u64) -> u64 {
-        let (shared, metrics) = (&self.shared, &self.shared.metrics);
+        let shared = &self.shared;
+        let metrics = &self.shared.metrics;
         let hold_ages = self.replica.ledger().hold_ages(now_ms, HOLDS_COUNTED_MAX);
         let totals = self.replica.totals();
         report_capacity(shared, &totals, self.replica.ledger().settings());
@@ -479,7 +481,8 @@ impl ReplicaLoop {
     /// If the leadership has changed, logs it and samples the metrics at once. So when the node
     /// reports that it is ready, its metrics are up to date too.
     fn report_leadership(&mut self) {
-        let (is_gate_open, leader) = (self.replica.is_gate_open(), self.shared.published.leader());
+        let is_gate_open = self.replica.is_gate_open();
+        let leader = self.shared.published.leader();
         if self.reported_leadership != (is_gate_open, leader) {
             self.reported_leadership = (is_gate_open, leader);
             tracing::info!(

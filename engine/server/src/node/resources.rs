@@ -44,9 +44,10 @@ impl ResourceLevels {
             Some(Self { disk, memory: *MemoryLevel::ALL.get(usize::from(report.memory_level))? })
         });
         // A node of 71fa258f says only whether it could sell.
-        reported.unwrap_or(match peer.lacks_space {
-            true => Self { disk: WriteLevel::ExistingReservations, ..Self::ENOUGH },
-            false => Self::ENOUGH,
+        reported.unwrap_or(if peer.lacks_space {
+            Self { disk: WriteLevel::ExistingReservations, ..Self::ENOUGH }
+        } else {
+            Self::ENOUGH
         })
     }
 
@@ -89,7 +90,8 @@ impl ResourceMonitor {
 
     /// Publishes the levels, the report and the warnings.
     pub(super) fn check(&mut self, shared: &NodeShared, replica: &mut Replica, peers: &PeerDriver) {
-        let (node, now_ms) = (shared.published.node().0, shared.clock.now().mono_ms);
+        let node = shared.published.node().0;
+        let now_ms = shared.clock.now().mono_ms;
         self.next_check_ms = now_ms + CHECK_INTERVAL_MS;
         if self.memory.needs_totals(&shared.metrics) {
             let totals = replica.totals();
@@ -97,7 +99,8 @@ impl ResourceMonitor {
         }
         let memory = self.memory.measure(&shared.metrics);
         let own = ResourceLevels { disk: self.disk.own_level(), memory };
-        let (mut present, mut of_peers) = (vec![(node, own)], Vec::new());
+        let mut present = vec![(node, own)];
+        let mut of_peers = Vec::new();
         let mut members = replica.peers();
         // The best successor comes last.
         members.sort_by_key(|peer| peer.progress.map(|progress| progress.matched));

@@ -28,7 +28,9 @@ impl NodeServices {
         config: &Config,
         scope: OpsScope,
     ) -> Result<(Self, OpsServer, Option<FileWatcher>), NodeError> {
-        let (metrics, health, clock) = (Metrics::new(), NodeHealth::new(), NodeClock::start());
+        let metrics = Metrics::new();
+        let health = NodeHealth::new();
+        let clock = NodeClock::start();
         metrics.started.set(Duration::from_millis(clock.now().system_ms).as_secs_f64());
         let access = Arc::new(Access::load(config.access_settings())?);
         let reload_errors = metrics.reload_errors.clone();

@@ -24,7 +24,8 @@ pub(super) fn own_warnings(
     disk: WriteLevel,
     expiry_warning: Duration,
 ) -> Vec<String> {
-    let (node, metrics) = (shared.published.node().0, &shared.metrics);
+    let node = shared.published.node().0;
+    let metrics = &shared.metrics;
     let mut warnings = Vec::new();
     if metrics.stopped_by_disks.get() > 0 {
         let effect = describe_level(shared.published.write_level());
@@ -85,7 +86,8 @@ fn memory_warning(node: u64, metrics: &Metrics) -> Option<String> {
 }
 
 fn connection_warning(node: u64, metrics: &Metrics) -> Option<String> {
-    let (open, max) = (metrics.connections_open.get().max(0) as u64, metrics.connections_max.get());
+    let open = metrics.connections_open.get().max(0) as u64;
+    let max = metrics.connections_max.get();
     (100 * open >= CONNECTIONS_WARNING_PERCENT * max).then(|| {
         format!(
             "Node {node} has used all or nearly all of its {max} connections, and rejects clients \
@@ -110,16 +112,18 @@ fn certificate_warning(node: u64, shared: &NodeShared, period: Duration) -> Opti
 }
 
 fn voter_warning(members: &Membership) -> Option<String> {
-    let (voters, count) = (members.voters.len(), members.nodes().count());
+    let voters = members.voters.len();
+    let count = members.nodes().count();
     // No promotion lets two nodes survive a failure.
     if count < VOTERS_MIN || voters >= VOTERS_MIN {
         return None;
     }
     let commands: Vec<_> =
         members.learners.iter().map(|node| format!("`sluice node promote {node}`")).collect();
-    let advice = match commands.is_empty() {
-        true => "Add a third node".to_owned(),
-        false => format!("Run {}", commands.join(" and ")),
+    let advice = if commands.is_empty() {
+        "Add a third node".to_owned()
+    } else {
+        format!("Run {}", commands.join(" and "))
     };
     Some(format!(
         "Only {voters} of the {count} nodes can vote, so the failure of one voter stops the \

@@ -67,7 +67,8 @@ pub(super) async fn require(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let (headers, is_read) = (request.headers().clone(), request.method().is_safe());
+    let headers = request.headers().clone();
+    let is_read = request.method().is_safe();
     match authorize(&guard, &headers, permission) {
         Ok(account) => request.extensions_mut().insert(account),
         Err(rejection) => return *rejection,

@@ -120,7 +120,8 @@ impl PeerPort {
         source: SocketAddr,
         slot_lost: oneshot::Receiver<()>,
     ) -> io::Result<()> {
-        let (inbox, mut buffer) = (&self.inbox, BytesMut::new());
+        let inbox = &self.inbox;
+        let mut buffer = BytesMut::new();
         let handshake = timeout(HANDSHAKE_TIMEOUT, self.handshake(stream, source, &mut buffer));
         let accepted = tokio::select! {
             result = handshake => result.inspect_err(|_| self.count_timeout())??,
@@ -270,7 +271,8 @@ async fn hear_foreign_node(
         let proof = request_secret(transport, buffer, frame, &inbox.keyring).await?;
         call.addresses = proof.map(|(addresses, ..)| addresses);
     }
-    let (node, addresses) = (inbox.node(), inbox.addresses());
+    let node = inbox.node();
+    let addresses = inbox.addresses();
     let called = CalledNode { node, addresses, has_own_secret: inbox.keyring.is_in_data_dir() };
     inbox.rivals.record(&call, &called);
     Ok(())

@@ -143,7 +143,8 @@ impl PeerAddresses {
 fn parse(line: &str) -> Option<(u64, NodeAddresses)> {
     let mut words = line.strip_prefix("node=")?.split(' ');
     let mut word = || words.next();
-    let (node, boot_count) = (word()?.parse().ok()?, word()?.parse().ok()?);
+    let node = word()?.parse().ok()?;
+    let boot_count = word()?.parse().ok()?;
     let addresses = NodeAddresses {
         boot_count,
         peer_address: word()?.to_owned(),

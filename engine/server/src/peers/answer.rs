@@ -66,13 +66,16 @@ pub(super) async fn answer_operator(
         return transport.send_last(&frame).await;
     }
     // The first message remains if this node fails after the change was committed.
-    let (account, is_change) = (&login.account().name, request != OperatorRequest::ListMembers);
+    let account = &login.account().name;
+    let is_change = request != OperatorRequest::ListMembers;
     if is_change && !inbox.access.accounts.is_open() {
         tracing::info!(target: AUDIT_TARGET, %account, %source, ?request, "an operator sent a change");
     }
     let with_sender = ClusterRequest::Operator(request, login.token_hash());
     let response = execute(inbox, &mut transport, with_sender).await?;
-    if let Some(outcome) = outcome_to_log(&response).filter(|_| is_change) {
+    if let Some(outcome) = outcome_to_log(&response)
+        && is_change
+    {
         tracing::info!(
             target: AUDIT_TARGET, %account, %source, ?request, %outcome,
             "an operator has requested a change of the cluster"
@@ -106,7 +109,8 @@ pub(super) async fn answer_inquiry(
     key: ProofKey,
 ) -> io::Result<()> {
     let PeerInquiry::Change(request) = inquiry else {
-        let (cluster, addresses) = (inbox.cluster().to_string(), inbox.addresses());
+        let cluster = inbox.cluster().to_string();
+        let addresses = inbox.addresses();
         let address = addresses.get(inbox.node()).map(|own| own.peer_address.clone());
         let state =
             ListedState::Member { address: address.unwrap_or_default(), cluster, addresses };

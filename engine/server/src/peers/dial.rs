@@ -52,7 +52,8 @@ pub(super) async fn dial_loop(inbox: Arc<PeerInbox>, queue: Arc<PeerQueue>) {
                     Err(error) => format!("{address}: {error}"),
                     Ok((stream, receive_buffer, peer)) => {
                         tracing::info!(node = queue.node(), %address, "connected to a peer");
-                        (retry_delay, last_error) = (RETRY_DELAY_MIN, String::new());
+                        retry_delay = RETRY_DELAY_MIN;
+                        last_error = String::new();
                         queue.set_connected();
                         tokio::select! {
                             error = run_connection(&inbox, stream, receive_buffer, &queue, (peer, ConnectionOpener::ThisNode), &secret) => {
@@ -114,8 +115,8 @@ async fn connect(
         let mut transport = PeerTransport::connect(stream, address, &inbox.access).await?;
         let mut receive_buffer = BytesMut::new();
         let handshake = PeerHandshake::of_peer(&inbox.own_identity, node);
-        let (handshake, known) =
-            (handshake.with_standing(inbox.rivals.standing()), inbox.addresses());
+        let handshake = handshake.with_standing(inbox.rivals.standing());
+        let known = inbox.addresses();
         let reply: PeerHandshakeReply =
             exchange_proofs(&mut transport, &mut receive_buffer, &handshake, secret, &known)
                 .await?;

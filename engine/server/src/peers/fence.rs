@@ -48,7 +48,8 @@ impl Fence {
         if self.file.exists() {
             return;
         }
-        let (temp_file, text) = (self.file.with_extension("tmp"), cause + "\n");
+        let temp_file = self.file.with_extension("tmp");
+        let text = cause + "\n";
         if let Err(error) = replace_atomically(&self.file, &temp_file, text.as_bytes(), None) {
             tracing::error!(%error, "cannot store the fence, so it ends when its cause does");
         }

@@ -136,7 +136,8 @@ impl EmptyNode {
         if self.is_joining.get() {
             return ListedState::Joining;
         }
-        let (address, list) = (self.list[self.own].clone(), self.list.clone());
+        let address = self.list[self.own].clone();
+        let list = self.list.clone();
         ListedState::Empty { address, incarnation: self.incarnation.get(), list }
     }
 
@@ -211,7 +212,8 @@ impl EmptyNode {
     }
 
     async fn answer(&self, stream: TcpStream, source: SocketAddr) -> io::Result<()> {
-        let (entrance, buffer) = (&self.entrance, &mut BytesMut::new());
+        let entrance = &self.entrance;
+        let buffer = &mut BytesMut::new();
         let Some(transport) = &mut entrance.open(stream, source, buffer).await? else {
             return Ok(());
         };

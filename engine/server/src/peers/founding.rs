@@ -44,7 +44,9 @@ pub(super) fn next_step(
     round: &InquiryRound,
     previous: &InquiryRound,
 ) -> FormationStep {
-    let (mut incarnations, mut members, mut obstacles) = (Vec::new(), Vec::new(), Vec::new());
+    let mut incarnations = Vec::new();
+    let mut members = Vec::new();
+    let mut obstacles = Vec::new();
     for (at, answer) in list.iter().zip(round) {
         match answer {
             Ok(ListedState::Member { cluster, .. }) => members.push((at.clone(), cluster)),

@@ -169,7 +169,8 @@ fn header(kind: PeerFrameKind, len: usize, checked_body: &[u8]) -> [u8; HEADER_L
     let len = u32::try_from(len).expect("a frame is far shorter than 4 GiB");
     let mut header = [0; HEADER_LEN];
     header[..3].copy_from_slice(&MAGIC);
-    (header[3], header[4]) = (FORMAT, kind as u8);
+    header[3] = FORMAT;
+    header[4] = kind as u8;
     header[8..CHECKSUM_AT].copy_from_slice(&len.to_le_bytes());
     let checksum = checksum(&header[..CHECKSUM_AT], checked_body);
     header[CHECKSUM_AT..].copy_from_slice(&checksum.to_le_bytes());

@@ -66,7 +66,8 @@ impl Inquirer {
             set_socket_options(&stream)?;
             let mut transport = PeerTransport::connect(stream, address, &self.access).await?;
             let handshake = PeerHandshake::without_identity(ConnectionPurpose::Inquiry);
-            let (secret, mut buffer) = (self.keyring.current(), BytesMut::new());
+            let secret = self.keyring.current();
+            let mut buffer = BytesMut::new();
             exchange_proofs(&mut transport, &mut buffer, &handshake, &secret, inquiry).await
         };
         match timeout(INQUIRY_TIMEOUT, exchange).await {

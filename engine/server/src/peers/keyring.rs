@@ -58,7 +58,8 @@ pub(crate) struct Keyring {
 impl Keyring {
     /// Reads the file, and sets the node tokens of `access`.
     pub(crate) fn load(source: SecretSource, access: &Arc<Access>) -> Result<Arc<Self>, String> {
-        let (access, secrets) = (Arc::clone(access), watch::Sender::default());
+        let access = Arc::clone(access);
+        let secrets = watch::Sender::default();
         let keyring = Self { source, access, secrets, error: Mutex::default() };
         keyring.replace(keyring.source.read()?);
         Ok(Arc::new(keyring))
@@ -83,7 +84,9 @@ impl Keyring {
     pub(super) fn warning(&self) -> Option<String> {
         let names = self.fingerprints();
         let unfinished = (names.len() > 1).then(|| {
-            let (used, others, path) = (&names[0], names[1..].join(", "), self.source.path());
+            let used = &names[0];
+            let others = names[1..].join(", ");
+            let path = self.source.path();
             format!(
                 "the cluster secret is being replaced: this node uses {used}, and also accepts \
                  {others}. In the end, {} must have one line",

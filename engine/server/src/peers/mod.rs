@@ -318,7 +318,8 @@ impl PeerOutbox {
 
     /// Returns the queue to a node. If there is none yet, creates it and connects to the node.
     fn queue_to(&mut self, node: u64) -> Arc<PeerQueue> {
-        let (inbox, queues_to_dial) = (&self.inbox, &self.queues_to_dial);
+        let inbox = &self.inbox;
+        let queues_to_dial = &self.queues_to_dial;
         let queue = self.queues.entry(node).or_insert_with(|| {
             let queue = Arc::new(PeerQueue::new(node, inbox.queue_bytes_max));
             // This fails only if the peer thread has ended, but that thread outlives the replica
@@ -438,7 +439,8 @@ pub(crate) fn start(
 /// replica do not wait for the disk.
 async fn save_addresses_loop(data_dir: PathBuf, mut receiver: watch::Receiver<PeerAddresses>) {
     while receiver.changed().await.is_ok() {
-        let (addresses, data_dir) = (receiver.borrow_and_update().clone(), data_dir.clone());
+        let addresses = receiver.borrow_and_update().clone();
+        let data_dir = data_dir.clone();
         let result = tokio::task::spawn_blocking(move || addresses.save(&data_dir)).await;
         if let Err(error) = result.map_err(io::Error::from).flatten() {
             tracing::warn!(%error, "cannot save the addresses of the other nodes");

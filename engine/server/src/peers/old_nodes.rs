@@ -90,7 +90,9 @@ impl OldNodeSearch {
         targets.extend(others.map(SearchTarget::at_peer_port));
         let mut seen = BTreeSet::new();
         targets.retain(|target| seen.insert(target.name().to_ascii_lowercase()));
-        let (rivals, access, inbox) = (Arc::clone(rivals), Arc::clone(access), inbox.cloned());
+        let rivals = Arc::clone(rivals);
+        let access = Arc::clone(access);
+        let inbox = inbox.cloned();
         Some(Self { lineage, rivals, access, inbox, members, targets })
     }
 
@@ -119,7 +121,8 @@ impl OldNodeSearch {
     }
 
     async fn search(self: Arc<Self>) -> Vec<OldNodeFinding> {
-        let (started, mut tasks) = (Instant::now(), JoinSet::new());
+        let started = Instant::now();
+        let mut tasks = JoinSet::new();
         for target in self.targets.clone() {
             let search = Arc::clone(&self);
             tasks.spawn_local(async move { search.examine(&target).await });
@@ -162,7 +165,8 @@ impl OldNodeSearch {
         };
         if found.state == OldNodeState::Replaced && target.is_ambiguous {
             let detail = "a new node has this address, which may have meant another machine";
-            let (state, detail) = (OldNodeState::NotReached, detail.to_owned());
+            let state = OldNodeState::NotReached;
+            let detail = detail.to_owned();
             return OldNodeFinding { state, detail, ..found };
         }
         found
@@ -230,14 +234,17 @@ impl OldNodeSearch {
         let stream = TcpStream::connect(address).await?;
         let transport = &mut PeerTransport::connect(stream, address, &self.access).await?;
         let handshake = PeerHandshake::of_peer(&self.identity(), 0).with_standing(standing);
-        let (buffer, secret, known) = (&mut BytesMut::new(), inbox.secret(), inbox.addresses());
+        let buffer = &mut BytesMut::new();
+        let secret = inbox.secret();
+        let known = inbox.addresses();
         let reply = exchange_proofs(transport, buffer, &handshake, &secret, &known).await;
         reply.map(|_: PeerHandshakeReply| ())
     }
 
     /// No node accepts a probe as a peer, so the process needs no identity of its own.
     fn identity(&self) -> PeerIdentity {
-        let (cluster, node) = (self.lineage.cluster, self.members.node);
+        let cluster = self.lineage.cluster;
+        let node = self.members.node;
         PeerIdentity { cluster, node, incarnation: 0, boot: 0, nonce: 0 }
     }
 }

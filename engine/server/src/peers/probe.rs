@@ -65,7 +65,8 @@ pub(super) async fn probe_peer_port(
 
 pub(super) async fn probe_client_port(address: &str) -> io::Result<Occupant> {
     let mut stream = TcpStream::connect(address).await?;
-    let (mut bytes, version) = (vec![0; HEADER_LEN], PROTOCOL_VERSION);
+    let mut bytes = vec![0; HEADER_LEN];
+    let version = PROTOCOL_VERSION;
     let name = "a restored cluster that looks for old nodes";
     Hello { version_min: version, version_max: version, name, credentials: &[] }.encode(&mut bytes);
     complete_frame(&mut bytes, FrameType::Hello, 0, 0, 0, 0);

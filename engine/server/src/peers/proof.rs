@@ -64,7 +64,10 @@ impl ProofKey {
 
     /// Returns the content of a frame `Proof`. `None` if the sender has not proved the key.
     pub(super) fn decrypt<T: DeserializeOwned>(self, frame: &PeerFrame) -> Option<T> {
-        let mut body = (frame.kind == PeerFrameKind::Proof).then(|| frame.body.to_vec())?;
+        if frame.kind != PeerFrameKind::Proof {
+            return None;
+        }
+        let mut body = frame.body.to_vec();
         let nonce = Nonce::assume_unique_for_key([0; NONCE_LEN]);
         serde_json::from_slice(self.0.open_in_place(nonce, Aad::empty(), &mut body).ok()?).ok()
     }

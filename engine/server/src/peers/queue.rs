@@ -132,7 +132,8 @@ impl PeerQueue {
         self.is_connected.store(false, Ordering::Release);
         let mut status = self.status.lock();
         if status.is_connected {
-            (status.is_connected, status.since) = (false, Instant::now());
+            status.is_connected = false;
+            status.since = Instant::now();
         }
         error.clone_into(&mut status.last_error);
         status.report = None;

@@ -214,7 +214,9 @@ fn has_reached_its_member(
 
 /// A reported caller stays, because each change of a warning is logged.
 fn remember(last: &Mutex<Option<RecentCall>>, call: &ForeignCall) {
-    let (cluster, source, at) = (call.from.cluster, call.source, Instant::now());
+    let cluster = call.from.cluster;
+    let source = call.source;
+    let at = Instant::now();
     match &mut *last.lock() {
         Some(known) if known.is_reported() && known.cluster == cluster => known.at = at,
         Some(known) if known.is_reported() => {}

@@ -42,7 +42,8 @@ impl ClusterSecret {
 
     /// Replaces the file atomically. Only its owner can read it. It is durable on return.
     pub(crate) fn save(&self, dir: &Path) -> Result<(), DataDirError> {
-        let (file, temp_file) = (dir.join(SECRET_FILE), dir.join(SECRET_TEMP_FILE));
+        let file = dir.join(SECRET_FILE);
+        let temp_file = dir.join(SECRET_TEMP_FILE);
         let digits: String = self.0.iter().map(|byte| format!("{byte:02x}")).collect();
         let write = || {
             let mut options = OpenOptions::new();

@@ -241,7 +241,8 @@ impl StatementSource<'_> {
         self,
         mut write: impl FnMut(&StatementEntry, TextFields<'_>) -> Result<(), ReaderDisconnected>,
     ) -> Result<WriteOutcome, StatementError> {
-        let (mut merger, mut replay) = (StatementMerger::new(self.changes), self.replay);
+        let mut merger = StatementMerger::new(self.changes);
+        let mut replay = self.replay;
         let result = self.base.for_each_row(|row, texts| match row {
             ImageRow::Count(count) => {
                 replay.add_count(count, None, texts);

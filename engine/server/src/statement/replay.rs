@@ -82,7 +82,8 @@ impl DetailsReplay {
     }
 
     pub(super) fn add_base_product(&mut self, view: &ProductView, row: &ImageProduct, name: &[u8]) {
-        let (product, shortfall) = (view.product, row.shortfall);
+        let product = view.product;
+        let shortfall = row.shortfall;
         self.add_name(product, name);
         if shortfall > 0 {
             self.shortfalls.entry(product).or_default().start.get_or_insert(shortfall);
@@ -109,8 +110,12 @@ impl DetailsReplay {
     ) {
         if self.parts.has_counts {
             let mut count = StatementCount::default();
-            (count.id, count.product, count.sequence) = (row.id, row.product, row.sequence);
-            (count.taken_ms, count.units, count.shortfall) = (row.taken_ms, row.units, shortfall);
+            count.id = row.id;
+            count.product = row.product;
+            count.sequence = row.sequence;
+            count.taken_ms = row.taken_ms;
+            count.units = row.units;
+            count.shortfall = shortfall;
             count.texts = TextFields { product: self.name(row.product), ..texts }.into();
             self.details.counts.push(count);
         }
@@ -122,10 +127,15 @@ impl DetailsReplay {
             return;
         }
         let mut item = StatementPurchase::default();
-        (item.order, item.version) = (row.order, row.version);
-        (item.product, item.user, item.quantity) = (row.product, row.user, row.quantity);
-        (item.sequence, item.time_ms) = (row.sequence, row.time_ms);
-        (item.is_first, item.is_drawn) = (row.is_first, row.is_drawn);
+        item.order = row.order;
+        item.version = row.version;
+        item.product = row.product;
+        item.user = row.user;
+        item.quantity = row.quantity;
+        item.sequence = row.sequence;
+        item.time_ms = row.time_ms;
+        item.is_first = row.is_first;
+        item.is_drawn = row.is_drawn;
         item.texts = TextFields { product: self.name(row.product), ..texts }.into();
         self.details.purchases.push(item);
     }

@@ -46,10 +46,12 @@ impl SaleHistory {
         let rows: BTreeMap<_, _> = books.orders.iter().map(|row| (&row.id, row)).collect();
         let items: BTreeMap<_, _> = self.orders.values().flat_map(|order| &order.rows).collect();
         for id in rows.keys().chain(items.keys()).collect::<BTreeSet<_>>() {
-            let (row, engine) = (rows.get(id), items.get(id));
+            let row = rows.get(id);
+            let engine = items.get(id);
             rule.require(row == engine, || format!("order {id}: row {row:?}, engine {engine:?}"));
         }
-        let (rows, engine) = (&books.returns, &self.returns);
+        let rows = &books.returns;
+        let engine = &self.returns;
         rule.require(rows == engine, || format!("returns: rows {rows:?}, engine {engine:?}"));
         let differences = &books.reconciliation.differences;
         rule.require(differences.is_empty(), || format!("reconciliation: {differences:?}"));
@@ -73,7 +75,8 @@ impl SaleHistory {
     fn check_inboxes(&self, logs: &[VisitorLog], books: &ShopBooks) -> AuditRule {
         let mut rule = AuditRule::new("one message and the points for each paid order");
         for user in logs.iter().filter_map(VisitorLog::user) {
-            let (mut messages, mut points) = (Vec::new(), 0);
+            let mut messages = Vec::new();
+            let mut points = 0;
             for (_, order) in self.orders_of(Some(user)) {
                 messages.extend(order.has_expired.then_some(EXPIRED_MESSAGE));
                 messages.extend((!order.returned.is_empty()).then_some(RETURNED_MESSAGE));

@@ -177,7 +177,8 @@ async fn read_events(
     catalogue: &ShopCatalogue,
     last: u64,
 ) -> Result<Vec<ItemEvent>, ShopError> {
-    let (mut tail, mut all) = (client.tail(Start::After(0)).await?, Vec::new());
+    let mut tail = client.tail(Start::After(0)).await?;
+    let mut all = Vec::new();
     while tail.last_sequence() < last {
         let batch = tail.next_true_events(Duration::from_secs(1)).await?;
         if batch.gap.is_some() {
@@ -196,14 +197,16 @@ async fn read_events(
 fn read_provider(path: &Path) -> Result<ShopBooks, ShopError> {
     let books = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
     let mut query = books.prepare("SELECT order_id, cents, state, callbacks_left FROM charges")?;
-    let (mut rows, mut charges) = (query.query([])?, BTreeMap::new());
+    let mut rows = query.query([])?;
+    let mut charges = BTreeMap::new();
     while let Some(row) = rows.next()? {
         let charge =
             ProviderCharge { cents: row.get(1)?, state: row.get(2)?, callbacks_left: row.get(3)? };
         charges.insert(row.get::<_, String>(0)?.parse()?, charge);
     }
     let mut query = books.prepare("SELECT order_id, SUM(cents) FROM credits GROUP BY order_id")?;
-    let (mut rows, mut credits) = (query.query([])?, BTreeMap::new());
+    let mut rows = query.query([])?;
+    let mut credits = BTreeMap::new();
     while let Some(row) = rows.next()? {
         credits.insert(row.get::<_, String>(0)?.parse()?, row.get(1)?);
     }

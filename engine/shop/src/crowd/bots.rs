@@ -86,7 +86,8 @@ pub(super) async fn cheat(
 }
 
 async fn flood(visitor: &Visitor) {
-    let (empty, mut rejections) = (json!({}), 0);
+    let empty = json!({});
+    let mut rejections = 0;
     for _ in 0..FLOOD_REQUESTS_MAX {
         match visitor.send("/api/order", Some(&empty)).await.status {
             Some(429) if rejections + 1 == FLOOD_REJECTIONS => return,
@@ -99,7 +100,9 @@ async fn flood(visitor: &Visitor) {
 
 /// An early join has no position yet. So after the draw, the bot shows each of its places.
 async fn join_many_times(visitor: &Visitor, crowd: &CrowdState) -> Result<(), ShopError> {
-    let (proof, mut places, mut is_early) = (visitor.prove_work().await?, Vec::new(), true);
+    let proof = visitor.prove_work().await?;
+    let mut places = Vec::new();
+    let mut is_early = true;
     for _ in 0..4 {
         visitor.cookies().remove("place");
         is_early &= visitor.post("/api/join", &proof).await.answer["position"].is_null();
@@ -126,7 +129,8 @@ async fn use_other_place(
     let Some(mut place) = leaks.borrow().place.clone() else { return Ok(()) };
     if trick == Trick::ForgedPlace {
         // With the bot's own user id, only the signature shows that the place is forged.
-        let (mut bytes, user) = (URL_SAFE_NO_PAD.decode(&place)?, visitor.log().user());
+        let mut bytes = URL_SAFE_NO_PAD.decode(&place)?;
+        let user = visitor.log().user();
         let field = bytes.get_mut(PLACE_USER).ok_or("the cookie `place` is too short")?;
         field.copy_from_slice(&user.unwrap_or_default().0.to_le_bytes());
         place = URL_SAFE_NO_PAD.encode(bytes);

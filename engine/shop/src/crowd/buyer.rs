@@ -65,7 +65,8 @@ pub(super) async fn buy(
     visitor.log_in().await;
     let mut last = choose(size).await;
     // The order for which the buyer has acted, and whether the provider has charged it.
-    let (mut handled, mut is_charged) = (None, false);
+    let mut handled = None;
+    let mut is_charged = false;
     loop {
         let is_owed = is_charged && last.answer["payment"] != "refunded";
         let has_left = visitor.log().has_left;
@@ -74,9 +75,7 @@ pub(super) async fn buy(
                 if !crowd.purchases.fetch_add(1, Ordering::Relaxed).is_multiple_of(RETURN_EVERY) {
                     return Ok(());
                 }
-                let body = json!({ "order": last.answer["order"] });
-                let send_back = || visitor.post("/api/return", &body);
-                tokio::join!(send_back(), send_back()).1
+                return_twice(visitor, &last.answer).await
             }
             // The gateway's cache can be older than the buyer's own return.
             ("refused", Some("sold_out")) if !is_still_sold_out(visitor).await => {
@@ -125,6 +124,13 @@ pub(super) async fn buy(
     }
 }
 
+/// Sends the return of a paid order twice at the same time, like a double click.
+async fn return_twice(visitor: &Visitor, paid: &Value) -> Exchange {
+    let body = json!({ "order": paid["order"] });
+    let send_back = || visitor.post("/api/return", &body);
+    tokio::join!(send_back(), send_back()).1
+}
+
 async fn is_still_sold_out(visitor: &Visitor) -> bool {
     sleep(PAUSE * 4).await;
     visitor.sale().await["phase"] == "no_stock"
@@ -142,7 +148,8 @@ async fn wait_for_call(visitor: &Visitor, waiting: &Value) -> Exchange {
         sleep(pause.clamp(PAUSE, ESTIMATE_INTERVAL)).await;
         return visitor.get("/api/me").await;
     }
-    let (since, mut pause) = (Instant::now(), PAUSE);
+    let since = Instant::now();
+    let mut pause = PAUSE;
     while since.elapsed() < ESTIMATE_INTERVAL {
         sleep(pause).await;
         let sale = visitor.sale().await;

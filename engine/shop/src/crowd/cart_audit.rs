@@ -30,7 +30,8 @@ impl SaleHistory {
         exchange: &Exchange,
         books: &ShopBooks,
     ) -> Option<bool> {
-        let (id, answer) = (exchange.order()?, &exchange.answer);
+        let id = exchange.order()?;
+        let answer = &exchange.answer;
         let order = self.orders.get(&id).filter(|order| Some(order.user) == log.user())?;
         let version = answer["version"].as_u64()?.try_into().ok()?;
         let cart = order.cart(version);
@@ -101,7 +102,8 @@ impl SaleHistory {
         for (id, order) in logs.iter().flat_map(|log| self.orders_of(log.user())) {
             for version in 1..=order.version {
                 let id = PaymentId { order: *id, version };
-                let (charge, payment) = (books.charges.get(&id), books.payments.get(&id));
+                let charge = books.charges.get(&id);
+                let payment = books.payments.get(&id);
                 let is_sold = order.is_paid() && version == order.version;
                 let is_equal = matches!(
                     (is_sold, charge.map(|charge| charge.state.as_str()), payment),
@@ -132,7 +134,8 @@ impl SaleHistory {
             for (id, order) in self.orders_of(log.user()) {
                 let mut requests = log.exchanges.iter().filter(|it| it.path == "/api/return");
                 let is_wanted = requests.any(|it| it.request["order"] == id.to_string());
-                let (units, cents) = (&order.returned, *books.credits.get(id).unwrap_or(&0));
+                let units = &order.returned;
+                let cents = *books.credits.get(id).unwrap_or(&0);
                 if is_wanted || !units.is_empty() || cents != 0 {
                     let is_right = is_wanted
                         && *units == order.cart(order.version)

@@ -62,9 +62,12 @@ impl ReplayedOrder {
     }
 
     fn is_whole(&self) -> bool {
-        self.rows.values().all(|row| match row.version == self.version {
-            true => Some(row.state) == self.stage,
-            false => row.state == OrderStage::Cancelled,
+        self.rows.values().all(|row| {
+            if row.version == self.version {
+                Some(row.state) == self.stage
+            } else {
+                row.state == OrderStage::Cancelled
+            }
         })
     }
 }
@@ -99,7 +102,8 @@ impl SaleHistory {
                 let is_covered = history.apply(item, books).is_some();
                 balance.require(is_covered, || format!("event {} lacks its units", event.sequence));
                 if matches!(event.kind, EventType::Reserved | EventType::Confirmed) {
-                    let (user, pairs) = (event.user, history.pairs.get(&event.user));
+                    let user = event.user;
+                    let pairs = history.pairs.get(&event.user);
                     limit.require(pairs <= Some(&1), || format!("user {user} has two pairs"));
                 }
             }
@@ -170,13 +174,15 @@ impl SaleHistory {
                 [0, change(OrderStage::Held), change(OrderStage::Paid)]
             }
         };
-        let (old, quantity) = (self.units(product), quantity.cast_signed());
+        let old = self.units(product);
+        let quantity = quantity.cast_signed();
         if books.catalogue.shoes().any(|shoe| shoe.id == product) {
             *self.pairs.entry(user).or_default() += (held + sold) * quantity;
         }
         let add = |units: u64, sign: i64| units.checked_add_signed(sign * quantity);
-        let (stock, held, sold) =
-            (add(old.stock, stock)?, add(old.held, held)?, add(old.sold, sold)?);
+        let stock = add(old.stock, stock)?;
+        let held = add(old.held, held)?;
+        let sold = add(old.sold, sold)?;
         let free = stock.checked_sub(held + sold);
         let units = UnitCounts { stock, free: free.unwrap_or(0), held, sold };
         self.counters.entry(product).or_default().push((time_ms, units));
@@ -190,7 +196,8 @@ impl SaleHistory {
         let row = OrderRow { id, order, version, product, user, quantity, state, sequence };
         let new = ReplayedOrder { user, first_deadline_ms: detail, ..ReplayedOrder::default() };
         let order = self.orders.entry(order).or_insert(new);
-        (order.version, order.stage) = (version, Some(state));
+        order.version = version;
+        order.stage = Some(state);
         order.has_expired |= state == OrderStage::Expired;
         order.deadline_ms = event.deadline_ms().unwrap_or(order.deadline_ms);
         order.rows.insert(id, row).map(|before| before.state)

@@ -146,15 +146,18 @@ async fn visit(
     client: &Client,
     progress: &mut CrowdProgress,
 ) -> Result<(), ShopError> {
-    let (mut buyers, mut bots) = (JoinSet::new(), JoinSet::new());
+    let mut buyers = JoinSet::new();
+    let mut bots = JoinSet::new();
     for (visitor, index) in visitors.iter().cloned().zip(0..) {
-        let (crowd, trick) = (Arc::clone(crowd), visitor.log().trick);
+        let crowd = Arc::clone(crowd);
+        let trick = visitor.log().trick;
         match trick {
             None => buyers.spawn(async move { buyer::buy(&visitor, index, &crowd).await }),
             Some(trick) => bots.spawn(async move { bots::cheat(&visitor, trick, &crowd).await }),
         };
     }
-    let (client, mut ticks) = (client.with_deadline(PAUSE * 4), interval(PAUSE));
+    let client = client.with_deadline(PAUSE * 4);
+    let mut ticks = interval(PAUSE);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     while !(buyers.is_empty() && bots.is_empty()) {
         ticks.tick().await;

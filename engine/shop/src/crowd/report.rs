@@ -105,7 +105,8 @@ fn funnel_of_answers(logs: &[VisitorLog]) -> Vec<FunnelLine> {
         logs.iter().flat_map(|log| &log.exchanges).filter(|exchange| is_counted(exchange)).count()
     };
     let status = |status| requests(&|exchange| exchange.status == Some(status));
-    let (served, lost) = (status(200), requests(&Exchange::is_unanswered));
+    let served = status(200);
+    let lost = requests(&Exchange::is_unanswered);
     let mut reasons = vec![
         ("too many requests", status(429)),
         ("not logged in", status(401)),

@@ -174,7 +174,8 @@ impl Database {
 }
 
 fn read_return(row: &SqlRow) -> Result<ReturnRow, ShopError> {
-    let (product, quantity) = (ProductId(row.unsigned(2)?), row.unsigned(3)?);
+    let product = ProductId(row.unsigned(2)?);
+    let quantity = row.unsigned(3)?;
     Ok(ReturnRow { sequence: row.unsigned(0)?, order: row.order_id(1)?, product, quantity })
 }
 

@@ -72,6 +72,7 @@ fn read_entry(row: &SqlRow) -> Result<OutboxEntry, ShopError> {
         "points" => OutboxContent::Points(row.signed(5)?),
         other => return Err(format!("the table outbox has the unknown service {other:?}").into()),
     };
-    let (key, user) = (row.text(0)?.to_owned(), UserId(row.unsigned(1)?));
+    let key = row.text(0)?.to_owned();
+    let user = UserId(row.unsigned(1)?);
     Ok(OutboxEntry { key, user, sequence: row.unsigned(2)?, content })
 }

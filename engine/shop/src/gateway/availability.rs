@@ -30,7 +30,8 @@ pub(super) enum Availability {
 
 impl Availability {
     fn of(product: &Product) -> Self {
-        let (terms, now_ms) = (product.terms, product.at.time_ms);
+        let terms = product.terms;
+        let now_ms = product.at.time_ms;
         if !terms.unlimited && product.free + product.held == 0 {
             return Self::SoldOut;
         }

@@ -65,7 +65,8 @@ pub(super) async fn order(
     let (BuyerState::Admitted { ticket, .. }, Some(place)) = (&state, buyer.place) else {
         return Ok(reply(buyer, state));
     };
-    let (mut unavailable, mut refusal) = (Vec::new(), BuyerRefusal::SoldOut);
+    let mut unavailable = Vec::new();
+    let mut refusal = BuyerRefusal::SoldOut;
     for shoe in shoes {
         let basket = gateway.basket(&buyer, shoe, form.socks)?.with_ticket(*ticket);
         let result = gateway.reserve(&place, basket).await?;

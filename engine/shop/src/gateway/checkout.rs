@@ -49,8 +49,10 @@ pub(super) struct BuyerReply {
 pub(super) type BuyerResult = Result<Json<BuyerReply>, ApiError>;
 
 pub(super) fn reply(buyer: ShopBuyer, state: BuyerState) -> Json<BuyerReply> {
-    let (customer, user) = (Some(buyer.user.to_string()), Some(buyer.user.id().0));
-    let (name, size) = (Some(buyer.name), buyer.shoe.and_then(|shoe| shoe.size));
+    let customer = Some(buyer.user.to_string());
+    let user = Some(buyer.user.id().0);
+    let name = Some(buyer.name);
+    let size = buyer.shoe.and_then(|shoe| shoe.size);
     Json(BuyerReply { name, customer, user, size, unavailable: Vec::new(), state })
 }
 

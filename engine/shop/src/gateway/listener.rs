@@ -64,7 +64,8 @@ async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, routes: Router)
         };
         _ = socket.set_nodelay(true);
         let source = RequestSource { address: peer.ip().to_canonical(), is_https: tls.is_some() };
-        let (tls, routes) = (tls.clone(), routes.clone());
+        let tls = tls.clone();
+        let routes = routes.clone();
         tokio::spawn(async move {
             let Some(tls) = tls else { return serve_connection(socket, source, routes).await };
             if let Ok(Ok(stream)) = timeout(IDLE_TIMEOUT, tls.accept(socket)).await {

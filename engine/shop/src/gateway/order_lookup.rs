@@ -26,12 +26,14 @@ impl ShopGateway {
         line: &Line,
         place: &Place,
     ) -> Result<(ReservationId, Option<WholeOrder>), ApiError> {
-        let (claims, line) = (place.claims(), &line.state);
+        let claims = place.claims();
+        let line = &line.state;
         // All early places of a user have the same position, so they must have the same ids.
         let number = if claims.is_late { claims.number } else { 0 };
         // A place uses its next id only after Sluice has refused the last. So the refused ids come
         // first, and the search doubles and then halves its steps to find the next one.
-        let (mut refused, mut first_unused) = (0_u64, None);
+        let mut refused = 0_u64;
+        let mut first_unused = None;
         let mut attempt = 0;
         loop {
             let unique =
@@ -136,7 +138,8 @@ impl ShopGateway {
         version: u16,
         units: impl Iterator<Item = (ProductId, u64, u64)>,
     ) -> OrderCart {
-        let (mut items, mut total_cents) = (Vec::new(), 0);
+        let mut items = Vec::new();
+        let mut total_cents = 0;
         for (product, quantity, returned) in units {
             let (sku, size) = match self.catalogue.article(product) {
                 Some(article) => (article.sku.clone(), article.size.clone()),

@@ -50,7 +50,8 @@ pub(super) async fn file(State(gateway): GatewayState, uri: Uri) -> Response {
 /// The state of the sale. It costs Sluice at most nine requests a second, for any number of buyers.
 pub(super) async fn sale(State(gateway): GatewayState) -> Result<Response, ApiError> {
     let line = gateway.line().await?;
-    let (phase, line) = (gateway.phase_of(&line), &line.state);
+    let phase = gateway.phase_of(&line);
+    let line = &line.state;
     let phase_name = match phase {
         LinePhase::Gathering => "gathering",
         LinePhase::AwaitingDraw => "awaiting_draw",
@@ -60,7 +61,8 @@ pub(super) async fn sale(State(gateway): GatewayState) -> Result<Response, ApiEr
         LinePhase::NoStock => "no_stock",
         LinePhase::Closed => "closed",
     };
-    let (shoes, socks) = (gateway.catalogue.shoes(), gateway.catalogue.socks());
+    let shoes = gateway.catalogue.shoes();
+    let socks = gateway.catalogue.socks();
     let is_true = |words: &&str| shoes.clone().any(|shoe| gateway.stock_of(shoe) == *words);
     let best_first = ["plenty", "few", "held", "unknown", "not_open", "closed"];
     let stock = match phase {

@@ -39,7 +39,8 @@ pub(super) async fn start(
     buyer: ShopBuyer,
     form: JsonBody<OrderForm>,
 ) -> BuyerResult {
-    let (form, engine) = (form?, &gateway.engine);
+    let form = form?;
+    let engine = &gateway.engine;
     if let BuyerState::Held { cart, .. } = gateway.state_of(&buyer).await?
         && cart.order == form.order
         && let Some(shoe) = engine.product(&cart.items[0].sku).await?

@@ -29,7 +29,8 @@ pub(super) struct ProofOfWork {
 impl ProofOfWork {
     pub(super) fn new(settings: &ShopSettings) -> Self {
         let signer = Signer::new(&settings.secret, "proof of work");
-        let (challenge_secret, key_secret) = (signer.sign("challenge"), signer.sign("key"));
+        let challenge_secret = signer.sign("challenge");
+        let key_secret = signer.sign("key");
         Self { attempts_max: settings.work.max(1), challenge_secret, key_secret }
     }
 

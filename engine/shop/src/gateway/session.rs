@@ -66,7 +66,10 @@ impl ShopBuyer {
     fn from_cookies(request: &Parts, gateway: &ShopGateway) -> Option<Self> {
         let signer = &gateway.sessions;
         let (text, signature) = cookie(request, "session")?.split_once('.')?;
-        let name = URL_SAFE_NO_PAD.decode(text).ok().filter(|_| signer.verify(text, signature))?;
+        if !signer.verify(text, signature) {
+            return None;
+        }
+        let name = URL_SAFE_NO_PAD.decode(text).ok()?;
         let mut buyer = Self::new(String::from_utf8(name).ok()?, gateway);
         let place = cookie(request, "place").and_then(|place| place.parse::<Place>().ok());
         buyer.place = place.filter(|place| place.claims().user == buyer.user.id());

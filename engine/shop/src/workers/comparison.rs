@@ -108,7 +108,9 @@ impl RowComparison {
         }
         let of_product = expected.totals.products.iter().find(|totals| totals.product == product);
         let folded = of_product.map(|totals| totals.folded).unwrap_or_default();
-        let (mut count, mut units, mut hash) = (0_u64, 0_u64, 0_u128);
+        let mut count = 0_u64;
+        let mut units = 0_u64;
+        let mut hash = 0_u128;
         for row in unlisted.into_values() {
             match row.state {
                 _ if row.sequence > sequence => {
@@ -187,6 +189,7 @@ fn expected_row(entry: &StatementEntry, texts: &Texts) -> OrderRow {
 fn hash_of_paid(row: &OrderRow) -> u128 {
     let OrderRow { id, product, user, sequence, .. } = *row;
     // The sum of the units reveals a quantity that does not fit.
-    let (quantity, state) = (row.quantity as u32, ReservationState::Confirmed);
+    let quantity = row.quantity as u32;
+    let state = ReservationState::Confirmed;
     StatementEntry { id, product, user, quantity, state, sequence, detail: 0 }.hash_share()
 }

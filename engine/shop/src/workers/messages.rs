@@ -56,7 +56,8 @@ pub(super) async fn process(
             }
             _ => continue,
         };
-        let (user, sequence) = (event.user, event.sequence);
+        let user = event.user;
+        let sequence = event.sequence;
         let mut add = |key, content| entries.push(OutboxEntry { key, user, sequence, content });
         // All items of an order share the key of its message.
         add(format!("{order}/{purpose}"), OutboxContent::Mail(message.to_owned()));

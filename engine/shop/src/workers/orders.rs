@@ -22,7 +22,9 @@ pub(super) const KINDS: [EventType; 5] = [
 
 /// Writes the orders of these events in one transaction. It needs nothing but the events.
 pub(super) async fn process(deliveries: &[Delivery], database: &Database) -> Result<(), ShopError> {
-    let (mut orders, mut details, mut returns) = (Vec::new(), Vec::new(), Vec::new());
+    let mut orders = Vec::new();
+    let mut details = Vec::new();
+    let mut returns = Vec::new();
     for delivery in deliveries {
         let Event { id, kind, product, user, quantity, sequence, .. } = *delivery.true_event();
         let (order, version) = order_of(id, delivery.texts());
@@ -42,7 +44,8 @@ pub(crate) fn order_of(id: ReservationId, texts: &Texts) -> (ReservationId, u16)
 }
 
 fn details_of(delivery: &Delivery) -> OrderDetails {
-    let (event, texts) = (delivery.event(), delivery.texts());
+    let event = delivery.event();
+    let texts = delivery.texts();
     // Another client can send any bytes as a note, and PostgreSQL refuses a text with NUL.
     let note = String::from_utf8_lossy(texts.note().unwrap_or_default());
     OrderDetails {

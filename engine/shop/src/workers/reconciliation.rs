@@ -92,7 +92,8 @@ pub(super) async fn reconcile_forever(
 ) {
     let http = JsonClient::new(None);
     let interval = Duration::from_secs(settings.reconcile_seconds.max(1));
-    let (mut pause, mut is_different) = (interval.min(SHORT_PAUSE), false);
+    let mut pause = interval.min(SHORT_PAUSE);
+    let mut is_different = false;
     loop {
         tokio::time::sleep(pause).await;
         let outcome = reconcile_once(settings, client, database).await;

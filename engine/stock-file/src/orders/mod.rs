@@ -93,7 +93,8 @@ pub fn read_order_file(
     let text = DelimitedText::new(bytes, encoding).map_err(|error| error.to_string())?;
     let (columns, mut rows) = find_columns(&text)?;
     let mut reader = OrderReader { columns: &columns, orders: Vec::new(), places: HashMap::new() };
-    let (mut faults, mut faulty_id) = (Vec::new(), String::new());
+    let mut faults = Vec::new();
+    let mut faulty_id = String::new();
     while let Some(row) = rows.next_row()? {
         let id = row.text(columns.id);
         // The later rows of an order may rely on its first one.

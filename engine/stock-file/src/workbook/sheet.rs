@@ -110,7 +110,8 @@ impl<'a> TableRows<'a> for SheetRows<'a> {
             self.last_row = row.attribute("r").and_then(|it| it.parse().ok()).unwrap_or(next);
             let cells = self.read_cells(&row)?;
             if !cells.is_empty() {
-                let (number, is_hidden) = (self.last_row, row.flag("hidden") == Some(true));
+                let number = self.last_row;
+                let is_hidden = row.flag("hidden") == Some(true);
                 return Ok(Some(TableRow { number, cells, width: None, is_hidden }));
             }
         }
@@ -129,7 +130,8 @@ impl<'a> SheetRows<'a> {
     }
 
     fn read_cells(&mut self, row: &XmlElement<'_>) -> Result<Vec<(usize, TableCell<'a>)>, String> {
-        let (mut cells, mut next) = (Vec::new(), 0);
+        let mut cells = Vec::new();
+        let mut next = 0;
         while let Some(element) = self.cursor.next_element(Some(row))? {
             if !element.is("c") {
                 continue;
@@ -149,7 +151,8 @@ impl<'a> SheetRows<'a> {
     }
 
     fn read_cell(&mut self, cell: &XmlElement<'_>, column: usize) -> Result<TableCell<'a>, String> {
-        let (mut value, mut formula) = (String::new(), None);
+        let mut value = String::new();
+        let mut formula = None;
         while let Some(child) = self.cursor.next_element(Some(cell))? {
             if child.is("v") {
                 value = self.cursor.text(&child)?;
@@ -160,7 +163,8 @@ impl<'a> SheetRows<'a> {
                 formula = Some(self.cursor.text(&child)?);
             }
         }
-        let (kind, value) = (cell.attribute("t").unwrap_or(Cow::Borrowed("n")), trim(&value));
+        let kind = cell.attribute("t").unwrap_or(Cow::Borrowed("n"));
+        let value = trim(&value);
         let is_result = formula.is_some() || self.has_array && kind == "n" && value == "0";
         if is_result && self.shared.has_stale_results
             || formula.is_some() && value.is_empty() && kind != "str"

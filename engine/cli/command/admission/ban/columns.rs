@@ -98,9 +98,10 @@ impl BanColumns {
         }
         let is_usual_order =
             (0..self.names.len()).all(|at| self.positions.get(at) == Some(&Some(at)));
-        let (positions, len_max) = match is_usual_order {
-            true => ([0, 1, 2, 3].map(Some), self.names.len().max(3)),
-            false => (self.positions, self.names.len()),
+        let (positions, len_max) = if is_usual_order {
+            ([0, 1, 2, 3].map(Some), self.names.len().max(3))
+        } else {
+            (self.positions, self.names.len())
         };
         let joined = (is_usual_order && row.separator.is_none()).then(|| join_end(cells));
         let cells = joined.as_ref().unwrap_or(cells);

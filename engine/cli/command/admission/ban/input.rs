@@ -87,7 +87,8 @@ pub(super) fn read_bans(
     let mut errors = LineErrors::default();
     let list =
         read_encoded_input(path, encoding, |input| parse_lines(input, list_use, &mut errors))?;
-    let (name, bans) = (input_name(path), &list.bans);
+    let name = input_name(path);
+    let bans = &list.bans;
     if errors.count > 0 {
         return Err(errors.into_error(&name));
     }
@@ -155,9 +156,12 @@ fn parse_lines(
     list_use: BanListUse,
     errors: &mut LineErrors,
 ) -> io::Result<BanList> {
-    let (mut bans, mut rows) = (Vec::new(), ListReader::new(input));
-    let (mut columns, mut may_be_title) = (BanColumns::default(), true);
-    let (mut words, mut numbers) = (Vec::new(), 0);
+    let mut bans = Vec::new();
+    let mut rows = ListReader::new(input);
+    let mut columns = BanColumns::default();
+    let mut may_be_title = true;
+    let mut words = Vec::new();
+    let mut numbers = 0;
     while let Some(row) = rows.next_row()? {
         // A header may follow a title, and may be repeated if files were joined.
         let start = row.text.trim_start_matches('"');
@@ -199,9 +203,10 @@ fn parse_lines(
     if !columns.has_header() || (numbers >= words.len() as u64 && !columns.is_complete()) {
         for (user, line) in words {
             let message = no_number_message(&user, &columns);
-            match is_padded(&user) {
-                true => needed_numbers.push((user, line, message)),
-                false => errors.push(line, message),
+            if is_padded(&user) {
+                needed_numbers.push((user, line, message));
+            } else {
+                errors.push(line, message);
             }
         }
     }
@@ -211,9 +216,10 @@ fn parse_lines(
 
 fn no_number_message(user: &UserKey, columns: &BanColumns) -> String {
     let text = quote(&user.to_string());
-    match columns.has_header() {
-        true => format!("{text} is no number, as most users are. {MARK_ADVICE}"),
-        false => format!("{text} is no number. A list of such names needs the first line `user`"),
+    if columns.has_header() {
+        format!("{text} is no number, as most users are. {MARK_ADVICE}")
+    } else {
+        format!("{text} is no number. A list of such names needs the first line `user`")
     }
 }
 

@@ -160,7 +160,9 @@ async fn send_all<T>(
     items: &[T],
     send: impl AsyncFn(&[T]) -> Vec<Result<BanOutcome, Error>>,
 ) -> Result<CommandOutput, CommandError> {
-    let (mut done, mut changed, mut last) = (0_u64, 0_u64, LedgerPosition::default());
+    let mut done = 0_u64;
+    let mut changed = 0_u64;
+    let mut last = LedgerPosition::default();
     let total = grouped(items.len() as u64);
     for chunk in items.chunks(USERS_PER_CALL) {
         let mut failure = None;
@@ -222,7 +224,9 @@ impl BanListArgs {
         let mut needs_header = !as_json;
         let mut next = Some(client.stored_user(&self.first_user).await?.id());
         let mut remaining = self.limit.unwrap_or(u64::MAX);
-        while let Some(first) = next.filter(|_| remaining > 0) {
+        while let Some(first) = next
+            && remaining > 0
+        {
             let page_max = u64::from(Client::PAGE_MAX).min(remaining) as u32;
             let page = client.list_bans(first, page_max).await?;
             remaining = remaining.saturating_sub(page.len() as u64);

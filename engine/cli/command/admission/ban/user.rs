@@ -28,7 +28,8 @@ pub(super) enum ListedUser {
 pub(super) fn read_user(cell: &str) -> Result<ListedUser, String> {
     let parse =
         |text: &str| parse_listed_user(text).map_err(|why| format!("{}: {why}", quote(cell)));
-    let (value, text) = (cell_text(cell)?, unprotect(cell));
+    let value = cell_text(cell)?;
+    let text = unprotect(cell);
     if let Ok(number) = parse_listed_user(value)
         && number.text().is_none()
     {
@@ -39,9 +40,10 @@ pub(super) fn read_user(cell: &str) -> Result<ListedUser, String> {
     }
     if text.len() < cell.len() {
         let has_single_quotes = cell.ends_with('\'') && text.starts_with(char::is_alphanumeric);
-        return match has_single_quotes {
-            true => Err(format!("{} has single quotes: use double quotes", quote(cell))),
-            false => parse(&text).map(ListedUser::Certain),
+        return if has_single_quotes {
+            Err(format!("{} has single quotes: use double quotes", quote(cell)))
+        } else {
+            parse(&text).map(ListedUser::Certain)
         };
     }
     check_not_damaged(cell).map_err(|why| format!("{}: {why}. {MARK_ADVICE}", quote(cell)))?;
@@ -89,8 +91,9 @@ pub(super) fn user_cell(user: &UserKey) -> String {
     };
     let cell = [name.to_owned(), format!("'{name}")].into_iter().find(is_read);
     let cell = cell.unwrap_or_else(|| protect(name).into_owned());
-    match cell.contains(|c: char| c.is_whitespace() || "\",;|#{=".contains(c)) {
-        true => format!("\"{}\"", cell.replace('"', "\"\"")),
-        false => cell,
+    if cell.contains(|c: char| c.is_whitespace() || "\",;|#{=".contains(c)) {
+        format!("\"{}\"", cell.replace('"', "\"\""))
+    } else {
+        cell
     }
 }

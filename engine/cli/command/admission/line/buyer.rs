@@ -112,10 +112,9 @@ impl LineClaimArgs {
         let SaleNameArgs { name, remote } = &self.line;
         remote.run_lines(async |client| {
             let outcome = self.claim(&client).await?;
-            let (report, fields) = (
-                outcome.report(),
-                json!({ "sale": name, "user": stored_user_json(&client, &self.user).await }),
-            );
+            let report = outcome.report();
+            let fields =
+                json!({ "sale": name, "user": stored_user_json(&client, &self.user).await });
             if let ClaimOutcome::Queueing { stage, .. } = outcome {
                 return Err(waiting_error(&report, stage, self.estimate(&client).await));
             }
@@ -137,8 +136,11 @@ impl LineClaimArgs {
 
     /// Returns the first final answer, or the last result within the time of `--wait`.
     async fn claim(&self, client: &Client) -> Result<ClaimOutcome, CommandError> {
-        let (sale, user, place) = (&self.line.name, &self.user, &self.place);
-        let (started, mut reported) = (Instant::now(), None::<Instant>);
+        let sale = &self.line.name;
+        let user = &self.user;
+        let place = &self.place;
+        let started = Instant::now();
+        let mut reported = None::<Instant>;
         loop {
             let result = match self.wish() {
                 Some(wish) => client.claim_items(sale, user, place, &wish).await,
@@ -220,9 +222,10 @@ impl LineLeaveArgs {
 }
 
 fn blocked_error(report: &Report, obstacle: WishObstacle) -> CommandError {
-    let (exit, advice) = match obstacle.is_worth_waiting() {
-        true => (Exit::Unavailable, "Repeat the command, or use --wait"),
-        false => (Exit::Refused, "Choose another --item"),
+    let (exit, advice) = if obstacle.is_worth_waiting() {
+        (Exit::Unavailable, "Repeat the command, or use --wait")
+    } else {
+        (Exit::Refused, "Choose another --item")
     };
     CommandError::new(exit, "queueing", blocked_text(obstacle))
         .with_advice(advice)

@@ -70,7 +70,8 @@ impl LineExportArgs {
             return Ok(output.note(note).at(line.at));
         }
         let failed = |error: io::Error| self.write_error(&error);
-        let (mut out, mut list) = (BufWriter::new(draft), EarlyListHasher::default());
+        let mut out = BufWriter::new(draft);
+        let mut list = EarlyListHasher::default();
         writeln!(out, "{}", state_output(&line).into_json()).map_err(failed)?;
         read_events(client, &line.state, |user| {
             list.push(user);
@@ -111,7 +112,8 @@ pub(super) async fn read_events(
     mut visit: impl FnMut(UserId) -> Result<(), CommandError>,
 ) -> Result<(), CommandError> {
     let mut tail = client.tail(Start::After(line.first_sequence.saturating_sub(1))).await?;
-    let (mut progress, mut gap) = (ListProgress::new(line.early_joins), None);
+    let mut progress = ListProgress::new(line.early_joins);
+    let mut gap = None;
     while tail.last_sequence() < line.last_sequence {
         match tail.next(EVENT_WAIT).await? {
             // The deleted events may be of other kinds, so the count decides at the end.
@@ -158,7 +160,8 @@ pub(super) fn read_users(
     joins: u64,
     mut visit: impl FnMut(UserId),
 ) -> io::Result<()> {
-    let (mut progress, mut text) = (ListProgress::new(joins), String::new());
+    let mut progress = ListProgress::new(joins);
+    let mut text = String::new();
     // The rest of the line with the state is the first that is read here.
     for line in 1_u64.. {
         text.clear();
@@ -195,7 +198,8 @@ impl ListProgress {
         if self.joins.is_multiple_of(JOINS_PER_CLOCK_READ)
             && self.reported.elapsed() >= REPORT_INTERVAL
         {
-            let (joins, expected) = (grouped(self.joins), grouped(self.joins_expected));
+            let joins = grouped(self.joins);
+            let expected = grouped(self.joins_expected);
             printer::report(&format!("read {joins} of {expected} joins"));
             self.reported = Instant::now();
         }

@@ -168,7 +168,8 @@ fn choose_round(
 fn parse_line_rate(text: &str) -> Result<u32, String> {
     let rule = "the rate is a whole number of users in a minute, for example 6000/min or 100/s";
     let rate = parse_rate(text).ok().filter(|rate| *rate != RateLimit::NONE).ok_or(rule)?;
-    let (scaled, period_ms) = (u64::from(rate.requests) * 60_000, u64::from(rate.period_ms));
+    let scaled = u64::from(rate.requests) * 60_000;
+    let period_ms = u64::from(rate.period_ms);
     let per_minute = u32::try_from(scaled / period_ms).ok();
     Ok(per_minute.filter(|_| scaled.is_multiple_of(period_ms)).ok_or(rule)?)
 }

@@ -12,7 +12,8 @@ use crate::command::output::CommandOutput;
 /// The output of `sluice line show`. No name in the text is longer than 12 characters, so that a
 /// hash fits on the line.
 pub(super) fn state_output(line: &Line) -> CommandOutput {
-    let (state, view) = (&line.state, LineJson::from(line));
+    let state = &line.state;
+    let view = LineJson::from(line);
     let output = CommandOutput::success("line", json!({}))
         .json_only(json!(view))
         .show(["sale", "line_id", "phase", "start_ms"]);

@@ -77,7 +77,8 @@ pub struct LineVerifyArgs {
 
 impl LineVerifyArgs {
     pub(super) fn run(&self) -> Exit {
-        let (value, trusts_source) = (self.value, self.trust_source);
+        let value = self.value;
+        let trusts_source = self.trust_source;
         let saved = self.saved.iter().map(|path| read_saved(path)).collect::<Result<_, _>>();
         let known = saved.map(|saved| VerifierKnowledge { value, saved, trusts_source });
         match (&self.sale, &self.file) {
@@ -192,7 +193,8 @@ impl LineVerifyArgs {
 
 /// Says how the verifier can supply a missing part of the proof.
 fn remedy(finding: LineFinding, beacon: Beacon) -> Vec<String> {
-    let (Beacon { source, round, .. }, time) = (beacon, Utc(beacon.time_ms));
+    let Beacon { source, round, .. } = beacon;
+    let time = Utc(beacon.time_ms);
     match finding {
         LineFinding::ValueNotCompared => {
             vec!["Get the value yourself, and give it with --value.".into(), value_location(beacon)]

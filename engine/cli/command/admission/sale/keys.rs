@@ -98,7 +98,8 @@ impl KeyAddArgs {
         client: &Client,
         given: Option<KeySecret>,
     ) -> Result<CommandOutput, CommandError> {
-        let (name, file) = (&self.sale.name, self.key_file.display());
+        let name = &self.sale.name;
+        let file = self.key_file.display();
         let secret = given.map_or_else(|| create_secret(&self.key_file), Ok)?;
         let outcome = client.add_sale_key(name, self.key, &secret).await.map_err(|error| {
             let advice = format!("The secret is in {file}, so omit --generate when you repeat it");
@@ -202,10 +203,12 @@ impl TicketArgs {
         let given_ms = self.earliest.map(|when| when.resolve_ms(now_ms));
         let earliest_ms = given_ms.unwrap_or(now_ms.saturating_sub(CLOCK_MARGIN_MS));
         let latest_ms = TimeArg::After(self.valid_for).resolve_ms(given_ms.unwrap_or(now_ms));
-        let (tier, period_ms) = (self.tier.unwrap_or(0), earliest_ms..=latest_ms);
-        Ok(match self.single_use {
-            true => issuer.issue_single_use(&self.user, tier, period_ms),
-            false => issuer.issue(&self.user, tier, period_ms),
+        let tier = self.tier.unwrap_or(0);
+        let period_ms = earliest_ms..=latest_ms;
+        Ok(if self.single_use {
+            issuer.issue_single_use(&self.user, tier, period_ms)
+        } else {
+            issuer.issue(&self.user, tier, period_ms)
         })
     }
 }

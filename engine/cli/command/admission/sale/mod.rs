@@ -155,7 +155,8 @@ impl SaleRemoveArgs {
 
 async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let Some(sale) = client.sale(name).await? else { return Ok(unknown_sale(name)) };
-    let (readiness, view) = (SaleReadiness::read(client, &sale).await?, SaleJson::from(&sale));
+    let readiness = SaleReadiness::read(client, &sale).await?;
+    let view = SaleJson::from(&sale);
     let line = readiness.line_phase();
     let output = CommandOutput::success("sale", state_fields(&sale))
         .json_only(json!(view))
@@ -170,9 +171,10 @@ async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError
 async fn check(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let Some(sale) = client.sale(name).await? else { return Ok(unknown_sale(name)) };
     let readiness = SaleReadiness::read(client, &sale).await?;
-    let output = match readiness.is_ready() {
-        true => CommandOutput::success("ready", state_fields(&sale)),
-        false => CommandOutput::refusal("not_ready", state_fields(&sale)),
+    let output = if readiness.is_ready() {
+        CommandOutput::success("ready", state_fields(&sale))
+    } else {
+        CommandOutput::refusal("not_ready", state_fields(&sale))
     };
     Ok(readiness.add_to(output).at(sale.at))
 }
@@ -196,13 +198,15 @@ fn unknown_sale(name: &str) -> CommandOutput {
 
 /// A row has the number of keys in place of their list.
 fn list_row(sale: &Sale) -> Json {
-    let (view, keys) = (json!(SaleJson::from(sale)), json!({ "keys": sale.keys.len() }));
+    let view = json!(SaleJson::from(sale));
+    let keys = json!({ "keys": sale.keys.len() });
     merged([state_fields(sale), view, settings_fields(&sale.settings), keys])
 }
 
 /// The name, and the state for users without a tier at the ledger time of the read.
 fn state_fields(sale: &Sale) -> Json {
-    let (SaleSettings { opens_ms, closes_ms, .. }, now_ms) = (sale.settings, sale.at.time_ms);
+    let SaleSettings { opens_ms, closes_ms, .. } = sale.settings;
+    let now_ms = sale.at.time_ms;
     let state = match opens_ms {
         _ if (1..=now_ms).contains(&closes_ms) => "closed",
         NOT_SCHEDULED => "unscheduled",

@@ -76,7 +76,8 @@ impl SaleProductsArgs {
         if reports.iter().any(|report| report.status == ReportStatus::UnknownSale) {
             return Ok(unknown_sale(&self.sale.name));
         }
-        let (mut reports, unknown) = (reports.iter(), refusal(ReportStatus::UnknownProduct));
+        let mut reports = reports.iter();
+        let unknown = refusal(ReportStatus::UnknownProduct);
         let row = |(given, found): (&ProductKey, &Option<ProductKey>)| {
             let report = found.as_ref().and_then(|_| reports.next()).unwrap_or(&unknown);
             let product = product_json(found.as_ref().unwrap_or(given));
@@ -84,9 +85,10 @@ impl SaleProductsArgs {
             json!({ "product": product, "outcome": outcome_word(command, report).to_owned() + &field })
         };
         let sale = json!({ "sale": self.sale.name });
-        let output = match done == products.len() {
-            true => CommandOutput::success("done", sale),
-            false => CommandOutput::refusal("incomplete", sale),
+        let output = if done == products.len() {
+            CommandOutput::success("done", sale)
+        } else {
+            CommandOutput::refusal("incomplete", sale)
         };
         Ok(output.table("products", self.products.iter().zip(&products).map(row)))
     }

@@ -142,7 +142,8 @@ impl NamedAccountArgs {
     }
 
     fn rotate(&self, accounts: &mut AccountsFile) -> Result<CommandOutput, CommandError> {
-        let (entry, token) = (self.entry(accounts)?, AccessToken::generate());
+        let entry = self.entry(accounts)?;
+        let token = AccessToken::generate();
         entry.tokens.push(token.hash());
         Ok(CommandOutput::success("rotated", account_fields(&self.name, entry))
             .field("token", token.reveal())

@@ -88,9 +88,10 @@ impl RestoreArgs {
         let path = if is_folder { newest_in(&self.backup)? } else { self.backup.clone() };
         let name = input_name(&path);
         let unreadable = |error| usage_error(format!("cannot read {name}: {error}"));
-        let mut input: Box<dyn Read> = match is_standard_input(&path) {
-            true => Box::new(io::stdin().lock()),
-            false => Box::new(BufReader::new(File::open(&path).map_err(unreadable)?)),
+        let mut input: Box<dyn Read> = if is_standard_input(&path) {
+            Box::new(io::stdin().lock())
+        } else {
+            Box::new(BufReader::new(File::open(&path).map_err(unreadable)?))
         };
         let report =
             self.rescue.run(&config, |rescue| rescue.restore(&mut input, !self.without_secrets));
@@ -115,7 +116,8 @@ impl RecoverArgs {
     }
 
     fn recover(&self) -> Result<CommandOutput, CommandError> {
-        let (config, old) = (load_config(&self.rescue.config)?, self.old.display().to_string());
+        let config = load_config(&self.rescue.config)?;
+        let old = self.old.display().to_string();
         if !self.rescue.verify && is_within(&config.node.data, &self.old) {
             return Err(usage_error(format!(
                 "{old} stays unchanged, so --data must name a new directory outside of it"

@@ -42,7 +42,8 @@ impl KubernetesApi {
 
     pub(super) fn read_set(&self) -> Result<NodeSet, CommandError> {
         let set = self.request("GET", &self.set_path(), None)?;
-        let (spec, status) = (&set["spec"], &set["status"]);
+        let spec = &set["spec"];
+        let status = &set["status"];
         let labels = spec["selector"]["matchLabels"].as_object().into_iter().flatten();
         let labels: Vec<_> =
             labels.map(|(key, value)| format!("{key}%3D{}", text(value))).collect();

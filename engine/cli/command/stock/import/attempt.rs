@@ -67,7 +67,8 @@ impl ImportAttempt {
             _ => (start_ms + 1, taken_at.map(|_| "now".to_owned())),
         };
         if moment_ms > start_ms + LEAD_MS_MAX {
-            let (moment, now) = (Utc(moment_ms), Utc(start_ms));
+            let moment = Utc(moment_ms);
+            let now = Utc(start_ms);
             let cause = format!("--taken-at {moment} is in the future: the server's time is {now}");
             return Err(usage_error(format!("{cause}. Nothing was done")));
         }
@@ -81,7 +82,10 @@ impl ImportAttempt {
             run: new_run(),
             path: state_folder().map(|folder| folder.join(file_name(client, file))),
         };
-        let Some(path) = new.path.as_deref().filter(|_| id.is_none()) else { return Ok(new) };
+        let Some(path) = new.path.as_deref() else { return Ok(new) };
+        if id.is_some() {
+            return Ok(new);
+        }
         let saved = Self::load(path).map_err(|error| {
             usage_error(format!("cannot read {}: {error}. {WITHOUT_FILE}", path.display()))
         })?;
@@ -182,14 +186,18 @@ fn new_run() -> u32 {
 
 /// The folder for state of the XDG Base Directory Specification.
 fn state_folder() -> Option<PathBuf> {
-    let chosen = env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|it| it.is_absolute());
-    Some(chosen.or_else(|| Some(env::home_dir()?.join(".local/state")))?.join("sluice/imports"))
+    let state = match env::var_os("XDG_STATE_HOME").map(PathBuf::from) {
+        Some(chosen) if chosen.is_absolute() => chosen,
+        _ => env::home_dir()?.join(".local/state"),
+    };
+    Some(state.join("sluice/imports"))
 }
 
 /// The order of the rows does not matter, because a query may return them in another one.
 fn file_name(client: &Client, file: &StockFile) -> String {
     // The id of a text is its SHA-256.
-    let (mut sum, mut text) = (0_u128, String::new());
+    let mut sum = 0_u128;
+    let mut text = String::new();
     for row in &file.products {
         text.clear();
         write!(text, "{}\0{:?}", row.product, row.supply.units()).expect("a string can grow");

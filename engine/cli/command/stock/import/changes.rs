@@ -55,7 +55,8 @@ impl ProductChange<'_> {
     /// The changed terms of an existing product: a word for the text, the field, and its values.
     fn term_changes(&self) -> Vec<(&'static str, &'static str, Json)> {
         let Some((product, rules)) = self.known.zip(self.rules) else { return Vec::new() };
-        let (before, after) = (product.terms, rules.terms_after(&product.terms));
+        let before = product.terms;
+        let after = rules.terms_after(&product.terms);
         let sale = rules.target.sale.filter(|_| rules.joins_sale(Some(product.id)));
         let terms: [(_, _, Json, Json); 5] = [
             ("limit", "per_user_limit", before.per_user_limit.into(), after.per_user_limit.into()),
@@ -132,7 +133,8 @@ impl ChangeSums {
             more => format!(" and {} more", grouped(more)),
         };
         (self.may_be_sold > 0).then(|| {
-            let (units, products) = (grouped(self.may_be_sold), self.examples.join(", "));
+            let units = grouped(self.may_be_sold);
+            let products = self.examples.join(", ");
             format!("Up to {units} of the added units may be sold already: {products}{more}.")
         })
     }

@@ -15,7 +15,8 @@ pub(super) fn refusal(name: &str, unclear: &UnclearRows) -> CommandError {
 }
 
 pub(super) fn with_file_report(output: CommandOutput, file: &StockFile) -> CommandOutput {
-    let (unclear, others) = (&file.unclear_rows.groups, &file.other_rows.groups);
+    let unclear = &file.unclear_rows.groups;
+    let others = &file.other_rows.groups;
     let output = output.json_only(json!({
         "unclear_rows": file.unclear_rows.count(),
         "left_out": groups_json(unclear, true).chain(groups_json(others, false)).collect::<Json>(),

@@ -36,7 +36,8 @@ pub(super) fn refusal(
     let mut text = format!("{name} has {}; nothing was done", count_of(rows.count, "wrong row"));
     remark_lines(rows).iter().for_each(|line| text.extend(["\n  ", line]));
     if let Some(attempt) = attempt.filter(|attempt| attempt.origin == AttemptOrigin::Resumed) {
-        let (flags, anew) = (attempt.flags(), attempt.way_to_start_anew());
+        let flags = attempt.flags();
+        let anew = attempt.way_to_start_anew();
         text += &format!("\nThis continues an import. With a changed file, add {flags}. {anew}");
     }
     usage_error(text).field("wrong_rows", rows.count).field("rows", remarks_json(rows))
@@ -132,7 +133,8 @@ fn change_sums(plan: &ImportPlan<'_>) -> ChangeSums {
 }
 
 fn step_json(plan: &ImportPlan<'_>, step: &ProductStep<'_>) -> Json {
-    let (key, is_unlimited) = (&step.row.product, step.row.supply.units().is_none());
+    let key = &step.row.product;
+    let is_unlimited = step.row.supply.units().is_none();
     plan.change(step).add_to(json!({
         "row": step.row.row,
         "product": NumberOrText::new(key.id().0, key.text()),

@@ -58,7 +58,8 @@ impl ScratchNode {
 
     /// Runs `sluice restore` with these arguments, and returns its output.
     pub(super) async fn restore(&mut self, arguments: &[OsString]) -> Result<Json, CommandError> {
-        let (mut command, output) = (Command::new(&self.binary), self.path("restored.json"));
+        let mut command = Command::new(&self.binary);
+        let output = self.path("restored.json");
         command.args(["restore", "--json", "--data"]).arg(self.path("data")).args(arguments);
         for name in setting_variables() {
             command.env_remove(name);
@@ -79,7 +80,8 @@ impl ScratchNode {
 
     /// Starts the restored node, and waits until it serves.
     pub(super) async fn start(&mut self) -> Result<ScratchAccess, CommandError> {
-        let (token, accounts) = (AccessToken::generate(), self.path("accounts.toml"));
+        let token = AccessToken::generate();
+        let accounts = self.path("accounts.toml");
         let account = format!("[drill]\nroles = ['operate']\ntokens = ['{}']\n", token.hash());
         fs::write(&accounts, account).map_err(internal)?;
         let flags = "--redis-listen off --http-listen off --disk-free-min 0 --accounts".split(' ');

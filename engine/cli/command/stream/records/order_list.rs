@@ -111,9 +111,10 @@ impl OrderListArgs {
         let Some(path) = self.path() else { return Ok(None) };
         let name = input_name(path);
         let unreadable = |cause: String| usage_error(format!("cannot read {name}: {cause}"));
-        let mut input: Box<dyn io::Read> = match is_standard_input(path) {
-            true => Box::new(io::stdin().lock()),
-            false => Box::new(File::open(path).map_err(|error| unreadable(error.to_string()))?),
+        let mut input: Box<dyn io::Read> = if is_standard_input(path) {
+            Box::new(io::stdin().lock())
+        } else {
+            Box::new(File::open(path).map_err(|error| unreadable(error.to_string()))?)
         };
         match read_order_file(&mut input, self.encoding) {
             Ok(file) => Ok(Some(OrderList { flags: self, name, file })),
@@ -133,7 +134,8 @@ impl OrderList<'_> {
         if !status.takes_changes() {
             return Err(Error::NeedsUpgrade.into());
         }
-        let (columns, has_states) = (self.file.columns.clone(), self.file.has_states);
+        let columns = self.file.columns.clone();
+        let has_states = self.file.has_states;
         let mut report = ListReport { columns, has_states, ..ListReport::default() };
         let products = self.find_products(client).await?;
         report.skipped_rows = self.remove_unknown_products(&products)?;
@@ -196,7 +198,9 @@ impl OrderList<'_> {
         report: &mut ListReport,
     ) -> Result<Vec<&FileOrder>, CommandError> {
         let orders: Vec<&FileOrder> = self.file.orders.iter().collect();
-        let (mut lacking, mut faults, mut doubts) = (Vec::new(), Vec::new(), Vec::new());
+        let mut lacking = Vec::new();
+        let mut faults = Vec::new();
+        let mut doubts = Vec::new();
         for (order, answer) in orders.iter().copied().zip(requests.send(&orders, true).await?) {
             let Some(facts) = requests.facts(order, &answer, status) else {
                 faults.push((order.row(), refusal_cause(&answer)?));

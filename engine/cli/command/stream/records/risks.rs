@@ -130,7 +130,8 @@ impl ResumeRisks {
 /// The units that counts and write-offs have removed since the restore.
 async fn written_off_units(client: &Client, status: &RestoreStatus) -> Result<u64, Error> {
     let last = client.stream_bounds().await?.last;
-    let (mut tail, mut units) = (client.tail(Start::After(status.gap_end())).await?, 0);
+    let mut tail = client.tail(Start::After(status.gap_end())).await?;
+    let mut units = 0;
     while tail.last_sequence() < last {
         let events = tail.next_true_events(Duration::from_secs(1)).await?.events;
         let written_off = events.iter().filter(|event| event.kind == EventType::WrittenOff);

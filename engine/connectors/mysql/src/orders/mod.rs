@@ -105,7 +105,10 @@ impl MysqlOrders {
         db: &mut MysqlConnection,
         events: &[(Event, &Texts)],
     ) -> Result<(), MysqlError> {
-        let Some(span) = ChangeSpan::of(events).filter(|_| self.has_changes) else { return Ok(()) };
+        let Some(span) = ChangeSpan::of(events) else { return Ok(()) };
+        if !self.has_changes {
+            return Ok(());
+        }
         let table = &self.changes;
         if self.first_sequence.is_none() {
             let foreign = span.foreign_rows(&TimeMs(span.first_ms).to_string());
@@ -129,7 +132,8 @@ impl MysqlOrders {
         named: &[(Event, &Texts)],
     ) -> Result<(), MysqlError> {
         let events: Vec<_> = named.iter().map(|(event, _)| *event).collect();
-        let (texts, traces) = (fold::fold_texts(named), fold::fold_traces(named));
+        let texts = fold::fold_texts(named);
+        let traces = fold::fold_traces(named);
         // The server takes time for each value, so columns that are null in all rows are omitted.
         let mut columns = vec![COLUMNS];
         columns.extend((!texts.is_empty()).then_some(TEXT_COLUMNS));

@@ -79,7 +79,8 @@ pub(super) fn returned_item(line: &StatementReturn) -> String {
 
 fn link(texts: &Texts) -> String {
     let Some(link) = link_of(texts) else { return "NULL,NULL,NULL,NULL,NULL,NULL".to_owned() };
-    let (id, text) = (Id(link.order().0), name(order_name(texts)));
+    let id = Id(link.order().0);
+    let text = name(order_name(texts));
     format!("{id},{text},{},{},{},{}", link.version(), link.line(), link.lines(), link.is_drawn())
 }
 

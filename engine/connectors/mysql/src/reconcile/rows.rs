@@ -38,8 +38,11 @@ impl RowReader {
     }
 
     fn texts(&mut self) -> Result<Texts, MysqlError> {
-        let (product, user, id) = (self.text()?, self.text()?, self.text()?);
-        let (note, order): (Option<Vec<u8>>, Option<[u8; 16]>) = (self.take()?, self.take()?);
+        let product = self.text()?;
+        let user = self.text()?;
+        let id = self.text()?;
+        let note: Option<Vec<u8>> = self.take()?;
+        let order: Option<[u8; 16]> = self.take()?;
         let names = [product, user, id, self.text()?];
         let [version, line, lines] =
             [self.take()?, self.take()?, self.take()?].map(Option::unwrap_or_default);
@@ -51,7 +54,8 @@ impl RowReader {
 
     fn invalid(&self) -> MysqlError {
         let columns = self.row.columns_ref();
-        let (table, column) = (columns[0].table_str(), columns[self.taken - 1].name_str());
+        let table = columns[0].table_str();
+        let column = columns[self.taken - 1].name_str();
         MysqlError::Invalid(format!(
             "column {column} of table {table} has a value that the sink never writes. Correct or \
              delete the row"
@@ -96,11 +100,15 @@ pub(super) fn select_returns(table: &str, clauses: &str) -> String {
 
 pub(super) fn returned_item(mut row: RowReader) -> Result<StatementReturn, MysqlError> {
     let mut item = StatementReturn::default();
-    (item.sequence, item.id) = (row.take()?, row.id()?);
-    (item.product, item.user) = (ProductId(row.take()?), UserId(row.take()?));
-    (item.quantity, item.is_written_off, item.keeps_limit) =
-        (row.take()?, row.take()?, row.take()?);
-    (item.time_ms, item.texts) = (row.take()?, row.texts()?);
+    item.sequence = row.take()?;
+    item.id = row.id()?;
+    item.product = ProductId(row.take()?);
+    item.user = UserId(row.take()?);
+    item.quantity = row.take()?;
+    item.is_written_off = row.take()?;
+    item.keeps_limit = row.take()?;
+    item.time_ms = row.take()?;
+    item.texts = row.texts()?;
     Ok(item)
 }
 

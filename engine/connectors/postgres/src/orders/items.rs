@@ -19,7 +19,8 @@ const SHARED: &str = "reservation, product, product_text, user_id, user_text, qu
 
 /// The windows name both keys, so that a condition on either reaches the indexes.
 pub(super) fn create_sql(orders: &TableName) -> String {
-    let (view, returns) = (items_view(orders), returns_table(orders));
+    let view = items_view(orders);
+    let returns = returns_table(orders);
     format!(
         "CREATE OR REPLACE VIEW {view} AS
 SELECT order_id, order_text, version, item, item_count, drawn, {SHARED},

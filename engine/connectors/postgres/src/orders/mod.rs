@@ -112,7 +112,10 @@ impl OrdersTable {
         transaction: &Transaction<'_>,
         events: &[(Event, &Texts)],
     ) -> Result<(), EventHandlerError> {
-        let Some(span) = ChangeSpan::of(events).filter(|_| self.has_changes) else { return Ok(()) };
+        let Some(span) = ChangeSpan::of(events) else { return Ok(()) };
+        if !self.has_changes {
+            return Ok(());
+        }
         if self.first_sequence.is_none() {
             changes::delete_foreign_rows(transaction, &self.table, span).await?;
         }
@@ -248,7 +251,8 @@ impl EventHandler for OrdersTable {
         };
         let merge_state =
             RowMerge::state(self.has_text_columns || !texts.is_empty(), self.has_traceparent);
-        let (states, extensions) = (fold::fold_events(&events), fold::fold_extensions(&events));
+        let states = fold::fold_events(&events);
+        let extensions = fold::fold_extensions(&events);
         let traces = fold::fold_traces(named);
         let trace = |order: &Order| traces.get(&order.reservation).map(ToString::to_string);
         let traces = (self.has_traceparent && !traces.is_empty())

@@ -87,9 +87,13 @@ pub(crate) fn from_row(row: &Row) -> Result<StatementReturn, tokio_postgres::Err
     let mut line = StatementReturn::default();
     line.sequence = row.try_get::<_, i64>(0)?.cast_unsigned();
     line.id = row.try_get::<_, Uuid>(1)?.0.into();
-    (line.product, line.user, line.quantity) = (number(2)?.into(), number(3)?.into(), number(4)?);
-    (line.is_written_off, line.keeps_limit) = (row.try_get(5)?, row.try_get(6)?);
-    (line.time_ms, line.texts) = (row.try_get::<_, TimeMs>(7)?.0, texts_from_row(row, 8)?);
+    line.product = number(2)?.into();
+    line.user = number(3)?.into();
+    line.quantity = number(4)?;
+    line.is_written_off = row.try_get(5)?;
+    line.keeps_limit = row.try_get(6)?;
+    line.time_ms = row.try_get::<_, TimeMs>(7)?.0;
+    line.texts = texts_from_row(row, 8)?;
     Ok(line)
 }
 

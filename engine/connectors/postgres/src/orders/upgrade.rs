@@ -44,9 +44,10 @@ pub(super) async fn ensure_counts_table(
     transaction: &Transaction<'_>,
     orders: &TableName,
 ) -> Result<(), SchemaError> {
-    match counts::exists(transaction, orders).await? {
-        true => Ok(()),
-        false => extend(transaction, orders, counts::create_sql(orders)).await,
+    if counts::exists(transaction, orders).await? {
+        Ok(())
+    } else {
+        extend(transaction, orders, counts::create_sql(orders)).await
     }
 }
 

@@ -35,7 +35,8 @@ pub(super) async fn find_sink(
         let holder = other_user_of(db, cursors).await?;
         return Ok(Some(holder.unwrap_or_else(|| "a session that has ended".to_owned())));
     }
-    let (started_at, mut found) = (Instant::now(), None);
+    let started_at = Instant::now();
+    let mut found = None;
     while found.is_none() && started_at.elapsed() < watch {
         tokio::time::sleep(POLL_INTERVAL).await;
         // A transaction would keep its first view of the sessions.

@@ -168,7 +168,8 @@ impl TableRepair {
         cursors: &[u64; PARTITIONS as usize],
         timeout: Duration,
     ) -> Result<RepairCounts, ReconcileError> {
-        let (mut database, texts) = (reconcile.database(db, timeout), StatementTexts::default());
+        let mut database = reconcile.database(db, timeout);
+        let texts = StatementTexts::default();
         Ok(self.plan.write(&reconcile.client, &mut database, cursors, &texts, || ()).await?)
     }
 }

@@ -256,8 +256,8 @@ async fn open<'t>(
     tables: &'t SinkTables,
     orders: &'t TableName,
 ) -> Result<Box<dyn OrderTransaction + 't>, DatabaseReadError> {
-    let (is_unicode, has_texts) =
-        (stores_unicode(&db).await?, has_text_columns(&db, orders).await?);
+    let is_unicode = stores_unicode(&db).await?;
+    let has_texts = has_text_columns(&db, orders).await?;
     Ok(Box::new(PostgresOrderTransaction {
         db,
         tables,
@@ -269,12 +269,13 @@ async fn open<'t>(
 }
 
 fn upsert_sql(orders: &TableName, has_texts: bool) -> String {
-    let (columns, texts) = match has_texts {
-        true => (
+    let (columns, texts) = if has_texts {
+        (
             format!("{COLUMNS}, {TEXT_COLUMNS}"),
             format!(", {}[1]", TEXT_PARAMETERS.replace(',', "[1],")),
-        ),
-        false => (COLUMNS.to_owned(), String::new()),
+        )
+    } else {
+        (COLUMNS.to_owned(), String::new())
     };
     let changed = columns.trim_start_matches("reservation, ");
     format!(

@@ -81,8 +81,9 @@ impl KafkaDestination {
             self.cluster_id = Some(id.clone());
         }
         let KafkaProgress::Claimed { after, stored, advice } = progress else { return Ok(None) };
-        (link.stage, self.worker.after, self.advice) =
-            (WorkerStage::Claimed(stored), after, advice);
+        link.stage = WorkerStage::Claimed(stored);
+        self.worker.after = after;
+        self.advice = advice;
         Ok(stored)
     }
 
@@ -175,7 +176,8 @@ impl fmt::Debug for KafkaDestination {
 impl WorkerLink {
     /// Nobody joins the thread, so a blocked call does not delay a stop.
     fn start(worker: KafkaWorker) -> Self {
-        let ((jobs, received), (sender, progress)) = (channel(), unbounded_channel());
+        let (jobs, received) = channel();
+        let (sender, progress) = unbounded_channel();
         thread::spawn(move || {
             if let Err(error) = worker.run(&received, &sender) {
                 let _ = sender.send(Err(error));

@@ -32,8 +32,10 @@ pub(super) struct KafkaRecord<'a> {
 
 impl KafkaRecords {
     pub(super) fn push(&mut self, message: &TrueMessage) {
-        let (bytes, texts) = (&mut self.bytes, message.texts());
-        let (start, mut middle) = (bytes.len(), bytes.len());
+        let bytes = &mut self.bytes;
+        let texts = message.texts();
+        let start = bytes.len();
+        let mut middle = bytes.len();
         if let Some(event) = message.event() {
             write!(bytes, "{}", texts.product_key(event.product)).expect("a vector grows");
             middle = bytes.len();

@@ -76,7 +76,8 @@ impl TopicReader {
 
     /// Returns the number of partitions. Creates the topic if it is missing.
     pub(super) fn open_topic(&self, name: &str, is_position: bool) -> Result<usize, KafkaError> {
-        let (deadline, mut is_created) = (Instant::now() + ANSWER_TIMEOUT, false);
+        let deadline = Instant::now() + ANSWER_TIMEOUT;
+        let mut is_created = false;
         while Instant::now() < deadline {
             let metadata = self.metadata(name)?;
             let Some(topic) = metadata.topics().first() else { break };
@@ -129,7 +130,8 @@ impl TopicReader {
     }
 
     pub(super) fn position(&self, names: &TopicNames) -> Result<Option<TopicPosition>, KafkaError> {
-        let (topic, mut value) = (names.position(), None);
+        let topic = names.position();
+        let mut value = None;
         self.read_backwards(&topic, 1, &mut |message| {
             let is_position = message.key() == Some(names.events.as_bytes());
             if is_position {

@@ -109,7 +109,8 @@ pub(super) fn check_settings(
     // By default, librdkafka would wait for a controller, although each broker knows the answer.
     let partitions = metadata.topics().iter().flat_map(|topic| topic.partitions());
     let leader = partitions.map(|partition| partition.leader()).find(|id| *id >= 0);
-    let (topic, options) = (ResourceSpecifier::Topic(name), admin_options().broker_id(leader));
+    let topic = ResourceSpecifier::Topic(name);
+    let options = admin_options().broker_id(leader);
     let describing = admin.describe_configs([&topic], &options);
     let settings = wait_for(describing)?.ok().and_then(|mut results| results.pop()?.ok());
     let value = |key| settings.as_ref()?.get(key)?.value.as_deref();

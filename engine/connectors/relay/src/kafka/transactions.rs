@@ -87,7 +87,8 @@ impl TransactionWriter {
             }
             position.ends[at].sequence = sequence;
             let mut sent = BaseRecord::with_opaque_to(&self.names.events, sequence as usize);
-            (sent.key, sent.headers) = (record.key, record.headers(&self.names.source));
+            sent.key = record.key;
+            sent.headers = record.headers(&self.names.source);
             let sent = sent.partition(at as i32).payload(record.payload);
             self.producer.send(sent).map_err(|(error, _)| self.first_cause(error.into()))?;
             self.unreported += 1;
@@ -105,7 +106,8 @@ impl TransactionWriter {
             }
             position.ends[partition].offset = position.ends[partition].offset.max(offset);
         }
-        let (topic, value) = (self.names.position(), position.encode());
+        let topic = self.names.position();
+        let value = position.encode();
         let record = BaseRecord::with_opaque_to(&topic, 0).partition(0);
         let record = record.key(&self.names.events).payload(&value);
         self.producer.send(record).map_err(|(error, _)| self.first_cause(error.into()))?;
@@ -151,7 +153,8 @@ impl TransactionWriter {
                 return Err(self.first_cause(error));
             }
             if reports.offsets.len() == self.unreported {
-                (self.unreported, reports.connection) = (0, None);
+                self.unreported = 0;
+                reports.connection = None;
                 if reports.offsets.iter().any(|(_, offset)| *offset < 0) {
                     return Err(KafkaError::Interrupted("a retry got no offset".to_owned()));
                 }

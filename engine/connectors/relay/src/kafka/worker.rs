@@ -90,7 +90,8 @@ impl KafkaWorker {
         }
         let (mut writer, mut position, fitness) = self.claim(&reader, progress)?;
         let mut settings_read = Instant::now();
-        let (mut queue, mut checked) = (KafkaRecords::default(), Instant::now());
+        let mut queue = KafkaRecords::default();
+        let mut checked = Instant::now();
         while !progress.is_closed() {
             if checked.elapsed() >= CHECK_INTERVAL {
                 writer.poll();
@@ -108,7 +109,8 @@ impl KafkaWorker {
             }
             if next_sequence(&mut queue, jobs, CHECK_INTERVAL).is_some() {
                 let records = self.write(&mut writer, &mut position, &mut queue, jobs)?;
-                let (after, sequence) = (position.after, position.sequence);
+                let after = position.after;
+                let sequence = position.sequence;
                 let _ = progress.send(Ok(KafkaProgress::Committed { after, sequence, records }));
             }
         }
@@ -141,7 +143,8 @@ impl KafkaWorker {
         let mut writer = TransactionWriter::claim(&reader.config, names, self.batch_messages_max)?;
         reader.wait_stable(&names.position(), 1)?;
         writer.claimed_ends = reader.wait_stable(&names.events, partitions)?;
-        let (recorded, found) = (reader.position(names)?, reader.ends(names, partitions)?);
+        let recorded = reader.position(names)?;
+        let found = reader.ends(names, partitions)?;
         let is_known = recorded.is_some() || self.after.is_some();
         // Without a position, the group's cursor decides, and the first record sets `after`.
         let after = self.after.unwrap_or(u64::MAX);
@@ -175,7 +178,8 @@ impl KafkaWorker {
         queue: &mut KafkaRecords,
         jobs: &Receiver<KafkaJob>,
     ) -> Result<usize, KafkaError> {
-        let (began, mut records) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut records = 0;
         // Small batches need many round trips, which must fit into the timeouts.
         let records_max = TRANSACTION_RECORDS_MAX.min(64 * self.batch_messages_max);
         writer.begin()?;

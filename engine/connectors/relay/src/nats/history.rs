@@ -52,7 +52,8 @@ impl StreamHistory {
     /// # Errors
     /// That of the last server.
     pub async fn open(target: &NatsTarget, stream: &str) -> Result<Option<Self>, NatsError> {
-        let (tls, mut failure) = (target.tls_config()?, None);
+        let tls = target.tls_config()?;
+        let mut failure = None;
         for server in &target.servers {
             match NatsConnection::open(target, server, tls.clone()).await {
                 Ok(connection) => return Self::open_on(connection, stream).await,
@@ -70,7 +71,8 @@ impl StreamHistory {
         if self.unread.is_empty() {
             return Ok(None);
         }
-        let (oldest, last) = (*self.unread.start(), *self.unread.end());
+        let oldest = *self.unread.start();
+        let last = *self.unread.end();
         let first = last.saturating_sub(PAGE_MESSAGES - 1).max(oldest);
         let mut requests = JoinSet::new();
         for position in first..=last {

@@ -154,7 +154,8 @@ impl NatsDestination {
         if let Some((connection, ..)) = self.open.take() {
             return self.resume_on(connection).await;
         }
-        let (tls, servers) = (self.target.tls_config()?, self.target.servers.clone());
+        let tls = self.target.tls_config()?;
+        let servers = self.target.servers.clone();
         let mut errors = Vec::new();
         for _ in &servers {
             let server = &servers[self.server_index];
@@ -184,7 +185,8 @@ impl NatsDestination {
         &mut self,
         mut connection: NatsConnection,
     ) -> Result<Option<u64>, NatsError> {
-        let (context, settings) = (connection.context.clone(), self.settings.clone());
+        let context = connection.context.clone();
+        let settings = self.settings.clone();
         // A request without permission gets no answer. The connection reports the cause.
         let end = tokio::select! {
             end = find_end(&context, &settings) => end?,

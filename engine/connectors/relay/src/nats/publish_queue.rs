@@ -36,8 +36,8 @@ pub(super) struct PublishQueue {
 
 impl PublishQueue {
     pub(super) fn new(publisher: Publisher, allows_batches: bool) -> Self {
-        let (messages, publisher) = (VecDeque::new(), Some(publisher));
-        Self { messages, publisher, in_flight: None, allows_batches, singles: 0 }
+        let publisher = Some(publisher);
+        Self { messages: VecDeque::new(), publisher, in_flight: None, allows_batches, singles: 0 }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -58,7 +58,8 @@ impl PublishQueue {
             let Some((count, call)) = &mut self.in_flight else { return pending().await };
             let count = *count;
             let (publisher, outcome) = call.await;
-            (self.publisher, self.in_flight) = (Some(publisher), None);
+            self.publisher = Some(publisher);
+            self.in_flight = None;
             match outcome? {
                 StoreOutcome::BatchRefused => self.singles = count,
                 StoreOutcome::Stored => {
@@ -77,9 +78,10 @@ impl PublishQueue {
         let messages: Vec<TrueMessage> = self.messages.range(..count).cloned().collect();
         let mut publisher = self.publisher.take().expect("no call is in flight");
         let call = async move {
-            let outcome = match is_batch {
-                true => publisher.store(&messages).await,
-                false => publisher.store_one_by_one(&messages).await,
+            let outcome = if is_batch {
+                publisher.store(&messages).await
+            } else {
+                publisher.store_one_by_one(&messages).await
             };
             (publisher, outcome)
         };

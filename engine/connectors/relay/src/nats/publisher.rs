@@ -80,7 +80,8 @@ impl Publisher {
                 // NATS also remembers the ids of deleted messages, and 2.10 those of refused ones.
                 // Only the position tells whether the event is in the stream.
                 result if is_duplicate(&result) && !is_id_unused => {
-                    (id_suffix, is_id_unused) = (format!("-r{}", random_name()), true);
+                    id_suffix = format!("-r{}", random_name());
+                    is_id_unused = true;
                 }
                 Err(error) => return Err(NatsError::Publish(error)),
                 Ok(ack) => return self.record(messages, &ack),
@@ -105,7 +106,8 @@ impl Publisher {
         messages: &[TrueMessage],
         suffix: &str,
     ) -> Result<PublishAck, PublishError> {
-        let (client, batch_id) = (self.context.client(), random_name());
+        let client = self.context.client();
+        let batch_id = random_name();
         let headers = |index: usize| {
             let mut headers = self.headers(&messages[index], suffix);
             if index == 0 {
@@ -174,7 +176,8 @@ impl Publisher {
     }
 
     fn headers(&self, message: &TrueMessage, id_suffix: &str) -> HeaderMap {
-        let (source, sequence) = (self.settings.source.as_str(), message.sequence());
+        let source = self.settings.source.as_str();
+        let sequence = message.sequence();
         let mut headers = HeaderMap::new();
         headers.insert(NATS_EXPECTED_STREAM, self.settings.stream.as_str());
         headers.insert(HEADER_SOURCE, source);

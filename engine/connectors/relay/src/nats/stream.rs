@@ -121,7 +121,10 @@ impl StreamReader {
             let middle = positions.start.midpoint(positions.end);
             let next = self.0.raw_message_builder().sequence(middle).next_by_subject(">");
             match if_found(next.send().await)?.filter(|next| positions.contains(&next.sequence)) {
-                Some(next) => (positions.start, last) = (next.sequence + 1, Some(next)),
+                Some(next) => {
+                    positions.start = next.sequence + 1;
+                    last = Some(next);
+                }
                 None => positions.end = middle,
             }
         }
@@ -150,11 +153,13 @@ async fn search(context: &Context, settings: &StreamSettings) -> Result<StreamEn
     let outline = StreamOutline::new(&info);
     let info: Info = serde_json::from_value(info).map_err(query_error)?;
     check_config(&info, settings)?;
-    let (first, last_position) = (info.state.first_sequence.max(1), info.state.last_sequence);
+    let first = info.state.first_sequence.max(1);
+    let last_position = info.state.last_sequence;
     let mut end =
         StreamEnd { outline, last_position, stored_upto: None, allows_batches, has_deleted: false };
     let reader = StreamReader::new(context, settings).await?;
-    let (mut other_source, mut others) = (None, 0);
+    let mut other_source = None;
+    let mut others = 0;
     let mut position = if info.state.messages == 0 { 0 } else { last_position };
     while position >= first && others < OTHER_SOURCES_MAX {
         let mut found = reader.at(position).await?;

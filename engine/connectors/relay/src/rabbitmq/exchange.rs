@@ -111,7 +111,8 @@ impl RabbitmqDestination {
             let result = publisher.keep_alive().await;
             return result.map_err(|error| classify(self.disconnect(&error), false));
         }
-        let (mut reasons, mut is_permanent) = (Vec::new(), !self.has_connected);
+        let mut reasons = Vec::new();
+        let mut is_permanent = !self.has_connected;
         for _ in 0..self.target.hosts.len() {
             let host = &self.target.hosts[self.host_index];
             let opening = timeout(SETUP_TIMEOUT, open_channel(&self.target, host, &self.settings));
@@ -154,9 +155,10 @@ impl RabbitmqDestination {
             AmqpError::Closed { code: PRECONDITION_FAILED, text } => text.contains("message size"),
             _ => false,
         };
-        let state = match is_too_large && publisher.in_flight == 1 {
-            true => PushState::Refused(PRECONDITION_FAILED),
-            false => PushState::Waiting,
+        let state = if is_too_large && publisher.in_flight == 1 {
+            PushState::Refused(PRECONDITION_FAILED)
+        } else {
+            PushState::Waiting
         };
         let sent = queue.iter_mut().filter(|entry| matches!(entry.state, PushState::Sent { .. }));
         sent.for_each(|entry| entry.state = state);
@@ -187,7 +189,8 @@ impl RabbitmqDestination {
             let warn = |queue: &String| delivery_limit_warning(queue, &self.target.virtual_host);
             self.warning = self.settings.queue.as_ref().map(warn);
         }
-        (self.has_connected, self.is_unused_broker) = (true, false);
+        self.has_connected = true;
+        self.is_unused_broker = false;
     }
 
     fn record_missing_queue(&mut self) {
@@ -237,9 +240,10 @@ fn is_about_settings(error: &AmqpError) -> bool {
 }
 
 fn classify(message: String, is_permanent: bool) -> DestinationError {
-    match is_permanent {
-        true => DestinationError::Permanent(message.into()),
-        false => DestinationError::Transient(message.into()),
+    if is_permanent {
+        DestinationError::Permanent(message.into())
+    } else {
+        DestinationError::Transient(message.into())
     }
 }
 

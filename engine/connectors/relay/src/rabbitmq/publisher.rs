@@ -49,16 +49,15 @@ pub(super) struct AmqpPublisher {
 
 impl AmqpPublisher {
     pub(super) fn new(amqp: AmqpConnection, queue_check: Option<QueueCheck>) -> Self {
-        let (used_keys, failure) = (Vec::new(), None);
         Self {
             amqp,
             queue_check,
             last_tag: 0,
             in_flight: 0,
             window: 1,
-            used_keys,
+            used_keys: Vec::new(),
             is_draining: false,
-            failure,
+            failure: None,
         }
     }
 
@@ -100,7 +99,8 @@ impl AmqpPublisher {
         settings: &ExchangeSettings,
     ) -> Result<(), AmqpError> {
         self.send_waiting(queue, settings).await?;
-        let (started, in_flight_before) = (Instant::now(), self.in_flight);
+        let started = Instant::now();
+        let in_flight_before = self.in_flight;
         loop {
             while let Some(method) = self.take_answer()? {
                 self.record(&method, queue);
@@ -147,7 +147,9 @@ impl AmqpPublisher {
             if entry.state != PushState::Waiting {
                 continue;
             }
-            if let Some(check) = self.queue_check.as_mut().filter(|_| self.last_tag == tag_before) {
+            if let Some(check) = self.queue_check.as_mut()
+                && self.last_tag == tag_before
+            {
                 check.bind_if_due(&mut self.amqp, self.last_tag);
             }
             self.encode(&entry.message, settings);
@@ -162,7 +164,9 @@ impl AmqpPublisher {
                 self.transfer_without_waiting().await?;
             }
         }
-        if let Some(check) = self.queue_check.as_mut().filter(|_| self.last_tag > tag_before) {
+        if let Some(check) = self.queue_check.as_mut()
+            && self.last_tag > tag_before
+        {
             check.ask(&mut self.amqp, self.last_tag);
         }
         Ok(())
@@ -209,12 +213,15 @@ impl AmqpPublisher {
                 // A shop that has bound only kinds must not stand still after a restore.
                 entry.state = PushState::Refused(NO_ROUTE);
             } else if is_returned || is_rejected {
-                let (sequence, kind) = (entry.message.sequence(), entry.message.kind_name());
-                self.failure.get_or_insert(match is_rejected {
-                    true => AmqpError::Rejected { sequence },
-                    false => AmqpError::Unroutable { sequence, kind },
+                let sequence = entry.message.sequence();
+                let kind = entry.message.kind_name();
+                self.failure.get_or_insert(if is_rejected {
+                    AmqpError::Rejected { sequence }
+                } else {
+                    AmqpError::Unroutable { sequence, kind }
                 });
-                (entry.state, self.is_draining) = (PushState::Waiting, true);
+                entry.state = PushState::Waiting;
+                self.is_draining = true;
             } else {
                 entry.state = PushState::Stored;
                 self.window = QUEUE_LEN_MAX.min(self.window + 1);

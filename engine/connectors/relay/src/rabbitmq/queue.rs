@@ -63,9 +63,12 @@ pub(super) fn bind_queue(name: &str, exchange: &str) -> [AMQPClass; 2] {
 
 /// The warning for a quorum queue that has the default limit of deliveries.
 pub(super) fn delivery_limit_warning(name: &str, virtual_host: &str) -> String {
-    let escape = |c: char| match c.is_ascii_punctuation() && !matches!(c, '-' | '_') {
-        true => format!("\\{c}"),
-        false => c.to_string(),
+    let escape = |c: char| {
+        if c.is_ascii_punctuation() && !matches!(c, '-' | '_') {
+            format!("\\{c}")
+        } else {
+            c.to_string()
+        }
     };
     let quote = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
     let pattern = format!("^{}$", name.chars().map(escape).collect::<String>());

@@ -81,7 +81,9 @@ pub(super) async fn open_channel(
         has_created_queue: false,
         has_delivery_limit: false,
     };
-    if let Some(name) = settings.queue.as_deref().filter(|_| settings.may_create) {
+    if let Some(name) = settings.queue.as_deref()
+        && settings.may_create
+    {
         open.add_queue(name, &settings.exchange, major_version).await?;
     }
     open.amqp.call(Confirm(confirm::AMQPMethod::Select(confirm::Select::default()))).await?;

@@ -92,7 +92,8 @@ impl WebhookDestination {
             let got = events.to_string();
             return Err(SettingError { setting: "batch size", got, allowed: "1 to 1,000" });
         }
-        (self.batch_max, self.batch_limit) = (events, events);
+        self.batch_max = events;
+        self.batch_limit = events;
         Ok(self)
     }
 
@@ -116,7 +117,8 @@ impl WebhookDestination {
     pub fn dead_letter_statuses(mut self, statuses: &[u16]) -> Result<Self, SettingError> {
         let is_allowed = |it| (400..=500).contains(&it) && !matches!(it, 401 | 408 | 410 | 429);
         if let Some(status) = statuses.iter().find(|status| !is_allowed(**status)) {
-            let (got, allowed) = (status.to_string(), "400 to 500, except 401, 408, 410 and 429");
+            let got = status.to_string();
+            let allowed = "400 to 500, except 401, 408, 410 and 429";
             return Err(SettingError { setting: "status for dead letters", got, allowed });
         }
         self.dead_letter_statuses = statuses.to_vec();
@@ -202,7 +204,8 @@ impl WebhookDestination {
     }
 
     fn record_success(&mut self) {
-        (self.has_accepted, self.attempts) = (true, BatchAttempts::default());
+        self.has_accepted = true;
+        self.attempts = BatchAttempts::default();
         self.successes += 1;
         if self.successes == SUCCESSES_TO_GROW {
             self.set_batch_limit(self.batch_max.min(2 * self.batch_limit));
@@ -210,7 +213,9 @@ impl WebhookDestination {
     }
 
     fn set_batch_limit(&mut self, events: usize) {
-        (self.batch_limit, self.successes, self.attempts) = (events, 0, BatchAttempts::default());
+        self.batch_limit = events;
+        self.successes = 0;
+        self.attempts = BatchAttempts::default();
     }
 
     fn status_failure(&mut self, answer: EndpointAnswer, request: &str) -> PushError {
@@ -237,9 +242,10 @@ impl WebhookDestination {
         self.endpoint.disconnect();
         self.attempts.refusals = 0;
         let message = format!("webhook at {}: {why}", self.endpoint.target.host).into();
-        match is_permanent {
-            true => DestinationError::Permanent(message),
-            false => DestinationError::Transient(message),
+        if is_permanent {
+            DestinationError::Permanent(message)
+        } else {
+            DestinationError::Transient(message)
         }
     }
 }

@@ -75,7 +75,8 @@ impl WebhookEndpoint {
 
     /// Makes the next request read the certificate files, and connect again.
     pub(super) fn disconnect(&mut self) {
-        (self.idle, self.tls) = (None, None);
+        self.idle = None;
+        self.tls = None;
     }
 
     pub(super) async fn post(

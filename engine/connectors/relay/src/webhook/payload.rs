@@ -33,7 +33,8 @@ impl WebhookPayload {
         };
         let events =
             messages.iter().filter_map(|it| Some(event_json_text(it.event()?, it.texts())));
-        let (time, data) = (Utc(time_ms), events.collect::<Vec<_>>().join(","));
+        let time = Utc(time_ms);
+        let data = events.collect::<Vec<_>>().join(",");
         // A source has no character that JSON escapes.
         let head = format!(r#""type":"sluice.{kind}","timestamp":"{time}","source":"{source}""#);
         let mut traces = messages.iter().filter_map(|message| message.texts().traceparent());

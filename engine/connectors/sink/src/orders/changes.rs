@@ -39,7 +39,8 @@ impl ChangeSpan {
     /// Returns `None` if there is no event.
     pub fn of(events: &[(Event, &Texts)]) -> Option<Self> {
         let events = || events.iter().map(|(event, _)| (event.sequence, event.time_ms));
-        let ((first, first_ms), (last, last_ms)) = (events().min()?, events().max()?);
+        let (first, first_ms) = events().min()?;
+        let (last, last_ms) = events().max()?;
         Some(Self { first, last, first_ms, last_ms })
     }
 

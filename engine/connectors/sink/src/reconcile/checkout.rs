@@ -39,7 +39,8 @@ impl fmt::Display for ReturnFinding {
             write!(f, ", order {}", order.id)?;
         }
         if self.differences.is_empty() {
-            let (product, user) = (texts.product_key(product), texts.user_key(user));
+            let product = texts.product_key(product);
+            let user = texts.user_key(user);
             write!(f, ": {quantity} of product {product} from user {user}")?;
         }
         let column = |it: &Difference| write!(f, "; {}: {} / {}", it.field, it.server, it.table);
@@ -174,9 +175,10 @@ impl CheckoutComparison {
                 Difference { field, server, table }
             })
             .collect();
-        match differences.is_empty() {
-            true => self.report.equal += 1,
-            false => self.add_finding(shard, "differs", item, differences),
+        if differences.is_empty() {
+            self.report.equal += 1;
+        } else {
+            self.add_finding(shard, "differs", item, differences);
         }
     }
 
@@ -184,9 +186,10 @@ impl CheckoutComparison {
         for item in
             std::mem::take(&mut self.returns).into_values().filter(|it| shard.has_user(it.user))
         {
-            match item.sequence <= began_after[partition_of(item.product) as usize] {
-                true => self.report.before_start += 1,
-                false => self.add_finding(shard, "missing", item, Vec::new()),
+            if item.sequence <= began_after[partition_of(item.product) as usize] {
+                self.report.before_start += 1;
+            } else {
+                self.add_finding(shard, "missing", item, Vec::new());
             }
         }
     }
@@ -215,7 +218,10 @@ impl CheckoutComparison {
 fn describe_link(link: Option<OrderLink>) -> String {
     let Some(link) = link else { return "none".to_owned() };
     let drawn = if link.is_drawn() { " drawn" } else { "" };
-    let (order, version, line, lines) = (link.order(), link.version(), link.line(), link.lines());
+    let order = link.order();
+    let version = link.version();
+    let line = link.line();
+    let lines = link.lines();
     format!("{order} version {version} item {line} of {lines}{drawn}")
 }
 

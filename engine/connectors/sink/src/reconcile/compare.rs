@@ -57,7 +57,8 @@ impl<F: FnMut(Shard, &Finding)> OrderComparison<F> {
         entries.retain(|entry| shard.has_user(entry.user));
         entries.shrink_to_fit();
         self.server_entries = entries.into_iter().peekable();
-        (self.shard, self.began_after) = (shard, began_after);
+        self.shard = shard;
+        self.began_after = began_after;
         self.earliest_start =
             std::array::from_fn(|at| self.earliest_start[at].min(began_after[at]));
         self.latest_start = greatest(&self.latest_start, &began_after);

@@ -156,7 +156,8 @@ pub fn stored_texts(
     let names = names.map(Option::unwrap_or_default);
     let [product, user, id, basket] =
         names.map(|it| &it.as_bytes()[..it.floor_char_boundary(NAME_MAX)]);
-    let (note, mut order) = (note.map_or(&[][..], |it| &it[..it.len().min(NOTE_MAX)]), Vec::new());
+    let note = note.map_or(&[][..], |it| &it[..it.len().min(NOTE_MAX)]);
+    let mut order = Vec::new();
     if let Some(link) = link {
         link.write(basket, &mut order);
     }

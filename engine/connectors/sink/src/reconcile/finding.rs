@@ -56,7 +56,8 @@ impl Finding {
     /// Describes the finding with these texts in place of numbers. They are not escaped.
     pub fn describe(&self, texts: &Texts) -> String {
         let order = |quantity: u64, product, user, state, reason: Option<u64>| {
-            let (product, user) = (texts.product_key(product), texts.user_key(user));
+            let product = texts.product_key(product);
+            let user = texts.user_key(user);
             let cause = match reason.filter(|_| state == OrderState::Cancelled).map(u32::try_from) {
                 Some(Ok(REASON_SHORTFALL)) => " (shortfall)",
                 Some(Ok(REASON_CHANGED)) => " (changed)",

@@ -95,7 +95,8 @@ impl RowSearch {
         database: &mut OrderDatabase<'_>,
     ) -> Result<(), ComparisonError> {
         let mut tables = database.read().await?;
-        let (shard, timeout) = (tables.shard, tables.timeout);
+        let shard = tables.shard;
+        let timeout = tables.timeout;
         each_row(timeout, tables.sql.orders("WHERE state = 'sold'"), |(sale, _)| {
             if self.is_folded(&sale) && shard.has_user(sale.user) {
                 self.stored_sales.insert(sale.reservation, sale);
@@ -112,12 +113,13 @@ impl RowSearch {
 
     async fn read_events(&mut self, client: &Client, last: u64) -> Result<(), ComparisonError> {
         let sums = || self.folded.values().map(|it| it.server);
-        let (first, last) = match self.retired.is_empty() {
-            true => (
+        let (first, last) = if self.retired.is_empty() {
+            (
                 sums().map(|it| it.first_sequence).min().unwrap_or(1),
                 sums().map(|it| it.last_sequence).max().unwrap_or(0),
-            ),
-            false => (1, last),
+            )
+        } else {
+            (1, last)
         };
         let mut tail = client.tail(Start::After(first.saturating_sub(1))).await?;
         while tail.last_sequence() < last {
@@ -167,7 +169,8 @@ impl RowSearch {
 
 /// The rows of the items of one purchase record. Without its version, their ids are unknown.
 fn sales_of(items: &[StatementPurchase]) -> impl Iterator<Item = (Order, Texts)> {
-    let (first, count) = (&items[0], items.len() as u16);
+    let first = &items[0];
+    let count = items.len() as u16;
     let known = if first.version > 0 { items } else { &[] };
     known.iter().zip(1..).map(move |(item, line)| {
         let mut link = Vec::new();

@@ -16,7 +16,8 @@ pub(super) fn change_runs(
     products: &FoundProducts,
     report: &mut CatchUpReport,
 ) -> Vec<TakeOverRun> {
-    let (mut creations, mut others) = (Vec::new(), Vec::new());
+    let mut creations = Vec::new();
+    let mut others = Vec::new();
     for change in changes {
         let number = products.present_number(&change.product);
         match Definition::decode(&change.definition) {
@@ -31,7 +32,8 @@ pub(super) fn change_runs(
             }
             // The operator has created it, so only its terms are left to do.
             Some(Definition::Product(lost, _)) if number != change.product.id() => {
-                let (age_ms, late_confirms) = (lost.hold_age_ms(), lost.allows_late_confirms());
+                let age_ms = lost.hold_age_ms();
+                let late_confirms = lost.allows_late_confirms();
                 let terms = ProductDefinition::new(lost.terms(), age_ms, late_confirms);
                 others.push(change.to_run(number, &Definition::Product(terms, &[])));
             }

@@ -59,7 +59,8 @@ pub(super) async fn text_differences(
     if wrong_user.or(wrong_id).is_some() {
         let server =
             last_event_of(client, entry).await?.map(|(_, texts)| texts).unwrap_or_default();
-        let (user, id) = (server.user_key(entry.user), server.id_key(entry.id));
+        let user = server.user_key(entry.user);
+        let id = server.id_key(entry.id);
         if wrong_user.is_some() {
             differences.push(difference("user_text", Some(&user.to_string()), wrong_user));
         }

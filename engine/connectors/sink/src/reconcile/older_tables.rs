@@ -40,9 +40,10 @@ impl OrderDatabase<'_> {
             return Ok(());
         }
         let after = stored.min_done_through().min(group.cursor).max(stored.began_after());
-        match client.seek_group(&self.group, after).await?.is_done() {
-            true => Ok(()),
-            false => Err(ComparisonError::UnknownGroup { group: self.group.clone() }),
+        if client.seek_group(&self.group, after).await?.is_done() {
+            Ok(())
+        } else {
+            Err(ComparisonError::UnknownGroup { group: self.group.clone() })
         }
     }
 }

@@ -67,7 +67,8 @@ pub async fn compare(
     assert_complete(databases);
     let sequence = statement.stock.header.sequence;
     let orders = OrderComparison::new(sequence, on_finding);
-    let (mut run, mut cursors) = (ComparisonRun { client, orders, checkout: None }, Vec::new());
+    let mut run = ComparisonRun { client, orders, checkout: None };
+    let mut cursors = Vec::new();
     for (index, statement) in std::iter::repeat_n(statement, databases.len()).enumerate() {
         let added = run.add_database(&mut databases[index], statement, replica_timeout).await;
         added.map_err(|error| error.in_shard(databases[index].shard))?;
@@ -96,13 +97,16 @@ impl<F: FnMut(Shard, &Finding)> ComparisonRun<'_, F> {
         statement: DetailedStatement,
         replica_timeout: Duration,
     ) -> Result<(), ComparisonError> {
-        let (client, name, started_at) = (self.client, database.group.clone(), Instant::now());
+        let client = self.client;
+        let name = database.group.clone();
+        let started_at = Instant::now();
         loop {
             // Read the group's cursor before the table. The sink acknowledges an event only after
             // its transaction has committed, so the primary then has all events up to the cursor.
             let group_cursor = sink_group(client, &name).await?.cursor;
             let mut tables = database.read().await?;
-            let (header, group) = (&statement.stock.header, sink_group(client, &name).await?);
+            let header = &statement.stock.header;
+            let group = sink_group(client, &name).await?;
             check_clusters(client, header, tables.cluster)?;
             let cursors =
                 table_cursors(&tables.progress, header.sequence, group_cursor, group.last)?;
@@ -132,9 +136,11 @@ impl<F: FnMut(Shard, &Finding)> ComparisonRun<'_, F> {
         DetailedStatement { stock, mut checkout }: DetailedStatement,
         cursors: &Cursors,
     ) -> Result<(), ComparisonError> {
-        let (client, shard, timeout) = (self.client, tables.shard, tables.timeout);
-        let (began_after, is_unicode) =
-            (tables.progress.cursors.began_after, tables.progress.is_unicode);
+        let client = self.client;
+        let shard = tables.shard;
+        let timeout = tables.timeout;
+        let began_after = tables.progress.cursors.began_after;
+        let is_unicode = tables.progress.is_unicode;
         let (entries, totals) = entries_as_of(client, stock, checkout.as_mut(), cursors).await?;
         let names = product_names(client, &entries).await?;
         let restored = client.restore_status().await?;
@@ -194,10 +200,12 @@ fn check_clusters(
     header: &StatementHeader,
     table: ClusterId,
 ) -> Result<(), ComparisonError> {
-    let (statement, client) = (header.cluster, client.cluster_id().unwrap_or(table));
-    match table == statement && client == statement {
-        true => Ok(()),
-        false => Err(ComparisonError::DifferentClusters { table, statement, client }),
+    let statement = header.cluster;
+    let client = client.cluster_id().unwrap_or(table);
+    if table == statement && client == statement {
+        Ok(())
+    } else {
+        Err(ComparisonError::DifferentClusters { table, statement, client })
     }
 }
 
@@ -233,7 +241,9 @@ async fn replica_lag(
     tables: &mut OpenTables<'_>,
     table_cursors: &Cursors,
 ) -> Result<Option<u64>, ComparisonError> {
-    let (progress, shard, timeout) = (&tables.progress, tables.shard, tables.timeout);
+    let progress = &tables.progress;
+    let shard = tables.shard;
+    let timeout = tables.timeout;
     if !progress.is_replica {
         return Ok(None);
     }

@@ -89,11 +89,12 @@ impl RepairPlan {
         texts: &StatementTexts,
         mut on_order: impl FnMut(),
     ) -> Result<RepairCounts, ComparisonError> {
-        let (shard, timeout) = (database.shard, database.timeout);
+        let shard = database.shard;
+        let timeout = database.timeout;
         let mut tables = database.lock().await?;
         self.check_unchanged(client, shard, cursors, &tables.progress.cursors.done_through).await?;
-        let (mut counts, mut rows) =
-            (RepairCounts::default(), RowRepair::new(client, &mut tables, texts).await?);
+        let mut counts = RepairCounts::default();
+        let mut rows = RowRepair::new(client, &mut tables, texts).await?;
         let mut count = |is_written: bool| {
             counts.written += u64::from(is_written);
             counts.unavailable += u64::from(!is_written);

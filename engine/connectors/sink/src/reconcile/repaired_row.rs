@@ -33,7 +33,8 @@ impl<'a, 'b> RowRepair<'a, 'b> {
         tables: &'a mut OpenTables<'b>,
         texts: &'a StatementTexts,
     ) -> Result<Self, ComparisonError> {
-        let (restored, bounds) = (client.restore_status().await?, client.stream_bounds().await?);
+        let restored = client.restore_status().await?;
+        let bounds = client.stream_bounds().await?;
         Ok(Self { client, tables, texts, restored, now_ms: bounds.at.time_ms })
     }
 
@@ -52,7 +53,9 @@ impl<'a, 'b> RowRepair<'a, 'b> {
         let mut reserved_ms = stored.and_then(|row| row.reserved_ms);
         let (updated_ms, texts) = match last_event_of(self.client, entry).await? {
             Some((event, texts)) => {
-                reserved_ms = is_held.then_some(event.time_ms).or(reserved_ms);
+                if is_held {
+                    reserved_ms = Some(event.time_ms);
+                }
                 (event.time_ms, texts)
             }
             None => {
@@ -69,7 +72,11 @@ impl<'a, 'b> RowRepair<'a, 'b> {
             quantity: entry.quantity.into(),
             state: order_state(entry),
             reason: (entry.state == ReservationState::Cancelled).then_some(entry.detail),
-            deadline_ms: is_held.then_some(entry.detail).or(stored.and_then(|row| row.deadline_ms)),
+            deadline_ms: if is_held {
+                Some(entry.detail)
+            } else {
+                stored.and_then(|row| row.deadline_ms)
+            },
             sequence: entry.sequence,
             reserved_ms,
             updated_ms,
@@ -107,11 +114,10 @@ impl<'a, 'b> RowRepair<'a, 'b> {
         else {
             return Ok(false);
         };
-        let ended = match self.has_later_version(&row, &texts).await? {
-            true => {
-                Order { state: OrderState::Cancelled, reason: Some(REASON_CHANGED.into()), ..row }
-            }
-            false => Order { state: OrderState::Expired, ..row },
+        let ended = if self.has_later_version(&row, &texts).await? {
+            Order { state: OrderState::Cancelled, reason: Some(REASON_CHANGED.into()), ..row }
+        } else {
+            Order { state: OrderState::Expired, ..row }
         };
         self.write(ended, &texts).await
     }
@@ -170,7 +176,9 @@ impl<'a, 'b> RowRepair<'a, 'b> {
         let Some((_, first)) = self.find(order).await?.filter(|it| it.0.user == sale.user) else {
             return Ok(texts.clone());
         };
-        let (own, first, mut link) = (texts.fields(), first.fields(), Vec::new());
+        let own = texts.fields();
+        let first = first.fields();
+        let mut link = Vec::new();
         if let Some(known) = link_of(texts) {
             known.write(first.id, &mut link);
         }

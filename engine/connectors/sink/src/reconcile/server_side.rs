@@ -57,7 +57,8 @@ impl DetailedStatement {
         source: impl Read,
         through: u64,
     ) -> Result<(Self, StatementTexts), StatementIntegrityError> {
-        let (mut entries, mut checkout) = (Vec::new(), CheckoutComparison::default());
+        let mut entries = Vec::new();
+        let mut checkout = CheckoutComparison::default();
         let mut kept = HashMap::new();
         let (header, totals, details) = read_detailed_statement(source, |entry, texts| {
             checkout.add_reservation(entry.id, &texts);

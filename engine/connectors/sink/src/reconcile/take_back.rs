@@ -35,7 +35,8 @@ pub async fn take_back(
     may_delete_orders: bool,
 ) -> Result<TakeBackOutcome, ComparisonError> {
     assert_complete(databases);
-    let (status, last) = (client.restore_status().await?, client.stream_bounds().await?.last);
+    let status = client.restore_status().await?;
+    let last = client.stream_bounds().await?.last;
     let cluster = client.cluster_id().ok_or(Error::Unanswered)?;
     refuse_live_sinks(databases, cluster).await?;
     let mut rows = 0;
@@ -49,7 +50,8 @@ pub async fn take_back(
         if !is_copy_of(cluster, status, tables.cluster, tables.origin) {
             return Ok(TakeBackOutcome::Unrelated(tables.cluster));
         }
-        let (sql, timeout) = (&mut tables.sql, tables.timeout);
+        let sql = &mut tables.sql;
+        let timeout = tables.timeout;
         let foreign = format!("WHERE sequence > {last}");
         let with_units = format!("{foreign} AND state IN ('held', 'sold')");
         each_row(timeout, sql.orders(&with_units), |_| rows += 1).await.map_err(failed)?;
@@ -100,7 +102,8 @@ async fn give_back(
     cluster: ClusterId,
     last: u64,
 ) -> Result<(), ComparisonError> {
-    let (name, timeout) = (database.group.clone(), database.timeout);
+    let name = database.group.clone();
+    let timeout = database.timeout;
     let acknowledged = match client.group(&name).await? {
         Some(group) => client.partition_cursors(&group).await?,
         None => None,

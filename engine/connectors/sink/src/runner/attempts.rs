@@ -77,7 +77,8 @@ impl SinkRunner<'_> {
         if !self.is_checked {
             self.ensure_ready().await?;
         }
-        (self.checked_epoch, self.last_check) = (epoch, Instant::now());
+        self.checked_epoch = epoch;
+        self.last_check = Instant::now();
         Ok(())
     }
 
@@ -127,10 +128,13 @@ impl SinkRunner<'_> {
         if !self.is_connected {
             self.db.connect(self.counts.connections > 0).await?;
             let warning = within(self.sink.transaction_timeout, self.db.prepare()).await?;
-            if let Some(message) = warning.clone().filter(|_| warning != self.warning) {
+            if let Some(message) = warning.clone()
+                && warning != self.warning
+            {
                 self.notify(&SinkNotice::Warning { message });
             }
-            (self.is_connected, self.warning) = (true, warning);
+            self.is_connected = true;
+            self.warning = warning;
         }
         self.check(None).await
     }

@@ -48,7 +48,8 @@ pub async fn run_sink(
     stop: impl Future<Output = ()>,
 ) -> Result<SinkCounts, SinkError> {
     sink.validate()?;
-    let (mut runner, mut joined_consumer) = (SinkRunner::new(sink, db), None);
+    let mut runner = SinkRunner::new(sink, db);
+    let mut joined_consumer = None;
     let result = unless_stopped(stop, runner.run(&mut joined_consumer)).await;
     if let Some(consumer) = joined_consumer {
         runner.leave(consumer).await;

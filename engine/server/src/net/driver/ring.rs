@@ -120,7 +120,8 @@ impl Ring {
         check_operations(&uring)?;
         let free_list = Box::new(BufferList(std::array::from_fn(|_| BufferEntry::default())));
         let buffers = (0..BUFFERS).map(|_| UnsafeCell::new([0; BUFFER_LEN])).collect();
-        let (submitter, address) = (uring.submitter(), free_list.0.as_ptr() as u64);
+        let submitter = uring.submitter();
+        let address = free_list.0.as_ptr() as u64;
         // SAFETY: the list is aligned to a page, and has `BUFFERS` entries in the kernel's layout.
         // It is on the heap, so it does not move. `drop` frees it only after it is unregistered.
         unsafe {
@@ -147,7 +148,8 @@ impl Ring {
     pub(super) fn wake_signal(&self) -> io::Result<WakeSignal> {
         // SAFETY: `self` keeps the descriptor open while it is borrowed.
         let target = unsafe { BorrowedFd::borrow_raw(self.uring.as_raw_fd()) };
-        let (target, sender) = (target.try_clone_to_owned()?, Mutex::new(IoUring::new(4)?));
+        let target = target.try_clone_to_owned()?;
+        let sender = Mutex::new(IoUring::new(4)?);
         Ok(Box::new(move || {
             let message = opcode::MsgRingData::new(Fd(target.as_raw_fd()), 0, IGNORED, None);
             let mut sender = sender.lock();
@@ -188,7 +190,8 @@ impl Ring {
     ) {
         for chunk in sends.chunks(SUBMISSIONS_MAX) {
             self.submit();
-            let (first, mut pending) = (results.len(), chunk.len());
+            let first = results.len();
+            let mut pending = chunk.len();
             results.extend(chunk.iter().map(|_| Ok(0)));
             let abort_guard = AbortOnUnwind;
             for (position, send) in (first as u64..).zip(chunk) {

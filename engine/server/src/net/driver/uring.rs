@@ -48,8 +48,12 @@ struct WatchedSocket {
 
 impl UringDriver {
     pub(super) fn new() -> io::Result<Self> {
-        let (outdated, delayed) = (Vec::new(), VecDeque::new());
-        Ok(Self { ring: Ring::new()?, sockets: HashMap::new(), outdated, delayed })
+        Ok(Self {
+            ring: Ring::new()?,
+            sockets: HashMap::new(),
+            outdated: Vec::new(),
+            delayed: VecDeque::new(),
+        })
     }
 
     /// Starts the operations that a socket needs, and cancels the others.
@@ -111,7 +115,8 @@ impl SocketDriver for UringDriver {
 
     fn close(&mut self, id: u64, socket: ClientSocket) {
         if let Some(watched) = self.sockets.get_mut(&id) {
-            (watched.interest, watched.closing) = (SocketInterest::default(), Some(socket));
+            watched.interest = SocketInterest::default();
+            watched.closing = Some(socket);
             self.outdated.push(id);
         }
     }

@@ -26,7 +26,8 @@ pub(super) async fn read(
     query: &str,
 ) -> Result<Value, AdapterReply> {
     let query = PageQuery::parse(query, &["rank", "product", "sale"])?;
-    let (rank, from) = (query.number("rank")? as usize, query.number("product")?);
+    let rank = query.number("rank")? as usize;
+    let from = query.number("product")?;
     let mut products = Vec::new();
     for id in busiest.iter().skip(rank).take(PAGE_LEN) {
         products.push(adapter.get(account, &format!("/v1/products/{id}")).await?);

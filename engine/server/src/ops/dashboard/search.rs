@@ -23,10 +23,13 @@ pub(super) async fn read(
     query: &str,
 ) -> Result<Value, AdapterReply> {
     let query = PageQuery::parse(query, &["text", "holds", "winners", "purchases"])?;
-    let (text, name) = (query.text("text"), encode(query.text("text")));
+    let text = query.text("text");
+    let name = encode(query.text("text"));
     let [holds, winners, purchases] =
         ["holds", "winners", "purchases"].map(|list| query.number(list));
-    let (holds, winners, purchases) = (holds?, winners?, purchases?);
+    let holds = holds?;
+    let winners = winners?;
+    let purchases = purchases?;
     let get = async |target: String| adapter.get(account, &target).await;
     let list = |target: String, from: u64| get(format!("{target}&cursor={from}&limit={PAGE_LEN}"));
     let product = async {
@@ -79,7 +82,8 @@ async fn read_order(
     }
     fields.insert("id".to_owned(), id.as_str().into());
     let field = |name| encode(fields.get(name).and_then(Value::as_str).unwrap_or_default());
-    let (user, state) = (field("user"), field("status"));
+    let user = field("user");
+    let state = field("status");
     if ["confirmed", "cancelled", "expired"].contains(&state.as_str()) {
         let product = number_of(&order).unwrap_or_default();
         let target = format!("/v1/users/{user}/reservations?product={product}&state={state}");

@@ -180,7 +180,8 @@ async fn read_outside(
     sale: &Sale,
     members: &SaleMembers,
 ) -> Result<Vec<Product>, Error> {
-    let (mut outside, mut all) = (Vec::new(), client.products());
+    let mut outside = Vec::new();
+    let mut all = client.products();
     while let Some(product) = all.next().await? {
         let is_member = members.sale_of(product.id).is_some_and(|it| it.name == sale.name);
         if product.draws > 0 && !is_member && sells_during(sale, &product, members) {

@@ -70,7 +70,8 @@ impl ProductFacts {
     /// Whether the product's own terms leave no time in which it is open, although the sale has
     /// such a time.
     pub(super) fn is_never_open(&self) -> bool {
-        let (from_ms, opens_ms) = (self.sale_from_ms(), self.product.terms.opens_ms);
+        let from_ms = self.sale_from_ms();
+        let opens_ms = self.product.terms.opens_ms;
         from_ms < end_ms(self.settings.closes_ms) && from_ms.max(opens_ms) >= self.closes_ms()
     }
 
@@ -234,8 +235,8 @@ async fn read_sources(
     }
     for (product, each) in client.draws(product.id).await?.unwrap_or_default() {
         let sale = members.sale_of(product.id).map(|sale| sale.name);
-        let (is_member, tiers) =
-            (sale == Some(checked.name), read_tiers(client, product.id).await?);
+        let is_member = sale == Some(checked.name);
+        let tiers = read_tiers(client, product.id).await?;
         sources.push(DrawnProduct { product, each, sale, is_member, tiers });
     }
     Ok(sources)

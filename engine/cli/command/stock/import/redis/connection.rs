@@ -203,7 +203,8 @@ impl SourceConnection<'_> {
         &mut self,
         commands: Vec<Vec<u8>>,
     ) -> Result<Vec<SourceReply>, CommandError> {
-        let (server, mut replies) = (self.server, Vec::with_capacity(commands.len()));
+        let server = self.server;
+        let mut replies = Vec::with_capacity(commands.len());
         for chunk in commands.chunks(PIPELINE_MAX) {
             let exchange = async {
                 self.socket.write_all(&chunk.concat()).await?;

@@ -85,7 +85,8 @@ impl KeyRemarks {
         if self.count == 0 {
             return Ok(());
         }
-        let (count, lines) = (count_of(self.count, "problem"), self.lines().join("\n  "));
+        let count = count_of(self.count, "problem");
+        let lines = self.lines().join("\n  ");
         Err(usage_error(format!("the import has {count}; nothing was done\n  {lines}")))
     }
 }
@@ -98,8 +99,13 @@ pub(super) async fn read(
     if found.0.is_empty() {
         return Err(usage_error("--stock-key finds no product: check it, and the database number"));
     }
-    let (faults, notes) = Default::default();
-    let mut reader = SourceReader { redis, layout, found, faults, notes };
+    let mut reader = SourceReader {
+        redis,
+        layout,
+        found,
+        faults: KeyRemarks::default(),
+        notes: KeyRemarks::default(),
+    };
     let stock = reader.stock().await?;
     let buyers = match &layout.buyers_key {
         Some(pattern) => reader.buyers(pattern).await?,
@@ -145,7 +151,8 @@ impl SourceReader<'_, '_> {
     }
 
     async fn counters(&mut self, field: Option<&NamePattern>) -> Result<Vec<i64>, CommandError> {
-        let (key, mut counts) = (&self.layout.stock_key, Vec::new());
+        let key = &self.layout.stock_key;
+        let mut counts = Vec::new();
         let reads = self.found.0.iter().map(|name| match field {
             Some(field) => command("HGET", &[&key.fill(name), &field.fill(name)]),
             None => command("GET", &[&key.fill(name)]),
@@ -176,7 +183,9 @@ impl SourceReader<'_, '_> {
         let mut keys = Vec::from_iter(self.found.0.iter().map(|name| pattern.fill(name)));
         keys.dedup();
         let types = keys.iter().map(|key| command("TYPE", &[key])).collect();
-        let (mut all, mut scans, mut sizes) = (Vec::new(), Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut scans = Vec::new();
+        let mut sizes = Vec::new();
         for (key, reply) in keys.iter().zip(self.redis.call_all(types).await?) {
             let kind = reply.text()?;
             let is_set = kind == b"set";

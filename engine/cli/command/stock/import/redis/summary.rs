@@ -22,7 +22,8 @@ pub(super) fn warn(plan: &MovePlan<'_>, question: &QuestionArgs) -> Result<(), C
 
 pub(super) fn output(outcome: &'static str, plan: &MovePlan<'_>) -> CommandOutput {
     let open = || plan.steps.iter().filter(|step| !step.is_done);
-    let (count, notes) = (plan.steps.len(), plan.notes.lines());
+    let count = plan.steps.len();
+    let notes = plan.notes.lines();
     let kept = count - open().count();
     let sums = json!({
         "sale": plan.rules.target.sale,

@@ -36,7 +36,8 @@ impl FoundProducts {
         if !found.0.is_empty() {
             return Ok(found);
         }
-        let (stock, buyers) = (&layout.stock_key, layout.buyers_key.as_ref());
+        let stock = &layout.stock_key;
+        let buyers = layout.buyers_key.as_ref();
         match layout.stock_field.as_ref().filter(|_| stock.is_fixed()) {
             Some(field) => {
                 found.scan(redis, Some(stock), field, layout.sold_field.as_ref()).await?;
@@ -64,9 +65,11 @@ impl FoundProducts {
         pattern: &NamePattern,
         rival: Option<&NamePattern>,
     ) -> Result<(), CommandError> {
-        let (glob, key) = (pattern.glob(), hash.map(|key| key.fill(&[])));
+        let glob = pattern.glob();
+        let key = hash.map(|key| key.fill(&[]));
         let (verb, stride) = if key.is_some() { ("HSCAN", 2) } else { ("SCAN", 1) };
-        let (mut next, mut steps) = (Some(b"0".to_vec()), 0_u64);
+        let mut next = Some(b"0".to_vec());
+        let mut steps = 0_u64;
         while let Some(cursor) = next {
             let options = [&cursor[..], b"MATCH", glob.as_bytes(), b"COUNT", SCAN_COUNT];
             let arguments = Vec::from_iter(key.as_deref().into_iter().chain(options));
@@ -75,7 +78,8 @@ impl FoundProducts {
                 let len_max = rival.and_then(|it| it.find(text)).unwrap_or(text).len();
                 self.0.extend(pattern.find(text).filter(|it| it.len() <= len_max).map(Vec::from));
             }
-            (next, steps) = (page.next, steps + 1);
+            next = page.next;
+            steps += 1;
             if self.0.len() > PRODUCTS_MAX {
                 let limit = grouped(PRODUCTS_MAX as u64);
                 return Err(usage_error(format!(
