@@ -1,57 +1,191 @@
-//! What a basket needs of each product, and which of its items fail.
+//! What a request wants of each product, what the product offers, and why an item is refused.
 //!
-//! The ledger and the net threads fill this table from the state that each of them sees, so both
-//! refuse a basket with the same answers.
+//! The ledger and the net threads fill these values from the state that each of them sees.
+//!
+//! Deliberately not here: the checks (`admission`).
 
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, RefusedField, Status};
 
 use crate::command::TicketVerdict;
-use crate::fault::{self, Mutant};
+use crate::sales::NO_SALE;
 use crate::view::ProductState;
 
-/// What a basket needs of one product.
+/// What a product offers to the users of one tier.
+#[derive(Clone, Copy, Debug)]
+pub struct TierOffer {
+    /// Its state for this tier. The units that a change replaces are among the free ones.
+    pub state: ProductState,
+    /// Whether it is retired.
+    pub is_retired: bool,
+    /// Whether its sale requires a ticket.
+    pub requires_ticket: bool,
+    /// The limit of its sale for each user. 0 = none.
+    pub sale_limit: u32,
+}
+
+/// The refusal of one item. Its kind tells the caller what could still change it.
+#[derive(Clone, Copy, Debug)]
+pub enum ItemRefusal {
+    /// The product is unknown, the user is banned, or the ticket is bad.
+    Access(Answer),
+    /// The product has closed, or is not open yet.
+    Window(Answer),
+    /// A line has promised the free units to other users.
+    Promise(Answer),
+    /// The user would exceed a limit.
+    Limit(Answer),
+    /// Too few units are free.
+    Stock(Answer),
+}
+
+impl ItemRefusal {
+    /// The answer that a reserve gets.
+    #[inline]
+    pub fn answer(self) -> Answer {
+        let (Self::Access(answer)
+        | Self::Window(answer)
+        | Self::Promise(answer)
+        | Self::Limit(answer)
+        | Self::Stock(answer)) = self;
+        answer
+    }
+
+    /// Whether the item may pass after due holds have expired.
+    #[inline]
+    pub fn depends_on_holds(self) -> bool {
+        match self {
+            Self::Access(_) | Self::Window(_) => false,
+            Self::Promise(_) | Self::Limit(_) => true,
+            Self::Stock(answer) => answer.status() != Some(Status::SoldOut),
+        }
+    }
+}
+
+/// What a request wants of one product.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ProductDemand {
     /// The number of the product.
     pub product: u64,
+    /// Its slot in the ledger. `None` if it is unknown.
+    pub slot: Option<u32>,
+    /// The id of its sale, or 0.
+    pub sale: u64,
     /// The units of its own items.
     pub ordered: u64,
     /// The units that other items draw.
     pub drawn: u64,
     /// The units of the hold that a change replaces.
     pub replaced: u64,
-    /// The id of its sale, or 0.
-    pub sale: u64,
+    /// Those of them that were ordered, and not drawn.
+    pub(crate) ordered_before: u64,
+    /// The further units of the whole request that count towards the limit of its sale.
+    pub sale_growth: u64,
     /// The verdict on the ticket of its first item.
     pub ticket: TicketVerdict,
-    /// Its state for this user, with the replaced units as free ones. `None` if it is unknown.
-    pub offer: Option<ProductState>,
-    /// Why the user may not order it.
-    pub obstacle: Option<Answer>,
-    /// The limit that its units would exceed.
-    pub excess: Option<Answer>,
-    pub(crate) slot: Option<u32>,
+    /// The further ordered units of the whole request in its sale. The ticket must cover them.
+    pub ticket_units: u32,
+    /// The tier in which the ledger takes its units.
     pub(crate) tier: u8,
+    /// `None` if the product is unknown.
+    pub offer: Option<TierOffer>,
+    /// The result of the checks, for an ordered product of a basket.
+    pub refusal: Option<ItemRefusal>,
 }
 
+/// A product on which an item draws, and the units for each of the item's own.
+pub type DrawnPart<'a> = (&'a ProductDemand, u64);
+
 impl ProductDemand {
+    /// The whole demand of a request for one product, which draws on no other.
+    #[inline(always)]
+    pub fn single(
+        slot: u32,
+        sale: u64,
+        offer: TierOffer,
+        quantity: u32,
+        ticket: TicketVerdict,
+    ) -> Self {
+        Self {
+            product: offer.state.product.0,
+            slot: Some(slot),
+            sale,
+            ordered: quantity.into(),
+            drawn: 0,
+            replaced: 0,
+            ordered_before: 0,
+            sale_growth: quantity.into(),
+            ticket,
+            ticket_units: quantity,
+            tier: ticket.tier(),
+            offer: Some(offer),
+            refusal: None,
+        }
+    }
+
     /// The ordered and the drawn units.
     #[inline]
     pub fn units(&self) -> u64 {
         self.ordered + self.drawn
     }
 
+    /// The units beyond those that a change replaces.
     #[inline]
-    pub(crate) fn known_slot(&self) -> u32 {
+    pub fn growth(&self) -> u64 {
+        self.units().saturating_sub(self.replaced)
+    }
+
+    /// Whether too few units are free. Panics if the product is unknown.
+    #[inline]
+    pub fn lacks_units(&self) -> bool {
+        !self.known_offer().state.has_free(self.units())
+    }
+
+    /// Panics if the product is unknown.
+    #[inline]
+    pub fn known_slot(&self) -> u32 {
         self.slot.expect("the request was refused if a product is unknown")
     }
 
+    /// Panics if the product is unknown.
     #[inline]
-    fn lacks_units(&self) -> bool {
-        self.offer.as_ref().is_none_or(|offer| !offer.has_free(self.units()))
+    pub fn known_offer(&self) -> &TierOffer {
+        self.offer.as_ref().expect("the request was refused if a product is unknown")
     }
+
+    /// Whether its ordered line is new or grows. A change may keep the units of a closed product.
+    #[inline]
+    pub(crate) fn orders_more(&self) -> bool {
+        self.ordered > self.ordered_before
+    }
+
+    /// A change may move its units between the products of a sale without a ticket.
+    #[inline]
+    pub(crate) fn needs_ticket(&self) -> bool {
+        self.orders_more() && self.ticket_units > 0
+    }
+}
+
+/// The most units that an item with these draws could have alone. `None` if nothing limits them.
+#[inline(always)]
+pub(crate) fn free_units<'a>(
+    item: &ProductDemand,
+    draws: impl Iterator<Item = DrawnPart<'a>>,
+) -> Option<u64> {
+    let free = |part: &ProductDemand| {
+        part.offer.as_ref().filter(|offer| !offer.state.unlimited).map(|offer| offer.state.free)
+    };
+    draws.filter_map(|(source, each)| Some(free(source)? / each)).chain(free(item)).min()
+}
+
+/// An ordered product draws on a source. Both are positions among the products of a demand.
+#[derive(Clone, Copy, Debug)]
+struct DemandDraw {
+    product: usize,
+    source: usize,
+    /// The units for each of the product's own.
+    each: u32,
 }
 
 /// The demand of one basket. Add all items, then the draws, and then fill in what each product
@@ -60,12 +194,14 @@ impl ProductDemand {
 pub struct BasketDemand {
     /// The ordered products come first. The other fields contain positions in this list.
     pub products: Vec<ProductDemand>,
+    /// The number of ordered products.
+    ordered_len: usize,
     /// The product of each item.
     items: Vec<usize>,
     /// The product of each line, and whether the line is drawn.
     lines: Vec<(usize, bool)>,
-    /// A product, one on which it draws, and the units for each of its own. Sorted by product.
-    draws: Vec<(usize, usize, u32)>,
+    /// Sorted by product.
+    draws: Vec<DemandDraw>,
 }
 
 impl BasketDemand {
@@ -85,12 +221,13 @@ impl BasketDemand {
             self.products[nth].ordered += u64::from(quantity);
             self.items.push(nth);
         }
+        self.ordered_len = self.products.len();
     }
 
-    /// Lets each ordered unit of the product at this position draw `units` of `source`.
-    pub fn draw(&mut self, nth: usize, source: u64, units: u32) {
-        let drawn = self.products[nth].ordered * u64::from(units);
-        if drawn == 0 || fault::is_on(Mutant::DrawIgnored) {
+    /// Lets each ordered unit of the product at this position draw `each` units of `source`.
+    pub fn draw(&mut self, nth: usize, source: u64, each: u32) {
+        let drawn = self.products[nth].ordered * u64::from(each);
+        if drawn == 0 {
             return;
         }
         let source = self.position_of(source);
@@ -98,7 +235,13 @@ impl BasketDemand {
             self.lines.push((source, true));
         }
         self.products[source].drawn += drawn;
-        self.draws.push((nth, source, units));
+        self.draws.push(DemandDraw { product: nth, source, each });
+    }
+
+    /// The products of the items, in the order of their first item.
+    #[inline]
+    pub fn ordered(&self) -> &[ProductDemand] {
+        &self.products[..self.ordered_len]
     }
 
     /// The product of the item with this position in its basket.
@@ -106,27 +249,30 @@ impl BasketDemand {
         &self.products[self.items[item]]
     }
 
-    /// The products that count towards the limit of a sale: all that draw on no other one in it.
-    pub fn in_sale(&self, sale: u64) -> impl Iterator<Item = &ProductDemand> + Clone {
-        let draws_in_sale = move |nth: usize| {
-            let from = self.draws.partition_point(|draw| draw.0 < nth);
-            let mut own = self.draws[from..].iter().take_while(|draw| draw.0 == nth);
-            own.any(|draw| self.products[draw.1].sale == sale)
-        };
-        let products = self.products.iter().enumerate();
-        products.filter(move |(nth, it)| it.sale == sale && !draws_in_sale(*nth)).map(|(_, it)| it)
-    }
-
-    /// The products that the basket needs of one sale.
-    pub(crate) fn all_in_sale(&self, sale: u64) -> impl Iterator<Item = &ProductDemand> + Clone {
-        self.products.iter().filter(move |demand| demand.sale == sale)
-    }
-
-    /// The verdict on the ticket for the items in a sale.
+    /// The units of the items in a sale.
     #[inline]
-    pub fn ticket_in(&self, sale: u64) -> TicketVerdict {
-        let first = self.all_in_sale(sale).next().filter(|_| sale != 0);
-        first.map_or(TicketVerdict::Absent, |demand| demand.ticket)
+    pub fn ordered_in(&self, sale: u64) -> u64 {
+        self.all_in_sale(sale).map(|wanted| wanted.ordered).sum()
+    }
+
+    /// The units that count towards the limit of a sale. A product that draws on another one in the
+    /// sale counts only by its drawn units.
+    pub fn counted_in(&self, sale: u64) -> u64 {
+        let draws_in_sale = |nth| self.draws_of(nth).any(|(source, _)| source.sale == sale);
+        let in_sale = self.products.iter().enumerate().filter(|(_, wanted)| wanted.sale == sale);
+        in_sale.filter(|(nth, _)| !draws_in_sale(*nth)).map(|(_, wanted)| wanted.units()).sum()
+    }
+
+    /// The tier that the ticket gives to the product at this position. The products of a sale share
+    /// it, also the drawn ones.
+    #[inline]
+    pub fn ticket_tier(&self, nth: usize) -> u8 {
+        let own = &self.products[nth];
+        if own.sale == NO_SALE {
+            return own.ticket.tier();
+        }
+        let first = self.all_in_sale(own.sale).next().expect("the product is in its sale");
+        first.ticket.tier()
     }
 
     /// The answer if the units of one product add up to too many.
@@ -137,76 +283,79 @@ impl BasketDemand {
         Some(Answer::invalid(at, RefusedField::Quantity, units, 1, high))
     }
 
+    /// The refusal of each ordered product that fails.
+    #[inline]
+    pub fn refusals(&self) -> impl Iterator<Item = ItemRefusal> {
+        self.ordered().iter().filter_map(|wanted| wanted.refusal)
+    }
+
     /// Whether no item fails.
     #[inline]
     pub fn is_met(&self) -> bool {
-        let is_met = |it: &ProductDemand| it.obstacle.is_none() && it.excess.is_none();
-        self.products.iter().all(|demand| is_met(demand) && !demand.lacks_units())
+        self.refusals().next().is_none()
     }
 
-    /// The position of each item that fails, and the answer that a single reserve would get.
-    pub fn failures(&self, at: LedgerPosition) -> impl Iterator<Item = (usize, Answer)> {
-        let items = self.items.iter().enumerate();
-        items.filter_map(move |(item, nth)| Some((item, self.failure(*nth, at)?)))
+    /// The position of the first item that fails, and the answer that a reserve would get.
+    #[inline]
+    pub fn first_failure(&self) -> Option<(usize, Answer)> {
+        let mut items = self.items.iter().enumerate();
+        items.find_map(|(item, nth)| Some((item, self.products[*nth].refusal?.answer())))
     }
 
     /// The answers to all items. Empty if none fails.
-    pub fn refusals(&self, at: LedgerPosition) -> Vec<Answer> {
-        self.answers(|nth| Some(self.failure(nth, at)?.with_free_units(self.free_units(nth))))
+    pub fn refusal_answers(&self) -> Vec<Answer> {
+        self.answers(|nth| {
+            let wanted = &self.products[nth];
+            Some(wanted.refusal?.answer().with_free_units(free_units(wanted, self.draws_of(nth))))
+        })
     }
 
-    /// Like [`Self::refusals`], with the reason for the product at each position.
+    /// Like [`Self::refusal_answers`], with the reason for the product at each position.
     pub(crate) fn answers(&self, failure: impl Fn(usize) -> Option<Answer>) -> Vec<Answer> {
         let Some(first) = self.items.iter().find_map(|nth| failure(*nth)) else { return vec![] };
-        self.items.iter().map(|nth| failure(*nth).map_or(first, Answer::for_failed_line)).collect()
+        let answer = |nth: &usize| match failure(*nth) {
+            Some(own) => own.for_failed_line(),
+            None => first,
+        };
+        self.items.iter().map(answer).collect()
+    }
+
+    /// The products that the basket needs of one sale.
+    #[inline]
+    pub(crate) fn all_in_sale(&self, sale: u64) -> impl Iterator<Item = &ProductDemand> {
+        self.products.iter().filter(move |wanted| wanted.sale == sale)
     }
 
     /// The product of each line, its units, and whether it is drawn.
     #[inline]
     pub(crate) fn lines(&self) -> impl ExactSizeIterator<Item = (&ProductDemand, u32, bool)> {
         self.lines.iter().map(|(nth, is_drawn)| {
-            let demand = &self.products[*nth];
-            (demand, if *is_drawn { demand.drawn } else { demand.ordered } as u32, *is_drawn)
+            let wanted = &self.products[*nth];
+            let units = if *is_drawn { wanted.drawn } else { wanted.ordered };
+            (wanted, units as u32, *is_drawn)
         })
     }
 
-    /// The product at this position and then those on which it draws, with the units for each unit.
-    pub(crate) fn parts(&self, nth: usize) -> impl Iterator<Item = (&ProductDemand, u64)> {
-        let draws = self.draws.iter().filter(move |draw| draw.0 == nth);
-        let sources = draws.map(|(_, source, units)| (&self.products[*source], u64::from(*units)));
-        [(&self.products[nth], 1)].into_iter().chain(sources)
+    /// The products on which the one at this position draws.
+    #[inline]
+    pub(crate) fn draws_of(&self, nth: usize) -> impl Iterator<Item = DrawnPart<'_>> + Clone {
+        let from = self.draws.partition_point(|draw| draw.product < nth);
+        let own = self.draws[from..].iter().take_while(move |draw| draw.product == nth);
+        own.map(|draw| (&self.products[draw.source], draw.each.into()))
     }
 
-    fn failure(&self, nth: usize, at: LedgerPosition) -> Option<Answer> {
-        if self.parts(nth).any(|(part, _)| part.offer.is_none()) {
-            return Some(Answer::status_only(at, Status::UnknownProduct));
-        }
-        if let Some(obstacle) = self.products[nth].obstacle {
-            return Some(obstacle);
-        }
-        let parts = || self.parts(nth).map(|(part, _)| part).enumerate();
-        if let Some((draw, excess)) = parts().find_map(|(draw, part)| Some((draw, part.excess?))) {
-            return Some(excess.with_refusing_draw(draw));
-        }
-        let (draw, part) = parts().find(|(_, part)| part.lacks_units())?;
-        let offer = part.offer?;
-        let sealed = offer.sealed && offer.free == 0;
-        let shortage = ProductState { free: self.free_units(nth)?, sealed, ..offer };
-        Some(shortage.shortage_answer(at).with_refusing_draw(draw))
+    /// The product at this position, and then those on which it draws.
+    pub(crate) fn parts(&self, nth: usize) -> impl Iterator<Item = DrawnPart<'_>> {
+        std::iter::once((&self.products[nth], 1)).chain(self.draws_of(nth))
     }
 
-    fn free_units(&self, nth: usize) -> Option<u64> {
-        let free = |(part, units): (&ProductDemand, u64)| {
-            part.offer.filter(|offer| !offer.unlimited).map(|offer| offer.free / units)
-        };
-        self.parts(nth).filter_map(free).min()
-    }
-
+    /// Adds the product if it is new.
     #[inline]
     fn position_of(&mut self, product: u64) -> usize {
-        self.products.iter().position(|demand| demand.product == product).unwrap_or_else(|| {
-            self.products.push(ProductDemand { product, ..ProductDemand::default() });
-            self.products.len() - 1
-        })
+        if let Some(nth) = self.products.iter().position(|wanted| wanted.product == product) {
+            return nth;
+        }
+        self.products.push(ProductDemand { product, ..ProductDemand::default() });
+        self.products.len() - 1
     }
 }

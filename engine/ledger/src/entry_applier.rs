@@ -268,8 +268,8 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     /// Like [`Self::check_new_record`], for a reservation. The buyer with a single-use ticket
     /// cannot choose another id, so the refusals of other buyers must not make this id too old.
     #[inline]
-    pub(super) fn check_new_hold(&self, id: u128, ticket: TicketVerdict) -> Option<Answer> {
-        match self.is_single_use(ticket) {
+    pub(super) fn check_new_hold(&self, id: u128, is_single_use: bool) -> Option<Answer> {
+        match is_single_use {
             true => (!self.has_capacity()).then(|| self.full_answer()),
             false => self.check_new_record(id),
         }

@@ -205,6 +205,23 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         lines_left
     }
 
+    /// Expires due holds of the product until `is_enough` returns true. Returns an error if no
+    /// further hold can be expired.
+    pub(super) fn sweep_until(
+        &mut self,
+        product_slot: u32,
+        is_enough: impl Fn(&LedgerProduct) -> bool,
+    ) -> Result<(), ExpireOutcome> {
+        let mut swept = 0;
+        while !is_enough(self.ledger.products.get(product_slot)) {
+            match self.expire_first_due_of(product_slot, &mut swept) {
+                ExpireOutcome::Expired => {}
+                outcome => return Err(outcome),
+            }
+        }
+        Ok(())
+    }
+
     /// Expires the first due hold of a product for a command. `swept` is the number of holds that
     /// were already expired for this command.
     pub(super) fn expire_first_due_of(

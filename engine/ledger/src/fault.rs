@@ -69,8 +69,6 @@ pub enum KeptBecause {
     Replaced,
     /// It shows that this checker, or this test (`program::module`), can find a bug.
     Proves(&'static str),
-    /// No reason is known.
-    Undecided,
 }
 
 /// An entry in the list of mutants.
@@ -248,64 +246,6 @@ mutants! {
     SyncMarkNotChecked = "sync_mark_not_checked", Proves("storage::damaged_log");
     /// A data directory gets its identity before its first snapshot.
     IdentityFirst = "identity_first", Proves("failpoints::crashes");
-
-    // Without a reason to stay: these go together with their switches
-
-    /// A hold keeps its units until it is swept, not until its deadline.
-    HeldUntilSwept = "held_until_swept", Undecided;
-    /// A late confirm succeeds although the product forbids it.
-    LateConfirmNotForbidden = "late_confirm_not_forbidden", Undecided;
-    /// A confirm sells units that a count has not found.
-    ConfirmBeyondCount = "confirm_beyond_count", Undecided;
-    /// Cancelling an unknown id leaves no tombstone, so a later reservation with this id still
-    /// succeeds.
-    NoTombstone = "no_tombstone", Undecided;
-    /// A refusal that was decided in the log is not remembered, so the same id can take units
-    /// later.
-    RefusalForgotten = "refusal_forgotten", Undecided;
-    /// A late confirm takes units of a retired product.
-    RetiredProductSells = "retired_product_sells", Undecided;
-    /// A confirmed reservation keeps its deadline, so its units are released at the deadline.
-    ConfirmedExpires = "confirmed_expires", Undecided;
-    /// The ledger remembers the answer `Queueing` for an id, although it only says that the order
-    /// system lags.
-    QueueingAnswerRemembered = "queueing_answer_remembered", Undecided;
-    /// Only the net threads check bans, so a request in flight passes a ban that precedes it.
-    LedgerIgnoresBans = "ledger_ignores_bans", Undecided;
-    /// The retry of a banned user is refused, although its reservation exists.
-    BanHidesOutcome = "ban_hides_outcome", Undecided;
-    /// A reservation can be confirmed although a ban cancels the holds of its user.
-    RevokedHoldConfirmed = "revoked_hold_confirmed", Undecided;
-    /// The ledger does not refuse a retry without a valid ticket.
-    LedgerIgnoresTickets = "ledger_ignores_tickets", Undecided;
-    /// A ticket is accepted for another user.
-    TicketUserUnchecked = "ticket_user_unchecked", Undecided;
-    /// A ticket for one reservation id is accepted with another id, so a copy buys again.
-    TicketReservationUnchecked = "ticket_reservation_unchecked", Undecided;
-    /// A ticket is accepted after its latest use.
-    TicketNeverExpires = "ticket_never_expires", Undecided;
-    /// A ticket with an unknown key is refused without a ReadIndex, although the key may exist.
-    UnknownKeyWithoutReadIndex = "unknown_key_without_read_index", Undecided;
-    /// A ban, a bad ticket or a rate limit is reported without a lookup of the id.
-    RejectionHidesOutcome = "rejection_hides_outcome", Undecided;
-    /// Each net thread has its own bucket for a user, so more connections allow more requests.
-    RateLimitPerThread = "rate_limit_per_thread", Undecided;
-    /// The ledger ignores the earlier opening of a tier.
-    TierOpensLate = "tier_opens_late", Undecided;
-    /// The ledger applies the product's per-user limit instead of the tier's.
-    TierLimitIgnored = "tier_limit_ignored", Undecided;
-    /// The ledger sells set-aside units to users of any tier.
-    SetAsideUnitsSoldToAll = "set_aside_units_sold_to_all", Undecided;
-    /// A user gets `SoldOut` while set-aside units can still become available.
-    SoldOutWhileSetAside = "sold_out_while_set_aside", Undecided;
-    /// A refused change cancels the hold.
-    ChangeLosesHold = "change_loses_hold", Undecided;
-    /// A late change replaces the lines of a newer one.
-    OldChangeWins = "old_change_wins", Undecided;
-    /// The units of a return become free twice.
-    ReturnCountedTwice = "return_counted_twice", Undecided;
-    /// A product takes no units of those on which it draws.
-    DrawIgnored = "draw_ignored", Undecided;
 }
 
 #[cfg(feature = "failpoints")]

@@ -26,6 +26,7 @@
 //! | 3 | A consumer group can have a destination. |
 //! | 3 | A line keeps the place of each user who claims, and takes any number of tiers. |
 //! | 3 | In a ledger of 71fa258f, new users and products with leading zeros are numbers. |
+//! | 3 | A reserve and a basket of one item get the same decision. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -115,6 +116,10 @@ impl Formats {
     /// The first format in which a ledger that is older than names reads a new text with leading
     /// zeros as a number.
     pub const PADDED_NUMBERS_FROM: u8 = 3;
+
+    /// The first format of entries in which a reserve and a basket of one item are always decided
+    /// alike.
+    pub const ONE_ADMISSION_FROM: u8 = 3;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

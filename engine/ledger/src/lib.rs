@@ -17,10 +17,10 @@
 //! - `prefetch`: loads the memory for a batch of commands into the processor cache;
 //!   [`prefetch_batch`] does this for one table
 //! - `reservation`: reserve, confirm, cancel, resolve
-//! - `orders`: baskets, changes, returns and draws; [`demand`]: what a basket needs
+//! - `orders`: baskets, changes, returns and draws
 //! - `extension`: later deadlines, and the maximum age of a hold
 //! - `stored_outcome`: the answer to a repeated request
-//! - `admission`: whether a user may have units
+//! - [`admission`]: whether a user may have units; [`demand`]: what a request wants of each product
 //! - `product_commands`: put, restock, write-off, seal, retire
 //! - `count`: sets the unsold units, and pays a shortfall
 //! - `names`: the names of products; `text_table`: the texts of records and bans
@@ -61,7 +61,7 @@
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
-mod admission;
+pub mod admission;
 mod announcement;
 mod ban_commands;
 mod bans;

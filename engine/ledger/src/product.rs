@@ -14,7 +14,6 @@ use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::ProductView;
 use sluice_protocol::sale::SaleSettings;
 
-use crate::fault::{self, Mutant};
 use crate::grace::GracePeriod;
 use crate::product_holds::ProductHolds;
 use crate::product_returns::ProductReturns;
@@ -321,9 +320,7 @@ impl LedgerProduct {
     /// Whether a user of this tier can take this many units at this ledger time.
     #[inline]
     pub(super) fn has_free(&self, tier: u8, time_ms: u64, units: u64) -> bool {
-        let is_ignored = fault::is_on(Mutant::SetAsideUnitsSoldToAll);
-        let set_aside = if is_ignored { 0 } else { self.tiers.set_aside_for_others(tier, time_ms) };
-        self.is_unlimited() || self.free >= units + set_aside
+        self.is_unlimited() || self.free >= units + self.tiers.set_aside_for_others(tier, time_ms)
     }
 
     /// The limit for each user of this tier. 0 = none.
@@ -456,6 +453,7 @@ impl LedgerProduct {
     }
 
     /// The ledger time at which the first hold expires. 0 if the product has no holds.
+    #[inline]
     pub(super) fn earliest_return_ms(&self, grace: GracePeriod) -> u64 {
         grace.expiry_ms(self.holds.first_deadline_ms())
     }

@@ -237,11 +237,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Err(answer) => return answer,
         };
         // A write-off takes no set-aside units, like a user without a tier.
-        match self.ensure_free(slot, 0, payload.quantity, &mut 0) {
+        let now_ms = self.at.time_ms;
+        match self.sweep_until(slot, |it| it.has_free(0, now_ms, payload.quantity.into())) {
             Ok(()) => {}
             Err(ExpireOutcome::SweepLimitReached) => return Answer::busy(SWEEP_RETRY_MS),
             Err(_) => {
-                let refusal = self.state_for_tier(slot, 0).insufficient_answer(self.at);
+                let refusal = self.ledger.state_for_tier(slot, 0).insufficient_answer(self.at);
                 return self.refuse(&payload, refusal);
             }
         }

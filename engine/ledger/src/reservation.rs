@@ -26,30 +26,23 @@
 //! (`expiry`), and counters (`product`).
 
 use sluice_protocol::basket::REASON_CHANGED;
-use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::stock::REASON_SHORTFALL;
-use sluice_protocol::{
-    Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
-};
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
-use crate::command::ReserveCommand;
+use crate::admission::invalid_field_answer;
+use crate::command::{ReserveCommand, TicketVerdict};
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::expiry;
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
 
 impl<E: EffectSink> EntryApplier<'_, E> {
     // The copy for reserves without a hold time then has no code for one.
     #[inline(always)]
     pub(super) fn reserve(&mut self, command: &ReserveCommand) -> Answer {
-        let ReserveCommand { id, product, user, quantity, ticket, hold_ms } = *command;
-        let payload = IdPayload { kind: IdUse::Reserve, id, product, user, quantity };
-        if fault::is_on(Mutant::BanHidesOutcome)
-            && let Some(ban) = self.ledger.ban(UserId(user))
-        {
-            return Answer::banned(self.at, &ban.terms);
-        }
+        let ReserveCommand { id, product, ticket, hold_ms, .. } = *command;
+        let payload = command.payload();
         if let Some(answer) = self.check_request(&payload) {
             return answer;
         }
@@ -57,23 +50,27 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if !self.ledger.is_current_number(product, self.texts.product) {
             return Answer::busy(1);
         }
-        let product_slot = self.ledger.products.find(product);
-        if product_slot.is_some_and(|slot| self.ledger.products.get(slot).is_compound()) {
+        let Some(product_slot) = self.ledger.products.find(product) else {
+            return self.refuse(&payload, Answer::status_only(self.at, Status::UnknownProduct));
+        };
+        if self.ledger.products.get(product_slot).is_compound() {
             return self.reserve_compound(*command);
         }
-        match self.check_admission(product_slot, &payload, ticket) {
-            Ok(product_slot) => hold_ms
-                .and_then(|hold_ms| self.check_hold_time(product_slot, hold_ms))
-                .or_else(|| self.check_new_hold(payload.id, ticket))
-                .unwrap_or_else(|| self.hold_units(&payload, product_slot, ticket.tier(), hold_ms)),
-            // An early click must not use up a ticket, whose buyer cannot choose another id.
-            Err(refusal)
-                if refusal.status() == Some(Status::NotOpen) && self.is_single_use(ticket) =>
-            {
-                refusal
+        if let Err(refusal) = self.admit_reserve(command, product_slot) {
+            if self.spares_ticket(ticket, refusal) {
+                return refusal;
             }
-            Err(refusal) => self.refuse(&payload, refusal),
+            return self.refuse(&payload, refusal);
         }
+        if let Some(hold_ms) = hold_ms
+            && let Some(answer) = self.check_hold_time(product_slot, hold_ms)
+        {
+            return answer;
+        }
+        if let Some(answer) = self.check_new_hold(id, self.is_single_use(ticket)) {
+            return answer;
+        }
+        self.hold_units(&payload, product_slot, ticket.tier(), hold_ms)
     }
 
     pub(super) fn confirm(&mut self, id: u128) -> Answer {
@@ -83,8 +80,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let Some((slot, record)) = self.find_current(id) else {
             return self.ledger.horizon.unknown_answer(self.at, id);
         };
+        if is_stock_change(&record) {
+            return Answer::status_only(self.at, Status::IdConflict);
+        }
         match record.state() {
-            _ if is_stock_change(&record) => Answer::status_only(self.at, Status::IdConflict),
             ReservationState::Held if record.is_line() => self.confirm_held_order(slot),
             ReservationState::Held => self.confirm_hold(slot, &record),
             ReservationState::Expired if record.is_final == 0 => {
@@ -102,8 +101,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let Some((slot, record)) = self.find_current(id) else {
             return self.insert_tombstone(id);
         };
+        if is_stock_change(&record) {
+            return Answer::status_only(self.at, Status::IdConflict);
+        }
         match record.state() {
-            _ if is_stock_change(&record) => Answer::status_only(self.at, Status::IdConflict),
             ReservationState::Held => Answer::cancelled(self.at, self.cancel_hold(slot, reason)),
             ReservationState::Confirmed => Answer::already_confirmed(self.at, record.sequence),
             ReservationState::Expired => {
@@ -136,16 +137,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Returns the answer if it does not depend on the product: the request is invalid, the id
     /// already has an outcome, or the id is too old.
     pub(super) fn check_request(&mut self, payload: &IdPayload) -> Option<Answer> {
-        if payload.id == 0 {
-            return Some(self.invalid_id_answer());
-        }
-        if payload.product == 0 && self.texts.product.is_empty() {
-            return Some(self.invalid_product_answer());
-        }
-        let low = payload.kind.quantity_min();
-        if !(low..=QUANTITY_MAX).contains(&payload.quantity) {
-            let (value, high) = (u64::from(payload.quantity), u64::from(QUANTITY_MAX));
-            return Some(Answer::invalid(self.at, RefusedField::Quantity, value, low.into(), high));
+        if let Some(invalid) =
+            invalid_field_answer(payload, !self.texts.product.is_empty(), self.at)
+        {
+            return Some(invalid);
         }
         if let Some((slot, _)) = self.find_current(payload.id) {
             return Some(self.ledger.repeat_answer(slot, payload, self.texts));
@@ -165,12 +160,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if !self.add_user_units(payload.user, product_slot, payload.quantity.into()) {
             return self.full_answer();
         }
-        let (id, user) = (ReservationId(payload.id), UserId(payload.user));
+        let id = ReservationId(payload.id);
         let product_hold_ms = self.ledger.products.get(product_slot).terms().hold_ms;
         let hold_ms = hold_ms.unwrap_or(product_hold_ms);
         let deadline_ms = self.at.time_ms.saturating_add(u64::from(hold_ms));
         let change = LedgerChange::Reserved { deadline_ms };
-        let fields = (user, payload.quantity.into(), id);
+        let fields = (UserId(payload.user), payload.quantity.into(), id);
         let sequence = self.emit(change, product_slot, fields, TextSource::Command);
 
         let product = self.ledger.products.get_mut(product_slot);
@@ -184,7 +179,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             sequence,
             deadline_ms,
         );
-        if !product.allows_late_confirms() && !fault::is_on(Mutant::LateConfirmNotForbidden) {
+        if !product.allows_late_confirms() {
             record.is_final = 1;
         }
         let slot = self.insert_record(record.with_tier(tier, set_aside_units));
@@ -197,19 +192,18 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// `Busy`, `Queueing` and `Invalid` are not stored, because they are temporary or concern only
     /// this request.
     pub(super) fn refuse(&mut self, payload: &IdPayload, refusal: Answer) -> Answer {
-        let Some(status) = refusal
-            .status()
-            .filter(|status| !matches!(status, Status::Full | Status::Busy | Status::Invalid))
-            .filter(|status| {
-                *status != Status::Queueing || fault::is_on(Mutant::QueueingAnswerRemembered)
-            })
-        else {
+        let status = refusal.status().expect("the ledger has created the answer");
+        if matches!(status, Status::Full | Status::Busy | Status::Queueing | Status::Invalid) {
             return refusal;
-        };
-        if !fault::is_on(Mutant::RefusalForgotten) {
-            self.insert_refusal(OutcomeRecord::refusal(payload, status, self.at.time_ms));
         }
+        self.insert_refusal(OutcomeRecord::refusal(payload, status, self.at.time_ms));
         refusal
+    }
+
+    /// Whether a refusal must not be stored, because an early click would then use up a single-use
+    /// ticket. Its buyer cannot choose another id.
+    pub(super) fn spares_ticket(&self, ticket: TicketVerdict, refusal: Answer) -> bool {
+        refusal.status() == Some(Status::NotOpen) && self.is_single_use(ticket)
     }
 
     /// Confirms a hold (held → confirmed), or cancels it if a count has not found its units.
@@ -219,20 +213,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if u64::from(record.quantity) + product.shortfall() > product.held()
             && product.shortfall() > 0
         {
-            if !fault::is_on(Mutant::ConfirmBeyondCount) {
-                self.cancel_hold(slot, REASON_SHORTFALL);
-                return self.ledger.outcome_answer(self.ledger.records.get(slot));
-            }
-            product.extras.get_or_insert_default().shortfall = 0;
+            self.cancel_hold(slot, REASON_SHORTFALL);
+            return self.ledger.outcome_answer(self.ledger.records.get(slot));
         }
-        if !fault::is_on(Mutant::ConfirmedExpires) {
-            expiry::remove_hold(
-                &mut self.ledger.records,
-                &mut self.ledger.deadlines,
-                product,
-                slot,
-            );
-        }
+        expiry::remove_hold(&mut self.ledger.records, &mut self.ledger.deadlines, product, slot);
         product.sell_held(record.quantity);
         self.record_confirmation(slot, record)
     }
@@ -240,31 +224,40 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Confirms an expired hold (expired → confirmed), if the units are still available for this
     /// user, and no ban revokes the user's holds. Otherwise the hold can no longer be confirmed.
     fn confirm_expired(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
-        let product = self.ledger.products.get(record.product);
-        let (can_resell, is_compound) = (product.can_resell(record), product.is_compound());
-        let (user, tier) = (record.user, record.tier());
-        if self.ledger.bans.revocation_reason(user, self.at.time_ms).is_some()
-            && !fault::is_on(Mutant::RevokedHoldConfirmed)
-        {
-            self.forbid_confirm(slot);
-            return Answer::expired(self.at, record.sequence);
+        if self.revocation_reason(record).is_some() {
+            return self.end_late_confirms(slot);
         }
-        if record.is_line() || is_compound {
+        if record.is_line() || self.ledger.products.get(record.product).is_compound() {
             return self.confirm_expired_order(slot);
         }
-        let available = self.ensure_available(record.product, user, tier, record.quantity);
-        let is_added = match available.and_then(|()| self.ensure_unpromised(&[*record])) {
-            Ok(()) if !can_resell && !fault::is_on(Mutant::RetiredProductSells) => false,
-            Ok(()) => self.add_user_units(user, record.product, record.quantity.into()),
-            // A later confirm may succeed, so do not call `forbid_confirm`.
-            Err(answer) if answer.status() == Some(Status::Busy) => return answer,
-            Err(_) => false,
-        };
-        if !is_added {
-            self.forbid_confirm(slot);
-            return Answer::expired(self.at, record.sequence);
+        if let Err(reason) = self.admit_expired_hold(record) {
+            return self.fail_late_confirm(slot, reason);
+        }
+        if let Err(reason) = self.ensure_unpromised(&[*record]) {
+            return self.fail_late_confirm(slot, reason);
+        }
+        if !self.ledger.products.get(record.product).can_resell(record) {
+            return self.end_late_confirms(slot);
+        }
+        if !self.add_user_units(record.user, record.product, record.quantity.into()) {
+            return self.end_late_confirms(slot);
         }
         self.sell_expired(slot, record)
+    }
+
+    /// The answer to a late confirm that fails for this reason. After `Busy`, a later one may
+    /// succeed. Any other reason makes the expiry final.
+    pub(super) fn fail_late_confirm(&mut self, slot: u32, reason: Answer) -> Answer {
+        if reason.status() == Some(Status::Busy) {
+            return reason;
+        }
+        self.end_late_confirms(slot)
+    }
+
+    /// Makes the expiry of a hold final, and returns the answer `Expired`.
+    fn end_late_confirms(&mut self, slot: u32) -> Answer {
+        self.forbid_confirm(slot);
+        Answer::expired(self.at, self.ledger.records.get(slot).sequence)
     }
 
     /// Sells free units to an expired hold. They already count towards the limits of its user.
@@ -272,9 +265,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let product = self.ledger.products.get_mut(record.product);
         product.sell_free(record.quantity);
         product.tiers.take(record.tier(), self.at.time_ms, record.quantity);
-        let (product_id, has_stock_limit) = (ProductId(product.id), !product.is_unlimited());
-        if has_stock_limit {
-            self.effects.on_available_change(product_id, -i64::from(record.quantity));
+        if !product.is_unlimited() {
+            self.effects.on_available_change(ProductId(product.id), -i64::from(record.quantity));
         }
         self.ledger.records.remove_ended(slot);
         self.record_confirmation(slot, record)
@@ -287,17 +279,14 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         self.ledger.sales_history.add(record.product, self.at.time_ms, sold_before);
         let records = &mut self.ledger.records;
         records.set_state(slot, (ReservationState::Confirmed, 0), sequence, self.at.time_ms);
-        if !fault::is_on(Mutant::ConfirmedExpires) {
-            records.list_heads.confirmed.push(&mut records.rows, slot);
-        }
+        records.list_heads.confirmed.push(&mut records.rows, slot);
         Answer::confirmed(self.at, sequence)
     }
 
     /// Forbids a later confirmation of an expired hold.
     pub(super) fn forbid_confirm(&mut self, slot: u32) {
-        if self.ledger.records.get(slot).is_final == 0
-            && !fault::is_on(Mutant::ExpiredHoldConfirmed)
-        {
+        mutant!(ExpiredHoldConfirmed => return);
+        if self.ledger.records.get(slot).is_final == 0 {
             for line in self.ledger.lines_of(slot) {
                 self.ledger.records.get_mut(line).is_final = 1;
             }
@@ -312,11 +301,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if !self.has_tombstone_capacity() {
             return self.full_answer();
         }
-        if !fault::is_on(Mutant::NoTombstone) {
-            let slot = self.insert_record(OutcomeRecord::tombstone(id, self.at.time_ms));
-            self.ledger.records.push_ended(slot);
-            self.effects.on_known_id(ReservationId(id), true);
-        }
+        let slot = self.insert_record(OutcomeRecord::tombstone(id, self.at.time_ms));
+        self.ledger.records.push_ended(slot);
+        self.effects.on_known_id(ReservationId(id), true);
         self.ledger.horizon.add_to_answer(Answer::tombstone(self.at), id)
     }
 
@@ -324,7 +311,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// it. Otherwise the ledger could evict the refusal, and a delayed reserve request with this id
     /// could then take units. The answer is `Full` if there is no space for another tombstone.
     fn pin_outcome(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
-        if record.is_evictable() && !fault::is_on(Mutant::RefusalNotPinned) {
+        mutant!(RefusalNotPinned => return self.ledger.outcome_answer(record));
+        if record.is_evictable() {
             if !self.has_tombstone_capacity() {
                 return self.full_answer();
             }
@@ -343,20 +331,21 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     pub(super) fn find_current(&mut self, id: u128) -> Option<(u32, OutcomeRecord)> {
         let slot = self.ledger.head_of(self.ledger.records.find(id)?);
         let record = *self.ledger.records.get(slot);
-        let is_unexpired =
-            record.is_held_at(self.ledger.cutoff_ms()) || fault::is_on(Mutant::HeldUntilSwept);
         if !record.has_state(ReservationState::Held) {
             return Some((slot, record));
         }
-        if !is_unexpired {
+        if !record.is_held_at(self.ledger.cutoff_ms()) {
             self.expire_hold(slot);
-        } else if let Some(reason) =
-            self.ledger.bans.revocation_reason(record.user, self.at.time_ms)
-            && !fault::is_on(Mutant::RevokedHoldConfirmed)
-        {
+        } else if let Some(reason) = self.revocation_reason(&record) {
             self.cancel_hold(slot, reason);
         }
         Some((slot, *self.ledger.records.get(slot)))
+    }
+
+    /// The reason of the ban, if one has revoked this hold.
+    #[inline]
+    fn revocation_reason(&self, hold: &OutcomeRecord) -> Option<u32> {
+        self.ledger.bans.revocation_reason(hold.user, self.at.time_ms)
     }
 }
 

@@ -25,10 +25,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let has_units = |product: &LedgerProduct| {
             product.has_free(tier, time_ms, product.tiers.with_terms(tier, terms).free(time_ms))
         };
-        match self.sweep_until(slot, &mut 0, has_units) {
+        match self.sweep_until(slot, has_units) {
             Ok(()) => Answer::done(self.at, self.store_tier(slot, item)),
             Err(ExpireOutcome::SweepLimitReached) => Answer::busy(SWEEP_RETRY_MS),
-            Err(_) => self.state_for_tier(slot, tier).insufficient_answer(self.at),
+            Err(_) => self.ledger.state_for_tier(slot, tier).insufficient_answer(self.at),
         }
     }
 

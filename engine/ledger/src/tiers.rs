@@ -58,6 +58,7 @@ impl ProductTiers {
     }
 
     /// The earliest time at which units of another tier become available to this one.
+    #[inline]
     pub(super) fn earliest_release_ms(&self, tier: u8, time_ms: u64) -> Option<u64> {
         let with_units = self.others(tier).filter(|view| view.free(time_ms) > 0);
         with_units.map(|view| view.terms.set_aside_until_ms).min()

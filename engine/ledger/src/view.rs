@@ -21,7 +21,6 @@ use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, UserId
 
 use super::Ledger;
 use crate::busiest::BusiestProducts;
-use crate::fault::{self, Mutant};
 use crate::grace::GracePeriod;
 use crate::product::LedgerProduct;
 use crate::record_row::{IdUse, OutcomeRecord};
@@ -62,9 +61,7 @@ impl ProductState {
         if let Some(release_ms) = tiers.earliest_release_ms(tier, time_ms) {
             let set_aside = tiers.set_aside_for_others(tier, time_ms);
             self.free = self.free.saturating_sub(set_aside);
-            if !fault::is_on(Mutant::SoldOutWhileSetAside) {
-                self.held += set_aside;
-            }
+            self.held += set_aside;
             if !(1..release_ms).contains(&self.earliest_return_ms) {
                 self.earliest_return_ms = release_ms;
             }
@@ -78,19 +75,8 @@ impl ProductState {
         self.earliest_return_ms == 0 || self.earliest_return_ms > now_ms
     }
 
-    /// The refusal of a first attempt before the product opens or after it closes. `None` if it
-    /// may be open. The result is also `None` if the ledger clock (`clock_ms`) has reached the
-    /// opening time, but the time of the last entry (`at`) has not. In this case the log must
-    /// decide, because the entry with this request moves ledger time forward, and so opens the
-    /// product.
-    pub fn window_answer(&self, at: LedgerPosition, clock_ms: u64) -> Option<Answer> {
-        if (1..=at.time_ms).contains(&self.closes_ms) {
-            return Some(Answer::closed(at, self.closes_ms));
-        }
-        (at.time_ms.max(clock_ms) < self.opens_ms).then(|| Answer::not_open(at, self.opens_ms))
-    }
-
     /// Whether this many units can be reserved.
+    #[inline]
     pub fn has_free(&self, units: u64) -> bool {
         self.unlimited || self.free >= units
     }
@@ -175,6 +161,7 @@ impl LedgerMemory {
 
 impl LedgerProduct {
     /// The fields that are published after each entry.
+    #[inline]
     pub(super) fn state(&self, grace: GracePeriod, sale: Option<SaleSettings>) -> ProductState {
         let (opens_ms, closes_ms) = self.window(sale);
         ProductState {
@@ -332,6 +319,12 @@ impl Ledger {
 
     pub(super) fn state_of(&self, product: &LedgerProduct) -> ProductState {
         product.state(self.grace, self.sale_settings(product))
+    }
+
+    /// The state of a product for the users of one tier.
+    pub(super) fn state_for_tier(&self, slot: u32, tier: u8) -> ProductState {
+        let product = self.products.get(slot);
+        self.state_of(product).for_tier(&product.tiers, tier, self.now_ms)
     }
 
     /// The settings of the product's sale, if it has one.

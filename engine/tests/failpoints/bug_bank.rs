@@ -230,50 +230,6 @@ const BANK: &[(&str, BugCheck)] = &[
         "identity_first",
         Test("failpoints", "crashes::a_crash_during_creation_leaves_a_usable_data_directory"),
     ),
-    (
-        "held_until_swept",
-        Test("ledger", "reservation_scripts::cancel::at_the_deadline_reports_the_expiry"),
-    ),
-    (
-        "late_confirm_not_forbidden",
-        Test("ledger", "late_confirms::a_product_forbids_them_for_its_new_holds"),
-    ),
-    ("confirm_beyond_count", Test("ledger", TEXTS)),
-    (
-        "no_tombstone",
-        Test("nodes", "requests::resolve_returns_the_outcome_of_a_synced_but_unanswered_request"),
-    ),
-    (
-        "refusal_forgotten",
-        Test("nodes", "requests::a_retry_is_decided_in_the_log_and_its_refusal_is_final"),
-    ),
-    (
-        "retired_product_sells",
-        Test("ledger", "retention_scripts::a_retired_product_never_sells_again"),
-    ),
-    ("confirmed_expires", Simulator),
-    (
-        "queueing_answer_remembered",
-        Test("ledger", "group_scripts::queueing::is_answered_while_a_group_lags_too_much"),
-    ),
-    ("ledger_ignores_bans", Simulator),
-    ("ban_hides_outcome", Simulator),
-    ("revoked_hold_confirmed", Simulator),
-    ("ledger_ignores_tickets", Simulator),
-    ("ticket_user_unchecked", Simulator),
-    ("ticket_reservation_unchecked", Simulator),
-    ("ticket_never_expires", Simulator),
-    ("unknown_key_without_read_index", Simulator),
-    ("rejection_hides_outcome", Simulator),
-    ("rate_limit_per_thread", Simulator),
-    ("tier_opens_late", Simulator),
-    ("tier_limit_ignored", Simulator),
-    ("set_aside_units_sold_to_all", Simulator),
-    ("sold_out_while_set_aside", Simulator),
-    ("change_loses_hold", Test("ledger", SHOPS)),
-    ("old_change_wins", Test("ledger", SHOPS)),
-    ("return_counted_twice", Test("ledger", SHOPS)),
-    ("draw_ignored", Test("ledger", SHOPS)),
 ];
 
 /// The path of a test binary, and the directory of its package.

@@ -1,17 +1,18 @@
-//! Checks whether the user of a reserve request may buy: the ticket, the ban and the rate limits.
+//! Verifies the ticket of a request, looks up the ban of its user, and applies the rate limits.
 //!
 //! The cheap checks come first, and the signature comes last. So most scripts are rejected without
 //! the cost of a signature. A request takes a token only after its ticket is verified. So a forged
 //! ticket cannot use up the tokens of the user that it names.
 //!
-//! Deliberately not here: when a rejection may be sent (`reserve_decision`).
+//! Deliberately not here: the refusal for a ban or a bad ticket (`ledger::admission`), and when a
+//! rejection may be sent (`reserve_decision`).
 
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::RateScope;
 use sluice_protocol::ticket::{Ticket, TicketFault};
 use sluice_protocol::{Answer, ReservationId};
 
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::gate::{BucketEmpty, PublishedSale, UserBucket};
 use crate::ledger::command::{ReserveCommand, TicketVerdict};
 use crate::published::PublishedState;
@@ -38,14 +39,14 @@ pub(super) struct ReserveAttempt {
 
 impl ReserveAttempt {
     #[inline]
-    pub(super) fn new(command: ReserveCommand, is_retry: bool, copy_key: Option<CopyKey>) -> Self {
+    pub(super) fn new(command: ReserveCommand, is_retry: bool) -> Self {
         Self {
             command,
             is_retry,
             is_unmarked: false,
             has_name: false,
             copy_product: command.product,
-            copy_key,
+            copy_key: None,
             signature: None,
             has_user_token: false,
             has_sale_token: false,
@@ -56,7 +57,7 @@ impl ReserveAttempt {
 /// Why a request may not proceed.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum AccessRejection {
-    /// The user is banned, or the ticket is bad.
+    /// The product is unknown, the user is banned, or the ticket is bad.
     Refusal(Answer),
     /// A rate limit is reached.
     Limited(Answer),
@@ -64,6 +65,14 @@ pub(super) enum AccessRejection {
     /// be true at the ledger time in its answer. So the request goes to the log, where its entry
     /// moves ledger time forward.
     JustExpired,
+}
+
+/// What the rule of admission must know about the user of a request.
+pub(super) struct UserCredentials {
+    /// The answer `Banned`. The ban is not looked up if the claims of the ticket are wrong.
+    pub(super) ban: Option<Answer>,
+    /// The ticket of a banned user is not verified, and counts as absent.
+    pub(super) ticket: TicketVerdict,
 }
 
 /// What the checks of one request read.
@@ -79,34 +88,49 @@ pub(super) struct AccessCheck<'a> {
     /// The ledger clock. It is at least the ledger time of `at`.
     pub(super) clock_ms: u64,
     pub(super) mono_ms: u64,
-    pub(super) thread: usize,
 }
 
 impl AccessCheck<'_> {
-    /// Makes all checks except that of the sale's rate limit, and takes a token of the user. If the
-    /// request may proceed, its command contains the verdict on the ticket.
+    /// Reads the credentials, and stops at the first one for which the request will be refused. If
+    /// there is none, it takes a token of the user, and the command contains the verdict.
     #[inline]
-    pub(super) fn check_user(&self, attempt: &mut ReserveAttempt) -> Result<(), AccessRejection> {
+    pub(super) fn read_credentials(
+        &self,
+        attempt: &mut ReserveAttempt,
+    ) -> Result<UserCredentials, AccessRejection> {
         if self.sale.is_none() && self.ticket.is_none() {
-            return self.check_ban(attempt);
+            return Ok(UserCredentials { ban: self.ban(attempt), ticket: TicketVerdict::Absent });
         }
-        self.check_claims(&attempt.command).map_err(|fault| self.bad_ticket(fault))?;
-        self.check_ban(attempt)?;
+        if let Err(fault) = self.check_claims(&attempt.command) {
+            return Ok(UserCredentials { ban: None, ticket: TicketVerdict::Invalid(fault as u8) });
+        }
+        if let Some(banned) = self.ban(attempt) {
+            return Ok(UserCredentials { ban: Some(banned), ticket: TicketVerdict::Absent });
+        }
         let bucket = self.user_bucket(attempt).filter(|_| !attempt.has_user_token);
-        if let Some(bucket) = bucket.as_ref().filter(|_| self.ticket.is_some()) {
+        if self.ticket.is_some()
+            && let Some(bucket) = &bucket
+        {
             bucket.check().map_err(limited)?;
         }
         self.record_verdict(attempt);
-        match attempt.command.ticket.fault(false) {
+        let credentials = UserCredentials { ban: None, ticket: attempt.command.ticket };
+        match credentials.ticket.fault(false) {
             Some(TicketFault::Expired) => return Err(AccessRejection::JustExpired),
-            Some(fault) => return Err(self.bad_ticket(fault)),
+            Some(_) => return Ok(credentials),
             None => {}
         }
         if let Some(bucket) = bucket {
             bucket.take().map_err(limited)?;
             attempt.has_user_token = true;
         }
-        Ok(())
+        Ok(credentials)
+    }
+
+    /// The answer `Banned`, if the user certainly has a ban.
+    #[inline]
+    pub(super) fn ban(&self, attempt: &ReserveAttempt) -> Option<Answer> {
+        self.published.bans.refusal(attempt.command.user.into(), self.applied, self.clock_ms)
     }
 
     /// Takes a token of the user for a request that may need no ticket.
@@ -160,8 +184,9 @@ impl AccessCheck<'_> {
         let (key, fingerprint) = key.ok_or(TicketFault::UnknownKey)?;
         let is_signed = match attempt.signature {
             Some((checked_with, is_signed)) if checked_with == *fingerprint => is_signed,
-            _ => key.has_signed(ticket) || fault::is_on(Mutant::SignatureUnchecked),
+            _ => key.has_signed(ticket),
         };
+        mutant!(SignatureUnchecked => let is_signed = true);
         attempt.signature = Some((*fingerprint, is_signed));
         if !is_signed {
             return Err(TicketFault::BadSignature);
@@ -179,57 +204,42 @@ impl AccessCheck<'_> {
             return if is_required { Err(TicketFault::Missing) } else { Ok(()) };
         };
         let claims = ticket.claims();
-        let is_other_id = claims.reservation.is_some_and(|id| id != ReservationId(command.id));
-        Err(if !ticket.is_well_formed() {
-            TicketFault::Malformed
-        } else if self.sale.is_none_or(|sale| sale.source.name != claims.sale) {
-            TicketFault::WrongSale
-        } else if !self.published.is_same_user(claims.user, command.user.into())
-            && !fault::is_on(Mutant::TicketUserUnchecked)
-        {
-            TicketFault::WrongUser
-        } else if is_other_id && !fault::is_on(Mutant::TicketReservationUnchecked) {
-            TicketFault::WrongReservation
-        } else if self.clock_ms < claims.earliest_ms && !self.is_in_time_for_voters(ticket) {
-            TicketFault::TooEarly
-        } else if self.has_expired(ticket, self.at.time_ms) {
-            TicketFault::Expired
-        } else {
-            return Ok(());
-        })
-    }
-
-    #[inline]
-    pub(super) fn check_ban(&self, attempt: &ReserveAttempt) -> Result<(), AccessRejection> {
-        let user = attempt.command.user.into();
-        let refusal = self.published.bans.refusal(user, self.applied, self.clock_ms);
-        refusal.map_or(Ok(()), |answer| Err(AccessRejection::Refusal(answer)))
+        if !ticket.is_well_formed() {
+            return Err(TicketFault::Malformed);
+        }
+        if self.sale.is_none_or(|sale| sale.source.name != claims.sale) {
+            return Err(TicketFault::WrongSale);
+        }
+        if !self.published.is_same_user(claims.user, command.user.into()) {
+            return Err(TicketFault::WrongUser);
+        }
+        if claims.reservation.is_some_and(|id| id != ReservationId(command.id)) {
+            return Err(TicketFault::WrongReservation);
+        }
+        if self.clock_ms < claims.earliest_ms && !self.is_in_time_for_voters(ticket) {
+            return Err(TicketFault::TooEarly);
+        }
+        if self.has_expired(ticket, self.at.time_ms) {
+            return Err(TicketFault::Expired);
+        }
+        Ok(())
     }
 
     /// The bucket of the user, if the sale has a limit for users.
     #[inline]
     fn user_bucket(&self, attempt: &ReserveAttempt) -> Option<UserBucket<'_>> {
-        let mut user = attempt.command.user;
-        if fault::is_on(Mutant::RateLimitPerThread) {
-            user ^= (self.thread as u64) << 48;
-        }
-        self.published.user_bucket(self.sale?, user, self.mono_ms)
-    }
-
-    fn bad_ticket(&self, fault: TicketFault) -> AccessRejection {
-        AccessRejection::Refusal(Answer::bad_ticket(self.at, fault))
+        self.published.user_bucket(self.sale?, attempt.command.user, self.mono_ms)
     }
 
     fn has_expired(&self, ticket: &Ticket, time_ms: u64) -> bool {
-        time_ms > ticket.claims().latest_ms
-            && !self.is_in_time_for_voters(ticket)
-            && !fault::is_on(Mutant::TicketNeverExpires)
+        time_ms > ticket.claims().latest_ms && !self.is_in_time_for_voters(ticket)
     }
 
     /// Whether ledger time is wrong, and the ticket is valid by the clocks of the voters. A gateway
     /// dates its tickets by its own clock, so wrong ledger time would refuse all of them.
     fn is_in_time_for_voters(&self, ticket: &Ticket) -> bool {
-        let (claims, offset_ms) = (ticket.claims(), self.published.voters_offset_ms());
+        let claims = ticket.claims();
+        let offset_ms = self.published.voters_offset_ms();
         let voters_ms = self.clock_ms.saturating_add_signed(offset_ms);
         offset_ms != 0 && (claims.earliest_ms..=claims.latest_ms).contains(&voters_ms)
     }

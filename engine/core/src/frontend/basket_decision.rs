@@ -2,17 +2,21 @@
 //!
 //! A refusal describes several products, so it needs all their states at one log index. Only the
 //! ledger knows the hold that a change replaces, so the replica checks each change.
+//!
+//! Deliberately not here: the checks themselves (`ledger::admission`).
 
 use std::sync::Arc;
 
+use sluice_protocol::Answer;
 use sluice_protocol::ticket::Ticket;
-use sluice_protocol::{Answer, Status};
 
 use super::access::{AccessCheck, AccessRejection, ReserveAttempt};
-use super::reserve_decision::{DecisionContext, ReserveDecision};
+use super::published_view::{PublishedView, may_have_units, published_offer, skip_limits_if_short};
+use super::reserve_decision::{DecisionContext, ReserveDecision, leaves_set_aside};
 use crate::gate::{Gate, LentTokens, ProductGate, ProductRules, PublishedProductState};
+use crate::ledger::admission::check_basket;
 use crate::ledger::command::{BasketLine, TicketVerdict};
-use crate::ledger::demand::{BasketDemand, ProductDemand};
+use crate::ledger::demand::{BasketDemand, ItemRefusal, ProductDemand};
 
 /// The number of product gates that a net thread finds without a hash.
 const CACHED_GATES: usize = 256;
@@ -25,12 +29,33 @@ pub(super) struct BasketAttempt {
     pub(super) sales: Vec<(u64, ReserveAttempt)>,
 }
 
+impl BasketAttempt {
+    /// The checks in one sale so far. They start as those of `whole`.
+    fn attempt_in(&mut self, sale: u64, whole: &ReserveAttempt) -> &mut ReserveAttempt {
+        let nth = self.sales.iter().position(|(id, _)| *id == sale).unwrap_or(self.sales.len());
+        if nth == self.sales.len() {
+            self.sales.push((sale, *whole));
+        }
+        let attempt = &mut self.sales[nth].1;
+        attempt.command.id = self.items[0].reserve.id;
+        attempt.command.ticket = TicketVerdict::Absent;
+        attempt
+    }
+}
+
 /// What a net thread has read about one product.
 #[derive(Debug)]
 struct SeenProduct {
     gate: Arc<ProductGate>,
     rules: Option<Arc<ProductRules>>,
     state: PublishedProductState,
+}
+
+impl SeenProduct {
+    fn is_in_sale_of(&self, ticket: &Ticket) -> bool {
+        let sale = self.rules.as_ref().and_then(|rules| rules.sale.as_ref());
+        sale.is_some_and(|sale| sale.source.name == ticket.claims().sale)
+    }
 }
 
 /// The memory that the decisions of one net thread reuse while its gate is open.
@@ -52,6 +77,17 @@ impl BasketScratch {
         let (cached, gate) = self.gates.get(product as usize % CACHED_GATES)?.as_ref()?;
         (*cached == product).then(|| gate.state.slot)
     }
+
+    fn read_product(&mut self, gate: &Gate, product: u64) -> Option<SeenProduct> {
+        let cached = &mut self.gates[product as usize % CACHED_GATES];
+        if cached.as_ref().is_none_or(|(cached, _)| *cached != product) {
+            *cached = gate.product_gate(product.into()).map(|gate| (product, gate));
+        }
+        let (_, gate) = cached.clone()?;
+        let mut rules = None;
+        let state = gate.state.read_with_rules(&mut rules);
+        Some(SeenProduct { gate, rules, state })
+    }
 }
 
 /// The decision about one basket. `Admit` does not occur, because its tokens are lent.
@@ -68,20 +104,20 @@ impl BasketDecision<'_> {
     pub(super) fn decide(mut self, gate: &Gate) -> ReserveDecision {
         use ReserveDecision::{CheckLedger, CheckOutcome, Defer, Propose, Refuse};
         self.read_products(gate);
-        let (mark, is_change) = (self.scratch.tokens.mark(), self.basket.items[0].version > 1);
-        let mut decision = match self.decide_from_state(is_change) {
+        let tokens_before = self.scratch.tokens.mark();
+        let mut decision = match self.decide_from_state() {
             Ok(decision) => decision,
             Err(rejection) => self.context.decide_rejected(rejection, self.whole),
         };
         if matches!(decision, Propose | CheckLedger)
             && let Some(other) = self.context.begin_flight(self.whole, self.ticket)
         {
-            self.scratch.tokens.put_back_from(mark, self.context.stripe);
+            self.scratch.tokens.put_back_from(tokens_before, self.context.stripe);
             decision = other;
         }
         match decision {
             // The table was asked only about this version, but the order may have a later one.
-            Refuse(answer) if is_change => decision = CheckOutcome(answer),
+            Refuse(answer) if self.is_change() => decision = CheckOutcome(answer),
             Refuse(_) | Defer => return decision,
             _ => {}
         }
@@ -91,67 +127,75 @@ impl BasketDecision<'_> {
         decision
     }
 
-    fn decide_from_state(&mut self, is_change: bool) -> Result<ReserveDecision, AccessRejection> {
-        let (at, is_retry) = (self.context.applied, self.whole.is_retry);
-        let by_replica =
-            if is_retry { ReserveDecision::Propose } else { ReserveDecision::CheckLedger };
-        if is_change || self.scratch.demand.invalid_answer(at).is_some() {
-            // The verdict on the ticket needs the newest keys.
-            if self.ticket.is_some() && !self.context.is_confirmed {
-                return Ok(ReserveDecision::Defer);
-            }
-            self.for_ordered(|access, attempt, _| access.take_user_token(attempt))?;
-            self.for_ordered(|access, attempt, _| access.take_sale_token(attempt))?;
-            return Ok(by_replica);
+    fn decide_from_state(&mut self) -> Result<ReserveDecision, AccessRejection> {
+        let at = self.context.applied;
+        if self.is_change() || self.scratch.demand.invalid_answer(at).is_some() {
+            return self.leave_to_replica();
         }
-        self.context.access_check(None, None, at).check_ban(self.whole)?;
-        self.check_tickets()?;
-        let may_reach_limit = self.add_offers();
-        let is_met = self.scratch.demand.is_met();
-        if !is_met && !self.context.is_confirmed {
-            return Ok(ReserveDecision::Defer);
+        let ban = self.read_credentials()?;
+        self.add_offers();
+        let view = PublishedView { at, clock_ms: self.context.clock_ms(), ban };
+        check_basket(&view, &mut self.scratch.demand).map_err(AccessRejection::Refusal)?;
+        if !self.scratch.demand.is_met() {
+            return Ok(self.decide_refused());
         }
-        let is_paid = self.basket.sales.iter().any(|(_, attempt)| attempt.has_sale_token);
-        let may_be_repeated =
-            self.whole.is_unmarked && self.context.may_know_id(self.whole.command.id);
-        if !is_retry && (may_reach_limit || may_be_repeated) && !(is_met && is_paid) {
+        // The replica would take a second token of a sale.
+        let has_sale_token = self.basket.sales.iter().any(|(_, attempt)| attempt.has_sale_token);
+        if !self.whole.is_retry && !has_sale_token && self.needs_ledger() {
             return Ok(ReserveDecision::CheckLedger);
         }
-        if !is_met {
-            return Ok(if is_retry { ReserveDecision::Propose } else { self.refuse() });
-        }
         self.for_ordered(|access, attempt, _| access.take_sale_token(attempt))?;
-        Ok(if self.take_tokens() || is_retry {
-            ReserveDecision::Propose
-        } else {
-            ReserveDecision::Defer
-        })
+        if self.take_tokens() || self.whole.is_retry {
+            return Ok(ReserveDecision::Propose);
+        }
+        Ok(ReserveDecision::Defer)
     }
 
+    fn is_change(&self) -> bool {
+        self.basket.items[0].version > 1
+    }
+
+    /// A basket of one item without draws is refused like a reserve: for any reason that applies,
+    /// and with as few lookups. Each item of another basket gets its first reason.
+    fn is_like_reserve(&self) -> bool {
+        self.basket.items.len() == 1 && self.scratch.demand.products.len() == 1
+    }
+
+    /// Applies only the rate limits to a basket that the published state cannot decide.
+    fn leave_to_replica(&mut self) -> Result<ReserveDecision, AccessRejection> {
+        // The verdict on the ticket needs the newest keys.
+        if self.ticket.is_some() && !self.context.is_confirmed {
+            return Ok(ReserveDecision::Defer);
+        }
+        self.for_ordered(|access, attempt, _| access.take_user_token(attempt))?;
+        self.for_ordered(|access, attempt, _| access.take_sale_token(attempt))?;
+        if self.whole.is_retry {
+            return Ok(ReserveDecision::Propose);
+        }
+        Ok(ReserveDecision::CheckLedger)
+    }
+
+    /// Starts the demand, and reads the ordered products and then those on which they draw.
     fn read_products(&mut self, gate: &Gate) {
-        let BasketScratch { demand, gates, seen, refusals, .. } = self.scratch;
-        gates.resize(CACHED_GATES, None);
+        let scratch = &mut *self.scratch;
+        scratch.gates.resize(CACHED_GATES, None);
+        scratch.seen.clear();
+        scratch.refusals.clear();
         let reserves = self.basket.items.iter().map(|item| &item.reserve);
-        demand.begin(reserves.map(|it| (it.product, it.quantity, TicketVerdict::Absent)));
-        seen.clear();
-        refusals.clear();
-        while let Some(wanted) = demand.products.get(seen.len()) {
-            let cached = &mut gates[wanted.product as usize % CACHED_GATES];
-            if cached.as_ref().is_none_or(|(product, _)| *product != wanted.product) {
-                *cached = gate.product_gate(wanted.product.into()).map(|it| (wanted.product, it));
+        scratch.demand.begin(reserves.map(|it| (it.product, it.quantity, TicketVerdict::Absent)));
+        while let Some(wanted) = scratch.demand.products.get(scratch.seen.len()) {
+            let nth = scratch.seen.len();
+            let product = scratch.read_product(gate, wanted.product);
+            if let Some(product) = &product {
+                scratch.demand.products[nth].slot = Some(product.gate.state.slot);
             }
-            let product = cached.clone().map(|(_, gate)| {
-                let mut rules = None;
-                let state = gate.state.read_with_rules(&mut rules);
-                SeenProduct { gate, rules, state }
-            });
-            if let Some(rules) = product.as_ref().and_then(|product| product.rules.as_deref()) {
-                demand.products[seen.len()].sale = rules.sale.as_ref().map_or(0, |it| it.source.id);
+            if let Some(SeenProduct { rules: Some(rules), .. }) = &product {
+                scratch.demand.products[nth].sale = rules.sale_id();
                 for (source, units) in &rules.draws {
-                    demand.draw(seen.len(), source.0, *units);
+                    scratch.demand.draw(nth, source.0, *units);
                 }
             }
-            seen.push(product);
+            scratch.seen.push(product);
         }
     }
 
@@ -165,47 +209,42 @@ impl BasketDecision<'_> {
             &mut ProductDemand,
         ) -> Result<(), AccessRejection>,
     ) -> Result<(), AccessRejection> {
-        let (BasketScratch { demand, seen, .. }, sales) =
-            (&mut *self.scratch, &mut self.basket.sales);
-        let seen = &seen[..demand.products.iter().take_while(|it| it.ordered > 0).count()];
-        let name = self.ticket.map(|ticket| ticket.claims().sale);
-        let is_in_ticket = |product: &SeenProduct| {
-            let sale = product.rules.as_ref().and_then(|rules| rules.sale.as_ref());
-            sale.is_some_and(|sale| Some(sale.source.name) == name)
-        };
-        let applies_to_all = name.is_some() && !seen.iter().flatten().any(is_in_ticket);
-        for (wanted, product) in demand.products.iter_mut().zip(seen) {
-            let Some(product) = product.as_ref().filter(|_| wanted.sale != 0 || applies_to_all)
-            else {
+        let BasketScratch { demand, seen, .. } = &mut *self.scratch;
+        let ordered = &seen[..demand.ordered().len()];
+        // A ticket applies to the products in its sale, or to all if there is none.
+        let applies_to_all = self.ticket.is_some_and(|ticket| {
+            !ordered.iter().flatten().any(|product| product.is_in_sale_of(ticket))
+        });
+        for (wanted, product) in demand.products.iter_mut().zip(ordered) {
+            let Some(product) = product else { continue };
+            if wanted.sale == 0 && !applies_to_all {
                 continue;
-            };
-            let nth =
-                sales.iter().position(|(sale, _)| *sale == wanted.sale).unwrap_or_else(|| {
-                    sales.push((wanted.sale, *self.whole));
-                    sales.len() - 1
-                });
-            sales[nth].1.command.id = self.basket.items[0].reserve.id;
-            sales[nth].1.command.ticket = TicketVerdict::Absent;
-            let ticket = self.ticket.filter(|_| applies_to_all || is_in_ticket(product));
+            }
+            let ticket = self.ticket.filter(|it| applies_to_all || product.is_in_sale_of(it));
             let access =
                 self.context.access_check(product.rules.as_deref(), ticket, self.context.applied);
-            check(&access, &mut sales[nth].1, wanted)?;
+            check(&access, self.basket.attempt_in(wanted.sale, self.whole), wanted)?;
         }
         Ok(())
     }
 
-    /// A bad ticket fails the items of its sale. Other rejections concern the whole basket.
-    fn check_tickets(&mut self) -> Result<(), AccessRejection> {
+    /// Sets the verdict on the ticket of each ordered product. Returns the ban of the user.
+    fn read_credentials(&mut self) -> Result<Option<Answer>, AccessRejection> {
+        let mut ban = None;
         self.for_ordered(|access, attempt, wanted| {
-            match access.check_user(attempt) {
-                Err(AccessRejection::Refusal(it)) if it.status() == Some(Status::BadTicket) => {
-                    wanted.obstacle = Some(it);
-                }
-                result => result?,
-            }
-            wanted.ticket = attempt.command.ticket;
+            let credentials = access.read_credentials(attempt)?;
+            wanted.ticket = credentials.ticket;
+            ban = ban.or(credentials.ban);
             Ok(())
-        })
+        })?;
+        if ban.is_some() {
+            return Ok(ban);
+        }
+        let has_bad_ticket = self.scratch.demand.products[0].ticket.fault(false).is_some();
+        if has_bad_ticket && self.is_like_reserve() {
+            return Ok(None);
+        }
+        Ok(self.context.access_check(None, None, self.context.applied).ban(self.whole))
     }
 
     fn record_verdicts(&mut self) {
@@ -220,67 +259,83 @@ impl BasketDecision<'_> {
         }
     }
 
-    /// Fills in what the products offer to a user without units. Returns whether the user may have
-    /// units that count towards a limit, which only the ledger can check.
-    fn add_offers(&mut self) -> bool {
-        let (BasketScratch { demand, seen, .. }, context) = (&mut *self.scratch, &self.context);
-        let (at, user, clock_ms) = (context.applied, self.whole.command.user, context.clock_ms());
-        let mut may_reach_limit = false;
+    /// Completes the demand of each known product.
+    fn add_offers(&mut self) {
+        let is_like_reserve = self.is_like_reserve();
+        let time_ms = self.context.applied.time_ms;
+        let BasketScratch { demand, seen, .. } = &mut *self.scratch;
         for (nth, product) in seen.iter().enumerate() {
-            let Some(SeenProduct { rules, state, gate }) = product else { continue };
+            let Some(SeenProduct { rules, state, .. }) = product else { continue };
             let ProductDemand { product, sale, .. } = demand.products[nth];
-            let (mut offer, mut in_sale) = (state.to_product_state(product.into()), (0, 0));
-            if let Some(rules) = rules {
-                offer = offer.for_tier(&rules.tiers, demand.ticket_in(sale).tier(), at.time_ms);
-                in_sale = (rules.sale_limit, demand.in_sale(sale).map(ProductDemand::units).sum());
+            let tier = demand.ticket_tier(nth);
+            let mut offer = published_offer(product.into(), state, rules.as_deref(), tier, time_ms);
+            if is_like_reserve {
+                skip_limits_if_short(&mut offer, demand.products[nth].units());
             }
-            let wanted = &mut demand.products[nth];
-            if wanted.ordered > 0 && wanted.obstacle.is_none() {
-                wanted.obstacle = offer.window_answer(at, clock_ms);
+            if offer.sale_limit != 0 {
+                demand.products[nth].sale_growth = demand.counted_in(sale);
             }
-            let mut limits = [(offer.per_user_limit, wanted.units()), in_sale].into_iter();
-            let exceeded = limits.find(|(limit, units)| (1..*units).contains(&u64::from(*limit)));
-            wanted.excess = exceeded.map(|(limit, _)| Answer::limit_reached(at, limit, 0));
-            wanted.offer = Some(offer);
-            may_reach_limit |= (wanted.obstacle.is_none() || wanted.drawn > 0)
-                && ((offer.per_user_limit != 0
-                    && context.keys.may_contain_buyer(gate.state.slot, user))
-                    || rules.as_ref().is_some_and(|it| context.may_have_sale_units(it, user)));
+            demand.products[nth].ticket_units =
+                demand.ordered_in(sale).try_into().unwrap_or(u32::MAX);
+            demand.products[nth].offer = Some(offer);
         }
-        may_reach_limit
     }
 
-    fn refuse(&mut self) -> ReserveDecision {
-        let (BasketScratch { demand, seen, refusals, .. }, at) =
-            (&mut *self.scratch, self.context.applied);
-        let is_exact = |wanted: &ProductDemand| {
-            wanted
-                .offer
-                .is_none_or(|it| it.has_free(wanted.units()) || it.has_no_due_holds(at.time_ms))
+    /// Whether the user may have units that count towards a limit, or the id may have an outcome.
+    /// Only the ledger knows.
+    fn needs_ledger(&self) -> bool {
+        let reaches_limits = |wanted: &&ProductDemand| match wanted.refusal {
+            Some(ItemRefusal::Access(_) | ItemRefusal::Window(_)) => wanted.drawn > 0,
+            _ => true,
         };
-        if seen.iter().flatten().any(|product| product.state.index > at.index)
-            || !demand.products.iter().all(is_exact)
+        let known = self.scratch.demand.products.iter().filter(|wanted| wanted.offer.is_some());
+        let mut limited = known.filter(reaches_limits);
+        limited.any(|wanted| may_have_units(self.context.keys, wanted, self.whole.command.user))
+            || self.context.may_be_repeated(self.whole)
+    }
+
+    /// The decision about a basket of which the rule has refused an item in the published view.
+    fn decide_refused(&mut self) -> ReserveDecision {
+        if !self.context.is_confirmed {
+            return ReserveDecision::Defer;
+        }
+        if self.whole.is_retry {
+            return ReserveDecision::Propose;
+        }
+        if self.needs_ledger() {
+            return ReserveDecision::CheckLedger;
+        }
+        let at = self.context.applied;
+        let BasketScratch { demand, seen, refusals, .. } = &mut *self.scratch;
+        if seen.iter().flatten().any(|product| product.state.index > at.index) {
+            return ReserveDecision::Defer;
+        }
+        // The item may pass after the sweep of a due hold.
+        let mut offers = demand.products.iter().filter_map(|wanted| wanted.offer.as_ref());
+        if demand.refusals().any(ItemRefusal::depends_on_holds)
+            && offers.any(|offer| !offer.state.has_no_due_holds(at.time_ms))
         {
             return ReserveDecision::Defer;
         }
-        let (_, first) = demand.failures(at).next().expect("an item fails");
+        let (_, first) = demand.first_failure().expect("an item fails");
         let decision = self.context.refuse(first, self.whole);
         if let ReserveDecision::Refuse(_) = decision {
-            *refusals = demand.refusals(at);
+            *refusals = demand.refusal_answers();
         }
         decision
     }
 
+    /// Takes the tokens of all products, or none. No item has failed, so all products are known.
     fn take_tokens(&mut self) -> bool {
         let BasketScratch { demand, seen, tokens, .. } = self.scratch;
         let products = demand.products.iter().zip(seen.iter().flatten());
-        // The tokens of units that are set aside for other tiers must stay.
-        let leaves_enough = products.clone().all(|(wanted, product)| {
-            let set_aside =
-                product.state.free - wanted.offer.as_ref().map_or(0, |offer| offer.free);
-            set_aside == 0 || product.gate.tokens.available() >= set_aside + wanted.units()
-        });
+        for (wanted, product) in products.clone() {
+            let set_aside = product.state.free - wanted.known_offer().state.free;
+            if !leaves_set_aside(&product.gate.tokens, wanted.units(), set_aside) {
+                return false;
+            }
+        }
         let wanted = products.map(|(it, product)| (Arc::clone(&product.gate), it.units() as u32));
-        leaves_enough && tokens.take_all(self.context.stripe, wanted)
+        tokens.take_all(self.context.stripe, wanted)
     }
 }

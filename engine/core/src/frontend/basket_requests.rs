@@ -30,24 +30,22 @@ impl Frontend {
         // The order is that of `submit_reserves`.
         let read_index = self.published.read_indexes.request();
         let is_confirmed = read_index <= self.published.read_indexes.last_confirmed();
-        let (applied, texts) = (self.published.applied(), frame.texts.clone());
-        let (term, serial) = (self.gate.as_ref().map_or(0, |gate| gate.term()), self.next_serial());
+        let applied = self.published.applied();
+        let texts = frame.texts.clone();
+        let term = self.gate.as_ref().map_or(0, |gate| gate.term());
+        let serial = self.next_serial();
         let key = self.pending_frames.insert(PendingFrame::new(frame, serial, items.len())) as u32;
         let mut routed = RoutedRequests { frame: Some(key), ..RoutedRequests::default() };
         let lines: Vec<BasketLine> = items.iter().map(|item| to_line(parts(item).0)).collect();
-        let (mut start, mut spare) = (0, None);
+        let mut start = 0;
+        let mut spare = None;
         while start < lines.len() {
             let (len, invalid) = check_run(&lines, start, &texts, applied);
-            let (run, (first, ticket), item_index) =
-                (&lines[start..][..len], parts(&items[start]), start as u16);
+            let run = &lines[start..][..len];
+            let (first, ticket) = parts(&items[start]);
+            let item_index = start as u16;
             start += len;
-            for later in lines[start..].iter().take(len) {
-                if let Some((keys, slot)) =
-                    self.keys.as_ref().zip(self.basket_scratch.cached_slot(later.reserve.product))
-                {
-                    keys.prefetch_buyer(slot, later.reserve.user);
-                }
-            }
+            lines[start..].iter().take(len).for_each(|later| self.prefetch_buyer(&later.reserve));
             if let Some(answer) = invalid {
                 self.pending_frames[key as usize].set_answers(item_index, len, answer);
                 continue;
@@ -55,11 +53,11 @@ impl Frontend {
             let mut basket: Box<BasketAttempt> = spare.take().unwrap_or_default();
             basket.sales.clear();
             run.clone_into(&mut basket.items);
-            let (whole, name) = (whole_item(first, run, item_index, &texts), &[]);
+            let whole = whole_item(first, run, item_index, &texts);
             let mut request = DeferredRequest {
                 frame: key,
                 item_index,
-                attempt: to_attempt(&whole, name, ticket, &self.published),
+                attempt: to_attempt(&whole, &[], ticket, &self.published),
                 ticket: ticket.copied().map(Box::new),
                 basket: Some(basket),
                 read_index,
@@ -88,8 +86,8 @@ impl Frontend {
         now: Moment,
     ) -> bool {
         let DeferredRequest { frame, item_index, attempt, ticket, basket, .. } = request;
-        let (basket, frame) =
-            (basket.as_deref_mut().expect("the request is a basket"), *frame as usize);
+        let basket = basket.as_deref_mut().expect("the request is a basket");
+        let frame = *frame as usize;
         // With a fresh index, the state of a product is rarely newer.
         let applied = self.published.applied();
         for (nth, item) in (*item_index..).zip(&mut basket.items) {
@@ -124,7 +122,9 @@ impl Frontend {
         let mut basket = BasketAttempt { items: vec![attempt.command.into()], sales: Vec::new() };
         let decision =
             self.decide_basket((attempt, &mut basket), ticket, applied, is_confirmed, now);
-        *attempt = basket.sales.first().map_or(*attempt, |(_, checked)| *checked);
+        if let Some((_, checked)) = basket.sales.first() {
+            *attempt = *checked;
+        }
         attempt.command = basket.items[0].reserve;
         decision
     }
@@ -137,11 +137,10 @@ impl Frontend {
         is_confirmed: bool,
         now: Moment,
     ) -> ReserveDecision {
-        let (published, stripe) = (&*self.published, usize::from(self.thread));
         let context = DecisionContext {
-            published,
+            published: &self.published,
             keys: self.keys.as_ref().expect("requests are decided while the gate is open"),
-            stripe,
+            stripe: usize::from(self.thread),
             applied,
             is_confirmed,
             now,
@@ -151,10 +150,20 @@ impl Frontend {
             .decide(gate)
     }
 
+    #[inline]
+    fn prefetch_buyer(&self, later: &ReserveCommand) {
+        if let Some(keys) = &self.keys
+            && let Some(slot) = self.basket_scratch.cached_slot(later.product)
+        {
+            keys.prefetch_buyer(slot, later.user);
+        }
+    }
+
     /// Sends the whole returns of a frame to the replica. An incomplete one would otherwise take
     /// the items of the next frame.
     pub(super) fn submit_returns(&mut self, frame: NewFrame, items: &[ReturnItem]) {
-        let (mut rest, at) = (items, self.published.applied());
+        let at = self.published.applied();
+        let mut rest = items;
         let invalid = loop {
             match split_run(rest, at, ReturnItem::shared) {
                 Ok((_, later)) => rest = later,
@@ -181,8 +190,13 @@ fn to_line(item: &BasketItem) -> BasketLine {
         ticket: TicketVerdict::Absent,
         hold_ms: None,
     };
-    let (hold_ms, version) = (item.hold_ms(), item.version());
-    BasketLine { reserve, hold_ms, version, lines: item.lines, confirms: item.confirms() }
+    BasketLine {
+        reserve,
+        hold_ms: item.hold_ms(),
+        version: item.version(),
+        lines: item.lines,
+        confirms: item.confirms(),
+    }
 }
 
 /// The number of items in the basket from `start` on, and their answer if they are invalid.

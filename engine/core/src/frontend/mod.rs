@@ -5,6 +5,7 @@
 //! - `reserve_requests`: takes reserve requests, and defers those that cannot be decided yet
 //! - `reserve_decision`: decides one reserve request
 //! - `access`: checks its ticket, the ban of its user, and the rate limits
+//! - `published_view`: what the rule of admission sees of the published state
 //! - `basket_requests`, `basket_decision`: the same for baskets and changes
 //! - `line_requests`: joins of lines, and claims of tickets
 //! - `event_fetches`: fetches that wait for events
@@ -45,6 +46,7 @@ mod operations;
 mod padded_users;
 mod pending_frames;
 mod pool_requests;
+mod published_view;
 mod reserve_decision;
 mod reserve_requests;
 mod routing;

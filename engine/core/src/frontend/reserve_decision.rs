@@ -13,19 +13,23 @@
 //! An unmarked request is decided like a first attempt. In addition, the refusal memory must agree
 //! before the request is refused, and before it goes to the replica. The memory is not asked about
 //! a single-use ticket, which is then treated alike on all ports.
+//!
+//! Deliberately not here: the checks themselves (`ledger::admission`).
 
 use std::sync::Arc;
 
 use sluice_protocol::request::ReserveItem;
-use sluice_protocol::response::{LedgerPosition, RefusedField};
-use sluice_protocol::ticket::{Ticket, TicketFault};
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{Answer, Status, limits};
 
 use super::access::{AccessCheck, AccessRejection, ReserveAttempt};
-use crate::fault::{self, Mutant};
+use super::published_view::{PublishedView, may_have_units, published_offer, skip_limits_if_short};
+use crate::fault::mutant;
 use crate::gate::{ProductGate, ProductRules, Tokens};
-use crate::ledger::ProductState;
+use crate::ledger::admission::{NO_DRAWS, check_item};
 use crate::ledger::command::{ReserveCommand, TicketVerdict};
+use crate::ledger::demand::{ItemRefusal, ProductDemand};
 use crate::ledger::key_reader::KeyReader;
 use crate::published::PublishedState;
 use crate::refusal_memory::{FlightObstacle, RefusalObstacle};
@@ -54,23 +58,6 @@ pub(super) enum ReserveDecision {
     Defer,
     /// The product draws on others, so the request must be decided like a basket.
     AsBasket,
-}
-
-/// The answer to a request with invalid fields, independent of the ledger's state. `None` if all
-/// fields are valid.
-pub(super) fn invalid_field_answer(attempt: &ReserveAttempt, at: LedgerPosition) -> Option<Answer> {
-    let item = &attempt.command;
-    if item.id == 0 {
-        return Some(Answer::invalid(at, RefusedField::Reservation, 0, 1, u64::MAX));
-    }
-    if item.product == 0 && !attempt.has_name {
-        return Some(Answer::invalid(at, RefusedField::Product, 0, 1, u64::MAX));
-    }
-    if item.quantity == 0 || item.quantity > limits::QUANTITY_MAX {
-        let (got, high) = (u64::from(item.quantity), u64::from(limits::QUANTITY_MAX));
-        return Some(Answer::invalid(at, RefusedField::Quantity, got, 1, high));
-    }
-    None
 }
 
 /// What the decisions about the requests of one frame have in common.
@@ -118,8 +105,9 @@ impl DecisionContext<'_> {
         ticket: Option<&Ticket>,
     ) -> Option<ReserveDecision> {
         let copy = ReserveCommand { product: attempt.copy_product, ..attempt.command };
-        let (refusals, request) = (&self.published.refusals, (&copy, ticket));
-        let obstacle = refusals.begin_flight(attempt.copy_key?, request, self.clock_ms()).err()?;
+        let key = attempt.copy_key?;
+        let obstacle =
+            self.published.refusals.begin_flight(key, (&copy, ticket), self.clock_ms()).err()?;
         let answer = match obstacle {
             FlightObstacle::EarlierRefusal(status) => Answer::already_refused(self.applied, status),
             FlightObstacle::IdTooOld(horizon_ms) => {
@@ -158,34 +146,44 @@ impl DecisionContext<'_> {
             index: self.applied.index.max(published.index),
             time_ms: self.applied.time_ms.max(published.time_ms),
         };
-        let access = self.access_check(rules.as_deref(), ticket, at);
-        if let Err(rejection) = access.check_user(attempt) {
-            return self.reject(rejection, &access, attempt);
-        }
-        let mut state = published.to_product_state(attempt.command.product.into());
-        if let Some(rules) = rules.as_deref() {
-            state = state.for_tier(&rules.tiers, attempt.command.ticket.tier(), at.time_ms);
-        }
+        let rules = rules.as_deref();
+        let access = self.access_check(rules, ticket, at);
+        let credentials = match access.read_credentials(attempt) {
+            Ok(credentials) => credentials,
+            Err(rejection) => return self.reject(rejection, &access, attempt),
+        };
+
+        let ReserveCommand { product, quantity, .. } = attempt.command;
+        let tier = credentials.ticket.tier();
+        let mut offer = published_offer(product.into(), &published, rules, tier, at.time_ms);
+        skip_limits_if_short(&mut offer, quantity.into());
         let slot = product_gate.state.slot;
-        if !attempt.is_retry
-            && let Some(decision) = self.check_product(&state, slot, &access, attempt)
-        {
-            return decision;
+        let sale = rules.map_or(0, ProductRules::sale_id);
+        let item = ProductDemand::single(slot, sale, offer, quantity, credentials.ticket);
+        let view = PublishedView { at, clock_ms: access.clock_ms, ban: credentials.ban };
+        match check_item(&view, &item, NO_DRAWS) {
+            Err(ItemRefusal::Access(answer)) => {
+                return self.reject(AccessRejection::Refusal(answer), &access, attempt);
+            }
+            // The log decides a retry.
+            _ if attempt.is_retry => {}
+            Err(refusal) => return self.decide_refused(refusal, &item, at, attempt),
+            Ok(()) if self.needs_ledger(&item, attempt) => return ReserveDecision::CheckLedger,
+            Ok(()) => {}
         }
-        // The replica takes the token of the sale after it has checked the user's limit. Otherwise
-        // users who have reached their limit could use up these tokens.
-        let may_reach_limit = (state.per_user_limit != 0
-            && self.keys.may_contain_buyer(slot, attempt.command.user))
-            || rules.as_deref().is_some_and(|it| self.may_reach_sale_limit(it, &attempt.command));
-        // The copy of a request that has succeeded must not cost another log entry.
-        let may_be_repeated = attempt.is_unmarked && self.may_know_id(attempt.command.id);
-        if (may_reach_limit || may_be_repeated) && !attempt.is_retry && !attempt.has_sale_token {
-            return ReserveDecision::CheckLedger;
-        }
+
         if let Err(rejection) = access.take_sale_token(attempt) {
             return self.reject(rejection, &access, attempt);
         }
-        self.admit(&product_gate.tokens, &state, published.free - state.free, attempt, at)
+        let set_aside = published.free - offer.state.free;
+        if self.take_tokens(&product_gate.tokens, quantity, set_aside) {
+            return ReserveDecision::Admit;
+        }
+        if attempt.is_retry {
+            return ReserveDecision::Propose;
+        }
+        mutant!(GateRefuses => return self.refuse(offer.state.shortage_answer(at), attempt));
+        ReserveDecision::Defer
     }
 
     #[inline]
@@ -203,78 +201,59 @@ impl DecisionContext<'_> {
             at,
             clock_ms: self.clock_ms().max(at.time_ms),
             mono_ms: self.now.mono_ms,
-            thread: self.stripe,
         }
     }
 
-    /// Checks the opening times, the free units and the quantity of a first attempt. Returns `None`
-    /// if the request may get its units.
-    #[inline]
-    fn check_product(
+    /// The decision about a first attempt that the rule has refused in the published view.
+    #[inline(always)]
+    fn decide_refused(
         &self,
-        state: &ProductState,
-        slot: u32,
-        access: &AccessCheck<'_>,
-        attempt: &ReserveAttempt,
-    ) -> Option<ReserveDecision> {
-        let (at, limit, command) = (access.at, state.per_user_limit, &attempt.command);
-        if let Some(answer) = state.window_answer(at, access.clock_ms) {
-            return Some(self.refuse(answer, attempt));
-        }
-        if !state.has_free(u64::from(command.quantity)) {
-            // The units of an expired hold are available, but `free` does not contain them until
-            // the sweep has ended the hold. So the request is not refused while there are such
-            // holds.
-            return Some(match state.has_no_due_holds(at.time_ms) {
-                true => self.refuse(state.shortage_answer(at), attempt),
-                false => ReserveDecision::Defer,
-            });
-        }
-        // The request exceeds the limit for any user. It is refused here, so that it does not hold
-        // tokens until the ledger refuses it.
-        let is_over_limit = limit != 0
-            && command.quantity > limit
-            && !self.keys.may_contain_buyer(slot, command.user);
-        is_over_limit.then(|| self.refuse(Answer::limit_reached(at, limit, 0), attempt))
-    }
-
-    /// Takes the gate's tokens for a request that has passed all checks. `set_aside` is the number
-    /// of free units that the user must leave for other tiers.
-    #[inline]
-    fn admit(
-        &self,
-        tokens: &Tokens,
-        state: &ProductState,
-        set_aside: u64,
-        attempt: &ReserveAttempt,
+        refusal: ItemRefusal,
+        item: &ProductDemand,
         at: LedgerPosition,
+        attempt: &ReserveAttempt,
     ) -> ReserveDecision {
-        let command = &attempt.command;
-
-        // The gate also has tokens for the units that are set aside for other tiers. This user must
-        // not take them. Otherwise each of these tokens would admit a request that the ledger then
-        // refuses.
-        let leaves_enough =
-            set_aside == 0 || tokens.available() >= set_aside + u64::from(command.quantity);
-        if leaves_enough && tokens.try_take(self.stripe, command.quantity) {
-            ReserveDecision::Admit
-        } else if attempt.is_retry {
-            ReserveDecision::Propose
-        } else if fault::is_on(Mutant::GateRefuses) {
-            self.refuse(state.shortage_answer(at), attempt)
-        } else {
-            ReserveDecision::Defer
+        // The answer has the units of the user, which only the ledger knows.
+        if matches!(refusal, ItemRefusal::Limit(_))
+            && may_have_units(self.keys, item, attempt.command.user)
+        {
+            return ReserveDecision::CheckLedger;
         }
+        // The units of an expired hold are available, but `free` does not contain them until the
+        // sweep has ended the hold. So the request is not refused while there are such holds.
+        if refusal.depends_on_holds() && !item.known_offer().state.has_no_due_holds(at.time_ms) {
+            return ReserveDecision::Defer;
+        }
+        self.refuse(refusal.answer(), attempt)
     }
 
-    /// The decision about a first attempt that the published state does not allow.
+    /// Whether the replica must check a first attempt that the published view allows.
+    #[inline(always)]
+    fn needs_ledger(&self, item: &ProductDemand, attempt: &ReserveAttempt) -> bool {
+        // The replica takes the token of the sale after it has checked the user's limits. Otherwise
+        // users who have reached a limit could use up these tokens. No request takes two.
+        if attempt.has_sale_token {
+            return false;
+        }
+        may_have_units(self.keys, item, attempt.command.user) || self.may_be_repeated(attempt)
+    }
+
+    /// Takes the gate's tokens for a request that has passed all checks.
+    #[inline]
+    fn take_tokens(&self, tokens: &Tokens, quantity: u32, set_aside: u64) -> bool {
+        leaves_set_aside(tokens, quantity.into(), set_aside)
+            && tokens.try_take(self.stripe, quantity)
+    }
+
+    /// Refuses a first attempt with an answer that is true in the published state, if the rule for
+    /// refusals allows it.
     #[inline]
     pub(super) fn refuse(&self, answer: Answer, attempt: &ReserveAttempt) -> ReserveDecision {
-        // The id table is read after the product's state. So it contains every id that has taken
-        // units in that state. After a match, the replica looks the outcome up without a log entry.
         if !self.is_confirmed {
             return ReserveDecision::Defer;
         }
+        // The id table is read after the product's state. So it contains every id that has taken
+        // units in that state. After a match, the replica looks the outcome up without a log entry.
         let may_be_known = || self.may_know_id(attempt.command.id);
         let result = match attempt.copy_key {
             Some(key) => {
@@ -301,12 +280,12 @@ impl DecisionContext<'_> {
     /// The decision about a request that gets this answer, unless its id has an outcome.
     fn answer_unless_known(&self, answer: Answer, command: &ReserveCommand) -> ReserveDecision {
         if !self.is_confirmed {
-            ReserveDecision::Defer
-        } else if self.may_know_id(command.id) {
-            ReserveDecision::CheckOutcome(answer)
-        } else {
-            ReserveDecision::Refuse(answer)
+            return ReserveDecision::Defer;
         }
+        if self.may_know_id(command.id) {
+            return ReserveDecision::CheckOutcome(answer);
+        }
+        ReserveDecision::Refuse(answer)
     }
 
     /// The decision about a request that may not proceed. It waits for the ReadIndex in every case,
@@ -330,55 +309,33 @@ impl DecisionContext<'_> {
         rejection: AccessRejection,
         attempt: &ReserveAttempt,
     ) -> ReserveDecision {
+        if !self.is_confirmed {
+            return ReserveDecision::Defer;
+        }
         match rejection {
-            AccessRejection::Refusal(answer) | AccessRejection::Limited(answer)
-                if self.is_rejected_too_early(&answer, attempt) =>
-            {
-                ReserveDecision::Refuse(answer)
-            }
-            _ if !self.is_confirmed => ReserveDecision::Defer,
             AccessRejection::Limited(answer) => self.answer_unless_known(answer, &attempt.command),
             AccessRejection::Refusal(answer) if !attempt.is_retry => self.refuse(answer, attempt),
             AccessRejection::Refusal(_) | AccessRejection::JustExpired => ReserveDecision::Propose,
         }
     }
 
-    /// Whether a mutant sends this rejection without the ReadIndex or the lookup of the id.
+    /// The copy of an unmarked request that has succeeded must not cost another log entry.
     #[inline]
-    fn is_rejected_too_early(&self, answer: &Answer, attempt: &ReserveAttempt) -> bool {
-        let is_unknown_key = answer.status() == Some(Status::BadTicket)
-            && answer.ticket_fault() == Some(TicketFault::UnknownKey);
-        match self.is_confirmed {
-            true => fault::is_on(Mutant::RejectionHidesOutcome),
-            false => {
-                fault::is_on(Mutant::UnknownKeyWithoutReadIndex)
-                    && is_unknown_key
-                    && !attempt.is_retry
-                    && !self.may_know_id(attempt.command.id)
-            }
-        }
+    pub(super) fn may_be_repeated(&self, attempt: &ReserveAttempt) -> bool {
+        attempt.is_unmarked && self.may_know_id(attempt.command.id)
     }
 
     #[inline]
-    fn may_reach_sale_limit(&self, rules: &ProductRules, command: &ReserveCommand) -> bool {
-        rules.sale_limit != 0
-            && (command.quantity > rules.sale_limit
-                || self.may_have_sale_units(rules, command.user))
-    }
-
-    /// Whether the sale of a product has a limit, and the user may have units that count for it.
-    pub(super) fn may_have_sale_units(&self, rules: &ProductRules, user: u64) -> bool {
-        rules
-            .sale
-            .as_ref()
-            .filter(|_| rules.sale_limit != 0)
-            .is_some_and(|sale| self.keys.may_contain_sale_buyer(sale.source.id, user))
-    }
-
-    #[inline]
-    pub(super) fn may_know_id(&self, id: u128) -> bool {
+    fn may_know_id(&self, id: u128) -> bool {
         self.published.may_know_id(self.keys, id.into())
     }
+}
+
+/// Whether a request for `units` leaves the tokens of the `set_aside` units, which belong to other
+/// tiers. Otherwise each of these tokens would admit a request that the ledger then refuses.
+#[inline]
+pub(super) fn leaves_set_aside(tokens: &Tokens, units: u64, set_aside: u64) -> bool {
+    set_aside == 0 || tokens.available() >= set_aside + units
 }
 
 /// Converts a request item. If its product has a `name`, the caller must set the number.
@@ -397,19 +354,22 @@ pub(super) fn to_attempt(
         ticket: TicketVerdict::Absent,
         hold_ms: None,
     };
-    if item.attempt == limits::ATTEMPT_UNMARKED {
-        let is_single_use = ticket.is_some_and(|it| it.claims().reservation == Some(item.id()))
-            && !fault::is_on(Mutant::TicketRefusalRemembered);
-        // The copies of a request share a key, whichever number its name finds.
-        let product = if name.is_empty() { command.product } else { crc32fast::hash(name).into() };
-        let named = ReserveCommand { product, ..command };
-        let copy_key = (!is_single_use).then(|| published.refusals.key(&named, ticket));
-        let mut attempt = ReserveAttempt::new(command, false, copy_key);
-        (attempt.is_unmarked, attempt.has_name) = (true, !name.is_empty());
+    let is_unmarked = item.attempt == limits::ATTEMPT_UNMARKED;
+    let is_retry = item.attempt > 0 && !is_unmarked;
+    mutant!(RetryAnsweredWithoutLog => let is_retry = false);
+    let mut attempt = ReserveAttempt::new(command, is_retry);
+    attempt.has_name = !name.is_empty();
+    if !is_unmarked {
         return attempt;
     }
-    let is_retry = item.attempt > 0 && !fault::is_on(Mutant::RetryAnsweredWithoutLog);
-    let mut attempt = ReserveAttempt::new(command, is_retry, None);
-    attempt.has_name = !name.is_empty();
+    attempt.is_unmarked = true;
+    let is_single_use = ticket.is_some_and(|it| it.claims().reservation == Some(item.id()));
+    mutant!(TicketRefusalRemembered => let is_single_use = false);
+    if !is_single_use {
+        // The copies of a request share a key, whichever number its name finds.
+        let product = if name.is_empty() { command.product } else { crc32fast::hash(name).into() };
+        attempt.copy_key =
+            Some(published.refusals.key(&ReserveCommand { product, ..command }, ticket));
+    }
     attempt
 }

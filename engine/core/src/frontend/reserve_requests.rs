@@ -16,7 +16,7 @@ use super::pending_frames::{NewFrame, PendingFrame};
 use super::reserve_decision::{self, DecisionContext, ReserveDecision};
 use super::routing::RoutedRequests;
 use super::{BUSY_RETRY_MS, Frontend};
-use crate::fault::{self, Mutant};
+use crate::fault::mutant;
 use crate::gate::LentTokens;
 use crate::ledger::command::CommandBatch;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin};
@@ -114,8 +114,8 @@ impl Frontend {
                 continue;
             };
             if deferred.term != gate.term() {
-                (deferred.term, deferred.read_index) =
-                    (gate.term(), self.published.read_indexes.request());
+                deferred.term = gate.term();
+                deferred.read_index = self.published.read_indexes.request();
             }
             if frame.deadline_ms <= now.mono_ms {
                 let answer = Answer::busy(BUSY_RETRY_MS);
@@ -138,9 +138,8 @@ impl Frontend {
             let (index, mono_ms) = first.arrival;
             applied.index >= index + LONG_WAIT.0 && now.mono_ms >= mono_ms + LONG_WAIT.1
         });
-        if std::mem::replace(&mut self.has_long_wait, has_long_wait) != has_long_wait
-            && !fault::is_on(Mutant::ReturnsNeverPause)
-        {
+        mutant!(ReturnsNeverPause => return);
+        if std::mem::replace(&mut self.has_long_wait, has_long_wait) != has_long_wait {
             self.published.count_long_wait(has_long_wait);
         }
     }
@@ -193,9 +192,12 @@ impl Frontend {
         let mut frame = PendingFrame::new(frame, serial, items.len());
         let key = self.pending_frames.vacant_key() as u32;
         let mut routed = RoutedRequests { frame: Some(key), ..RoutedRequests::default() };
-        let (texts, mut last_name) = (frame.texts.clone(), (&[][..], 0));
+        let texts = frame.texts.clone();
+        // The last name of a product, and its number.
+        let mut last_name = (&[][..], 0);
         for (item_index, item) in items.iter().enumerate() {
-            let (item_index, (reserve, ticket)) = (item_index as u16, item.parts());
+            let item_index = item_index as u16;
+            let (reserve, ticket) = item.parts();
             let name = texts.get(item_index).product;
             let mut attempt = reserve_decision::to_attempt(reserve, name, ticket, &self.published);
             attempt.command.hold_ms = item.own_hold_ms();
@@ -248,8 +250,10 @@ impl Frontend {
             let product_gate = self.gate.as_ref().and_then(|gate| gate.product_gate(*product));
             product_gate.is_some_and(|product_gate| product_gate.state.predates_names)
         };
-        let named = self.published.product_names.pin().get(name).copied();
-        named.or_else(|| ProductKey::padded_number(name).filter(is_old)).unwrap_or_default().0
+        if let Some(product) = self.published.product_names.pin().get(name) {
+            return product.0;
+        }
+        ProductKey::padded_number(name).filter(is_old).unwrap_or_default().0
     }
 
     /// Prefetches the ban of a later request, and the line of a table that it will need if it has
@@ -281,7 +285,7 @@ impl Frontend {
         is_confirmed: bool,
         now: Moment,
     ) -> ReserveDecision {
-        if let Some(answer) = reserve_decision::invalid_field_answer(attempt, applied) {
+        if let Some(answer) = attempt.command.invalid_answer(attempt.has_name, applied) {
             return ReserveDecision::Refuse(answer);
         }
         let product = ProductId(attempt.command.product);

@@ -26,6 +26,14 @@ pub(crate) struct ProductRules {
     pub(crate) sale_limit: u32,
 }
 
+impl ProductRules {
+    /// The id of the product's sale, or 0.
+    #[inline]
+    pub(crate) fn sale_id(&self) -> u64 {
+        self.sale.as_ref().map_or(0, |sale| sale.source.id)
+    }
+}
+
 /// One version of a sale, prepared for the net threads. All products of the sale share it.
 #[derive(Debug)]
 pub(crate) struct PublishedSale {

@@ -2,8 +2,7 @@
 //! with refusals. A first attempt is a reserve, a basket or a change that is not a retry.
 
 use sluice_protocol::text::TextFields;
-use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, ProductId, Status};
+use sluice_protocol::{Answer, Status};
 
 use crate::frontend::BUSY_RETRY_MS;
 use crate::gate::{Gate, LentTokens};
@@ -29,7 +28,8 @@ impl LedgerCheck<'_> {
     /// Answers the commands whose id has an outcome, and those that the ledger or a rate limit does
     /// not allow. The others remain in the request, for the log.
     pub(super) fn answer(&self, request: &mut ReplicaRequest) {
-        let (mut answers, mut tokens) = (Vec::with_capacity(request.len()), LentTokens::default());
+        let mut answers = Vec::with_capacity(request.len());
+        let mut tokens = LentTokens::default();
         let mut demand = BasketDemand::default();
         let remaining = match &request.operation {
             ReplicaOperation::CheckThenPropose(CommandBatch::Reserve(commands)) => {
@@ -44,8 +44,8 @@ impl LedgerCheck<'_> {
             }
             ReplicaOperation::CheckThenPropose(CommandBatch::Basket(lines)) => {
                 while let rest @ [first, ..] = &lines[answers.len()..] {
-                    let (items, start) =
-                        (&rest[..first.lines.into()], request.item_indexes[answers.len()]);
+                    let items = &rest[..first.lines.into()];
+                    let start = request.item_indexes[answers.len()];
                     let result = self.check_basket(request, start, items, &mut demand, &mut tokens);
                     let refusals = result.unwrap_or_else(|answer| vec![answer; items.len()]);
                     answers.extend((0..items.len()).map(|nth| refusals.get(nth).copied()));
@@ -59,7 +59,8 @@ impl LedgerCheck<'_> {
             .answered_early
             .extend(items.filter_map(|(index, answer)| Some((*index, (*answer)?))));
         request.item_indexes = unanswered(&request.item_indexes, &answers);
-        (request.operation, request.lent_tokens) = (ReplicaOperation::Commands(remaining), tokens);
+        request.operation = ReplicaOperation::Commands(remaining);
+        request.lent_tokens = tokens;
     }
 
     fn check_reserve(
@@ -69,21 +70,24 @@ impl LedgerCheck<'_> {
         command: &ReserveCommand,
         demand: &mut BasketDemand,
     ) -> Option<Answer> {
-        let (ledger, texts) = (self.ledger, request.texts.get(item_index));
-        let mut refusal = || match ledger.is_compound(command.product.into()) {
-            true => self.basket_refusal(&[(*command).into()], demand),
-            false => refusal(ledger, command, self.clock_ms),
-        };
-        match ledger.look_up_id(command, texts) {
-            IdLookup::Outcome(answer) => Some(answer),
-            IdLookup::EndingHold => None,
-            IdLookup::Unused if !ledger.is_current_number(command.product, texts.product) => {
-                Some(Answer::busy(BUSY_RETRY_MS))
-            }
-            IdLookup::Unused => of_item(&request.fallback_answers, item_index)
-                .or_else(|| self.remember(request, item_index, refusal()?))
-                .or_else(|| (self.take_sale_token)(command.product, command.user).err()),
+        let texts = request.texts.get(item_index);
+        match self.ledger.look_up_id(command, texts) {
+            IdLookup::Outcome(answer) => return Some(answer),
+            IdLookup::EndingHold => return None,
+            IdLookup::Unused => {}
         }
+        if !self.ledger.is_current_number(command.product, texts.product) {
+            return Some(Answer::busy(BUSY_RETRY_MS));
+        }
+        if let Some(answer) = of_item(&request.fallback_answers, item_index) {
+            return Some(answer);
+        }
+        if let Some(refusal) = self.ledger.refusal_of_reserve(command, self.clock_ms, demand)
+            && let Some(answer) = self.remember(request, item_index, refusal)
+        {
+            return Some(answer);
+        }
+        (self.take_sale_token)(command.product, command.user).err()
     }
 
     /// Returns the answer to each item, or none if the log decides. An error is the answer to all.
@@ -100,7 +104,10 @@ impl LedgerCheck<'_> {
         match self.ledger.look_up_basket(items, &texts) {
             IdLookup::Outcome(answer) => return Err(answer),
             IdLookup::EndingHold => return Ok(Vec::new()),
-            IdLookup::Unused => of_item(&request.fallback_answers, start).map_or(Ok(()), Err)?,
+            IdLookup::Unused => {}
+        }
+        if let Some(answer) = of_item(&request.fallback_answers, start) {
+            return Err(answer);
         }
         let mut named = items.iter().zip(&texts);
         if !named
@@ -108,34 +115,28 @@ impl LedgerCheck<'_> {
         {
             return Err(Answer::busy(BUSY_RETRY_MS));
         }
-        let refusal = self.basket_refusal(items, demand);
-        if let Some(answer) = refusal.and_then(|answer| self.remember(request, start, answer)) {
+        if let Some(refusal) = self.ledger.refusal_of_basket(items, self.clock_ms, demand)
+            && let Some(answer) = self.remember(request, start, refusal)
+        {
             return match answer.status() {
                 Some(Status::Banned | Status::Invalid | Status::Busy) => Err(answer),
-                _ => Ok(demand.refusals(self.ledger.position())),
+                _ => Ok(demand.refusal_answers()),
             };
         }
-        let ordered = demand.products.iter().filter(|it| it.ordered > 0 && items[0].version == 1);
-        for (nth, wanted) in ordered.enumerate() {
-            if demand.products[..nth].iter().all(|earlier| earlier.sale != wanted.sale) {
+        // A net thread has already taken the tokens of a change.
+        let ordered = if items[0].version == 1 { demand.ordered() } else { &[] };
+        for (nth, wanted) in ordered.iter().enumerate() {
+            if ordered[..nth].iter().all(|earlier| earlier.sale != wanted.sale) {
                 (self.take_sale_token)(wanted.product, items[0].reserve.user)?;
             }
         }
         // Like a reserve that the ledger has checked, the basket continues if tokens are missing.
         let wanted = demand.products.iter().filter_map(|wanted| {
-            let more = wanted.units().saturating_sub(wanted.replaced).try_into().ok()?;
+            let more = wanted.growth().try_into().ok()?;
             Some((self.gate?.product_gate(wanted.product.into())?, more))
         });
         tokens.take_all(0, wanted);
         Ok(Vec::new())
-    }
-
-    /// The first reason for which a basket is refused. `None` if the log has to decide.
-    fn basket_refusal(&self, items: &[BasketLine], demand: &mut BasketDemand) -> Option<Answer> {
-        match self.ledger.refuses_basket(items, self.clock_ms, demand) {
-            Ok(true) => demand.failures(self.ledger.position()).next().map(|(_, answer)| answer),
-            result => result.err(),
-        }
     }
 
     /// Remembers the refusal of an unmarked request, and returns the answer to send.
@@ -171,45 +172,4 @@ fn unanswered<T: Copy>(items: &[T], answers: &[Option<Answer>]) -> Vec<T> {
         .filter(|(_, answer)| answer.is_none())
         .map(|(item, _)| *item)
         .collect()
-}
-
-/// The answer to a first attempt with an unused id that the current state of the ledger does not
-/// allow. `None` if the log has to decide.
-///
-/// A request is passed to the log if the product has due holds: holds whose deadline has passed,
-/// but that are not swept yet. Their units become free when the entry is applied, so the request
-/// may succeed.
-fn refusal(ledger: &Ledger, command: &ReserveCommand, clock_ms: u64) -> Option<Answer> {
-    let (at, product) = (ledger.position(), ProductId(command.product));
-    let Some(state) = ledger.product_state(product) else {
-        return Some(Answer::status_only(at, Status::UnknownProduct));
-    };
-    let ban = ledger.ban(command.user.into());
-    if let Some(ban) = ban.filter(|ban| ban.terms.is_in_force(clock_ms)) {
-        return Some(Answer::banned(at, &ban.terms));
-    }
-    let requires_ticket =
-        ledger.sale_of(product).is_some_and(|sale| sale.settings().requires_ticket);
-    match command.ticket.fault(requires_ticket) {
-        // The ticket may have expired only by the ledger clock, and not yet by ledger time.
-        Some(TicketFault::Expired) => return None,
-        Some(fault) => return Some(Answer::bad_ticket(at, fault)),
-        None => {}
-    }
-    let state = state.for_tier(ledger.tiers(product)?, command.ticket.tier(), at.time_ms);
-    if let Some(answer) = state.window_answer(at, clock_ms) {
-        return Some(answer);
-    }
-    if at.time_ms < state.opens_ms || !state.has_no_due_holds(at.time_ms) {
-        return None;
-    }
-    if let Some(fault) = ledger.line_ticket_fault(command) {
-        return Some(Answer::bad_ticket(at, fault));
-    }
-    let (units, limit) = (u64::from(command.quantity), state.per_user_limit);
-    let current = ledger.user_units(product, command.user.into());
-    if limit != 0 && current + units > u64::from(limit) {
-        return Some(Answer::limit_reached(at, limit, current));
-    }
-    (!state.has_free(units)).then(|| state.shortage_answer(at))
 }

@@ -2,6 +2,7 @@
 //! entry, and must never hide the outcome of an id.
 
 mod rate_limits;
+mod reserve_or_basket;
 mod unmarked;
 
 use sluice_core::session::RequestItems;

@@ -2,9 +2,6 @@
 
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::basket::line_id;
-use sluice_protocol::limits::{BASKET_VERSION_MAX, QUANTITY_MAX};
-use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::{Answer, RefusedField};
 
 use super::ReserveCommand;
 
@@ -37,24 +34,14 @@ impl BasketLine {
         line_id(self.reserve.id.into(), self.version, 1).0
     }
 
-    /// The answer to its basket, if no state of the ledger allows this item.
+    /// The hold time that the request names. `None` = the shortest one of the products.
     #[inline]
-    pub fn invalid_answer(&self, has_name: bool, at: LedgerPosition) -> Option<Answer> {
-        let ReserveCommand { id, product, quantity, .. } = self.reserve;
-        let (field, value, low, high) = if id == 0 {
-            (RefusedField::Reservation, 0, 1, u64::MAX)
-        } else if !(1..=BASKET_VERSION_MAX).contains(&self.version) {
-            (RefusedField::Limit, self.version.into(), 1, BASKET_VERSION_MAX.into())
-        } else if self.version > 1 && self.hold_ms != 0 {
-            (RefusedField::HoldMs, self.hold_ms.into(), 0, 0)
-        } else if product == 0 && !has_name {
-            (RefusedField::Product, 0, 1, u64::MAX)
-        } else if !(1..=QUANTITY_MAX).contains(&quantity) {
-            (RefusedField::Quantity, quantity.into(), 1, QUANTITY_MAX.into())
-        } else {
-            return None;
-        };
-        Some(Answer::invalid(at, field, value, low, high))
+    pub(crate) fn own_hold_ms(&self) -> Option<u32> {
+        match self.hold_ms {
+            // A reserve that is decided like a basket has its own field.
+            0 => self.reserve.hold_ms,
+            hold_ms => Some(hold_ms),
+        }
     }
 }
 

@@ -12,13 +12,14 @@ use sluice_protocol::line::{
 };
 use sluice_protocol::sale::{SaleName, SaleSettings};
 use sluice_protocol::ticket::{SECRET_LEN, TicketFault};
-use sluice_protocol::{Answer, RefusedField, ReservationId, Status, UserId};
+use sluice_protocol::{Answer, RefusedField, ReservationId, Status};
 
 use super::EntryConditions;
 use super::admissions::{LineAdmission, NO_TICKET_YET};
 use super::line::{LedgerLine, first_out_of_range};
 use super::supply::SaleSupply;
 use super::wishes::LineWish;
+use crate::admission::has_closed;
 use crate::command::{ClaimCommand, LineCommand, WishCommand};
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::{EntryApplier, TextSource};
@@ -299,15 +300,14 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let Some((sale, key)) = sale.and_then(|sale| Some((sale, sale.line_key?))) else {
             return Err(Answer::status_only(self.at, Status::UnknownLine));
         };
-        if let Some(ban) = self.ledger.ban(UserId(user)) {
-            return Err(Answer::banned(self.at, &ban.terms));
+        if let Some(banned) = self.ledger.ban_answer(user) {
+            return Err(banned);
         }
-        match sale.settings().closes_ms {
-            closes_ms @ 1.. if closes_ms <= self.at.time_ms => {
-                Err(Answer::closed(self.at, closes_ms))
-            }
-            _ => Ok((sale.id, key)),
+        let closes_ms = sale.settings().closes_ms;
+        if has_closed(closes_ms, self.at.time_ms) {
+            return Err(Answer::closed(self.at, closes_ms));
         }
+        Ok((sale.id, key))
     }
 }
 

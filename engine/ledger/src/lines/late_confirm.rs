@@ -26,7 +26,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return Ok(());
         }
         for hold in holds {
-            let outcome = self.sweep_until(hold.product, &mut 0, |_| false);
+            let outcome = self.sweep_until(hold.product, |_| false);
             if matches!(outcome, Err(ExpireOutcome::SweepLimitReached)) {
                 return Err(Answer::busy(SWEEP_RETRY_MS));
             }
@@ -43,7 +43,8 @@ type TakenUnits = BTreeMap<u64, ((u32, u8), u64)>;
 
 impl Ledger {
     fn breaks_promise(&self, holds: &[OutcomeRecord]) -> bool {
-        let (mut taken, mut sales) = (TakenUnits::new(), BTreeSet::new());
+        let mut taken = TakenUnits::new();
+        let mut sales = BTreeSet::new();
         for hold in holds.iter().filter(|_| self.has_lines()) {
             let product = self.products.get(hold.product);
             sales.insert(product.sale);

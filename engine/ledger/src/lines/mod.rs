@@ -31,13 +31,12 @@ mod wishes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use sluice_protocol::ProductId;
 use sluice_protocol::line::LineView;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketFault;
 
 use super::Ledger;
-use crate::command::{ArchivedCommandBatch, ArchivedEntryPayload, ReserveCommand};
+use crate::command::{ArchivedCommandBatch, ArchivedEntryPayload};
 use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::image_parts::{ArchivedRowSection, ImageError, check_section_position};
@@ -164,17 +163,6 @@ impl Ledger {
     /// The public state of the line of the sale with this id.
     pub fn line_of(&self, sale: u64) -> Option<LineView> {
         Some(self.lines.lines.get(&sale)?.view(self.sales.get(sale)?.name))
-    }
-
-    /// Why the line of the product's sale does not allow a reservation.
-    pub fn line_ticket_fault(&self, command: &ReserveCommand) -> Option<TicketFault> {
-        let sale = self.sale_of(ProductId(command.product))?.id;
-        let (user, tier, units) = (command.user, command.ticket.tier(), command.quantity);
-        self.lines.ticket_fault(sale, user, tier, units).or_else(|| {
-            let slot = self.products.find(command.product)?;
-            let is_promised = self.takes_promised(sale, (slot, tier), units.into(), Some(user));
-            is_promised.then_some(TicketFault::TooManyUnits)
-        })
     }
 
     /// Whether any sale has a line.

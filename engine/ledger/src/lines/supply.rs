@@ -16,6 +16,7 @@ use super::EntryConditions;
 use super::bounds::{ProductPart, UserAllowance, unsold};
 use super::line::{LedgerLine, SaleSurvey, TierSupply};
 use crate::Ledger;
+use crate::admission::has_closed;
 use crate::command::ClaimCommand;
 use crate::product::LedgerProduct;
 
@@ -270,11 +271,11 @@ impl Ledger {
     }
 
     fn has_sale_closed(&self, settings: SaleSettings) -> bool {
-        (1..=self.now_ms).contains(&settings.closes_ms)
+        has_closed(settings.closes_ms, self.now_ms)
     }
 
     pub(super) fn has_closed(&self, product: &LedgerProduct, sale: SaleSettings) -> bool {
-        product.retired || (1..=self.now_ms).contains(&product.window(Some(sale)).1)
+        product.retired || has_closed(product.window(Some(sale)).1, self.now_ms)
     }
 
     /// Whether the schedule of a sale lets a tier buy now. The times of its products do not count.

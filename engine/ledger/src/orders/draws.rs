@@ -16,12 +16,19 @@ use crate::formats::Formats;
 impl<E: EffectSink> EntryApplier<'_, E> {
     pub(crate) fn set_draws(&mut self, item: &DrawsItem) -> Result<Answer, Answer> {
         let slot = self.find_changeable_product(item.product().0)?;
-        let (product, mut draws) = (self.ledger.products.get(slot), Vec::new());
+        let product = self.ledger.products.get(slot);
+        let mut draws = Vec::new();
         for (source, units) in item.draws() {
             let source = self.find_changeable_product(source.0)?;
             if !(1..=QUANTITY_MAX).contains(&units) {
-                let (value, high) = (units.into(), QUANTITY_MAX.into());
-                return Err(Answer::invalid(self.at, RefusedField::Quantity, value, 1, high));
+                let high = QUANTITY_MAX.into();
+                return Err(Answer::invalid(
+                    self.at,
+                    RefusedField::Quantity,
+                    units.into(),
+                    1,
+                    high,
+                ));
             }
             if source == slot
                 || product.drawn_by() > 0
@@ -60,11 +67,6 @@ impl Ledger {
         draws.iter().map(|(source, units)| (self.products.get(*source).id.into(), *units))
     }
 
-    /// Whether a reserve of this product is decided like a basket.
-    pub fn is_compound(&self, product: ProductId) -> bool {
-        self.products.find(product.0).is_some_and(|slot| self.products.get(slot).is_compound())
-    }
-
     pub(crate) fn replace_draws(&mut self, slot: u32, draws: Vec<(u32, u32)>) {
         let rows = &mut self.products.rows;
         if rows.get(slot).draws() == draws {
@@ -81,7 +83,8 @@ impl Ledger {
 
     /// Whether the draws of a loaded image could have been set.
     pub(crate) fn has_valid_draws(&self) -> bool {
-        let (mut drawn_by, rows) = (vec![0; self.products.len() as usize], &self.products.rows);
+        let rows = &self.products.rows;
+        let mut drawn_by = vec![0; self.products.len() as usize];
         for (source, units) in rows.iter().flat_map(|product| product.draws()) {
             match drawn_by.get_mut(*source as usize) {
                 Some(count) if (1..=QUANTITY_MAX).contains(units) => *count += 1,

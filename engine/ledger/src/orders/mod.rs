@@ -6,16 +6,16 @@
 //! in no list, and points to the head.
 //!
 //! - `repeat`: the answer for an id that has an outcome
-//! - `assessment`: what the products offer to a basket
-//! - `basket`: reserves or replaces all lines
+//! - `basket`: reserves or replaces all lines; `hold_terms`: for how long; `new_lines`: stores them
 //! - `ending`: confirms, cancels, expires and forgets all lines
 //! - `returns`: takes sold units back; `sold_order`: finds their order, and checks them against it
 //! - `draws`: products that draw on others
 
-mod assessment;
 mod basket;
 mod draws;
 mod ending;
+mod hold_terms;
+mod new_lines;
 mod repeat;
 mod returns;
 mod sold_order;
@@ -36,8 +36,10 @@ fn texts_of<'a>(texts: &[TextFields<'a>], item: usize) -> TextFields<'a> {
 impl Ledger {
     /// The link of a record. One without a link is the only line of its order.
     pub(crate) fn link_of(&self, slot: u32) -> OrderLink {
-        let alone = || OrderLink::new(self.records.get(slot).id.into(), 1, 1, 1, false);
-        self.records.texts.get(slot).link().map_or_else(alone, |(link, _)| link)
+        match self.records.texts.get(slot).link() {
+            Some((link, _)) => link,
+            None => OrderLink::new(self.records.get(slot).id.into(), 1, 1, 1, false),
+        }
     }
 
     /// The record that decides the requests for the one in this slot.
@@ -47,12 +49,14 @@ impl Ledger {
     }
 
     fn find_head(&self, slot: u32) -> u32 {
-        let (record, link) = (self.records.get(slot), self.link_of(slot));
-        match record.anchored_head() {
-            Some(head) => head,
-            None if record.reason() == REASON_CHANGED => slot,
-            None => self.find_line(slot, link, 1).unwrap_or(slot),
+        let record = self.records.get(slot);
+        if let Some(head) = record.anchored_head() {
+            return head;
         }
+        if record.reason() == REASON_CHANGED {
+            return slot;
+        }
+        self.find_line(slot, self.link_of(slot), 1).unwrap_or(slot)
     }
 
     /// The slots of all lines of the order or the return with this head.
@@ -74,9 +78,11 @@ impl Ledger {
 
     /// Another line of the order in this slot, or of the return whose head it is.
     fn find_line(&self, slot: u32, link: OrderLink, line: u16) -> Option<u32> {
+        if line == link.line() {
+            return Some(slot);
+        }
         let record = self.records.get(slot);
         let id = match record.kind() {
-            _ if line == link.line() => return Some(slot),
             IdUse::Return => line_id(record.id.into(), 1, line),
             _ => line_id(link.order(), link.version(), line),
         };
@@ -87,32 +93,40 @@ impl Ledger {
     /// Whether each order of a loaded image has all its lines, and each anchor its head.
     pub(crate) fn has_whole_orders(&self) -> bool {
         let mut records = (0..).zip(self.records.rows.iter()).filter(|(_, it)| it.is_in_order());
-        records.all(|(slot, record)| {
-            let link = self.link_of(slot);
-            let has_line = |line| {
-                self.find_line(slot, link, line).is_some_and(|other| {
-                    self.records.get(other).is_line() && self.link_of(other).lines() == link.lines()
-                })
-            };
-            let is_head = |head: u32| {
-                head < self.records.rows.len()
-                    && self.records.get(head).is_line()
-                    && self.anchor_of(head) == Some(slot)
-            };
-            let is_replaced = record.reason() == REASON_CHANGED;
-            line_id(link.order(), link.version(), link.line()).0 == record.id
-                && (1..=link.lines()).contains(&link.line())
-                && match record.anchored_head() {
-                    Some(head) => is_replaced && record.prev == NO_ROW && is_head(head),
-                    None => is_replaced || has_line(link.line() % link.lines() + 1),
-                }
+        records.all(|(slot, record)| self.is_linked(slot, record))
+    }
+
+    /// Whether a record of an order has the id of its link, and leads to its head or its next line.
+    fn is_linked(&self, slot: u32, record: &OutcomeRecord) -> bool {
+        let link = self.link_of(slot);
+        if line_id(link.order(), link.version(), link.line()).0 != record.id {
+            return false;
+        }
+        if !(1..=link.lines()).contains(&link.line()) {
+            return false;
+        }
+        let is_replaced = record.reason() == REASON_CHANGED;
+        if let Some(head) = record.anchored_head() {
+            return is_replaced
+                && record.prev == NO_ROW
+                && head < self.records.rows.len()
+                && self.records.get(head).is_line()
+                && self.anchor_of(head) == Some(slot);
+        }
+        if is_replaced {
+            return true;
+        }
+        self.find_line(slot, link, link.line() % link.lines() + 1).is_some_and(|next| {
+            self.records.get(next).is_line() && self.link_of(next).lines() == link.lines()
         })
     }
 
     /// The anchor that points to this record.
     fn anchor_of(&self, head: u32) -> Option<u32> {
-        let link =
-            Some(self.link_of(head)).filter(|link| link.version() > 1 && link.line() == 1)?;
+        let link = self.link_of(head);
+        if link.version() <= 1 || link.line() != 1 {
+            return None;
+        }
         let anchor = self.records.find(link.order().0)?;
         (self.records.get(anchor).anchored_head() == Some(head)).then_some(anchor)
     }

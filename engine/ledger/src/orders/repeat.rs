@@ -1,14 +1,11 @@
 //! The answer to a basket or a change that its id and its version decide.
 
-use std::cmp::Ordering;
-
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationState, Status};
 
 use super::texts_of;
 use crate::Ledger;
 use crate::command::BasketLine;
-use crate::fault::{self, Mutant};
 use crate::record_row::IdUse;
 use crate::stored_outcome::IdLookup;
 
@@ -22,7 +19,10 @@ impl Ledger {
             None if items[0].version == 1 => self.too_old_answer(id.into()),
             None => Some(self.horizon.unknown_answer(self.position(), id)),
         };
-        answer.map_or(IdLookup::Unused, IdLookup::Outcome)
+        match answer {
+            Some(answer) => IdLookup::Outcome(answer),
+            None => IdLookup::Unused,
+        }
     }
 
     /// The answer to a basket whose id has the record in this slot. `None` for a new change.
@@ -32,39 +32,38 @@ impl Ledger {
         items: &[BasketLine],
         texts: &[TextFields<'_>],
     ) -> Option<Answer> {
-        let (first, at, record) = (&items[0], self.position(), self.records.get(slot));
-        let (stored, own) = (self.records.texts.get(slot), texts_of(texts, 0));
-        let conflict = Some(Answer::status_only(at, Status::IdConflict));
-        let is_same_order = match record.state() {
-            ReservationState::Tombstone => !self.belongs_to_other_text(record.id, own.id),
-            _ => {
-                (record.kind(), record.user) == (IdUse::Reserve, first.reserve.user)
-                    && (stored.id, stored.user) == (own.id, own.user)
-                    && self.link_of(slot).order().0 == record.id
-            }
-        };
-        if !is_same_order {
-            return conflict;
+        let first = &items[0];
+        let at = self.position();
+        let conflict = Answer::status_only(at, Status::IdConflict);
+        if !self.is_same_order(slot, first, texts_of(texts, 0)) {
+            return Some(conflict);
         }
         let head = self.head_of(slot);
-        let (order, version) = (self.records.get(head), self.link_of(head).version());
-        let wanted = items.iter().enumerate().map(|(item, line)| {
-            (line.reserve.product, texts_of(texts, item).product, line.reserve.quantity)
-        });
-        let is_old_allowed = fault::is_on(Mutant::OldChangeWins) && first.version > 1;
-        match (first.version.cmp(&version), order.state()) {
-            _ if !order.has_taken_units() => Some(self.outcome_answer(order)),
-            (Ordering::Less, state) if !is_old_allowed => Some(Answer::changed(at, state, version)),
-            (Ordering::Equal, _) if !self.has_lines_for(head, &wanted) => conflict,
-            (Ordering::Equal, _) => Some(self.outcome_answer(order)),
-            (_, ReservationState::Confirmed) => Some(Answer::already_confirmed(at, order.sequence)),
-            (_, ReservationState::Held) => {
-                let earlier = self.records.get(self.records.find(first.refusal_id())?);
-                let is_refused = earlier.has_state(ReservationState::Refused);
-                if is_refused { Some(self.outcome_answer(earlier)) } else { conflict }
-            }
-            _ => Some(self.outcome_answer(order)),
+        let order = self.records.get(head);
+        if !order.has_taken_units() {
+            return Some(self.outcome_answer(order));
         }
+        let version = self.link_of(head).version();
+        if first.version < version {
+            return Some(Answer::changed(at, order.state(), version));
+        }
+        if first.version == version {
+            let wanted = items.iter().enumerate().map(|(item, line)| {
+                (line.reserve.product, texts_of(texts, item).product, line.reserve.quantity)
+            });
+            let is_repeat = self.has_lines_for(head, &wanted);
+            return Some(if is_repeat { self.outcome_answer(order) } else { conflict });
+        }
+        if order.has_state(ReservationState::Confirmed) {
+            return Some(Answer::already_confirmed(at, order.sequence));
+        }
+        if !order.has_state(ReservationState::Held) {
+            return Some(self.outcome_answer(order));
+        }
+        // The change is new, unless the id of its line 1 has a record.
+        let earlier = self.records.get(self.records.find(first.refusal_id())?);
+        let is_refused = earlier.has_state(ReservationState::Refused);
+        Some(if is_refused { self.outcome_answer(earlier) } else { conflict })
     }
 
     /// Whether items with these products, names and quantities have made the lines of this head. A
@@ -74,16 +73,35 @@ impl Ledger {
         head: u32,
         items: &(impl Iterator<Item = (u64, &'t [u8], u32)> + Clone),
     ) -> bool {
-        let (mut matched, lines) = (0, self.lines_of(head));
-        let mut ordered = lines.into_iter().filter(|slot| !self.link_of(*slot).is_drawn());
-        ordered.all(|slot| {
+        let mut matched = 0;
+        for slot in self.lines_of(head).into_iter().filter(|slot| !self.link_of(*slot).is_drawn()) {
             let line = self.records.get(slot);
             let product = self.products.get(line.product);
-            let own = items.clone().filter(|(number, name, _)| {
-                *number == product.id || (!name.is_empty() && *name == product.name())
-            });
-            let units: u64 = own.inspect(|_| matched += 1).map(|item| u64::from(item.2)).sum();
-            units == u64::from(line.quantity)
-        }) && matched == items.clone().count()
+            let mut units = 0;
+            for (number, name, quantity) in items.clone() {
+                if number == product.id || (!name.is_empty() && name == product.name()) {
+                    matched += 1;
+                    units += u64::from(quantity);
+                }
+            }
+            if units != u64::from(line.quantity) {
+                return false;
+            }
+        }
+        matched == items.clone().count()
+    }
+
+    /// Whether a basket with this first item means the order or the tombstone in this slot.
+    fn is_same_order(&self, slot: u32, first: &BasketLine, texts: TextFields<'_>) -> bool {
+        let record = self.records.get(slot);
+        if record.has_state(ReservationState::Tombstone) {
+            return !self.belongs_to_other_text(record.id, texts.id);
+        }
+        let stored = self.records.texts.get(slot);
+        record.kind() == IdUse::Reserve
+            && record.user == first.reserve.user
+            && stored.id == texts.id
+            && stored.user == texts.user
+            && self.link_of(slot).order().0 == record.id
     }
 }

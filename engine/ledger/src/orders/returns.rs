@@ -17,7 +17,6 @@ use crate::Ledger;
 use crate::demand::BasketDemand;
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::{EntryApplier, TextSource};
-use crate::fault::{self, Mutant};
 use crate::formats::Formats;
 use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
 use crate::wire_bytes::read_item;
@@ -25,7 +24,8 @@ use crate::wire_bytes::read_item;
 impl<'a, E: EffectSink> EntryApplier<'a, E> {
     pub(crate) fn apply_returns(&mut self, stored: &[[u8; size_of::<ReturnItem>()]]) -> u32 {
         let items: Vec<ReturnItem> = stored.iter().map(read_item).collect();
-        let (texts, mut start) = (self.take_texts(items.len()), 0);
+        let texts = self.take_texts(items.len());
+        let mut start = 0;
         while start < items.len() {
             let answers = match split_run(&items[start..], self.at, ReturnItem::shared) {
                 Ok((run, _)) => self
@@ -47,12 +47,16 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         texts: &[TextFields<'a>],
     ) -> Result<Vec<Answer>, Answer> {
         self.check_event_limit()?;
-        let (first, own, id) = (&items[0], texts_of(texts, 0), items[0].id().0);
+        let first = &items[0];
+        let own = texts_of(texts, 0);
+        let id = first.id().0;
         let named = self.named_units(items, texts)?;
         if let Some(slot) = self.ledger.records.find(id) {
             return Err(self.ledger.repeated_return_answer(slot, first, own, &named, self.format));
         }
-        self.check_id_time(id).map_or(Ok(()), Err)?;
+        if let Some(answer) = self.check_id_time(id) {
+            return Err(answer);
+        }
         self.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
         let refused = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
         let Some(plan) = self.choose_plan(first, own, &named)? else {
@@ -69,7 +73,9 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         }
         let ReturnPlan { order, demand, .. } = plan;
         self.check_line_ids(id, 1, demand.lines().len())?;
-        self.check_new_record(id).map_or(Ok(()), Err)?;
+        if let Some(answer) = self.check_new_record(id) {
+            return Err(answer);
+        }
         if !self.has_capacity_for(demand.lines().len() * (1 + usize::from(first.keeps_limit()))) {
             return Err(self.full_answer());
         }
@@ -98,7 +104,9 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 return Err(Answer::order_folded(self.at));
             }
             let plan = self.ledger.plan_return(order, named, item.writes_off(), self.format);
-            plan.demand.invalid_answer(self.at).map_or(Ok(()), Err)?;
+            if let Some(answer) = plan.demand.invalid_answer(self.at) {
+                return Err(answer);
+            }
             if plan.refusal().is_none() {
                 return Ok(Some(plan));
             }
@@ -117,18 +125,31 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         }
         let mut named = Vec::new();
         for (nth, item) in items.iter().enumerate() {
-            named.push(match (item.product().0, texts_of(texts, nth).product, item.quantity()) {
-                (0, [], 0) if items.len() == 1 => break,
-                (0, [], _) => return Err(self.invalid_product_answer()),
-                (.., units) if !(1..=QUANTITY_MAX).contains(&units) => {
-                    let (value, high) = (units.into(), QUANTITY_MAX.into());
-                    return Err(Answer::invalid(self.at, RefusedField::Quantity, value, 1, high));
-                }
-                numbered @ (_, [], _) => numbered,
-                (_, name, units) => {
-                    (self.ledger.find_name(name).unwrap_or_default().0, name, units)
-                }
-            });
+            let name = texts_of(texts, nth).product;
+            let has_product = item.product().0 != 0 || !name.is_empty();
+            let units = item.quantity();
+            // Such an item stands for all units of the order.
+            if !has_product && units == 0 && items.len() == 1 {
+                break;
+            }
+            if !has_product {
+                return Err(self.invalid_product_answer());
+            }
+            if !(1..=QUANTITY_MAX).contains(&units) {
+                let high = QUANTITY_MAX.into();
+                return Err(Answer::invalid(
+                    self.at,
+                    RefusedField::Quantity,
+                    units.into(),
+                    1,
+                    high,
+                ));
+            }
+            let product = match name {
+                [] => item.product(),
+                _ => self.ledger.find_name(name).unwrap_or_default(),
+            };
+            named.push((product.0, name, units));
         }
         Ok(named.into())
     }
@@ -140,15 +161,19 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         demand: &BasketDemand,
         is_whole: bool,
     ) {
-        let (names, mut link, user) = (order.names.fields(), Vec::new(), order.user);
+        let names = order.names.fields();
+        let user = order.user;
+        let mut link = Vec::new();
         let lines = demand.lines().len() as u16;
         for ((wanted, quantity, is_drawn), line) in demand.lines().zip(1..) {
-            let (id, product_slot) = (line_id(item.id(), 1, line), wanted.known_slot());
+            let id = line_id(item.id(), 1, line);
+            let product_slot = wanted.known_slot();
             let sold = order.line(product_slot, is_drawn);
             self.unsell(item, user, product_slot, quantity, sold);
             let mut units = ReturnedUnits::new(item, sold.map_or(0, |line| line.number));
             units.is_unverified = sold.is_none();
-            let (kind, state) = (IdUse::Return, ReservationState::Applied);
+            let kind = IdUse::Return;
+            let state = ReservationState::Applied;
             let payload = IdPayload { kind, id: id.0, product: wanted.product, user, quantity };
             let sequence = self.ledger.sequence + 1;
             let record =
@@ -214,9 +239,6 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         };
         self.ledger.change_buyer_total(product, user, added, kept);
         self.release_user_units(user, product, (counted - kept).into());
-        if fault::is_on(Mutant::ReturnCountedTwice) && !item.writes_off() {
-            self.ledger.products.get_mut(product).change_stock(units.into());
-        }
     }
 }
 
@@ -229,7 +251,8 @@ impl Ledger {
         named: &NamedUnits<'_>,
         format: u8,
     ) -> Answer {
-        let (record, link) = (self.records.get(slot), self.link_of(slot));
+        let record = self.records.get(slot);
+        let link = self.link_of(slot);
         let is_same_return = || {
             let stored = ReturnedUnits::from_detail(record.return_detail());
             let mut units = ReturnedUnits::new(item, stored.order_line);

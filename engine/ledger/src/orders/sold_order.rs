@@ -84,7 +84,8 @@ impl Ledger {
         texts: TextFields<'_>,
         format: u8,
     ) -> Vec<SoldOrder> {
-        let (id, name) = (item.order().0, texts.link().map_or(&[][..], |(_, name)| name));
+        let id = item.order().0;
+        let name = texts.link().map_or(&[][..], |(_, name)| name);
         // A late cancel or reserve can have left a tombstone or a refusal for a folded order.
         let record =
             self.records.find(id).filter(|it| !self.records.get(*it).state().took_nothing());
@@ -99,16 +100,23 @@ impl Ledger {
     }
 
     fn reserved_order(&self, slot: u32, name: &[u8]) -> Option<SoldOrder> {
-        let (record, stored) = (self.records.get(slot), self.records.texts.get(slot));
+        let record = self.records.get(slot);
+        let stored = self.records.texts.get(slot);
         let is_order = record.has_taken_units() && self.link_of(slot).order().0 == record.id;
         if !is_order || self.belongs_to_other_text(record.id, name) {
             return None;
         }
         let head = self.head_of(slot);
         let line = |slot| {
-            let (line, link) = (self.records.get(slot), self.link_of(slot));
-            let (number, is_drawn) = (link.line(), link.is_drawn());
-            SoldLine { slot, number, product: line.product, is_drawn, units: line.sold_units() }
+            let line = self.records.get(slot);
+            let link = self.link_of(slot);
+            SoldLine {
+                slot,
+                number: link.line(),
+                product: line.product,
+                is_drawn: link.is_drawn(),
+                units: line.sold_units(),
+            }
         };
         let is_paid = self.records.get(head).has_state(ReservationState::Confirmed);
         Some(SoldOrder {
@@ -123,7 +131,8 @@ impl Ledger {
     fn purchased_order(&self, first: u32, name: &[u8]) -> SoldOrder {
         let line = |slot| {
             let line = self.records.get(slot);
-            let (is_drawn, units) = (line.purchase_line().is_drawn, line.purchased_units());
+            let is_drawn = line.purchase_line().is_drawn;
+            let units = line.purchased_units();
             SoldLine { slot, number: 0, product: line.product, is_drawn, units }
         };
         SoldOrder {
@@ -161,8 +170,8 @@ impl Ledger {
         format: u8,
     ) -> ReturnPlan {
         let demand = self.returned_demand(&order, named, format);
-        let ordered = 0..demand.lines().filter(|(.., is_drawn)| !is_drawn).count();
-        let failure = |nth| self.return_failure(&order, &demand, nth, (writes_off, format));
+        let ordered = 0..demand.ordered().len();
+        let failure = |nth| self.return_failure(&order, &demand, nth, writes_off, format);
         let failures = match demand.products.len() {
             0 => vec![Some(Answer::not_sold(self.position(), 0))],
             _ => ordered.map(failure).collect(),
@@ -180,9 +189,13 @@ impl Ledger {
         let bought = ordered.map(|line| (self.products.get(line.product), line.units));
         // A name means the product that the order has bought, even if it has a new one since.
         let number_of = |number, name: &[u8]| {
-            let is_meant = |(product, _): &(&LedgerProduct, u32)| product.name() == name;
-            let has_rule = format >= Formats::PURCHASES_FROM && !name.is_empty();
-            bought.clone().find(is_meant).filter(|_| has_rule).map_or(number, |it| it.0.id)
+            if format >= Formats::PURCHASES_FROM
+                && !name.is_empty()
+                && let Some((product, _)) = bought.clone().find(|(it, _)| it.name() == name)
+            {
+                return product.id;
+            }
+            number
         };
         let items: Vec<(u64, u32)> = match named {
             [] => bought.clone().map(|(product, units)| (product.id, units)).collect(),
@@ -204,9 +217,11 @@ impl Ledger {
         order: &SoldOrder,
         demand: &BasketDemand,
         nth: usize,
-        (writes_off, format): (bool, u8),
+        writes_off: bool,
+        format: u8,
     ) -> Option<Answer> {
-        let (own, at) = (&demand.products[nth], self.position());
+        let own = &demand.products[nth];
+        let at = self.position();
         let Some(slot) = own.slot else {
             return Some(Answer::status_only(at, Status::UnknownProduct));
         };
@@ -219,10 +234,12 @@ impl Ledger {
             let status = if may_be_older { Status::Retired } else { Status::UnknownReservation };
             return Some(Answer::status_only(at, status));
         }
-        let (mut returnable, mut is_sold) = (u64::MAX, true);
+        let mut returnable = u64::MAX;
+        let mut is_sold = true;
         for (part, units) in demand.parts(nth) {
             let (wanted, sold) = self.wanted_and_sold(order, part, part.product != own.product);
-            (returnable, is_sold) = (returnable.min(sold / units), is_sold && wanted <= sold);
+            returnable = returnable.min(sold / units);
+            is_sold &= wanted <= sold;
         }
         if !is_sold {
             return Some(Answer::not_sold(at, returnable));

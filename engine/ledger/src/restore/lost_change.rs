@@ -324,7 +324,7 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
         };
         let (stock, units) = (self.ledger.products.get(slot).stock(), payload.quantity);
         if stock + u64::from(units) > STOCK_MAX {
-            return self.state_for_tier(slot, 0).insufficient_answer(self.at);
+            return self.ledger.state_for_tier(slot, 0).insufficient_answer(self.at);
         }
         if let Some(answer) = self.check_new_record(payload.id) {
             return answer;

@@ -36,6 +36,7 @@ mod model;
 mod padded_users;
 mod product_scripts;
 mod reservation_scripts;
+mod reserve_or_basket;
 mod restore;
 mod restored_catalogue;
 mod retention_scripts;

@@ -69,9 +69,10 @@ impl ModelApplier<'_> {
             return Ok(false);
         }
         let plan = OrderPlan::of_expired(self.shop(), lines);
-        let reasons = self.sweep_for(|it| {
+        let reasons = |it: &Self| {
             plan.lines.iter().map(|line| plan.stock_reason(it.shop(), line.product)).collect()
-        })?;
+        };
+        let reasons = self.sweep_for(reasons, |_| false)?;
         let is_refused = reasons.iter().any(Option::is_some);
         self.note(CheckoutCase::LateConfirmRefused, is_refused);
         Ok(!is_refused)
@@ -124,9 +125,10 @@ impl ModelApplier<'_> {
 
     /// Plans the lines, and stores the refusal if there is one.
     fn decide(&mut self, items: &[BasketLine], texts: &[Texts]) -> Result<OrderPlan, Answer> {
-        let plan = OrderPlan::of_basket(self.shop(), items);
+        let plan = OrderPlan::of_basket(self.shop(), items, self.format);
         let plan = plan.inspect_err(|refusal| self.store_failure(items, texts, 0, *refusal))?;
-        let reasons = self.sweep_for(|it| plan.reasons(it.shop(), items))?;
+        let meets_promise = |it: &Self| it.format >= 3 && plan.meets_promise(it.shop(), items);
+        let reasons = self.sweep_for(|it| plan.reasons(it.shop(), items), meets_promise)?;
         if let Some((nth, reason)) = (0..).zip(reasons).find_map(|(nth, it)| Some((nth, it?))) {
             self.store_failure(items, texts, nth, reason);
             let of_sale = plan.sale_limit(self.shop(), items[nth].reserve.product);
@@ -144,9 +146,11 @@ impl ModelApplier<'_> {
     fn sweep_for(
         &mut self,
         reasons: impl Fn(&Self) -> Vec<Option<Answer>>,
+        meets_promise: impl Fn(&Self) -> bool,
     ) -> Result<Vec<Option<Answer>>, Answer> {
         let is_uncertain = |it: &Self| {
-            it.state.first_due().is_some() && reasons(it).iter().flatten().any(depends_on_holds)
+            it.state.first_due().is_some()
+                && (reasons(it).iter().flatten().any(depends_on_holds) || meets_promise(it))
         };
         if is_uncertain(self) {
             self.sweeps_left = self.expire_all_due(self.sweeps_left);

@@ -74,12 +74,20 @@ pub(super) fn refusal_answers(reasons: &[Option<Answer>]) -> Option<Vec<Answer>>
 }
 
 impl OrderPlan {
-    /// The plan of a basket or a change. The error is the answer if it fails as a whole.
-    pub(super) fn of_basket(shop: &dyn ShopState, items: &[BasketLine]) -> Result<Self, Answer> {
+    /// The plan of a basket or a change in an entry of this format. The error is the answer if it
+    /// fails as a whole.
+    pub(super) fn of_basket(
+        shop: &dyn ShopState,
+        items: &[BasketLine],
+        format: u8,
+    ) -> Result<Self, Answer> {
         let ReserveCommand { id, user, .. } = items[0].reserve;
         let units = items.iter().map(|item| (item.reserve.product, item.reserve.quantity));
         let mut lines = plan_lines(shop, &units.collect::<Vec<_>>())?;
-        if let Some(ban) = shop.access().ban(user, shop.at().time_ms) {
+        let knows_a_product = lines.iter().any(|line| shop.product(line.product).is_some());
+        if let Some(ban) = shop.access().ban(user, shop.at().time_ms)
+            && (knows_a_product || format < 3)
+        {
             return Err(Answer::banned(shop.at(), &ban));
         }
         let held = as_planned(shop, &shop.lines(id));
@@ -87,7 +95,9 @@ impl OrderPlan {
             let is_in_sale = |product| line.sale.is_some() && sale_of(shop, product) == line.sale;
             let kept = held.iter().find(|old| old.product == line.product);
             let kept = kept.or(held.iter().find(|old| is_in_sale(old.product)));
-            let item = items.iter().find(|item| is_in_sale(item.reserve.product));
+            let gives_tier =
+                |product| is_in_sale(product) || (format >= 3 && product == line.product);
+            let item = items.iter().find(|item| gives_tier(item.reserve.product));
             let ticket = item.map_or(TicketVerdict::Absent, |item| item.reserve.ticket);
             line.tier = kept.map_or(tier_of(ticket), |old| old.tier);
         }
@@ -123,6 +133,15 @@ impl OrderPlan {
                 .or(self.stock_reason(shop, item.product)),
         };
         items.iter().map(|item| reason(&item.reserve)).collect()
+    }
+
+    /// Whether an item fails because a waiting room keeps its free units for others.
+    pub(super) fn meets_promise(&self, shop: &dyn ShopState, items: &[BasketLine]) -> bool {
+        let mut known = items.iter().filter(|item| shop.product(item.reserve.product).is_some());
+        known.any(|item| {
+            self.access_reason(shop, &item.reserve).is_none()
+                && self.promise_reason(shop, item.reserve.product).is_some()
+        })
     }
 
     /// The answers to the items of a basket. `None` if no item fails.

@@ -101,6 +101,11 @@ impl ModelApplier<'_> {
         {
             return Ok(Some(refusal));
         }
+        if self.format >= 3
+            && let Some(refusal) = self.lasting_promise_refusal(item, tier)?
+        {
+            return Ok(Some(refusal));
+        }
         match self.find_shortage(item.product, item.user, tier, units)? {
             None if let Some(refusal) = self.promise_refusal(item, tier) => Ok(Some(refusal)),
             None if self.has_to_wait(item.product) => Err(Answer::queueing()),
@@ -110,6 +115,27 @@ impl ModelApplier<'_> {
                 Ok(Some(Answer::limit_reached(at, offer.per_user_limit, user_units)))
             }
             Some(Shortage::Units) => Ok(Some(self.offer(item.product, tier).shortage_answer(at))),
+        }
+    }
+
+    /// Sweeps due holds while one could help a reserve. Returns the refusal if a waiting room then
+    /// keeps the free units for others. The error is `Busy`.
+    fn lasting_promise_refusal(
+        &mut self,
+        item: &ReserveCommand,
+        tier: u8,
+    ) -> Result<Option<Answer>, Answer> {
+        let units = u64::from(item.quantity);
+        let is_decided = |applier: &Self| {
+            let offer = applier.offer(item.product, tier);
+            let owned = applier.user_units(item.product, item.user);
+            let exceeds_limit = (1..owned + units).contains(&offer.per_user_limit.into());
+            applier.promise_refusal(item, tier).is_none()
+                && if exceeds_limit { owned == 0 } else { offer.has_free(units) }
+        };
+        match self.sweep(item.product, is_decided) {
+            SweepResult::Exhausted => Err(Answer::busy(SWEEP_RETRY_MS)),
+            SweepResult::Enough | SweepResult::Insufficient => Ok(self.promise_refusal(item, tier)),
         }
     }
 

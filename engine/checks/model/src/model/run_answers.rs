@@ -1,12 +1,13 @@
 //! Decides whether the answers to a basket or a return are correct. All of them must come from one
 //! run in the log, or from the state at one index.
 
-use sluice_ledger::command::{BasketLine, ReserveCommand, TicketVerdict};
+use sluice_ledger::command::{BasketLine, FORMAT, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::BasketItem;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status, Texts};
 
+use super::access::tier_of;
 use super::order_plan::{OrderPlan, depends_on_holds, refusal_answers};
 use super::shop_state::ShopState;
 use super::timeline::{AnswerSource, PastState, Timeline};
@@ -104,7 +105,13 @@ impl Timeline {
         answers: &[Answer],
         is_plain: bool,
     ) -> Result<(), String> {
-        let plan = match OrderPlan::of_basket(shop, items) {
+        if let ([item], [answer]) = (items, answers)
+            && !is_plain
+            && refusals_like_reserve(shop, item).contains(answer)
+        {
+            return Ok(());
+        }
+        let plan = match OrderPlan::of_basket(shop, items, FORMAT) {
             Ok(plan) => plan,
             Err(whole) => return self.check_all_equal(answers, whole),
         };
@@ -156,4 +163,19 @@ impl Timeline {
         };
         items.iter().map(basket_line).zip(texts).map(numbered).collect()
     }
+}
+
+/// Without the log, a basket of one item without draws can get any refusal that applies, like a
+/// reserve. These are the ones that need not be its first reason.
+fn refusals_like_reserve(shop: &dyn ShopState, item: &BasketLine) -> Vec<Answer> {
+    let ReserveCommand { product, user, quantity, ticket, .. } = item.reserve;
+    let Some(offer) = shop.offer(product, tier_of(ticket)) else { return Vec::new() };
+    let details = shop.product(product).expect("the product has an offer");
+    if item.version > 1 || details.draws().count() > 0 {
+        return Vec::new();
+    }
+    let mut refusals = offer.refusals(shop.at(), shop.units(product, user), quantity.into());
+    refusals.extend(shop.access().ticket_refusal(&item.reserve, shop.at()));
+    let free = (!details.terms.unlimited).then_some(offer.free);
+    refusals.into_iter().map(|refusal| refusal.with_free_units(free).for_failed_line()).collect()
 }

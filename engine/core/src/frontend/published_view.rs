@@ -1,0 +1,101 @@
+//! The published state as a view for the rule of admission.
+//!
+//! A net thread knows neither the lines nor how many units a user has. So its view has no line, and
+//! each user in it has no units. If the user may have some, the replica checks the limits.
+
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{Answer, ProductId};
+
+use crate::gate::{ProductRules, PublishedProductState};
+use crate::ledger::admission::AdmissionView;
+use crate::ledger::demand::{ProductDemand, TierOffer};
+use crate::ledger::key_reader::KeyReader;
+
+/// The published state as the request of one user meets it.
+pub(super) struct PublishedView {
+    pub(super) at: LedgerPosition,
+    /// The ledger clock. It is at least the ledger time of `at`.
+    pub(super) clock_ms: u64,
+    pub(super) ban: Option<Answer>,
+}
+
+impl AdmissionView for PublishedView {
+    #[inline]
+    fn position(&self) -> LedgerPosition {
+        self.at
+    }
+
+    #[inline]
+    fn clock_ms(&self) -> u64 {
+        self.clock_ms
+    }
+
+    #[inline]
+    fn ban(&self) -> Option<Answer> {
+        self.ban
+    }
+
+    #[inline]
+    fn line_fault(&self, _: &ProductDemand) -> Option<TicketFault> {
+        None
+    }
+
+    #[inline]
+    fn takes_promised_units(&self, _: &ProductDemand) -> bool {
+        false
+    }
+
+    #[inline]
+    fn product_units(&self, _: &ProductDemand) -> u64 {
+        0
+    }
+
+    #[inline]
+    fn sale_units(&self, _: &ProductDemand) -> u64 {
+        0
+    }
+}
+
+/// What a product offers to the users of one tier at this ledger time.
+#[inline(always)]
+pub(super) fn published_offer(
+    product: ProductId,
+    published: &PublishedProductState,
+    rules: Option<&ProductRules>,
+    tier: u8,
+    time_ms: u64,
+) -> TierOffer {
+    // Retirement is not published, because it also closes the product.
+    let mut offer = TierOffer {
+        state: published.to_product_state(product),
+        is_retired: false,
+        requires_ticket: false,
+        sale_limit: 0,
+    };
+    if let Some(rules) = rules {
+        offer.state = offer.state.for_tier(&rules.tiers, tier, time_ms);
+        offer.requires_ticket = rules.sale.as_ref().is_some_and(|it| it.settings.requires_ticket);
+        offer.sale_limit = rules.sale_limit;
+    }
+    offer
+}
+
+/// Removes the limits from an offer that lacks the units, for a request of this product alone. It
+/// is refused in any case, and "sold out" must cost no lookup of the user, and no work on the
+/// replica thread.
+#[inline(always)]
+pub(super) fn skip_limits_if_short(offer: &mut TierOffer, units: u64) {
+    if !offer.state.has_free(units) {
+        offer.state.per_user_limit = 0;
+        offer.sale_limit = 0;
+    }
+}
+
+/// Whether the user may have units that count towards a limit of this known product.
+#[inline(always)]
+pub(super) fn may_have_units(keys: &KeyReader, part: &ProductDemand, user: u64) -> bool {
+    let offer = part.known_offer();
+    (offer.state.per_user_limit != 0 && keys.may_contain_buyer(part.known_slot(), user))
+        || (offer.sale_limit != 0 && keys.may_contain_sale_buyer(part.sale, user))
+}

@@ -1,0 +1,198 @@
+//! Fills the demand of a basket, a change or an expired order from the ledger, and passes it to the
+//! rule. Nothing here changes the ledger.
+
+use std::collections::BTreeSet;
+
+use sluice_protocol::Answer;
+
+use super::ledger_view::LedgerView;
+use super::rule::{NO_DRAWS, check_basket, check_units};
+use crate::Ledger;
+use crate::command::{BasketLine, TicketVerdict};
+use crate::demand::{BasketDemand, ProductDemand};
+use crate::fault::mutant;
+use crate::formats::Formats;
+use crate::record_row::OutcomeRecord;
+use crate::sales::NO_SALE;
+
+/// A line of the hold that a change replaces.
+#[derive(Clone, Copy)]
+pub(crate) struct OldLine {
+    pub(crate) slot: u32,
+    pub(crate) product: u32,
+    sale: u64,
+    units: u64,
+    is_drawn: bool,
+    tier: u8,
+}
+
+/// The ordered units in a sale that a ticket must cover.
+pub(crate) fn ticket_units(demand: &BasketDemand, old: &[OldLine], sale: u64) -> u32 {
+    let covered = units_where(old, |line| line.sale == sale && !line.is_drawn);
+    demand.ordered_in(sale).saturating_sub(covered).try_into().unwrap_or(u32::MAX)
+}
+
+impl Ledger {
+    /// The lines that a basket replaces. Empty unless it is a change.
+    #[inline]
+    pub(crate) fn old_lines(&self, first: &BasketLine) -> Vec<OldLine> {
+        if first.version == 1 {
+            return Vec::new();
+        }
+        let slot = self.records.find(first.reserve.id).expect("a change has found its hold");
+        let old_line = |slot| {
+            let line = self.records.get(slot);
+            OldLine {
+                slot,
+                product: line.product,
+                sale: self.products.get(line.product).sale,
+                units: line.quantity.into(),
+                is_drawn: self.link_of(slot).is_drawn(),
+                tier: line.tier(),
+            }
+        };
+        self.lines_of(self.head_of(slot)).into_iter().map(old_line).collect()
+    }
+
+    /// Sets the slot and the sale of each product, and may add those on which it draws.
+    pub(crate) fn find_products(&self, demand: &mut BasketDemand, adds_draws: bool) {
+        let mut nth = 0;
+        while let Some(wanted) = demand.products.get_mut(nth) {
+            wanted.slot = self.products.find(wanted.product);
+            if let Some(product) = wanted.slot.map(|slot| self.products.get(slot)) {
+                wanted.sale = product.sale;
+                let draws = if adds_draws { product.draws() } else { &[] };
+                for (source, units) in draws {
+                    demand.draw(nth, self.products.get(*source).id, *units);
+                }
+            }
+            nth += 1;
+        }
+    }
+
+    /// Decides a basket or a change under the rules of a format. The refusals of its items are in
+    /// `demand`. The error is the answer if it fails as a whole.
+    pub(super) fn assess_basket(
+        &self,
+        items: &[BasketLine],
+        old: &[OldLine],
+        format: u8,
+        demand: &mut BasketDemand,
+    ) -> Result<(), Answer> {
+        let user = items[0].reserve.user;
+        let reserves = items.iter().map(|item| &item.reserve);
+        demand.begin(reserves.map(|reserve| (reserve.product, reserve.quantity, reserve.ticket)));
+        self.find_products(demand, true);
+        if let Some(invalid) = demand.invalid_answer(self.position()) {
+            return Err(invalid);
+        }
+        let ban = self.ban_answer(user);
+        // In format 2, a ban precedes `UnknownProduct`.
+        if format < Formats::ONE_ADMISSION_FROM
+            && let Some(banned) = ban
+        {
+            return Err(banned);
+        }
+        for nth in 0..demand.products.len() {
+            if demand.products[nth].slot.is_some() {
+                demand.products[nth].tier = tier_of(demand, nth, old, format);
+                demand.products[nth].ticket_units =
+                    ticket_units(demand, old, demand.products[nth].sale);
+                self.add_offer(demand, nth, old);
+            }
+        }
+        let mut ticket_sales = Vec::new();
+        for sale in self.sales_to_protect(demand) {
+            match ticket_units(demand, old, sale) {
+                0 => self.withhold_promised_units(demand, sale),
+                _ => ticket_sales.push(sale),
+            }
+        }
+        check_basket(&LedgerView { ledger: self, user, ban, ticket_sales: &ticket_sales }, demand)
+    }
+
+    /// Decides whether an expired order can have its units again. Each of its lines is an item,
+    /// also a drawn one. The refusals are in `demand`.
+    pub(super) fn assess_expired_order(&self, lines: &[OutcomeRecord], demand: &mut BasketDemand) {
+        demand.begin(lines.iter().map(|line| {
+            (self.products.get(line.product).id, line.quantity, TicketVerdict::Valid(line.tier()))
+        }));
+        self.find_products(demand, false);
+        let view = LedgerView::of_late_confirm(self, lines[0].user);
+        for nth in 0..demand.products.len() {
+            demand.products[nth].tier = demand.products[nth].ticket.tier();
+            self.add_offer(demand, nth, &[]);
+            let item = &mut demand.products[nth];
+            item.refusal = check_units(&view, item, NO_DRAWS).err();
+        }
+    }
+
+    /// Sets the offer of a known product, whose tier is set, and the units that it replaces.
+    fn add_offer(&self, demand: &mut BasketDemand, nth: usize, old: &[OldLine]) {
+        let slot = demand.products[nth].known_slot();
+        let mut offer = self.offer_of(self.products.get(slot), demand.products[nth].tier);
+        if offer.sale_limit != 0 {
+            let growth = self.sale_growth(demand, demand.products[nth].sale, old);
+            mutant!(BasketSlipsLimit => let growth = demand.products[nth].units());
+            demand.products[nth].sale_growth = growth;
+        }
+        let wanted = &mut demand.products[nth];
+        wanted.replaced = units_where(old, |line| line.product == slot);
+        wanted.ordered_before = units_where(old, |line| line.product == slot && !line.is_drawn);
+        offer.state.free += wanted.replaced;
+        wanted.offer = Some(offer);
+    }
+
+    /// The further units that would count towards the limit of a sale.
+    fn sale_growth(&self, demand: &BasketDemand, sale: u64, old: &[OldLine]) -> u64 {
+        // The demand of a late confirm has no draws, so the products must say what counts.
+        let counts = |slot| !self.products.get(slot).counts_by_draws;
+        let counted = demand.all_in_sale(sale).filter(|wanted| counts(wanted.known_slot()));
+        let units: u64 = counted.map(ProductDemand::units).sum();
+        units.saturating_sub(units_where(old, |line| line.sale == sale && counts(line.product)))
+    }
+
+    /// The sales of the ordered products, unless no line can have promised any units.
+    fn sales_to_protect(&self, demand: &BasketDemand) -> BTreeSet<u64> {
+        if !self.has_lines() {
+            return BTreeSet::new();
+        }
+        demand.ordered().iter().map(|wanted| wanted.sale).filter(|sale| *sale != NO_SALE).collect()
+    }
+
+    /// To a change without a ticket, the units that the line of a sale has promised count as held.
+    fn withhold_promised_units(&self, demand: &mut BasketDemand, sale: u64) {
+        for wanted in &mut demand.products {
+            let ProductDemand { slot: Some(slot), offer: Some(offer), .. } = wanted else {
+                continue;
+            };
+            let promised = self.promised_to_others(sale, (*slot, wanted.tier), None);
+            let units = promised.min(offer.state.free - wanted.replaced);
+            offer.state.free -= units;
+            offer.state.held += units;
+        }
+    }
+}
+
+/// The tier in which a basket takes the units of the known product at this position.
+fn tier_of(demand: &BasketDemand, nth: usize, old: &[OldLine], format: u8) -> u8 {
+    let wanted = &demand.products[nth];
+    // Set-aside units return to the tier of their hold, so only this tier can keep them.
+    if let Some(line) = old.iter().find(|line| line.product == wanted.known_slot()) {
+        return line.tier;
+    }
+    if wanted.sale != NO_SALE
+        && let Some(line) = old.iter().find(|line| line.sale == wanted.sale)
+    {
+        return line.tier;
+    }
+    // In format 2, a ticket gives no tier if its product has left the sale since it was verified.
+    if wanted.sale == NO_SALE && format < Formats::ONE_ADMISSION_FROM {
+        return 0;
+    }
+    demand.ticket_tier(nth)
+}
+
+fn units_where(old: &[OldLine], counts: impl Fn(&OldLine) -> bool) -> u64 {
+    old.iter().filter(|line| counts(line)).map(|line| line.units).sum()
+}

@@ -1,0 +1,63 @@
+//! The values of a request that no state of the ledger allows. Their answer is `Invalid`.
+
+use sluice_protocol::limits::{BASKET_VERSION_MAX, QUANTITY_MAX};
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::{Answer, RefusedField};
+
+use crate::command::{BasketLine, ReserveCommand};
+use crate::record_row::{IdPayload, IdUse};
+
+impl ReserveCommand {
+    /// The answer if no state allows this reserve. `has_name`: a name stands for its product.
+    #[inline]
+    pub fn invalid_answer(&self, has_name: bool, at: LedgerPosition) -> Option<Answer> {
+        invalid_field_answer(&self.payload(), has_name, at)
+    }
+
+    /// The contents that a repeated request must have.
+    #[inline]
+    pub(crate) fn payload(&self) -> IdPayload {
+        let Self { id, product, user, quantity, .. } = *self;
+        IdPayload { kind: IdUse::Reserve, id, product, user, quantity }
+    }
+}
+
+impl BasketLine {
+    /// The answer to its basket, if no state allows this item.
+    #[inline]
+    pub fn invalid_answer(&self, has_name: bool, at: LedgerPosition) -> Option<Answer> {
+        if self.reserve.id == 0 {
+            return Some(Answer::invalid(at, RefusedField::Reservation, 0, 1, u64::MAX));
+        }
+        if !(1..=BASKET_VERSION_MAX).contains(&self.version) {
+            let high = BASKET_VERSION_MAX.into();
+            return Some(Answer::invalid(at, RefusedField::Limit, self.version.into(), 1, high));
+        }
+        if self.version > 1 && self.hold_ms != 0 {
+            return Some(Answer::invalid(at, RefusedField::HoldMs, self.hold_ms.into(), 0, 0));
+        }
+        self.reserve.invalid_answer(has_name, at)
+    }
+}
+
+/// The answer if the id, the product or the quantity of a reserve or a change of stock is invalid.
+#[inline]
+pub(crate) fn invalid_field_answer(
+    payload: &IdPayload,
+    has_name: bool,
+    at: LedgerPosition,
+) -> Option<Answer> {
+    if payload.id == 0 {
+        return Some(Answer::invalid(at, RefusedField::Reservation, 0, 1, u64::MAX));
+    }
+    if payload.product == 0 && !has_name {
+        return Some(Answer::invalid(at, RefusedField::Product, 0, 1, u64::MAX));
+    }
+    let low = payload.kind.quantity_min();
+    if !(low..=QUANTITY_MAX).contains(&payload.quantity) {
+        let value = payload.quantity.into();
+        let high = QUANTITY_MAX.into();
+        return Some(Answer::invalid(at, RefusedField::Quantity, value, low.into(), high));
+    }
+    None
+}

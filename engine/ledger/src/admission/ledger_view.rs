@@ -1,0 +1,143 @@
+//! The ledger as a view for the rule, and what its products offer.
+
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{Answer, ProductId};
+
+use super::rule::{AdmissionView, NO_DRAWS, check_item, check_units};
+use crate::Ledger;
+use crate::command::{ReserveCommand, TicketVerdict};
+use crate::demand::{ItemRefusal, ProductDemand, TierOffer};
+use crate::product::LedgerProduct;
+use crate::record_row::OutcomeRecord;
+
+/// The ledger as the request of one user meets it. It knows all facts.
+pub(super) struct LedgerView<'a> {
+    pub(super) ledger: &'a Ledger,
+    pub(super) user: u64,
+    /// It is looked up once for all items.
+    pub(super) ban: Option<Answer>,
+    /// The sales in which the request uses a ticket, and so must respect the promises of a line.
+    pub(super) ticket_sales: &'a [u64],
+}
+
+impl<'a> LedgerView<'a> {
+    /// The view for [`check_units`], which asks about no ban and no line.
+    pub(super) fn of_late_confirm(ledger: &'a Ledger, user: u64) -> Self {
+        Self { ledger, user, ban: None, ticket_sales: &[] }
+    }
+}
+
+impl AdmissionView for LedgerView<'_> {
+    #[inline]
+    fn position(&self) -> LedgerPosition {
+        self.ledger.position()
+    }
+
+    #[inline]
+    fn clock_ms(&self) -> u64 {
+        self.ledger.now_ms
+    }
+
+    #[inline]
+    fn ban(&self) -> Option<Answer> {
+        self.ban
+    }
+
+    #[inline]
+    fn line_fault(&self, item: &ProductDemand) -> Option<TicketFault> {
+        self.ledger.lines.ticket_fault(item.sale, self.user, item.ticket.tier(), item.ticket_units)
+    }
+
+    #[inline(always)]
+    fn takes_promised_units(&self, part: &ProductDemand) -> bool {
+        if !self.ledger.has_lines() {
+            return false;
+        }
+        let product = (part.known_slot(), part.tier);
+        let growth = part.growth();
+        let mut sales = self.ticket_sales.iter();
+        sales.any(|sale| self.ledger.takes_promised(*sale, product, growth, Some(self.user)))
+    }
+
+    #[inline]
+    fn product_units(&self, part: &ProductDemand) -> u64 {
+        self.ledger.quotas.units(self.user, part.known_slot())
+    }
+
+    #[inline]
+    fn sale_units(&self, part: &ProductDemand) -> u64 {
+        self.ledger.sale_units(part.sale, self.user)
+    }
+}
+
+/// Whether a check of a reserve protects the units that a line has promised.
+#[derive(Clone, Copy)]
+pub(super) enum Promises {
+    Checked,
+    /// The caller checks them afterwards, as formats 1 and 2 do.
+    Skipped,
+}
+
+impl Ledger {
+    /// The answer `Banned`, if the user has a ban.
+    #[inline]
+    pub(crate) fn ban_answer(&self, user: u64) -> Option<Answer> {
+        let ban = self.bans.in_force(user, self.now_ms)?;
+        Some(Answer::banned(self.position(), &ban.terms))
+    }
+
+    /// Returns `Queueing` while a consumer group of the product lags too much. It tells a buyer to
+    /// try again, which is useless if any item is refused. So this check follows the rule.
+    #[inline]
+    pub(crate) fn check_lag(&self, product: u64) -> Result<(), Answer> {
+        if self.groups.any_exceeds_lag_limit(ProductId(product), self.sequence) {
+            return Err(Answer::queueing());
+        }
+        Ok(())
+    }
+
+    /// Decides a reserve of the product in this slot, which is not compound.
+    #[inline(always)]
+    pub(super) fn check_reserve(
+        &self,
+        command: &ReserveCommand,
+        slot: u32,
+        promises: Promises,
+    ) -> Result<(), ItemRefusal> {
+        let ReserveCommand { user, quantity, ticket, .. } = *command;
+        let item = self.single_demand(slot, quantity, ticket);
+        let own_sale = [item.sale];
+        let ticket_sales: &[u64] = match promises {
+            Promises::Checked => &own_sale,
+            Promises::Skipped => &[],
+        };
+        let view = LedgerView { ledger: self, user, ban: self.ban_answer(user), ticket_sales };
+        check_item(&view, &item, NO_DRAWS)
+    }
+
+    /// Decides whether an expired hold of one line can have its units again.
+    pub(super) fn check_expired_hold(&self, hold: &OutcomeRecord) -> Result<(), ItemRefusal> {
+        let ticket = TicketVerdict::Valid(hold.tier());
+        let item = self.single_demand(hold.product, hold.quantity, ticket);
+        check_units(&LedgerView::of_late_confirm(self, hold.user), &item, NO_DRAWS)
+    }
+
+    #[inline(always)]
+    pub(super) fn offer_of(&self, product: &LedgerProduct, tier: u8) -> TierOffer {
+        let sale = self.sale_settings(product);
+        TierOffer {
+            state: product.state(self.grace, sale).for_tier(&product.tiers, tier, self.now_ms),
+            is_retired: product.retired,
+            requires_ticket: sale.is_some_and(|sale| sale.requires_ticket),
+            sale_limit: if product.is_sale_limited { self.sale_limit(product.sale) } else { 0 },
+        }
+    }
+
+    #[inline(always)]
+    fn single_demand(&self, slot: u32, quantity: u32, ticket: TicketVerdict) -> ProductDemand {
+        let product = self.products.get(slot);
+        let offer = self.offer_of(product, ticket.tier());
+        ProductDemand::single(slot, product.sale, offer, quantity, ticket)
+    }
+}

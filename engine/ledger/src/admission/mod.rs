@@ -1,0 +1,38 @@
+//! Admission: whether a user may have units.
+//!
+//! [`check_item`] is the only list of the checks. It decides one item. A basket or a change calls
+//! it for each ordered product, and a reserve is a basket of one item.
+//!
+//! The rule reads two things. A [`ProductDemand`](crate::demand::ProductDemand) says what the
+//! request wants of a product, and what the product offers. An [`AdmissionView`] looks up the rest,
+//! and only if a check asks for it. Three parts of a node call the rule:
+//!
+//! | who | with the view of | if a refusal is not certain |
+//! |---|---|---|
+//! | a net thread | the published state | it waits, or asks the replica |
+//! | the replica, before the log | the ledger | it proposes the request |
+//! | the ledger, in a log entry | the ledger | it expires due holds, and checks again |
+//!
+//! - `rule`: the checks, in their order
+//! - `fields`: the values that no state allows
+//! - `ledger_view`: the ledger as a view, and the demand of a reserve
+//! - `basket`: the demand of a basket, a change or an expired order
+//! - `sweeps`: expires due holds before a log entry refuses
+//! - `without_log`: the refusals that need no log entry
+//!
+//! The caller has already checked that the id has no outcome. So no check can hide one.
+//!
+//! Deliberately not here: signatures and rate limits (the frontend), taking the units, and storing
+//! a refusal (`reservation`, `orders`).
+
+mod basket;
+mod fields;
+mod ledger_view;
+mod rule;
+mod sweeps;
+mod without_log;
+
+pub(crate) use basket::{OldLine, ticket_units};
+pub(crate) use fields::invalid_field_answer;
+pub(crate) use rule::has_closed;
+pub use rule::{AdmissionView, NO_DRAWS, check_basket, check_item};

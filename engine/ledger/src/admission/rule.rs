@@ -1,0 +1,180 @@
+//! The checks of admission, in the order of "Order of the checks" in `docs/reference/protocol.md`.
+//!
+//! Nothing here changes anything, or allocates. The functions are inlined into each caller, so a
+//! reserve pays for no draws, and a net thread for no check whose facts its view lacks.
+
+use std::iter::{self, Empty};
+
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{Answer, Status};
+
+use crate::demand::ItemRefusal::{self, Access, Limit, Promise, Stock, Window};
+use crate::demand::{BasketDemand, DrawnPart, ProductDemand, free_units};
+use crate::view::ProductState;
+
+/// The draws of a product that draws on no other.
+pub const NO_DRAWS: Empty<DrawnPart<'static>> = iter::empty();
+
+/// The state as the request of one user meets it.
+///
+/// A view that does not know a fact must answer in favour of the user. Then it refuses nobody whom
+/// the ledger would admit, and the ledger makes the check later.
+pub trait AdmissionView {
+    /// The position at which the view is true.
+    fn position(&self) -> LedgerPosition;
+
+    /// The time that counts for an opening. It is ahead of the position's time if the log entry of
+    /// the request would move ledger time forward.
+    fn clock_ms(&self) -> u64;
+
+    /// The answer `Banned`, if the user has a ban.
+    fn ban(&self) -> Option<Answer>;
+
+    /// Why the line of the item's sale has no ticket of the user for its `ticket_units`.
+    fn line_fault(&self, item: &ProductDemand) -> Option<TicketFault>;
+
+    /// Whether the request needs free units of this product that a line has promised to others.
+    fn takes_promised_units(&self, part: &ProductDemand) -> bool;
+
+    /// The held and sold units that the user has of this product.
+    fn product_units(&self, part: &ProductDemand) -> u64;
+
+    /// The units of the user that count towards the limit of this product's sale.
+    fn sale_units(&self, part: &ProductDemand) -> u64;
+}
+
+/// Decides one ordered product. `draws` are the products on which it draws.
+///
+/// # Errors
+/// The first reason for which the user may not have the units.
+#[inline(always)]
+pub fn check_item<'a>(
+    view: &impl AdmissionView,
+    item: &ProductDemand,
+    draws: impl Iterator<Item = DrawnPart<'a>> + Clone,
+) -> Result<(), ItemRefusal> {
+    let at = view.position();
+    let Some(offer) = &item.offer else {
+        return Err(Access(Answer::status_only(at, Status::UnknownProduct)));
+    };
+    if draws.clone().any(|(source, _)| source.offer.is_none()) {
+        return Err(Access(Answer::status_only(at, Status::UnknownProduct)));
+    }
+    if let Some(banned) = view.ban() {
+        return Err(Access(banned));
+    }
+    if item.needs_ticket()
+        && let Some(fault) = item.ticket.fault(offer.requires_ticket)
+    {
+        return Err(Access(Answer::bad_ticket(at, fault)));
+    }
+    if item.orders_more() && (offer.is_retired || has_closed(offer.state.closes_ms, at.time_ms)) {
+        return Err(Window(Answer::closed(at, offer.state.closes_ms)));
+    }
+    if item.orders_more() && view.clock_ms() < offer.state.opens_ms {
+        return Err(Window(Answer::not_open(at, offer.state.opens_ms)));
+    }
+    if item.needs_ticket()
+        && let Some(fault) = view.line_fault(item)
+    {
+        return Err(Access(Answer::bad_ticket(at, fault)));
+    }
+    if view.takes_promised_units(item)
+        || draws.clone().any(|(source, _)| view.takes_promised_units(source))
+    {
+        return Err(Promise(Answer::bad_ticket(at, TicketFault::TooManyUnits)));
+    }
+    check_units(view, item, draws)
+}
+
+/// Decides each ordered product of a basket, and stores the refusals in the demand.
+///
+/// # Errors
+/// The answer `Banned`, which concerns the whole basket.
+#[inline]
+pub fn check_basket(view: &impl AdmissionView, demand: &mut BasketDemand) -> Result<(), Answer> {
+    for nth in 0..demand.ordered().len() {
+        let refusal = check_item(view, &demand.products[nth], demand.draws_of(nth)).err();
+        if let Some(Access(answer)) = refusal
+            && answer.status() == Some(Status::Banned)
+        {
+            return Err(answer);
+        }
+        demand.products[nth].refusal = refusal;
+    }
+    Ok(())
+}
+
+/// The last checks of [`check_item`], for known products. A late confirm makes only these, because
+/// its hold has passed the others.
+#[inline(always)]
+pub(super) fn check_units<'a>(
+    view: &impl AdmissionView,
+    item: &ProductDemand,
+    draws: impl Iterator<Item = DrawnPart<'a>> + Clone,
+) -> Result<(), ItemRefusal> {
+    if let Err(answer) = check_limits(view, item) {
+        return Err(Limit(answer));
+    }
+    for (nth, (source, _)) in draws.clone().enumerate() {
+        if let Err(answer) = check_limits(view, source) {
+            return Err(Limit(answer.with_refusing_draw(nth + 1)));
+        }
+    }
+    if item.lacks_units() {
+        return Err(Stock(shortage_answer(view, item, free_units(item, draws))));
+    }
+    for (nth, (source, _)) in draws.clone().enumerate() {
+        if source.lacks_units() {
+            let answer = shortage_answer(view, source, free_units(item, draws));
+            return Err(Stock(answer.with_refusing_draw(nth + 1)));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a product or a sale with this closing time has closed. 0 = never.
+#[inline]
+pub(crate) fn has_closed(closes_ms: u64, now_ms: u64) -> bool {
+    (1..=now_ms).contains(&closes_ms)
+}
+
+/// Checks each limit that covers an ordered or a drawn product.
+#[inline(always)]
+fn check_limits(view: &impl AdmissionView, part: &ProductDemand) -> Result<(), Answer> {
+    let at = view.position();
+    let offer = part.known_offer();
+    check_limit(at, offer.state.per_user_limit, part.growth(), || view.product_units(part))?;
+    check_limit(at, offer.sale_limit, part.sale_growth, || view.sale_units(part))?;
+    Ok(())
+}
+
+/// A limit of 0 is none. A user who is above a lowered limit may keep the units, so only `growth`
+/// is checked.
+#[inline(always)]
+fn check_limit(
+    at: LedgerPosition,
+    limit: u32,
+    growth: u64,
+    look_up_units: impl FnOnce() -> u64,
+) -> Result<(), Answer> {
+    if limit == 0 || growth == 0 {
+        return Ok(());
+    }
+    let units = look_up_units();
+    if units + growth > u64::from(limit) {
+        return Err(Answer::limit_reached(at, limit, units));
+    }
+    Ok(())
+}
+
+/// The answer for an item of which `part` lacks units. `free` is the most that it could have.
+#[inline(always)]
+fn shortage_answer(view: &impl AdmissionView, part: &ProductDemand, free: Option<u64>) -> Answer {
+    let state = part.known_offer().state;
+    let free = free.expect("a product that lacks units is not unlimited");
+    // Units that are too few for one item can still be sold otherwise, so they are not sold out.
+    let sealed = state.sealed && state.free == 0;
+    ProductState { free, sealed, ..state }.shortage_answer(view.position())
+}

@@ -1,0 +1,134 @@
+//! Admission in a log entry. If due holds may have caused a refusal, the entry expires them and
+//! asks the rule again. So units whose hold has expired can always be sold.
+//!
+//! A request for one product expires the holds of this product, one by one. Any other request
+//! expires those of all products, because each of them can count towards the limit of a sale. If
+//! too many are due for one entry, the answer is `Busy`.
+
+use sluice_protocol::Answer;
+
+use super::basket::OldLine;
+use super::ledger_view::Promises;
+use crate::Ledger;
+use crate::command::{BasketLine, ReserveCommand};
+use crate::demand::{BasketDemand, ItemRefusal};
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::expiry::ExpireOutcome;
+use crate::fault::mutant;
+use crate::formats::Formats;
+use crate::record_row::OutcomeRecord;
+use crate::settings::SWEEP_RETRY_MS;
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    /// Admits a reserve of the product in this slot, which is not compound.
+    #[inline(always)]
+    pub(crate) fn admit_reserve(
+        &mut self,
+        command: &ReserveCommand,
+        slot: u32,
+    ) -> Result<(), Answer> {
+        mutant!(QueueingBeforeStock => self.ledger.check_lag(command.product)?);
+        if self.format < Formats::ONE_ADMISSION_FROM && self.ledger.has_lines() {
+            self.admit_with_promises_last(command, slot)?;
+        } else {
+            self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Checked))?;
+        }
+        self.ledger.check_lag(command.product)
+    }
+
+    /// Admits the late confirm of a hold with one line, whose product is not compound.
+    pub(crate) fn admit_expired_hold(&mut self, hold: &OutcomeRecord) -> Result<(), Answer> {
+        self.sweep_product(hold.product, |ledger| ledger.check_expired_hold(hold))
+    }
+
+    /// Decides a basket or a change. The refusals of its items are in `demand`. The error is the
+    /// answer if it fails as a whole.
+    #[inline]
+    pub(crate) fn admit_basket(
+        &mut self,
+        items: &[BasketLine],
+        old: &[OldLine],
+        demand: &mut BasketDemand,
+    ) -> Result<(), Answer> {
+        loop {
+            self.ledger.assess_basket(items, old, self.format, demand)?;
+            if !self.sweep_for(demand)? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Decides the late confirm of an order. The refusals are in `demand`. The error is `Busy`.
+    pub(crate) fn admit_expired_order(
+        &mut self,
+        lines: &[OutcomeRecord],
+        demand: &mut BasketDemand,
+    ) -> Result<(), Answer> {
+        loop {
+            self.ledger.assess_expired_order(lines, demand);
+            if !self.sweep_for(demand)? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// In formats 1 and 2, the promises of a line are the last check of a reserve, and no hold
+    /// expires for them.
+    #[inline(never)]
+    fn admit_with_promises_last(
+        &mut self,
+        command: &ReserveCommand,
+        slot: u32,
+    ) -> Result<(), Answer> {
+        self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Skipped))?;
+        self.ledger.check_reserve(command, slot, Promises::Checked).map_err(ItemRefusal::answer)
+    }
+
+    /// Expires due holds of one product until `check` passes, or until its refusal is certain.
+    #[inline(always)]
+    fn sweep_product(
+        &mut self,
+        slot: u32,
+        check: impl Fn(&Ledger) -> Result<(), ItemRefusal>,
+    ) -> Result<(), Answer> {
+        let mut swept = 0;
+        while let Err(refusal) = check(self.ledger) {
+            mutant!(RefuseBeforeSweep => return Err(refusal.answer()));
+            if !refusal.depends_on_holds() {
+                return Err(refusal.answer());
+            }
+            // The quantity alone exceeds the limit, so no expiry can help.
+            if let ItemRefusal::Limit(answer) = refusal
+                && answer.user_units() == 0
+            {
+                return Err(answer);
+            }
+            match self.expire_first_due_of(slot, &mut swept) {
+                ExpireOutcome::Expired => {}
+                ExpireOutcome::NothingDue => return Err(refusal.answer()),
+                ExpireOutcome::SweepLimitReached => return Err(Answer::busy(SWEEP_RETRY_MS)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Expires the due holds of all products, if they may have caused a refusal in the demand.
+    /// Returns whether it has expired any. The error is `Busy`.
+    #[inline]
+    fn sweep_for(&mut self, demand: &BasketDemand) -> Result<bool, Answer> {
+        let may_pass = |refusal: ItemRefusal| match refusal {
+            // In format 2, no hold expires for promised units.
+            ItemRefusal::Promise(_) => self.format >= Formats::ONE_ADMISSION_FROM,
+            _ => refusal.depends_on_holds(),
+        };
+        if !demand.refusals().any(may_pass) || !self.ledger.has_due_holds() {
+            return Ok(false);
+        }
+        if self.sweeps_left == 0 {
+            return Err(Answer::busy(SWEEP_RETRY_MS));
+        }
+        self.sweeps_left = self.expire_due(self.sweeps_left);
+        Ok(true)
+    }
+}

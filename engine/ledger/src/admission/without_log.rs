@@ -1,0 +1,70 @@
+//! The refusals that the replica can give from the ledger, without a log entry.
+//!
+//! A log entry would first move ledger time to the ledger clock, and expire due holds. A refusal is
+//! *certain* if neither can change it. The log decides all other requests.
+
+use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{Answer, Status};
+
+use super::ledger_view::Promises;
+use crate::Ledger;
+use crate::command::{BasketLine, ReserveCommand};
+use crate::demand::{BasketDemand, ItemRefusal};
+use crate::formats::Formats;
+
+impl Ledger {
+    /// The certain refusal of a reserve whose lookup is `Unused`. `None` if the log has to decide.
+    /// `clock_ms` is the ledger clock, and `demand` is memory for a product that is compound.
+    pub fn refusal_of_reserve(
+        &self,
+        command: &ReserveCommand,
+        clock_ms: u64,
+        demand: &mut BasketDemand,
+    ) -> Option<Answer> {
+        let Some(slot) = self.products.find(command.product) else {
+            return Some(Answer::status_only(self.position(), Status::UnknownProduct));
+        };
+        let product = self.products.get(slot);
+        if product.is_compound() {
+            return self.refusal_of_basket(&[(*command).into()], clock_ms, demand);
+        }
+        let refusal = self.check_reserve(command, slot, Promises::Checked).err()?;
+        if refusal.depends_on_holds() && !self.state_of(product).has_no_due_holds(self.now_ms) {
+            return None;
+        }
+        self.outlasts_clock(refusal.answer(), command.user, clock_ms).then_some(refusal.answer())
+    }
+
+    /// Like [`Self::refusal_of_reserve`], for a basket or a change, whose `demand` it fills. The
+    /// answer is the refusal of the whole basket, or that of the first item that fails.
+    pub fn refusal_of_basket(
+        &self,
+        items: &[BasketLine],
+        clock_ms: u64,
+        demand: &mut BasketDemand,
+    ) -> Option<Answer> {
+        let outlasts_clock = |answer| self.outlasts_clock(answer, items[0].reserve.user, clock_ms);
+        let old = self.old_lines(&items[0]);
+        if let Err(whole) = self.assess_basket(items, &old, Formats::LATEST_RULES, demand) {
+            return outlasts_clock(whole).then_some(whole);
+        }
+        if demand.refusals().any(ItemRefusal::depends_on_holds) && self.has_due_holds() {
+            return None;
+        }
+        if !demand.refusals().all(|refusal| outlasts_clock(refusal.answer())) {
+            return None;
+        }
+        demand.first_failure().map(|(_, answer)| answer)
+    }
+
+    /// Whether a refusal that is true at ledger time is still true at the ledger clock.
+    fn outlasts_clock(&self, refusal: Answer, user: u64, clock_ms: u64) -> bool {
+        match refusal.status() {
+            Some(Status::Banned) => self.bans.in_force(user, clock_ms).is_some(),
+            Some(Status::NotOpen) => clock_ms < refusal.opens_ms(),
+            // The ticket may have expired only by the ledger clock, and not yet by ledger time.
+            Some(Status::BadTicket) => refusal.ticket_fault() != Some(TicketFault::Expired),
+            _ => true,
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! How long the lines of a basket or a change are held, and whether they can be confirmed late.
+
+use sluice_protocol::{Answer, RefusedField};
+
+use crate::command::BasketLine;
+use crate::demand::{BasketDemand, ProductDemand};
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::formats::Formats;
+use crate::product::LedgerProduct;
+
+/// What all new lines of an order have in common.
+pub(super) struct HoldTerms {
+    pub(super) length_ms: u32,
+    pub(super) deadline_ms: u64,
+    pub(super) allows_late_confirm: bool,
+}
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    /// A new basket has the strictest terms of its ordered products. The error is the answer if it
+    /// names a hold time that one of them does not allow.
+    pub(super) fn new_hold_terms(
+        &self,
+        first: &BasketLine,
+        demand: &BasketDemand,
+    ) -> Result<HoldTerms, Answer> {
+        let ordered = demand.ordered().iter();
+        let length_ms = match first.own_hold_ms() {
+            Some(own_ms) => {
+                let strictest = ordered.min_by_key(|it| self.product_of(it).hold_age_ms_max());
+                let strictest = strictest.expect("a basket has an item");
+                if let Some(answer) = self.check_hold_time(strictest.known_slot(), own_ms) {
+                    return Err(answer);
+                }
+                own_ms
+            }
+            None => {
+                let hold_times = ordered.map(|wanted| self.product_of(wanted).terms().hold_ms);
+                hold_times.min().expect("a basket has an item")
+            }
+        };
+        Ok(HoldTerms {
+            length_ms,
+            deadline_ms: self.at.time_ms.saturating_add(length_ms.into()),
+            allows_late_confirm: self.allows_late_confirm(demand),
+        })
+    }
+
+    /// A change keeps the times of its hold, unless more time is left than a growing product ever
+    /// allows. Otherwise a long hold of one product would keep any other as long. The hold then
+    /// ends when a new one of that product would.
+    pub(super) fn changed_hold_terms(
+        &self,
+        head: u32,
+        demand: &BasketDemand,
+    ) -> Result<HoldTerms, Answer> {
+        let head = self.ledger.records.get(head);
+        let kept = HoldTerms {
+            length_ms: self.ledger.length_ms(head),
+            deadline_ms: head.time_ms,
+            allows_late_confirm: self.allows_late_confirm(demand),
+        };
+        let left_ms = kept.deadline_ms.saturating_sub(self.at.time_ms);
+        let left_ms = left_ms.clamp(1, kept.length_ms.into()) as u32;
+        let growing = demand.ordered().iter().filter(|wanted| wanted.growth() > 0);
+        let products = growing.map(|wanted| self.product_of(wanted));
+        let mut too_short = products.filter(|product| product.hold_age_ms_max() < left_ms);
+        let Some(first) = too_short.next() else { return Ok(kept) };
+        if self.format < Formats::SHORTENING_CHANGES_FROM {
+            let high = first.hold_age_ms_max().into();
+            return Err(Answer::invalid(self.at, RefusedField::HoldMs, left_ms.into(), 1, high));
+        }
+        let hold_ms = too_short.map(|it| it.terms().hold_ms).fold(first.terms().hold_ms, u32::min);
+        Ok(HoldTerms {
+            length_ms: kept.length_ms - left_ms + hold_ms,
+            deadline_ms: self.at.time_ms + u64::from(hold_ms),
+            ..kept
+        })
+    }
+
+    fn allows_late_confirm(&self, demand: &BasketDemand) -> bool {
+        demand.ordered().iter().all(|wanted| self.product_of(wanted).allows_late_confirms())
+    }
+
+    fn product_of(&self, wanted: &ProductDemand) -> &LedgerProduct {
+        self.ledger.products.get(wanted.known_slot())
+    }
+}

@@ -1,0 +1,95 @@
+//! Stores the lines of a basket or a change, and holds their units. All checks have passed.
+
+use std::mem::take;
+
+use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{ReservationState, Texts};
+
+use super::hold_terms::HoldTerms;
+use crate::admission::OldLine;
+use crate::command::BasketLine;
+use crate::demand::BasketDemand;
+use crate::effect::{EffectSink, LedgerChange};
+use crate::entry_applier::EntryApplier;
+use crate::record_row::{IdPayload, OutcomeRecord};
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    /// Cancels the old lines and holds the new ones. Returns the slot of the first. A shortfall is
+    /// paid last, so that the hold can keep the units that it had.
+    pub(super) fn replace_lines(
+        &mut self,
+        first: &BasketLine,
+        texts: TextFields<'_>,
+        demand: &BasketDemand,
+        terms: &HoldTerms,
+        old: &[OldLine],
+    ) -> u32 {
+        let earlier = Texts::from(self.ledger.records.texts.get(old[0].slot));
+        let note = if texts.note.is_empty() { earlier.fields().note } else { texts.note };
+        let change = LedgerChange::Cancelled { reason: REASON_CHANGED };
+        for line in old {
+            self.end_line(line.slot, ReservationState::Cancelled, change, self.at.time_ms);
+        }
+        let head = self.insert_lines(first, TextFields { note, ..texts }, demand, terms);
+        let records = &mut self.ledger.records;
+        let anchor = records.find(first.reserve.id).expect("a change has found its hold");
+        if records.get(anchor).anchored_head().is_none() {
+            records.remove_ended(anchor);
+        }
+        records.get_mut(anchor).anchor_to(head);
+        old.iter().for_each(|line| self.pay_shortfall(line.product));
+        head
+    }
+
+    /// Holds the units of all lines, and returns the slot of the first.
+    pub(super) fn insert_lines(
+        &mut self,
+        first: &BasketLine,
+        texts: TextFields<'_>,
+        demand: &BasketDemand,
+        terms: &HoldTerms,
+    ) -> u32 {
+        let order = first.reserve.id.into();
+        let user = first.reserve.user;
+        let version = first.version;
+        let lines = demand.lines().len() as u16;
+        let deadline_ms = terms.deadline_ms;
+        let mut link = take(&mut self.link_buffer);
+        let mut head = None;
+        for ((wanted, quantity, is_drawn), line) in demand.lines().zip(1..) {
+            let id = line_id(order, version, line);
+            let product_slot = wanted.known_slot();
+            let is_counted = self.add_user_units(user, product_slot, quantity.into());
+            assert!(is_counted, "the quotas were checked");
+            let product = self.ledger.products.get_mut(product_slot);
+            product.hold(quantity);
+            let set_aside_units = product.tiers.take(wanted.tier, self.at.time_ms, quantity);
+            let is_queued = version == 1 && terms.length_ms == product.terms().hold_ms;
+
+            let payload =
+                IdPayload { id: id.0, product: product.id, quantity, ..first.reserve.payload() };
+            let state = ReservationState::Held;
+            let sequence = self.ledger.sequence + 1;
+            let mut record =
+                OutcomeRecord::new(&payload, state, product_slot, sequence, deadline_ms)
+                    .with_tier(wanted.tier, set_aside_units);
+            record.is_final = u8::from(!terms.allows_late_confirm);
+            link.clear();
+            if version > 1 || lines > 1 {
+                OrderLink::new(order, version, line, lines, is_drawn).write(texts.id, &mut link);
+                record.mark_as_line();
+            }
+            let slot = self.ledger.records.insert(record);
+            let name = if id == order { texts.id } else { &[] };
+            let stored = TextFields { product: &[], id: name, order: &link, ..texts };
+            self.ledger.records.texts.insert(slot, stored);
+            self.schedule_hold(product_slot, slot, terms.length_ms, is_queued);
+            self.emit_about(LedgerChange::Reserved { deadline_ms }, slot);
+            self.effects.on_known_id(id, true);
+            head.get_or_insert(slot);
+        }
+        self.link_buffer = link;
+        head.expect("a basket has a line")
+    }
+}
