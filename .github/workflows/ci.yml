@@ -4,7 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
-  # Only the nightly run has the thorough checks, which include fuzzing and rustdoc.
+  # Only the nightly run has the thorough checks.
   schedule:
     - cron: "17 2 * * *"
 permissions:
@@ -15,19 +15,49 @@ concurrency:
 jobs:
   all:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ github.event_name == 'schedule' && 240 || 90 }}
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-        with:
-          # Some checks build the last release.
-          fetch-depth: 0
       - run: rustup toolchain install 1.95 --profile minimal --component rustfmt,clippy && rustup default 1.95
       # Several servers and tools come from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run ${{ github.event_name == 'schedule' && 'thorough' || '' }}
+      - run: .ci/run
       - run: .ci/run only advisories
+  thorough:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        part:
+          - clusters
+          - disks
+          - commands
+          - connectors
+          - simulations
+          - simulated-bugs
+          - fail-points
+          - bug-bank
+          - fuzzing
+          - deployments
+          - two-builds
+          - upgrade-71fa258f
+          - upgrade-856d6e24
+          - install-packages
+          - install-git
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # Some parts build a release.
+          fetch-depth: 0
+      - run: rustup toolchain install 1.95 --profile minimal --component rustfmt,clippy && rustup default 1.95
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/run thorough ${{ matrix.part }}
   # The suite of the connectors against Apache Kafka, which neither Debian nor conda-forge has.
   kafka:
     runs-on: ubuntu-24.04

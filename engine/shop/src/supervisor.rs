@@ -178,7 +178,8 @@ impl SupervisorArgs {
             println!("The certificate is new, so your browser will ask you to accept it.");
         }
         println!("The page links to the operator's dashboard. To send a crowd, run:\n");
-        println!("    cargo run --release -p sluice-shop -- crowd --data {}\n", data.display());
+        let program = std::env::args().next().unwrap_or_else(|| "sluice-shop".to_owned());
+        println!("    {program} crowd --data {}\n", data.display());
         println!("Press Ctrl-C to stop the shop.");
     }
 }

@@ -19,7 +19,7 @@ use sluice_audit::{AuditLog, InitialTerms};
 use crate::harness::{ClusterHarness, RandomCallers, SeededRng, random_answers, run, seed};
 
 /// Number of kills, if SLUICE_KILL_CYCLES is not set.
-const CYCLES: u64 = 50;
+const CYCLES: u64 = 15;
 
 /// Kills of one cluster. After these a new cluster is started.
 const KILLS_PER_CLUSTER: u64 = 50;

@@ -22,6 +22,7 @@ const CARGO_FLAGS: &[&str] = &[
     "--no-run",
     "--release",
     "--tests",
+    "--timings",
     "--version",
     "--workspace",
 ];
@@ -199,7 +200,8 @@ fn cargo(words: &[&str], known: &KnownCommands) -> Option<String> {
                     return Some(format!("no {} below {of}", files[0]));
                 }
             }
-            "--config" | "--manifest-path" | "--features" | "--profile" | "--path" | "--git" => {
+            "--config" | "--exclude" | "--features" | "--git" | "--manifest-path" | "--path"
+            | "--profile" => {
                 _ = rest.next();
             }
             flag if flag.starts_with("--") && !CARGO_FLAGS.contains(&flag) => {

@@ -353,13 +353,15 @@ fn commands_in_the_documents_name_existing_things() {
     tidy(&complaints);
 }
 
-/// `.ci/run` selects tests by their module. If such a module does not exist, cargo runs no test and
-/// reports success.
+/// Some checks select tests by their module. If such a module does not exist, cargo runs no test
+/// and reports success.
 #[test]
 fn the_checks_of_ci_name_existing_tests() {
     let known = known_commands();
-    let script = fs::read_to_string(root().join(".ci/run")).expect("the script is readable");
-    let script = script.replace("\\\n", " ");
+    let read = |file| fs::read_to_string(root().join(file)).expect("the script is readable");
+    let script = [".ci/gate.sh", ".ci/thorough.sh"].map(read).concat().replace("\\\n", " ");
+    let script = script.replace("with_kafka test", "cargo test");
+    let script = script.replace("with_fail_points --", "cargo test --");
     let lines = script.lines().filter_map(|line| line.find("cargo test").map(|at| &line[at..]));
     let found: Vec<_> = lines.filter_map(commands::command).collect();
     assert!(found.len() > 5, "the format of the script may have changed: {found:?}");

@@ -1,8 +1,8 @@
 //! Creates the first inputs of all targets except `segments` and `canary` from valid data. So the
 //! fuzzer does not have to find the valid formats by chance.
 //!
-//! `cargo test -- --ignored write_first_inputs` writes them to `corpus/`. Deliberately not here:
-//! inputs that the fuzzer has found.
+//! With `SLUICE_RECORD=1`, the test also writes them to `corpus/`. Deliberately not here: inputs
+//! that the fuzzer has found.
 
 use std::fs;
 use std::path::Path;
@@ -25,47 +25,46 @@ use crate::observed_ledger::Sections;
 use crate::{entry, snapshot};
 
 #[test]
-#[ignore = "writes into corpus/"]
-fn write_first_inputs() {
+fn the_targets_accept_their_first_inputs() {
     let specification = include_str!("../../../protocol/tests/wire_format/example_session.md");
     for (number, frame) in specified_frames(specification).into_iter().enumerate() {
-        write_input("frame", number, &[&[0], frame.as_slice()].concat());
+        try_input("frame", number, &[&[0], frame.as_slice()].concat());
     }
     for (number, entry) in entry::prepared_entries().into_iter().enumerate() {
         let len = (entry.len() as u16).to_le_bytes();
-        write_input("entry", number, &[&[2], len.as_slice(), &entry].concat());
+        try_input("entry", number, &[&[2], len.as_slice(), &entry].concat());
         let archive = &entry[8..];
         let len = (archive.len() as u16).to_le_bytes();
-        write_input("entry", 100 + number, &[&[3], len.as_slice(), archive].concat());
+        try_input("entry", 100 + number, &[&[3], len.as_slice(), archive].concat());
     }
     let image: Sections = entry::named_ledger().ledger.freeze().sections().collect();
     let empty_image: Sections =
         Ledger::new(LedgerSettings::default(), HashKey::new(0)).freeze().sections().collect();
     for (number, sections) in [image, empty_image].into_iter().enumerate() {
-        write_input("snapshot", number, &[&[0], snapshot::file(sections).as_slice()].concat());
+        try_input("snapshot", number, &[&[0], snapshot::file(sections).as_slice()].concat());
     }
     for mode in [1, 2, 3, 6_u8] {
-        write_input("snapshot", 10 + usize::from(mode), &[mode; 200]);
+        try_input("snapshot", 10 + usize::from(mode), &[mode; 200]);
     }
     let hard = HardState { term: 5, vote: 2, commit: 9 };
     let state = LogState { step: 7, end_index: 12, compact_to: 3, hard, reset_index: 0 };
     let data = b"data".as_slice().into();
     let entry = LogEntry { index: 11, term: 4, kind: EntryKind::Normal, data };
-    write_input("wal", 0, &[&[0], record::encode_entry(&entry, &state).0.as_slice()].concat());
-    write_input("wal", 1, &[&[1], record::encode_state(&state).as_slice()].concat());
+    try_input("wal", 0, &[&[0], record::encode_entry(&entry, &state).0.as_slice()].concat());
+    try_input("wal", 1, &[&[1], record::encode_state(&state).as_slice()].concat());
     let mark = SyncMark { step: 7, index: 12, term: 4, last_crc: 5, compact_to: 3 };
-    write_input("wal", 2, &[&[2], &sync_mark::encode(9, &mark)[..56]].concat());
-    write_input("wal", 3, &[&[3], &sync_mark::encode(8, &mark)[..56]].concat());
-    write_input("wal", 4, &[4; 100]);
+    try_input("wal", 2, &[&[2], &sync_mark::encode(9, &mark)[..56]].concat());
+    try_input("wal", 3, &[&[3], &sync_mark::encode(8, &mark)[..56]].concat());
+    try_input("wal", 4, &[4; 100]);
     for (number, message) in messages().into_iter().enumerate() {
         let bytes = message.encode();
-        write_input("peer", number, &[&[0, bytes[1]], &bytes[8..]].concat());
-        write_input("peer", 100 + number, &[&[1], &bytes[..]].concat());
+        try_input("peer", number, &[&[0, bytes[1]], &bytes[8..]].concat());
+        try_input("peer", 100 + number, &[&[1], &bytes[..]].concat());
     }
     // These targets convert any bytes to a script, so their first input can be arbitrary.
     for (number, name) in ["ledger", "session"].into_iter().enumerate() {
         let bytes: Vec<u8> = (0..600_u32).map(|byte| (byte * byte * 7 / 16) as u8).collect();
-        write_input(name, number, &bytes);
+        try_input(name, number, &bytes);
     }
 }
 
@@ -133,7 +132,12 @@ fn a_decoded_message_of_each_kind_equals_the_encoded_one() {
 }
 
 /// Writes an input of a target to `corpus/`.
-fn write_input(target: &str, number: usize, bytes: &[u8]) {
+fn try_input(target: &str, number: usize, bytes: &[u8]) {
+    let (_, run) = crate::TARGETS.iter().find(|(name, _)| *name == target).unwrap();
+    run(bytes);
+    if std::env::var_os("SLUICE_RECORD").is_none() {
+        return;
+    }
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
     fs::create_dir_all(&folder).unwrap();
     fs::write(folder.join(format!("seed-{number:03}")), bytes).unwrap();

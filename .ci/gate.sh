@@ -1,0 +1,116 @@
+# shellcheck shell=bash
+# The checks that must pass before a merge. `.ci/run` reads this file.
+#
+# The workspace is compiled once, for the README's test command. Only the packages that contain the
+# relay are compiled again with Kafka, because that needs more than Rust. The other checks use these
+# binaries: `cargo run` would build many dependencies again, with other features.
+: "${target:?}" "${libraries:?}" "${built:?}" "${logs:?}" "${clients_folder:?}"
+
+# A test that is too slow for the gate is ignored, and is in a module `thorough`.
+is_thorough='test(/(^|::)thorough::/)'
+
+# The arguments of one `side_by_side` run at the same time, so that a test that waits leaves its
+# core to another check.
+gate() {
+    in_order compilers format
+    side_by_side build "tools scripts install_clients dependencies"
+    side_by_side tests tests_with_tools "after_tests_have_begun lint"
+    side_by_side "instructions kafka packages" "client_scenarios browser demo short_simulations"
+}
+
+format() { cargo fmt --all --check; }
+
+scripts() { .ci/scripts; }
+
+deny() {
+    cargo deny --features sluice-engine/connectors,sluice-fuzz/libfuzzer check --config .ci/deny.toml "$@"
+}
+
+dependencies() { deny bans licenses sources; }
+
+# This needs the internet, and changes without a commit. So it runs only with `.ci/run only`.
+advisories() {
+    cargo_deny
+    deny advisories
+}
+
+# Builds all tests, and keeps the binaries apart, because a build with other features replaces them.
+build() {
+    cargo test --workspace --no-run --timings
+    mkdir -p "$built"/examples
+    ln -f "$target"/debug/sluice{,-shop,-sim} "$built"
+    ln -f "$target"/debug/examples/scenario_driver "$built"/examples
+}
+
+# The test command of the README.
+tests() { cargo test --workspace; }
+
+# The tests that need more than Rust. Some of them fail if the system forbids io_uring.
+tests_with_tools() { ignored_tests "not $is_thorough" --test-threads 3; }
+
+# ignored_tests FILTER OPTION…: runs the ignored tests that a filter of nextest selects. Each test
+# has its own process. It is an error if the filter selects nothing.
+ignored_tests() { cargo nextest run --workspace --run-ignored only --filterset "$@"; }
+
+# The linter locks the target directory, so the tests would wait for it if it came first. From then
+# on, it gets only the time in which they wait for disks and clients.
+after_tests_have_begun() {
+    local check
+    for check in tests tests_with_tools; do
+        until grep -q -s -E 'Finished|error' "$logs/$check.log"; do sleep 1; done
+    done
+}
+
+lint() {
+    renice -n 19 -p "$BASHPID" >/dev/null
+    with_kafka clippy --all-targets -- -D warnings
+}
+
+# with_kafka COMMAND ARGUMENT…: runs cargo with all connectors, and an unoptimised librdkafka.
+# The variable CFLAGS would also rebuild all other C code.
+with_kafka() {
+    GNUMAKEFLAGS='CFLAGS=-O0\ -g0' cargo "$1" --workspace --features sluice-engine/connectors "${@:2}"
+}
+
+# Tests the relay to Kafka.
+kafka() {
+    with_kafka test --test connectors -- --include-ignored --skip thorough:: kafka::
+    ln -f "$target"/debug/sluice "$built"/sluice-with-kafka
+}
+
+# Runs the demo on a cluster in the image, and checks the Debian package. It needs `kafka` first.
+packages() { as_root engine/deploy/checks/packages "$built"/sluice-with-kafka; }
+
+# Counts the instructions of a reservation.
+instructions() { cargo test --workspace --bench instructions; }
+
+# Builds the packages for Python, Node and Java, and installs them outside the checkout.
+install_clients() {
+    # This Python has pip.
+    PATH=$libraries/python/bin:$PATH engine/tests/clients/check install "$clients_folder"
+}
+
+client_scenarios() { engine/tests/clients/check run "$clients_folder" "$built"; }
+
+# Uses the dashboard, and buys in the reference shop.
+browser() {
+    in_browser engine/shop/tests/browser/{dashboard,search}.test.mjs
+    in_browser --test-name-pattern='sells by keyboard' engine/shop/tests/browser/buyer.test.mjs
+}
+
+in_browser() {
+    SLUICE_SHOP_BINARY=$built/sluice-shop NODE_PATH=$libraries/browser/node_modules \
+        node --test --test-concurrency=1 --test-reporter=spec "$@"
+}
+
+# Runs a flash sale on a single node. The last line of the output is a JSON object that says whether
+# all checks have passed.
+demo() {
+    local report
+    # The test build is enough, because the speed is not checked.
+    report=$("$built"/sluice demo --nodes 1 --stock 1000 --buyers 50000 --json | tail -n 1)
+    printf '%s\n' "$report"
+    python3 -c 'import json, sys; sys.exit(json.loads(sys.argv[1]).get("ok") is not True)' "$report"
+}
+
+short_simulations() { "$built"/sluice-sim run --seeds 20; }

@@ -1,0 +1,132 @@
+# shellcheck shell=bash
+# Installs what the checks need, by package name. `.ci/run` reads this file.
+: "${libraries:?}"
+
+as_root() {
+    if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo "$@"; fi
+}
+
+install_packages() {
+    as_root apt-get update -qq
+    as_root apt-get install -y --no-install-recommends "$@"
+}
+
+# need COMMAND PACKAGE: installs the package if the command is missing.
+need() { command -v "$1" >/dev/null || install_packages "$2"; }
+
+# Installs the Redis libraries that run the programs in client/examples/.
+redis_libraries() {
+    local package missing=()
+    for package in redis-tools python3-venv php-cli php-redis php-predis \
+        golang-github-gomodule-redigo-dev ruby-redis libhiredis-dev; do
+        [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] ||
+            missing+=("$package")
+    done
+    command -v npm >/dev/null || missing+=(nodejs npm)
+    command -v go >/dev/null || missing+=(golang-go)
+    [ ${#missing[@]} -eq 0 ] || install_packages "${missing[@]}"
+    [ -x "$libraries"/python/bin/pip ] || python3 -m venv "$libraries"/python
+    "$libraries"/python/bin/python -m pip install --quiet --disable-pip-version-check redis==8.2.1
+    # With --engine-strict, npm fails if Node is too old for a library.
+    npm install --prefix "$libraries"/node --engine-strict --prefer-offline --no-package-lock \
+        --ignore-scripts --no-audit --no-fund --save-exact ioredis@6.2.0 redis@6.4.0
+    # Since 1.20, Go compiles its standard library at the first use. A test would run out of time.
+    GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$libraries/go \
+        go build -o /dev/null client/examples/go/buy.go
+}
+
+# Installs the program that tests the HTTP port against its OpenAPI description.
+schemathesis() {
+    local folder=$libraries/schemathesis
+    [ -x "$folder"/bin/pip ] || python3 -m venv "$folder"
+    "$folder"/bin/python -m pip install --quiet --disable-pip-version-check \
+        --requirement engine/tests/schemathesis/requirements.txt
+}
+
+# Installs the library that drives Chromium.
+browser_library() {
+    npm install --prefix "$libraries"/browser --prefer-offline \
+        --no-package-lock --ignore-scripts --no-audit --no-fund --save-exact playwright-core@1.64.1
+}
+
+# cargo_tool NAME VERSION: installs it from conda-forge, or else builds it, which takes minutes.
+cargo_tool() {
+    if [ -x "$libraries/$1/bin/$1" ]; then
+        return
+    elif command -v micromamba >/dev/null; then
+        micromamba create --quiet --yes --prefix "$libraries/$1" --channel conda-forge "$1=$2"
+    else
+        cargo install --locked --root "$libraries/$1" "$1@$2"
+    fi
+}
+
+cargo_deny() { cargo_tool cargo-deny 0.19.0; }
+
+# Installs MariaDB, MySQL and RabbitMQ. None of these packages starts a service.
+connector_servers() {
+    [ -x /usr/sbin/mariadbd ] || install_packages mariadb-server-core
+    need mariadb mariadb-client-core
+    [ -x "$libraries"/mysql/bin/mysqld ] || micromamba create --quiet --yes --prefix "$libraries"/mysql \
+        --channel conda-forge mysql-{server,client}=9.6.0
+    [ -x "$libraries"/rabbitmq/bin/epmd ] || micromamba create --quiet --yes --prefix "$libraries"/rabbitmq \
+        --channel conda-forge rabbitmq-server=4.2.5
+    # The official library that verifies webhooks.
+    python3 -c 'import ensurepip' 2>/dev/null || install_packages python3-venv
+    [ -x "$libraries"/python/bin/pip ] || python3 -m venv "$libraries"/python
+    "$libraries"/python/bin/python -m pip install --quiet --disable-pip-version-check standardwebhooks==1.4.2
+}
+
+# Installs what a build needs.
+compilers() {
+    need cc build-essential
+    need g++ g++
+    need make make
+    need pkg-config pkg-config
+    pkg-config libssl || install_packages libssl-dev
+    cargo --version
+    # Fails if Cargo.lock does not match the manifests.
+    cargo fetch --locked
+}
+
+# Installs what the other checks need.
+tools() {
+    need python3 python3
+    need strace strace
+    need faketime faketime
+    need ip iproute2
+    need valgrind valgrind
+    need groff groff-base
+    need curl curl
+    need jq jq
+    need javac default-jdk-headless
+    redis_libraries
+    schemathesis
+    need chromium chromium
+    browser_library
+    need promtool prometheus
+    need redis-server redis-server
+    need shellcheck shellcheck
+    need buildah buildah
+    need dpkg-shlibdeps dpkg-dev
+    need systemd-analyze systemd
+    cargo_deny
+    cargo_tool cargo-nextest 0.9.132
+    connector_servers
+    # Debian installs these servers outside the usual PATH.
+    compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || need postgres postgresql
+    PATH=$PATH:/usr/sbin need nats-server nats-server
+    [ -x /usr/sbin/pgbouncer ] || install_packages pgbouncer
+    [ -x /usr/sbin/haproxy ] || install_packages haproxy
+    [ -e /usr/lib/nginx/modules/ngx_stream_module.so ] || install_packages nginx libnginx-mod-stream
+    # Tests make mounts and networks in namespaces of their own, which some distributions reserve
+    # for root.
+    local reserved=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+    if [ "$(id -u)" -ne 0 ] && [ -e "$reserved" ]; then
+        echo 0 | sudo tee "$reserved" >/dev/null
+    fi
+}
+
+machine() {
+    compilers
+    tools
+}
