@@ -147,35 +147,42 @@ async fn connect_crowd(tls: ClientTls, address: ServerAddress, token: String) {
     assert_eq!(connected.len() as u64, CROWD, "not all clients were connected in time");
 }
 
-#[test]
-#[ignore = "opens 10,000 connections; .ci/run thorough runs it"]
-fn the_leader_keeps_its_leadership_while_ten_thousand_clients_connect_with_tls() {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    let needed = CROWD + 1_000;
-    setrlimit(Resource::Nofile, Rlimit { current: maximum.or(Some(needed)), maximum }).unwrap();
-    assert!(maximum.is_none_or(|limit| limit >= needed), "run this test with `ulimit -n {needed}`");
-    run(async {
-        let flags = ["--handshake-timeout", "1m"];
-        let (harness, security) = ClusterHarness::start_secured(seed(), &flags).await;
-        let (tls, token) = (security.client_tls.clone(), security.token(Role::Buy).to_owned());
-        let buyer = harness.client().await;
-        let _ = buyer.put_product(1, 1 << 40, TERMS).await.unwrap();
-        let id = harness.leader().await;
-        let term = harness.wait_for_status(id, "the term", |_| true).await.term;
-        let leader = buyer.leader().unwrap();
-        // The clients have their own thread, so that their handshakes do not delay the buyer.
-        let crowd = spawn_blocking(|| run(connect_crowd(tls, leader, token)));
-        let mut purchases = 0_u64;
-        while !crowd.is_finished() {
-            purchases += 1;
-            assert!(buyer.reserve(1, purchases, 1).await.unwrap().is_reserved());
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        crowd.await.unwrap();
-        eprintln!("{purchases} purchases while the clients connected");
-        assert!(purchases > 1, "the buyer had to wait for the handshakes");
-        assert_eq!(harness.leader().await, id, "{}", harness.log_output());
-        let status = harness.wait_for_status(id, "the term", |_| true).await;
-        assert_eq!(status.term, term, "{}", harness.log_output());
-    });
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "opens 10,000 connections"]
+    fn the_leader_keeps_its_leadership_while_ten_thousand_clients_connect_with_tls() {
+        let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+        let needed = CROWD + 1_000;
+        setrlimit(Resource::Nofile, Rlimit { current: maximum.or(Some(needed)), maximum }).unwrap();
+        assert!(
+            maximum.is_none_or(|limit| limit >= needed),
+            "run this test with `ulimit -n {needed}`"
+        );
+        run(async {
+            let flags = ["--handshake-timeout", "1m"];
+            let (harness, security) = ClusterHarness::start_secured(seed(), &flags).await;
+            let (tls, token) = (security.client_tls.clone(), security.token(Role::Buy).to_owned());
+            let buyer = harness.client().await;
+            let _ = buyer.put_product(1, 1 << 40, TERMS).await.unwrap();
+            let id = harness.leader().await;
+            let term = harness.wait_for_status(id, "the term", |_| true).await.term;
+            let leader = buyer.leader().unwrap();
+            // The clients have their own thread, so that their handshakes do not delay the buyer.
+            let crowd = spawn_blocking(|| run(connect_crowd(tls, leader, token)));
+            let mut purchases = 0_u64;
+            while !crowd.is_finished() {
+                purchases += 1;
+                assert!(buyer.reserve(1, purchases, 1).await.unwrap().is_reserved());
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            crowd.await.unwrap();
+            eprintln!("{purchases} purchases while the clients connected");
+            assert!(purchases > 1, "the buyer had to wait for the handshakes");
+            assert_eq!(harness.leader().await, id, "{}", harness.log_output());
+            let status = harness.wait_for_status(id, "the term", |_| true).await;
+            assert_eq!(status.term, term, "{}", harness.log_output());
+        });
+    }
 }

@@ -47,40 +47,6 @@ fn output_of(command: &mut Command) -> String {
     out.into_owned()
 }
 
-#[test]
-#[ignore = "needs schemathesis"]
-fn schemathesis_finds_nothing() {
-    let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap();
-    let environment = target.join("libraries/schemathesis");
-    assert!(
-        environment.join("bin/schemathesis").exists(),
-        "schemathesis is not installed: python3 -m venv {0} && {0}/bin/pip install --requirement \
-         {PACKAGE}/tests/schemathesis/requirements.txt",
-        environment.display()
-    );
-    let directory = tempfile::tempdir().unwrap();
-    let (server, http, token) = start(directory.path());
-    http.done("PUT /v1/sales/drop");
-    http.done(&format!(r#"PUT /v1/sales/drop/keys/1 {{"secret":"{}"}}"#, "a".repeat(64)));
-    http.done("PUT /v1/sales/queue");
-    http.done(r#"PUT /v1/products/2 {"stock":"100"}"#);
-    http.done("PUT /v1/sales/queue/products/2");
-    http.done("PUT /v1/sales/queue/line");
-    http.done("PUT /v1/groups/orders");
-    // The published document would accept any field and any status.
-    let openapi = forbid_additions(http.send_unchecked("GET /openapi.json").json);
-    std::fs::write(directory.path().join("openapi.json"), openapi.to_string()).unwrap();
-    let report = output_of(
-        limited(environment.join("bin/schemathesis"))
-            .current_dir(directory.path())
-            .args(["--config-file", &format!("{PACKAGE}/tests/schemathesis/schemathesis.toml")])
-            .args(["run", "openapi.json", "--url", &format!("http://{}", server.http_address())])
-            .args(["--seed", "1"])
-            .args(["--header", &format!("Authorization: Bearer {}", token.reveal())]),
-    );
-    println!("{report}");
-}
-
 /// Starts a proxy that closes the first connection instead of passing on the first response.
 fn start_lossy_proxy(server: SocketAddr) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -118,4 +84,47 @@ fn the_java_example_buys_once_although_a_response_is_lost() {
     }
     let product = http.done("GET /v1/products/1");
     assert_eq!([&product["free"], &product["held"], &product["sold"]], ["99", "0", "1"]);
+}
+
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs schemathesis"]
+    fn schemathesis_finds_nothing() {
+        let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap();
+        let environment = target.join("libraries/schemathesis");
+        assert!(
+            environment.join("bin/schemathesis").exists(),
+            "schemathesis is not installed: python3 -m venv {0} && {0}/bin/pip install --requirement \
+             {PACKAGE}/tests/schemathesis/requirements.txt",
+            environment.display()
+        );
+        let directory = tempfile::tempdir().unwrap();
+        let (server, http, token) = start(directory.path());
+        http.done("PUT /v1/sales/drop");
+        http.done(&format!(r#"PUT /v1/sales/drop/keys/1 {{"secret":"{}"}}"#, "a".repeat(64)));
+        http.done("PUT /v1/sales/queue");
+        http.done(r#"PUT /v1/products/2 {"stock":"100"}"#);
+        http.done("PUT /v1/sales/queue/products/2");
+        http.done("PUT /v1/sales/queue/line");
+        http.done("PUT /v1/groups/orders");
+        // The published document would accept any field and any status.
+        let openapi = forbid_additions(http.send_unchecked("GET /openapi.json").json);
+        std::fs::write(directory.path().join("openapi.json"), openapi.to_string()).unwrap();
+        let report = output_of(
+            limited(environment.join("bin/schemathesis"))
+                .current_dir(directory.path())
+                .args(["--config-file", &format!("{PACKAGE}/tests/schemathesis/schemathesis.toml")])
+                .args([
+                    "run",
+                    "openapi.json",
+                    "--url",
+                    &format!("http://{}", server.http_address()),
+                ])
+                .args(["--seed", "1"])
+                .args(["--header", &format!("Authorization: Bearer {}", token.reveal())]),
+        );
+        println!("{report}");
+    }
 }

@@ -43,7 +43,6 @@ mod names;
 mod old_returns;
 mod order_store;
 mod plain_words;
-mod postgres_standby;
 mod python_client;
 mod readme;
 mod reconcile;
@@ -64,6 +63,7 @@ mod spreadsheet;
 mod stock_files;
 mod stream;
 mod terminal;
+mod thorough;
 mod true_answers;
 
 /// Runs asynchronous code to its end.

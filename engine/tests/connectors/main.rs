@@ -12,8 +12,12 @@
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
 /// Declares the tests of a subject. Each has several scenarios, because some servers start slowly.
+/// With `failover in thorough`, the gate leaves out the failover.
 macro_rules! connector_suite {
     ($start:expr, #[$ignore:meta]) => {
+        connector_suite!($start, #[$ignore], failover in gate);
+    };
+    ($start:expr, #[$ignore:meta], failover in $group:ident) => {
         const START: crate::subject::StartSubject = $start;
 
         #[test]
@@ -22,10 +26,14 @@ macro_rules! connector_suite {
             crate::scenarios::faults(START, crate::scenarios::Depth::Brief);
         }
 
-        #[test]
-        #[$ignore]
-        fn each_event_arrives_after_a_failover_to_a_replica_that_lags() {
-            crate::scenarios::failover(START);
+        mod failover {
+            mod $group {
+                #[test]
+                #[$ignore]
+                fn each_event_arrives_after_a_failover_to_a_replica_that_lags() {
+                    crate::scenarios::failover(super::super::START);
+                }
+            }
         }
 
         #[test]

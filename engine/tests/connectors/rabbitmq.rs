@@ -9,7 +9,12 @@ use crate::subject::{
     AfterFailover, AfterRefusal, Arrival, Arrivals, HEALTHY_BYTES_MAX, Setup, Subject,
 };
 
-connector_suite!(start, #[ignore = "needs RabbitMQ: .ci/run only connector_servers"]);
+// The three nodes of the failover start slowly.
+connector_suite!(
+    start,
+    #[ignore = "needs RabbitMQ: .ci/run only connector_servers"],
+    failover in thorough
+);
 
 const QUEUE: &str = "orders";
 

@@ -36,7 +36,8 @@ use BugCheck::{Checker, Simulator, Test};
 const SALE: &str = "checkers::each_manipulation_of_a_history_is_found_by_its_checker";
 
 /// The test in which a server starts on an existing data directory, and then loses power.
-const EXISTING_DIR: &str = "power_loss::an_existing_data_directory_is_as_durable_as_a_new_one";
+const EXISTING_DIR: &str =
+    "thorough::power_loss::an_existing_data_directory_is_as_durable_as_a_new_one";
 
 /// The test that compares texts, counts and lookups with the model.
 const TEXTS: &str = "text_model::chosen_runs_agree_with_the_model_and_reach_each_rare_situation";

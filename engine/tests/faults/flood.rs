@@ -175,13 +175,6 @@ fn a_thousand_misbehaving_connections_do_not_affect_other_clients(io: &str) {
     run_with_misbehaving_connections(io, 1_000);
 }
 
-#[test]
-#[ignore = "opens 10,000 connections; .ci/run runs it"]
-fn ten_thousand_misbehaving_connections_do_not_affect_other_clients() {
-    run_with_misbehaving_connections("epoll", 10_000);
-    run_with_misbehaving_connections("io_uring", 10_000);
-}
-
 fn slow_clients_are_disconnected_with_a_reason_when_buffer_memory_is_short(io: &str) {
     // The timeouts are long, so only a lack of memory can close a connection.
     let (server, _data) =
@@ -268,3 +261,14 @@ test_both_drivers!(
     slow_clients_are_disconnected_with_a_reason_when_buffer_memory_is_short,
     snapshots_and_the_ops_port_work_with_few_descriptors,
 );
+
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "opens 10,000 connections"]
+    fn ten_thousand_misbehaving_connections_do_not_affect_other_clients() {
+        run_with_misbehaving_connections("epoll", 10_000);
+        run_with_misbehaving_connections("io_uring", 10_000);
+    }
+}

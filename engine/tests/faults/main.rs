@@ -12,13 +12,8 @@ mod power;
 #[path = "../process/mod.rs"]
 mod process;
 
-mod bit_rot;
-mod failing_disk;
 mod flood;
 mod idle_redis;
 mod injected_faults;
 mod io_drivers;
-mod power_loss;
-mod slow_disk;
-mod two_builds;
-mod wrong_clocks;
+mod thorough;

@@ -29,5 +29,5 @@ mod rust_api;
 mod second_data;
 mod surface;
 mod third_data;
-mod upgrade;
+mod thorough;
 mod wire;

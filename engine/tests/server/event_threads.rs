@@ -125,16 +125,6 @@ fn reads_are_answered_and_a_full_queue_returns_the_request() {
     );
 }
 
-/// Not a test: prints the throughput of writing and reading.
-#[test]
-#[ignore = "prints throughput figures"]
-fn throughput_figures() {
-    eprintln!("without texts:");
-    print_throughput(block);
-    eprintln!("with texts:");
-    print_throughput(named_block);
-}
-
 fn print_throughput(block: fn(std::ops::Range<u64>) -> sluice_core::stream::EventBlock) {
     const EVENTS: u64 = 4_000_000;
     const BLOCK: u64 = 1000;
@@ -170,4 +160,18 @@ fn print_throughput(block: fn(std::ops::Range<u64>) -> sluice_core::stream::Even
 
 fn rate(events: u64, span: std::time::Duration) -> f64 {
     events as f64 / span.as_secs_f64() / 1e6
+}
+
+mod thorough {
+    use super::*;
+
+    /// Not a test: prints the throughput of writing and reading.
+    #[test]
+    #[ignore = "prints throughput figures"]
+    fn throughput_figures() {
+        eprintln!("without texts:");
+        print_throughput(block);
+        eprintln!("with texts:");
+        print_throughput(named_block);
+    }
 }

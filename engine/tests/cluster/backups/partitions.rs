@@ -173,7 +173,7 @@ fn a_false_declaration_fences_the_old_nodes_when_they_answer_again() {
     }));
 }
 
-mod network_namespaces {
+mod thorough {
     use super::*;
 
     #[test]

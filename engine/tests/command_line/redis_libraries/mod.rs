@@ -12,10 +12,10 @@
 
 mod audit_log;
 mod examples;
-mod features;
 mod guide;
 mod handshakes;
 mod library;
 mod proxy;
 mod resp;
 mod server;
+mod thorough;

@@ -46,31 +46,6 @@ fn the_surface_of_the_sink_and_the_relay_only_grows() {
     check_growth(SERVICES);
 }
 
-/// Writes the lists of a release that has none yet.
-#[test]
-#[ignore = "needs PostgreSQL, NATS, and the binary of a release"]
-fn the_lists_of_a_release_are_those_of_its_binary() {
-    let variable = |name| {
-        env::var(name).expect("set SLUICE_RELEASE to a commit, and SLUICE_RELEASE_BINARY to a path")
-    };
-    let release = variable("SLUICE_RELEASE");
-    let binary = fs::canonicalize(variable("SLUICE_RELEASE_BINARY")).unwrap();
-    let nth = RELEASES.iter().position(|known| *known == release).expect("add it to RELEASES");
-    let first = if nth < STANDING_ALONE { nth } else { 0 };
-    for part in [NODE, SERVICES] {
-        let earlier: Items =
-            RELEASES[first..nth].iter().flat_map(|release| recorded(release, part)).collect();
-        let found = &promised(collect(&binary, part, &RELEASES[first..=nth], &earlier)) - &earlier;
-        let list = path(&release, part, "txt");
-        if !list.exists() {
-            write_list(&list, &found);
-        }
-        let recorded = promised(read_list(&list));
-        let different: Vec<_> = recorded.symmetric_difference(&found).collect();
-        assert!(different.is_empty(), "{} differs in {different:#?}", list.display());
-    }
-}
-
 /// The list of a release, for one part of the surface.
 pub fn recorded(release: &str, part: &str) -> Items {
     read_list(&path(release, part, "txt"))
@@ -155,4 +130,33 @@ fn read_list(path: &Path) -> Items {
 
 fn write_list(path: &Path, items: &Items) {
     fs::write(path, items.iter().map(|item| item.clone() + "\n").collect::<String>()).unwrap();
+}
+
+mod thorough {
+    use super::*;
+
+    /// Writes the lists of a release that has none yet.
+    #[test]
+    #[ignore = "needs PostgreSQL, NATS, and the binary of a release"]
+    fn the_lists_of_a_release_are_those_of_its_binary() {
+        let variable = |name| {
+            env::var(name).expect("set SLUICE_RELEASE to a commit, and SLUICE_RELEASE_BINARY to a path")
+        };
+        let release = variable("SLUICE_RELEASE");
+        let binary = fs::canonicalize(variable("SLUICE_RELEASE_BINARY")).unwrap();
+        let nth = RELEASES.iter().position(|known| *known == release).expect("add it to RELEASES");
+        let first = if nth < STANDING_ALONE { nth } else { 0 };
+        for part in [NODE, SERVICES] {
+            let earlier: Items =
+                RELEASES[first..nth].iter().flat_map(|release| recorded(release, part)).collect();
+            let found = &promised(collect(&binary, part, &RELEASES[first..=nth], &earlier)) - &earlier;
+            let list = path(&release, part, "txt");
+            if !list.exists() {
+                write_list(&list, &found);
+            }
+            let recorded = promised(read_list(&list));
+            let different: Vec<_> = recorded.symmetric_difference(&found).collect();
+            assert!(different.is_empty(), "{} differs in {different:#?}", list.display());
+        }
+    }
 }

@@ -10,9 +10,9 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::library::{EXAMPLES, LibraryProgram, PROBES, fail, limited, succeed};
-use super::proxy::ReplyProxy;
-use super::server::{RedisPortServer, SHOP_ACCOUNT, new_id};
+use crate::redis_libraries::library::{EXAMPLES, LibraryProgram, PROBES, fail, limited, succeed};
+use crate::redis_libraries::proxy::ReplyProxy;
+use crate::redis_libraries::server::{RedisPortServer, SHOP_ACCOUNT, new_id};
 
 /// The versions of RESP that the installed release of a library speaks.
 const BOTH: &[u8] = &[2, 3];

@@ -1,0 +1,5 @@
+//! The ignored tests of these modules run only in `.ci/run thorough`.
+
+mod failovers;
+mod gaps;
+mod timeouts;

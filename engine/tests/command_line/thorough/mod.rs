@@ -1,0 +1,3 @@
+//! The ignored tests of these modules run only in `.ci/run thorough`.
+
+mod postgres_standby;
