@@ -16,7 +16,7 @@ use crate::client::Client;
 use crate::client::retry_loop::outcome_of;
 use crate::error::Error;
 use crate::outcome::{
-    ConfirmOutcome, DrawsOutcome, Itemised, Outcome, OutcomeDetails, ReserveOutcome, ReturnOutcome,
+    ConfirmOutcome, DrawsOutcome, Itemised, Outcome, ReserveOutcome, ReturnOutcome,
 };
 use crate::request::{Basket, IdempotentRequest, Return};
 use crate::view::{NamedReservation, Product, WholeOrder};
@@ -52,12 +52,7 @@ impl Client {
     pub async fn reserve_basket(&self, basket: &Basket) -> Result<Itemised<ReserveOutcome>, Error> {
         basket.check()?;
         let mut result = self.decide_items(basket, &basket.items).await?;
-        for failed in &mut result.failed_items {
-            if let Some(position) = failed.refusing_draw {
-                failed.drawn_product =
-                    Box::pin(self.drawn_product(&failed.product, position)).await;
-            }
-        }
+        self.name_drawn_products(&mut result).await;
         Ok(result)
     }
 
@@ -200,6 +195,16 @@ impl Client {
         self.draw_names().get(product, position, read).await
     }
 
+    /// Reads the name of each drawn product for which an item has failed.
+    pub(crate) async fn name_drawn_products(&self, result: &mut Itemised<ReserveOutcome>) {
+        for failed in &mut result.failed_items {
+            if let Some(position) = failed.refusing_draw {
+                failed.drawn_product =
+                    Box::pin(self.drawn_product(&failed.product, position)).await;
+            }
+        }
+    }
+
     async fn decide_items<O: Outcome>(
         &self,
         request: &impl IdempotentRequest,
@@ -207,8 +212,8 @@ impl Client {
     ) -> Result<Itemised<O>, Error> {
         let (id, reply) = (request.id(), self.reply_or_resolve(request).await?);
         let outcome = outcome_of(request, reply.answer().ok_or(Error::Unresolved { id })?)?;
-        let details = reply.answer().map(|answer| OutcomeDetails::from_answer(&answer));
-        Ok(Itemised::new((outcome, details.unwrap_or_default()), id, items, reply.rows()))
+        let items = items.iter().map(|(product, quantity)| (product, *quantity));
+        Ok(Itemised::new(outcome, id, items, reply.rows()))
     }
 }
 

@@ -4,12 +4,12 @@
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationId};
+use sluice_protocol::{Answer, ProductKey, ReservationId};
 
 use crate::client::Client;
 use crate::client::retry_loop::outcome_about;
 use crate::error::Error;
-use crate::outcome::{Detailed, Outcome, ReserveOutcome};
+use crate::outcome::{Detailed, Itemised, Outcome, ReserveOutcome};
 use crate::request::{IdempotentRequest, NamedReserve, Reserve};
 
 /// The result of a reserve, as a port needs it.
@@ -36,6 +36,24 @@ pub fn visit_order(order: &NamedReserve, visit: impl FnOnce(RequestItems<'_>, Te
 #[inline]
 pub fn outcome<O: Outcome>(id: ReservationId, answer: Answer) -> Result<O, Error> {
     outcome_about(id, Ok(answer))
+}
+
+/// Like [`outcome`], for the answers to all items of a basket. It names no drawn product.
+///
+/// # Errors
+/// The error of a call with these answers.
+#[inline]
+pub fn basket_outcome<'a>(
+    id: ReservationId,
+    items: impl Iterator<Item = (&'a ProductKey, u32)>,
+    answers: &[Answer],
+) -> Result<Itemised<ReserveOutcome>, Error> {
+    Ok(Itemised::new(outcome(id, answers[0])?, id, items, answers))
+}
+
+/// Completes the result of [`basket_outcome`] as [`Client::reserve_basket`] does.
+pub async fn name_drawn_products(client: &Client, result: &mut Itemised<ReserveOutcome>) {
+    client.name_drawn_products(result).await;
 }
 
 /// Like [`Client::reserve_with`].

@@ -38,26 +38,27 @@ pub struct FailedItem<O> {
 }
 
 impl<O: Outcome> Itemised<O> {
-    pub(crate) fn new(
-        (outcome, details): (O, OutcomeDetails),
+    /// `answers` has one answer for each item, and `outcome` is that of the first.
+    pub(crate) fn new<'a>(
+        outcome: O,
         id: ReservationId,
-        items: &[(ProductKey, u32)],
+        items: impl Iterator<Item = (&'a ProductKey, u32)>,
         answers: &[Answer],
     ) -> Self {
         let numbered = answers.iter().zip(items).zip(1u16..);
         let failed = numbered.filter(|((answer, _), _)| answer.is_failed_line());
         let failed = failed.filter_map(|((answer, (product, quantity)), item)| {
-            let (outcome, free) = (O::from_answer_about(id, answer)?, answer.free_units_of_line());
             Some(FailedItem {
                 item,
                 product: product.clone(),
-                outcome,
-                free,
+                outcome: O::from_answer_about(id, answer)?,
+                free: answer.free_units_of_line(),
                 drawn_product: None,
                 refusing_draw: answer.refusing_draw(),
-                quantity: *quantity,
+                quantity,
             })
         });
+        let details = answers.first().map(OutcomeDetails::from_answer).unwrap_or_default();
         Self { outcome, failed_items: failed.collect(), details }
     }
 

@@ -341,14 +341,18 @@ pub async fn basket_report(
     confirms: bool,
     report: Report,
 ) -> Report {
+    let report = with_basket_terms(report, version, confirms);
+    with_cause(client, id, with_finality(client, id, report).await).await
+}
+
+/// The part of [`basket_report`] that needs no read. It is all, unless the status is `cancelled` or
+/// `expired`.
+pub fn with_basket_terms(report: Report, version: u16, confirms: bool) -> Report {
     if confirms && report.status == ReportStatus::Reserved {
         let detail = "An earlier request holds these items, so nothing was sold. Confirm its id.";
         return Report { is_success: false, ..report }.version(version).detail(detail);
     }
-    if report.is_success {
-        return report.version(version);
-    }
-    with_cause(client, id, with_finality(client, id, report).await).await
+    if report.is_success { report.version(version) } else { report }
 }
 
 /// If a draw of the product has caused the refusal of a reserve, names the drawn product.

@@ -7,7 +7,8 @@ use std::fmt::Debug;
 /// The name of the change and its fields, without the names of the Rust types within it.
 pub fn audit_text(change: &dyn Debug) -> String {
     let debug = format!("{change:?}");
-    let (mut text, mut rest) = (String::with_capacity(debug.len()), &debug[..]);
+    let mut text = String::with_capacity(debug.len());
+    let mut rest = &debug[..];
     // For each open parenthesis, whether it is in the text.
     let mut parentheses = Vec::new();
     while !rest.is_empty() {

@@ -63,6 +63,8 @@ pub struct AdapterMetrics {
     pub redis_requests: Counter,
     /// Requests of the HTTP port.
     pub http_requests: Counter,
+    /// Requests of both ports that a net thread has answered from its own frontend.
+    pub requests_direct: Counter,
     /// Requests of both ports that got no answer from the leader.
     pub requests_unanswered: Counter,
     /// Logins with a missing or unknown token.

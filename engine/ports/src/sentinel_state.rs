@@ -84,7 +84,8 @@ impl SentinelState {
 
     /// Takes the present topology, or `None` if the node has no leader.
     pub fn update(&self, topology: Option<RedisTopology>) {
-        let (mut view, now) = (self.lock(), Instant::now());
+        let mut view = self.lock();
+        let now = Instant::now();
         if topology.is_some() {
             view.next_dismissal = None;
             if view.topology.as_deref() == topology.as_ref() {

@@ -138,7 +138,8 @@ impl StockFigures {
         let mut wanted =
             std::mem::take(&mut *self.wanted.lock().unwrap_or_else(PoisonError::into_inner));
         wanted.extend(own.iter().flatten().cloned());
-        let (products, started) = (Vec::from_iter(wanted), Instant::now());
+        let products = Vec::from_iter(wanted);
+        let started = Instant::now();
         let followers = self.followers.get_or_init(|| client.reading_from_followers());
         let figures = followers.available(&products).await?;
         let stored = &mut self.known.write().unwrap_or_else(PoisonError::into_inner).stored;

@@ -119,7 +119,8 @@ impl AdapterThreads {
                 running.acceptors.push(task.abort_handle());
             }
             for link in &mut links {
-                let ((batches, queue), context) = (unbounded_channel(), Arc::clone(&context));
+                let (batches, queue) = unbounded_channel();
+                let context = Arc::clone(&context);
                 runtime.spawn(complete_batches(queue, Arc::clone(&context), link.sender.clone()));
                 link.workers.push(AdapterWorker {
                     runtime: runtime.handle().clone(),
@@ -237,7 +238,8 @@ async fn accept_loop(
             gauge.inc();
             ConnectionSlot(gauge.clone())
         });
-        let (context, net) = (Arc::clone(&context), net.clone());
+        let context = Arc::clone(&context);
+        let net = net.clone();
         tokio::spawn(async move {
             match prepare(port, stream, slots, &context.node).await {
                 Ok(socket) => net.send(PortMessage::Accepted(socket)),

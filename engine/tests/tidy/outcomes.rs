@@ -11,7 +11,7 @@ use super::{files, is_test, tidy};
 /// Files with one `match` whose wildcard is right for every outcome, and the reason.
 const OPEN_MATCHES: &[(&str, &str)] = &[
     ("engine/ports/src/command/lines.rs", "the wildcard returns the report"),
-    ("engine/ports/src/redis/encoder.rs", "the wildcard writes the report"),
+    ("engine/ports/src/redis/replies.rs", "the wildcard writes the report"),
     ("engine/ports/src/wish_cache.rs", "other outcomes are not cached"),
 ];
 

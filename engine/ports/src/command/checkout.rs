@@ -1,24 +1,23 @@
-//! The inputs and the calls of baskets, changes, returns and draws. Like a reserve, each request is
-//! sent as unmarked.
+//! The inputs and the calls of returns, draws and whole orders. Like a reserve, a return is sent as
+//! unmarked.
 
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use sluice_client::{Basket, Client, ProductKey, Return};
-use sluice_json::views::{basket_report, order_report, with_refused_draw};
+use sluice_client::{Client, ProductKey, Return};
+use sluice_json::views::{order_report, with_refused_draw};
 use sluice_protocol::limits::{BASKET_LINES_MAX, PRODUCT_DRAWS_MAX};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus;
 
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
-use super::reserve::{HoldValue, two_notes};
 use super::values::{
-    FlagValue, IdValue, InputValue, ListValue, NoteBase64Value, NoteValue, PeriodValue,
-    ProductValue, QuantityValue, TicketValue, TraceValue, UserValue, VersionValue,
+    FlagValue, IdValue, InputValue, ListValue, PeriodValue, ProductValue, QuantityValue,
+    TraceValue, UserValue,
 };
 
-type ItemsValue = ListValue<ItemInput, 1, BASKET_LINES_MAX>;
+pub(super) type ItemsValue = ListValue<ItemInput, 1, BASKET_LINES_MAX>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub(super) struct ItemInput {
@@ -27,63 +26,22 @@ pub(super) struct ItemInput {
 }
 
 impl ItemInput {
+    /// Reads the words after `ITEM` without serde.
+    #[inline]
+    pub(super) fn from_words(product: &[u8], quantity: &[u8]) -> Option<Self> {
+        Some(Self {
+            product: ProductValue::from_word(product)?,
+            quantity: QuantityValue::from_word(quantity)?,
+        })
+    }
+
+    #[inline]
+    pub(super) fn as_pair(&self) -> (&ProductKey, u32) {
+        (&self.product.0, self.quantity.get())
+    }
+
     pub(super) fn to_pair(&self) -> (ProductKey, u32) {
         (self.product.0.clone(), self.quantity.get())
-    }
-}
-
-/// A new basket, or the new items of a hold.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct BasketInput<Version, Hold> {
-    /// The id of the order: a UUID of version 7, or a text such as an order number.
-    pub id: IdValue,
-    pub(crate) user: UserValue,
-    /// Higher than that of each earlier change, also a refused one. A new basket has version 1.
-    version: Version,
-    /// All items of the order. Items of one product count together.
-    items: ItemsValue,
-    ticket: Option<TicketValue>,
-    /// How long the hold lasts. Default: the shortest hold time of the products.
-    hold_ms: Hold,
-    note: Option<NoteValue>,
-    note_base64: Option<NoteBase64Value>,
-    /// Whether the units are sold at once.
-    confirm: Option<FlagValue>,
-    #[schemars(skip)]
-    pub(super) traceparent: TraceValue,
-}
-
-impl BasketInput<(), Option<HoldValue>> {
-    pub(super) async fn reserve(&self, client: &Client) -> AdapterResult {
-        self.send(client, 1, self.hold_ms.get()).await
-    }
-}
-
-impl BasketInput<VersionValue<2>, ()> {
-    pub(super) async fn change(&self, client: &Client) -> AdapterResult {
-        self.send(client, self.version.get(), None).await
-    }
-}
-
-impl<Version, Hold> BasketInput<Version, Hold> {
-    async fn send(&self, client: &Client, version: u16, hold_ms: Option<u32>) -> AdapterResult {
-        let note: &[u8] = match (&self.note, &self.note_base64) {
-            (Some(_), Some(_)) => return Err(two_notes()),
-            (Some(NoteValue(note)), None) | (None, Some(NoteBase64Value(note))) => note,
-            (None, None) => &[],
-        };
-        let confirms = self.confirm.get() == Some(true);
-        let basket = Basket::new(&self.user.0)
-            .with_id(&self.id.0)
-            .passed_on()
-            .version(version)
-            .items(self.items.0.iter().map(ItemInput::to_pair))
-            .with_note(note)
-            .hold_for(hold_ms.map(|ms| Duration::from_millis(ms.into())))
-            .confirm_at_once(confirms);
-        let basket = self.ticket.get().into_iter().fold(basket, Basket::with_ticket);
-        let report = client.reserve_basket(&basket).await?.report();
-        Ok(basket_report(client, basket.reservation_id(), version, confirms, report).await.into())
     }
 }
 
@@ -114,7 +72,10 @@ impl ReturnInput {
             .items(self.items.iter().flat_map(|items| &items.0).map(ItemInput::to_pair))
             .write_off(self.write_off.get() == Some(true))
             .keep_limit(self.keep_limit.get() == Some(true));
-        self.user.iter().map(|user| &user.0).fold(request, Return::user)
+        match &self.user {
+            Some(user) => request.user(&user.0),
+            None => request,
+        }
     }
 }
 

@@ -4,7 +4,10 @@
 //! /// summary
 //! Name(input): basis, group name;
 //!     http "METHOD /path/{field}?field&field" => reply;
-//!     redis "VERB field KEYWORD [KEYWORD field]", subject;
+//!     redis "VERB field KEYWORD [KEYWORD field]";
+//!     subject expression;
+//!     trace field;
+//!     direct expression;
 //!     call expression;
 //! ```
 //!
@@ -16,42 +19,18 @@
 //!   that the route does not name are the body.
 //! - `redis`, optional: The syntax after `SLUICE.`. Options may have any order. `name:` puts the
 //!   rest of an option into an object. An option with `...` after it can be repeated, and fills a
-//!   list. Without a `subject`, the command runs alone in a pipeline.
+//!   list.
+//! - `subject`, optional: What the command concerns. Without it, it runs alone in a pipeline.
+//! - `trace`, optional: The trace that the client adds to the call. A reserve carries its own.
+//! - `direct`, optional: The command as a net thread passes it to its frontend.
 //! - `call`: It gives a report, a view or a reply, and can use `.await` and `?`.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use sluice_client::{ReservationId, UserId};
-use sluice_protocol::operation::{Effect, Operation};
-
-use super::AdapterCommand;
-use super::arguments::{Argument, ArgumentError};
+use sluice_protocol::operation::Operation;
 
 /// Generates the schema of a type.
 pub(crate) type SchemaSource = fn(&mut SchemaGenerator) -> Schema;
-
-/// The columns of a row that do not depend on a request.
-pub(crate) struct CommandDeclaration {
-    pub(crate) name: &'static str,
-    pub(crate) summary: &'static str,
-    pub(super) basis: CommandBasis,
-    pub(crate) input: SchemaSource,
-    pub(crate) parse: for<'a> fn(&'a Argument<'a>) -> Result<AdapterCommand, ArgumentError>,
-    pub(crate) route: &'static str,
-    pub(crate) reply: ReplyShape,
-    /// Empty if the Redis port lacks the command.
-    pub(crate) syntax: &'static str,
-}
-
-impl CommandDeclaration {
-    /// Whether the input has the field `traceparent`.
-    pub(crate) fn is_traced(&self) -> bool {
-        self.basis.operation().is_some_and(|it| it.declaration().item_texts.is_traced())
-    }
-
-    pub(crate) fn is_read_only(&self) -> bool {
-        self.basis.operation().is_none_or(|it| !matches!(it.declaration().effect, Effect::Write(_)))
-    }
-}
 
 /// What gives a command its permission, its audit messages, and its explanation of a full table.
 #[derive(Clone, Copy)]
@@ -122,7 +101,10 @@ macro_rules! commands {
         #[doc = $summary:literal]
         $name:ident($input:ty): $basis:expr $(, group $group:expr)?;
             http $route:literal => $reply:expr;
-            $(redis $syntax:literal $(, $subject:expr)?;)?
+            $(redis $syntax:literal;)?
+            $(subject $subject:expr;)?
+            $(trace $trace:expr;)?
+            $(direct $direct:expr;)?
             call $call:expr;
     )*) => {
         /// A request of a Redis client or an HTTP client, which may repeat it after a lost reply.
@@ -141,27 +123,32 @@ macro_rules! commands {
             syntax: concat!($($syntax)?),
         },)*];
 
+        #[allow(unused_variables, reason = "a column need not use the input")]
         impl AdapterCommand {
             pub(super) fn basis(&self) -> CommandBasis {
                 match self { $(Self::$name(_) => $basis,)* }
             }
 
             pub(super) fn group(&self) -> &str {
-                match self { $($(Self::$name($it) => $group.as_str(),)?)* _ => ALL_GROUPS }
+                match self { $(Self::$name($it) => first!($($group.as_str(),)? ALL_GROUPS),)* }
             }
 
             #[inline]
             pub(crate) fn subject(&self) -> CommandSubject {
-                match self {
-                    $($($(Self::$name($it) => $subject,)?)?)*
-                    Self::ShowAvailable(_) => CommandSubject::Figures,
-                    _ => CommandSubject::Whole,
-                }
+                match self { $(Self::$name($it) => first!($($subject,)? CommandSubject::Whole),)* }
+            }
+
+            pub(super) fn trace(&self) -> Option<sluice_client::TraceParent> {
+                match self { $(Self::$name($it) => first!($($trace.0,)? None),)* }
+            }
+
+            #[inline]
+            pub(crate) fn direct(&self) -> Option<DirectCommand<'_>> {
+                match self { $(Self::$name($it) => first!($(Some($direct),)? None),)* }
             }
 
             /// The caller must have checked the permission. Each call has a box of its own, so the
             /// large futures cost the other commands nothing.
-            #[allow(unused_variables, reason = "a command may have no fields")]
             pub(super) fn call<'a>(
                 &'a self,
                 $context: &'a AdapterContext,
@@ -173,4 +160,11 @@ macro_rules! commands {
     };
 }
 
-pub(super) use commands;
+/// The value of an optional column, or else its default.
+macro_rules! first {
+    ($first:expr $(, $default:expr)?) => {
+        $first
+    };
+}
+
+pub(super) use {commands, first};

@@ -2,20 +2,42 @@
 //! the meaning of their answers.
 //!
 //! A net thread makes one attempt. An adapter thread makes all further ones with the client. Each
-//! reserve is unmarked in all its attempts, so only the doubt must travel with it.
+//! reserve and each basket is unmarked in all its attempts, so only the doubt must travel with it.
 
 use sluice_client::passed_on::{outcome, visit_order, visit_reserve};
-use sluice_client::{CancelOutcome, ConfirmOutcome, Detailed};
+use sluice_client::{CancelOutcome, Client, ConfirmOutcome, Detailed, ReserveOutcome};
+use sluice_json::views::with_cause;
 use sluice_protocol::basket::VersionItem;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::outcome::Outcome;
-use sluice_protocol::report::{Report, ReportStatus};
+use sluice_protocol::report::ReportStatus;
 use sluice_protocol::request::ReservationIdItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, Status};
+use sluice_protocol::{Answer, ReservationId, Status};
 
+use super::basket::NewBasketInput;
+use super::reply::{AdapterReply, AdapterResult, BatchReply};
+use super::reservations::{CancelInput, ConfirmInput};
+use super::reserve::ReserveInput;
 use super::values::{IdValue, InputValue, ProductValue};
-use super::{AdapterCommand, AdapterReply, BatchReply, ReserveInput};
+
+/// A command that can take the direct way. Each needs the role `buy`.
+#[derive(Clone, Copy)]
+pub(crate) enum DirectCommand<'a> {
+    Reserve(&'a ReserveInput),
+    Basket(&'a NewBasketInput),
+    Confirm(&'a ConfirmInput),
+    Cancel(&'a CancelInput),
+}
+
+/// The order in which the frontend gets the commands of one turn. A command that takes units must
+/// not see a later confirm or cancel of its batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum DirectStage {
+    Take,
+    Confirm,
+    Cancel,
+}
 
 /// What is known about a command of a batch.
 #[derive(Clone, Debug)]
@@ -24,24 +46,47 @@ pub(crate) enum CommandProgress {
     Open,
     /// An attempt may have been executed, or may still be.
     InDoubt,
-    /// The command has an outcome, but its reply needs a read.
-    NeedsRead(Box<Report>),
+    /// The items have these final answers, but the reply needs a read.
+    NeedsRead(Box<[Answer]>),
     Answered(BatchReply),
 }
 
-impl AdapterCommand {
-    /// Whether the command has an item. All such commands need the role `buy`.
+impl CommandProgress {
     #[inline]
-    pub(crate) fn is_direct(&self) -> bool {
-        matches!(self, Self::Reserve(_) | Self::Confirm(_) | Self::Cancel(_))
+    pub(crate) fn into_reply(self) -> Option<BatchReply> {
+        match self {
+            Self::Answered(reply) => Some(reply),
+            Self::Open | Self::InDoubt | Self::NeedsRead(_) => None,
+        }
+    }
+}
+
+impl DirectCommand<'_> {
+    #[inline]
+    pub(crate) fn stage(self) -> DirectStage {
+        match self {
+            Self::Reserve(_) | Self::Basket(_) => DirectStage::Take,
+            Self::Confirm(_) => DirectStage::Confirm,
+            Self::Cancel(_) => DirectStage::Cancel,
+        }
     }
 
-    /// Passes the item to `visit`. Does nothing if the command is invalid or not direct.
     #[inline]
-    pub(crate) fn visit_item(&self, visit: impl FnOnce(RequestItems<'_>, TextFields<'_>)) {
+    pub(crate) fn item_count(self) -> usize {
+        match self {
+            Self::Reserve(_) | Self::Confirm(_) | Self::Cancel(_) => 1,
+            Self::Basket(it) => it.item_count(),
+        }
+    }
+
+    /// Passes each item to `visit`. Does nothing if the command is invalid.
+    #[inline]
+    pub(crate) fn visit_items(self, mut visit: impl FnMut(RequestItems<'_>, TextFields<'_>)) {
         match self {
             Self::Reserve(ReserveInput::Plain(reserve)) => visit_reserve(reserve, visit),
             Self::Reserve(ReserveInput::Named(order)) => visit_order(order, visit),
+            Self::Reserve(ReserveInput::TwoNotes(_)) => {}
+            Self::Basket(it) => it.visit_items(visit),
             Self::Confirm(it) => visit_texts(&it.id, it.product.as_ref(), |texts| {
                 let texts = TextFields { trace: it.traceparent.0.as_ref(), ..texts };
                 let id = it.id.0.id();
@@ -55,38 +100,69 @@ impl AdapterCommand {
                 let item = ReservationIdItem::with_reason(it.id.0.id(), it.reason.get());
                 visit(RequestItems::Cancel(&[item]), texts);
             }),
-            _ => {}
         }
     }
 
-    /// Evaluates the answer to the item.
+    /// Evaluates the answers to the items. As in the client, the first one stands for all.
     #[inline]
-    pub(crate) fn progress_after(&self, answer: Answer) -> CommandProgress {
-        use CommandProgress::{Answered, InDoubt, NeedsRead, Open};
-        let report = match (answer.status(), self) {
-            (Some(Status::Busy | Status::Full | Status::NotLeader), _) => return Open,
-            (Some(Status::OutcomeUnknown) | None, _) => return InDoubt,
-            (_, Self::Reserve(it)) => {
-                let reply = BatchReply::from(outcome(it.id(), answer));
-                return match reply.incomplete_report() {
-                    Some(report) => NeedsRead(report),
-                    None => Answered(reply),
-                };
+    pub(crate) fn progress_after(self, answers: &[Answer]) -> CommandProgress {
+        let status = answers[0].status();
+        if matches!(status, Some(Status::Busy | Status::Full | Status::NotLeader)) {
+            return CommandProgress::Open;
+        }
+        if matches!(status, Some(Status::OutcomeUnknown) | None) {
+            return CommandProgress::InDoubt;
+        }
+        match self.reply_without_read(answers) {
+            Some(reply) => CommandProgress::Answered(reply),
+            None => CommandProgress::NeedsRead(answers.into()),
+        }
+    }
+
+    /// The reply after [`CommandProgress::NeedsRead`].
+    pub(super) async fn reply_after_read(
+        self,
+        client: &Client,
+        answers: &[Answer],
+    ) -> AdapterResult {
+        match self {
+            Self::Reserve(it) => {
+                let found: Detailed<ReserveOutcome> = outcome(it.id(), answers[0])?;
+                Ok(it.complete(client, found.report()).await.into())
             }
-            (_, Self::Confirm(it)) => {
-                match outcome::<Detailed<ConfirmOutcome>>(it.id.0.id(), answer)
-                    .map(|it| it.report())
-                {
-                    Ok(it) if it.status == ReportStatus::Cancelled => return NeedsRead(it.into()),
-                    result => result,
-                }
+            Self::Basket(it) => it.reply_after_read(client, answers).await,
+            Self::Confirm(it) => {
+                let found: Detailed<ConfirmOutcome> = outcome(it.id.0.id(), answers[0])?;
+                Ok(with_cause(client, it.id.0.id(), found.report()).await.into())
             }
-            (_, Self::Cancel(it)) => {
-                outcome::<CancelOutcome>(it.id.0.id(), answer).map(|it| it.report())
+            Self::Cancel(it) => Ok(reply_to::<CancelOutcome>(it.id.0.id(), answers[0])),
+        }
+    }
+
+    #[inline]
+    fn reply_without_read(self, answers: &[Answer]) -> Option<BatchReply> {
+        match self {
+            Self::Reserve(it) => {
+                let reply = BatchReply::from(outcome(it.id(), answers[0]));
+                reply.incomplete_report().is_none().then_some(reply)
             }
-            _ => unreachable!("only a direct command has an item"),
-        };
-        Answered(BatchReply::Other(report.map_or_else(AdapterReply::from, AdapterReply::from)))
+            Self::Basket(it) => it.reply_without_read(answers),
+            Self::Confirm(it) => {
+                let reply = reply_to::<Detailed<ConfirmOutcome>>(it.id.0.id(), answers[0]);
+                let lacks_cause = reply.report.status == ReportStatus::Cancelled;
+                (!lacks_cause).then_some(BatchReply::Other(reply))
+            }
+            Self::Cancel(it) => {
+                Some(BatchReply::Other(reply_to::<CancelOutcome>(it.id.0.id(), answers[0])))
+            }
+        }
+    }
+}
+
+fn reply_to<O: Outcome>(id: ReservationId, answer: Answer) -> AdapterReply {
+    match outcome::<O>(id, answer) {
+        Ok(found) => found.report().into(),
+        Err(error) => error.into(),
     }
 }
 

@@ -5,12 +5,11 @@ use futures_util::future::{join_all, join3};
 use sluice_access::AUDIT_TARGET;
 use sluice_access::accounts::Login;
 use sluice_access::role::{ALL_GROUPS, Account, Permission};
-use sluice_client::{Client, TraceParent, passed_on};
+use sluice_client::{Client, NamedReserve, Reserve, passed_on};
 use sluice_protocol::operation::Operation;
 use sluice_protocol::report::ReportStatus;
 
 use super::declaration::CommandBasis;
-use super::reserve::ReserveInput::{Named, Plain};
 use super::{AdapterCommand, AdapterReply, BatchReply, ReserveInput};
 use crate::audit_text::audit_text;
 use crate::context::AdapterContext;
@@ -19,20 +18,6 @@ impl AdapterCommand {
     /// Whether the audit log records the command.
     pub(crate) fn is_audited(&self) -> bool {
         self.basis().operation().is_some_and(|operation| operation.declaration().is_audited())
-    }
-
-    /// The trace for the client. That of a reserve is part of its request.
-    fn trace(&self) -> Option<TraceParent> {
-        match self {
-            Self::Extend(it) => it.traceparent.0,
-            Self::Confirm(it) => it.traceparent.0,
-            Self::Cancel(it) => it.traceparent.0,
-            Self::ReserveBasket(it) => it.traceparent.0,
-            Self::ChangeItems(it) => it.traceparent.0,
-            Self::ReturnUnits(it) => it.traceparent.0,
-            Self::JoinLine(it) => it.traceparent.0,
-            _ => None,
-        }
     }
 }
 
@@ -114,40 +99,16 @@ pub(super) async fn execute_all(
     commands: &[AdapterCommand],
 ) -> Vec<BatchReply> {
     let may_buy = account.check_request(Operation::Reserve, ALL_GROUPS).is_ok();
-    // The futures for orders are in boxes, so that a shop with numbers does not move their bytes.
-    let mut replies = if let [command] = commands {
-        vec![match reserve_of(command, may_buy) {
-            Some(Plain(reserve)) => passed_on::reserve(client, reserve).await.into(),
-            Some(Named(order)) => Box::pin(client.reserve_with_details(order)).await.into(),
-            _ => BatchReply::Other(execute_with(context, client, account, command).await),
-        }]
-    } else {
-        let mut reserves = Vec::with_capacity(commands.len());
-        let (mut orders, mut others) = (Vec::new(), Vec::new());
-        for command in commands {
-            match reserve_of(command, may_buy) {
-                Some(Plain(reserve)) => reserves.push(*reserve),
-                Some(Named(order)) => orders.push(&**order),
-                _ => others.push(execute_with(context, client, account, command)),
+    let mut replies = match commands {
+        [command] => vec![match ClientCall::of(command, may_buy) {
+            ClientCall::Plain(reserve) => passed_on::reserve(client, reserve).await.into(),
+            // With the box, a shop with numbers does not move the bytes of this future.
+            ClientCall::Named(order) => Box::pin(client.reserve_with_details(order)).await.into(),
+            ClientCall::OfRow => {
+                BatchReply::Other(execute_with(context, client, account, command).await)
             }
-        }
-        let ordered = async {
-            match orders.is_empty() {
-                true => Vec::new(),
-                false => Box::pin(passed_on::reserve_orders(client, &orders)).await,
-            }
-        };
-        let results =
-            join3(passed_on::reserve_many(client, &reserves), ordered, join_all(others)).await;
-        let (mut reserved, mut ordered, mut others) =
-            (results.0.into_iter(), results.1.into_iter(), results.2.into_iter());
-        let next_reply = |command| match reserve_of(command, may_buy) {
-            Some(Plain(_)) => reserved.next().map(BatchReply::from),
-            Some(Named(_)) => ordered.next().map(BatchReply::from),
-            _ => others.next().map(BatchReply::Other),
-        };
-        let replies = commands.iter().map(next_reply);
-        replies.map(|reply| reply.expect("each command has a reply")).collect()
+        }],
+        several => execute_together(context, client, account, several, may_buy).await,
     };
     let mut reads = Vec::new();
     for (command, reply) in commands.iter().zip(&mut replies) {
@@ -163,10 +124,61 @@ pub(super) async fn execute_all(
     replies
 }
 
-#[inline]
-fn reserve_of(command: &AdapterCommand, may_buy: bool) -> Option<&ReserveInput> {
-    match command {
-        AdapterCommand::Reserve(input) if may_buy => Some(input),
-        _ => None,
+async fn execute_together(
+    context: &AdapterContext,
+    client: &Client,
+    account: &Account,
+    commands: &[AdapterCommand],
+    may_buy: bool,
+) -> Vec<BatchReply> {
+    let mut plain = Vec::with_capacity(commands.len());
+    let mut named = Vec::new();
+    let mut others = Vec::new();
+    for command in commands {
+        match ClientCall::of(command, may_buy) {
+            ClientCall::Plain(reserve) => plain.push(*reserve),
+            ClientCall::Named(order) => named.push(order),
+            ClientCall::OfRow => others.push(execute_with(context, client, account, command)),
+        }
+    }
+    let reserve_named = async {
+        if named.is_empty() {
+            return Vec::new();
+        }
+        Box::pin(passed_on::reserve_orders(client, &named)).await
+    };
+    let (plain, named, others) =
+        join3(passed_on::reserve_many(client, &plain), reserve_named, join_all(others)).await;
+    let mut plain = plain.into_iter().map(BatchReply::from);
+    let mut named = named.into_iter().map(BatchReply::from);
+    let mut others = others.into_iter().map(BatchReply::Other);
+    let replies = commands.iter().map(|command| match ClientCall::of(command, may_buy) {
+        ClientCall::Plain(_) => plain.next(),
+        ClientCall::Named(_) => named.next(),
+        ClientCall::OfRow => others.next(),
+    });
+    replies.map(|reply| reply.expect("each command has a reply")).collect()
+}
+
+/// The call of the client that executes a command of a batch.
+enum ClientCall<'a> {
+    Plain(&'a Reserve),
+    Named(&'a NamedReserve),
+    /// The call in its row. It also refuses a reserve that is forbidden or invalid.
+    OfRow,
+}
+
+impl<'a> ClientCall<'a> {
+    #[inline]
+    fn of(command: &'a AdapterCommand, may_buy: bool) -> Self {
+        let AdapterCommand::Reserve(input) = command else { return Self::OfRow };
+        if !may_buy {
+            return Self::OfRow;
+        }
+        match input {
+            ReserveInput::Plain(reserve) => Self::Plain(reserve),
+            ReserveInput::Named(order) => Self::Named(order),
+            ReserveInput::TwoNotes(_) => Self::OfRow,
+        }
     }
 }

@@ -1,17 +1,18 @@
 //! A batch that a net thread cannot complete. An adapter thread completes it with the client.
 
+use std::future::ready;
 use std::time::{Duration, Instant};
 
+use futures_util::future::Either::{Left, Right};
 use futures_util::future::join_all;
 use sluice_access::accounts::Login;
-use sluice_client::{Client, Error};
-use sluice_json::views::with_cause;
-use sluice_protocol::outcome::Outcome;
-use sluice_protocol::report::{Report, ReportStatus, StatusClass};
+use sluice_client::Error;
+use sluice_protocol::Answer;
+use sluice_protocol::report::{ReportStatus, StatusClass};
 
 use super::direct::CommandProgress::{self, Answered, InDoubt, NeedsRead, Open};
 use super::execute::execute_all;
-use super::{AdapterCommand, BatchReply};
+use super::{AdapterCommand, AdapterReply, BatchReply};
 use crate::context::AdapterContext;
 
 /// The time for a last attempt, if the first one has used nearly all of the deadline.
@@ -49,49 +50,45 @@ impl ForwardedBatch {
     async fn retry(self, context: &AdapterContext) -> Vec<BatchReply> {
         let time_left = context.node.limits.deadline.saturating_sub(self.started.elapsed());
         let client = context.client().with_deadline(time_left.max(TIME_LEFT_MIN));
-        let all = self.commands.iter().zip(&self.progress);
-        let open: Vec<_> =
-            all.filter(|it| matches!(it.1, Open | InDoubt)).map(|it| it.0.clone()).collect();
+        let mut unfinished = Vec::new();
+        for (command, progress) in self.commands.iter().zip(&self.progress) {
+            if matches!(progress, Open | InDoubt) {
+                unfinished.push(command.clone());
+            }
+        }
         let mut retried =
-            execute_all(context, &client, self.login.account(), &open).await.into_iter();
-        let mut next = || retried.next().expect("each command has a reply");
+            execute_all(context, &client, self.login.account(), &unfinished).await.into_iter();
+        let mut next_retried = || retried.next().expect("each command has a reply");
         let mut replies = Vec::new();
         for (command, progress) in self.commands.iter().zip(self.progress) {
-            let known = match progress {
-                Open => Ok(next()),
-                InDoubt => Ok(after_doubt(next())),
-                Answered(reply) => Ok(reply),
-                NeedsRead(report) => Err(report),
-            };
-            replies.push(async move {
-                match known {
-                    Ok(reply) => reply,
-                    Err(report) => Box::pin(read_rest(context.client(), command, *report)).await,
-                }
+            replies.push(match progress {
+                Open => Left(ready(next_retried())),
+                InDoubt => Left(ready(after_doubt(next_retried()))),
+                Answered(reply) => Left(ready(reply)),
+                NeedsRead(answers) => Right(Box::pin(read_rest(context, command, answers))),
             });
         }
         join_all(replies).await
     }
 }
 
-async fn read_rest(client: &Client, command: &AdapterCommand, report: Report) -> BatchReply {
-    let report = match command {
-        AdapterCommand::Reserve(input) => input.complete(client, report).await,
-        AdapterCommand::Confirm(input) => with_cause(client, input.id.0.id(), report).await,
-        _ => report,
-    };
-    BatchReply::Other(report.into())
+async fn read_rest(
+    context: &AdapterContext,
+    command: &AdapterCommand,
+    answers: Box<[Answer]>,
+) -> BatchReply {
+    let direct = command.direct().expect("only a direct command has answers");
+    let (Ok(reply) | Err(reply)) = direct.reply_after_read(context.client(), &answers).await;
+    BatchReply::Other(reply)
 }
 
 /// A reply that only says that its own attempts did nothing must not hide an earlier attempt.
 fn after_doubt(reply: BatchReply) -> BatchReply {
-    let status = match &reply {
-        BatchReply::Reserve(outcome) => outcome.report().status,
-        BatchReply::Other(reply) => reply.report.status,
-    };
+    let reply = AdapterReply::from(reply);
+    let status = reply.report.status;
     let is_undecided = matches!(status.class(), StatusClass::Later | StatusClass::Unanswered)
         || matches!(status, ReportStatus::Full | ReportStatus::Forbidden);
-    if is_undecided { BatchReply::Other(Error::Unanswered.into()) } else { reply }
+    BatchReply::Other(if is_undecided { Error::Unanswered.into() } else { reply })
 }
 
 #[cfg(test)]

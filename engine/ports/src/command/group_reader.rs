@@ -158,7 +158,8 @@ impl GroupReader {
         header: &DeliveryHeader,
         records: &[NamedRecord],
     ) -> Result<Vec<AdapterReply>, AdapterReply> {
-        let (mut batches, mut events) = (Vec::new(), Vec::new());
+        let mut batches = Vec::new();
+        let mut events = Vec::new();
         for (record, texts) in records {
             let event = to_json(record, texts)?;
             if record.is_redriven() {
@@ -171,7 +172,8 @@ impl GroupReader {
             }
         }
         let [scanned_upto, last, _] = header.answer.numbers();
-        (self.position.upto, self.last_redrive) = (scanned_upto, header.last_redrive());
+        self.position.upto = scanned_upto;
+        self.last_redrive = header.last_redrive();
         self.is_at_end = scanned_upto >= last;
         if !events.is_empty() {
             batches.push(batch(self.position, events));
@@ -207,7 +209,8 @@ pub(super) fn to_json(
         let detail = "an event is damaged, or from a newer version: try another node";
         AdapterReply::error(ReportStatus::Unavailable, detail)
     })?;
-    let (attempts, redriven) = (record.attempts().into(), record.is_redriven());
+    let attempts = record.attempts().into();
+    let redriven = record.is_redriven();
     Ok(DeliveredEventJson {
         event: sluice_json::event::EventJson::new(&event, texts),
         attempts,

@@ -165,7 +165,8 @@ pub(super) async fn poll(context: &AdapterContext, input: &PollInput) -> Adapter
 }
 
 pub(super) async fn ack(client: &Client, input: &AckInput) -> AdapterResult {
-    let (receipt, upto) = (input.receipt.get(), input.upto.get().unwrap_or(u64::MAX));
+    let receipt = input.receipt.get();
+    let upto = input.upto.get().unwrap_or(u64::MAX);
     find_with_receipt(client, input.group, receipt).await?;
     // No dead letter has the sequence 0, so its acknowledgement only renews the session.
     let upto = if receipt.is_for_dead_letter() && upto < receipt.upto { 0 } else { upto };
@@ -180,7 +181,8 @@ pub(super) async fn ack(client: &Client, input: &AckInput) -> AdapterResult {
 }
 
 pub(super) async fn nak(client: &Client, input: &NakInput) -> AdapterResult {
-    let (receipt, sequence) = (input.receipt.get(), input.sequence.get());
+    let receipt = input.receipt.get();
+    let sequence = input.sequence.get();
     let group = find_with_receipt(client, input.group, receipt).await?;
     // The event comes from the engine. So a consumer cannot make a dead letter of a forged event.
     let event = match receipt.is_for_dead_letter() {

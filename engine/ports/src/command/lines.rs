@@ -9,8 +9,8 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sluice_client::{
-    Beacon, ClaimOutcome, Line, LineAnnouncement, LineChange, UserKey, WaitEstimate, WaitStage,
-    Wish,
+    Beacon, ClaimOutcome, Client, Error, Line, LineAnnouncement, LineChange, UserKey, WaitEstimate,
+    WaitStage, Wish,
 };
 use sluice_protocol::limits::{LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, WISH_ITEMS_MAX};
 use sluice_protocol::outcome::Outcome;
@@ -115,6 +115,31 @@ pub struct ClaimInput {
 }
 
 impl ClaimInput {
+    /// The wait by the cached state. `None` if the place is of another user or of another line.
+    fn estimate(&self, line: &Line) -> Option<WaitEstimate> {
+        let place = self.place.get();
+        let owner = place.claims().user;
+        let padded = self.user.0.text().and_then(|text| UserKey::padded_number(text.as_bytes()));
+        if owner != self.user.0.id() && Some(owner) != padded {
+            return None;
+        }
+        line.estimate(&place)
+    }
+
+    /// The cached state can say this only for a tier that it lists.
+    fn is_uncalled(&self, line: &Line, estimate: &WaitEstimate) -> bool {
+        !estimate.should_claim && line.state.tier(self.place.get().claims().tier).is_some()
+    }
+
+    async fn send(&self, client: &Client, wish: Option<&Wish>) -> Result<ClaimOutcome, Error> {
+        let sale = self.sale.as_str();
+        let place = self.place.get();
+        match wish {
+            Some(wish) => client.claim_items(sale, &self.user.0, &place, wish).await,
+            None => client.claim_ticket(sale, &self.user.0, &place, self.quantity.get()).await,
+        }
+    }
+
     fn to_wish(&self) -> Result<Option<Wish>, AdapterReply> {
         let invalid = |field: &'static str, detail: &'static str| {
             Err(refusal(ReportStatus::Invalid).field(field).detail(detail).into())
@@ -146,52 +171,51 @@ pub struct LeaveLineInput {
 }
 
 pub(super) async fn claim_ticket(context: &AdapterContext, input: &ClaimInput) -> AdapterResult {
-    let (sale, user, place) = (input.sale.as_str(), &input.user.0, input.place.get());
     let wish = input.to_wish()?;
     // After an error, the claim is not sent either. Otherwise all waiting users would send requests
     // to a leader that is already overloaded.
-    let line = context.line_cache().get(sale).await?;
-    let claims = place.claims();
-    let padded = user.text().and_then(|text| UserKey::padded_number(text.as_bytes()));
-    let known = line.as_deref().filter(|_| claims.user == user.id() || Some(claims.user) == padded);
-    let known = known.and_then(|line| Some((line, line.estimate(&place)?)));
-    let uncalled =
-        known.filter(|(line, it)| !it.should_claim && line.state.tier(claims.tier).is_some());
-    let cached = uncalled.and_then(|(line, _)| {
-        let is_drawn = line.state.ordering_key.is_some();
-        let stage = if is_drawn { WaitStage::NotCalled } else { WaitStage::BeforeDraw };
-        let waiting = ClaimOutcome::Queueing { stage, ahead: None, retry_after: Duration::MAX };
-        match &wish {
-            Some(wish) => Some(context.wish_cache.get(claims.line_id, wish)?.unwrap_or(waiting)),
-            None => Some(waiting),
+    let line = context.line_cache().get(input.sale.as_str()).await?;
+    let known = line.as_deref().and_then(|line| Some((line, input.estimate(line)?)));
+    let outcome = match known {
+        Some((line, estimate)) if input.is_uncalled(line, &estimate) => {
+            claim_uncalled(context, input, wish.as_ref(), line).await?
         }
-    });
-    let outcome = match (cached, &wish) {
-        (Some(outcome), _) => outcome,
-        (_, None) => {
-            context.client().claim_ticket(sale, user, &place, input.quantity.get()).await?
-        }
-        (_, Some(wish)) => {
-            let outcome = context.client().claim_items(sale, user, &place, wish).await?;
-            if uncalled.is_some() {
-                context.wish_cache.put(claims.line_id, wish, outcome);
-            }
-            outcome
-        }
+        Some(_) | None => input.send(context.client(), wish.as_ref()).await?,
     };
-    Ok(match (outcome, known) {
-        (ClaimOutcome::Queueing { stage, retry_after, .. }, Some((line, mut estimate))) => {
+    let Some((line, mut estimate)) = known else { return Ok(outcome.report().into()) };
+    Ok(match outcome {
+        ClaimOutcome::Queueing { stage, retry_after, .. } => {
             // These count the units of all products.
             if wish.is_some() {
-                (estimate.wait_ms_likely, estimate.wait_ms_max) = (None, None);
+                estimate.wait_ms_likely = None;
+                estimate.wait_ms_max = None;
             }
             queueing(stage, retry_after, line, estimate).into()
         }
-        (ClaimOutcome::Blocked { .. }, Some((line, _))) => {
-            outcome.report().phase(line.state.phase).into()
-        }
+        ClaimOutcome::Blocked { .. } => outcome.report().phase(line.state.phase).into(),
         _ => outcome.report().into(),
     })
+}
+
+/// The outcome for a place that is not called. The engine is asked only what it thinks of a wish
+/// that is not in the cache.
+async fn claim_uncalled(
+    context: &AdapterContext,
+    input: &ClaimInput,
+    wish: Option<&Wish>,
+    line: &Line,
+) -> Result<ClaimOutcome, Error> {
+    let is_drawn = line.state.ordering_key.is_some();
+    let stage = if is_drawn { WaitStage::NotCalled } else { WaitStage::BeforeDraw };
+    let waiting = ClaimOutcome::Queueing { stage, ahead: None, retry_after: Duration::MAX };
+    let Some(wish) = wish else { return Ok(waiting) };
+    let line_id = input.place.get().claims().line_id;
+    if let Some(obstacle) = context.wish_cache.get(line_id, wish) {
+        return Ok(obstacle.unwrap_or(waiting));
+    }
+    let outcome = input.send(context.client(), Some(wish)).await?;
+    context.wish_cache.put(line_id, wish, outcome);
+    Ok(outcome)
 }
 
 /// The report of a claim that must wait, with an estimate from the cached state of the line.

@@ -25,8 +25,11 @@ pub struct LookupInput<User, Product> {
 
 impl LookupInput<UserValue, Option<ProductValue>> {
     pub(super) async fn look_up(&self, client: &Client) -> AdapterResult {
-        let lookup = Lookup::of_user(&self.user.0);
-        self.page(client, self.product.iter().map(|it| &it.0).fold(lookup, Lookup::product)).await
+        let mut lookup = Lookup::of_user(&self.user.0);
+        if let Some(product) = &self.product {
+            lookup = lookup.product(&product.0);
+        }
+        self.page(client, lookup).await
     }
 }
 

@@ -7,8 +7,9 @@
 //! - `direct`: the commands that a net thread submits itself; `forwarded`: all other batches
 //! - `execute`: checks the permission, makes the call, and writes the audit log
 //! - `table`: all commands; `declaration`: its columns
-//! - `reserve`, `reservations`, `checkout`, `lookups`, `products`, `sales`, `lines`, `groups`,
-//!   `pools`: the inputs, and the longer calls; `available`: the same for reads for display
+//! - `reserve`, `basket`, `reservations`, `checkout`, `lookups`, `products`, `sales`, `lines`,
+//!   `groups`, `pools`: the inputs, and the longer calls
+//! - `available`: the same for reads for display
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `values`: the types of the fields in inputs; `rules`: the forms that they accept
 //! - `number_pattern`: a range of numbers as a regular expression
@@ -17,6 +18,7 @@
 
 mod arguments;
 mod available;
+mod basket;
 mod checkout;
 mod declaration;
 mod direct;
@@ -40,18 +42,17 @@ pub mod values;
 
 pub(crate) use self::arguments::{Argument, ArgumentError, check_names};
 pub(crate) use self::available::AvailableInput;
-pub(crate) use self::declaration::{
-    CommandDeclaration, CommandSubject, ReplyDelivery, ReplyShape, SchemaSource,
-};
-pub(crate) use self::direct::CommandProgress;
+pub(crate) use self::basket::NewBasketInput;
+pub(crate) use self::declaration::{CommandSubject, ReplyDelivery, ReplyShape, SchemaSource};
+pub(crate) use self::direct::{CommandProgress, DirectCommand, DirectStage};
 pub(crate) use self::execute::{authorize, authorize_again, execute};
 pub(crate) use self::forwarded::ForwardedBatch;
 pub(crate) use self::group_reader::GroupReader;
 pub(crate) use self::groups::StreamInput;
 pub(crate) use self::number_pattern::number_pattern;
-pub use self::reply::{AdapterReply, BatchReply};
+pub use self::reply::{AdapterReply, BatchReply, HeldBasket};
 pub(crate) use self::reserve::ReserveInput;
 pub(crate) use self::rules::OTHER_FORMS;
 pub use self::table::AdapterCommand;
-pub(crate) use self::table::{COMMANDS, RESERVATION};
+pub(crate) use self::table::{COMMANDS, CommandDeclaration, RESERVATION};
 pub(crate) use self::values::InputValue;

@@ -4,7 +4,8 @@ use std::ops::RangeInclusive;
 
 /// Returns alternatives that match exactly the numbers of the range, without zeros at the start.
 pub(crate) fn number_pattern(range: RangeInclusive<u64>) -> String {
-    let (mut next, end) = (u128::from(*range.start()), u128::from(*range.end()) + 1);
+    let mut next = u128::from(*range.start());
+    let end = u128::from(*range.end()) + 1;
     let mut choices = Vec::new();
     if next == 0 {
         choices.push("0".to_owned());
@@ -23,7 +24,8 @@ pub(crate) fn number_pattern(range: RangeInclusive<u64>) -> String {
             next = 10_u128.pow(end.ilog10());
             continue;
         }
-        let (start, digit) = (next / step / 10, next / step % 10);
+        let start = next / step / 10;
+        let digit = next / step % 10;
         let digits = (10 - digit).min((end - next) / step);
         let start = if start == 0 { String::new() } else { start.to_string() };
         choices.push(format!("{start}[{digit}-{}][0-9]{{{places}}}", digit + digits - 1));

@@ -109,7 +109,8 @@ impl<Id> CountInput<Id> {
 
     /// Reads the product for the reply. The count has its outcome even if this read fails.
     async fn reply(&self, client: &Client, counted: CountReport) -> AdapterReply {
-        let (report, unshipped) = (counted.report(), self.unshipped.get().unwrap_or(0));
+        let report = counted.report();
+        let unshipped = self.unshipped.get().unwrap_or(0);
         if report.is_success
             && let Ok(Some(product)) = client.product(&self.product.0).await
         {

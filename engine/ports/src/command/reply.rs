@@ -33,8 +33,23 @@ pub struct AdapterReply {
 pub enum BatchReply {
     /// The outcome of a reserve. The Redis port writes the frequent ones without a report.
     Reserve(ReserveOutcome),
+    /// The frequent outcome of a new basket. The Redis port writes it without a report too.
+    Basket(HeldBasket),
     /// Any other reply.
     Other(AdapterReply),
+}
+
+/// A new basket whose items are held, as its request has asked.
+#[derive(Clone, Copy, Debug)]
+pub struct HeldBasket {
+    pub(crate) sequence: u64,
+    pub(crate) deadline_ms: u64,
+    pub(crate) repeated: bool,
+}
+
+impl HeldBasket {
+    /// The version of each new basket.
+    pub(crate) const VERSION: u16 = 1;
 }
 
 impl BatchReply {
@@ -48,7 +63,7 @@ impl BatchReply {
             Self::Other(reply) if reply.report.refusing_draw.is_some() => {
                 Some(reply.report.clone())
             }
-            _ => None,
+            Self::Reserve(_) | Self::Basket(_) | Self::Other(_) => None,
         }
     }
 }
@@ -92,18 +107,14 @@ impl AdapterReply {
 
     /// What a `GET` or an `MGET` has read.
     pub(crate) fn figures(&self) -> Option<&[Option<u64>]> {
-        match self.view.as_deref()? {
-            ReplyView::Figures(figures) => Some(figures),
-            _ => None,
-        }
+        let ReplyView::Figures(figures) = self.view.as_deref()? else { return None };
+        Some(figures)
     }
 
     /// The page that a lookup has found.
     pub(crate) fn reservation_page(&self) -> Option<&ReservationPageJson> {
-        match self.view.as_deref()? {
-            ReplyView::Reservations(page) => Some(page),
-            _ => None,
-        }
+        let ReplyView::Reservations(page) = self.view.as_deref()? else { return None };
+        Some(page)
     }
 
     /// If the request has found a table of the ledger full, says which one and what helps.
@@ -126,6 +137,19 @@ impl From<Report> for AdapterReply {
         let mut report = Box::new(report);
         add_server_time(&mut report);
         Self { report, view: None }
+    }
+}
+
+impl From<BatchReply> for AdapterReply {
+    fn from(reply: BatchReply) -> Self {
+        match reply {
+            BatchReply::Reserve(outcome) => outcome.report().into(),
+            BatchReply::Basket(HeldBasket { sequence, deadline_ms, repeated }) => {
+                let held = success(ReportStatus::Reserved).sequence(sequence);
+                held.deadline_ms(deadline_ms).repeated(repeated).version(HeldBasket::VERSION).into()
+            }
+            BatchReply::Other(reply) => reply,
+        }
     }
 }
 

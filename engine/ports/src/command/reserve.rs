@@ -103,7 +103,8 @@ impl ReserveInput {
         };
         // Digits with a leading zero are a text.
         let number = |word: &[u8]| plain_digits(word).filter(|_| !matches!(word, [b'0', _, ..]));
-        let (product, user) = (number(product)?.into(), number(user)?.into());
+        let product = number(product)?.into();
+        let user = number(user)?.into();
         let id = str::from_utf8(id).ok()?.parse().ok()?;
         let request = Reserve::unmarked(id, product, user, QuantityValue::from_word(quantity)?.0);
         Some(match ticket {
@@ -115,62 +116,83 @@ impl ReserveInput {
 
 impl ReserveFields {
     fn from_words(words: &[&[u8]]) -> Option<Self> {
-        let [product, id, user, quantity, options @ ..] = words else { return None };
-        let (mut ticket, mut hold_ms, mut note, mut trace) = (None, None, None, None);
-        for option in options.chunks(2) {
+        let [product, id, user, quantity, rest @ ..] = words else { return None };
+        let mut options = BuyOptions::default();
+        for option in rest.chunks(2) {
             let [keyword, word] = option else { return None };
-            let is = |name: &[u8]| keyword.eq_ignore_ascii_case(name);
-            if is(b"TICKET") && ticket.is_none() {
-                ticket = Some(TicketValue::from_word(word)?);
-            } else if is(b"HOLD_MS") && hold_ms.is_none() {
-                hold_ms = Some(HoldValue::from_word(word)?);
-            } else if is(b"NOTE") && note.is_none() {
-                note = Some(NoteValue::from_word(word)?);
-            } else if is(b"TRACEPARENT") && trace.is_none() {
-                trace = Some(TraceParent::from_header(word));
-            } else {
-                return None;
-            }
+            options.read(keyword, word)?;
         }
         Some(Self {
             id: IdValue::from_word(id)?,
             product: ProductValue::from_word(product)?,
             user: UserValue::from_word(user)?,
             quantity: QuantityValue::from_word(quantity)?,
-            ticket,
-            hold_ms,
-            note,
+            ticket: options.ticket,
+            hold_ms: options.hold_ms,
+            note: options.note,
             note_base64: None,
-            traceparent: TraceValue(trace.flatten()),
+            traceparent: options.trace.unwrap_or(TraceValue(None)),
         })
+    }
+}
+
+/// The options that the Redis commands for a reserve and for a basket have in common.
+#[derive(Default)]
+pub(super) struct BuyOptions {
+    pub(super) ticket: Option<TicketValue>,
+    pub(super) hold_ms: Option<HoldValue>,
+    pub(super) note: Option<NoteValue>,
+    pub(super) trace: Option<TraceValue>,
+}
+
+impl BuyOptions {
+    /// Takes one option. `None` if it is unknown, repeated or invalid.
+    pub(super) fn read(&mut self, keyword: &[u8], word: &[u8]) -> Option<()> {
+        let is = |name: &[u8]| keyword.eq_ignore_ascii_case(name);
+        if is(b"TICKET") && self.ticket.is_none() {
+            self.ticket = Some(TicketValue::from_word(word)?);
+        } else if is(b"HOLD_MS") && self.hold_ms.is_none() {
+            self.hold_ms = Some(HoldValue::from_word(word)?);
+        } else if is(b"NOTE") && self.note.is_none() {
+            self.note = Some(NoteValue::from_word(word)?);
+        } else if is(b"TRACEPARENT") && self.trace.is_none() {
+            self.trace = Some(TraceValue(TraceParent::from_header(word)));
+        } else {
+            return None;
+        }
+        Some(())
     }
 }
 
 impl From<ReserveFields> for ReserveInput {
     fn from(fields: ReserveFields) -> Self {
-        let (id, product, user) = (fields.id.0, fields.product.0, fields.user.0);
+        let id = fields.id.0;
+        let product = fields.product.0;
+        let user = fields.user.0;
         let note = match (fields.note, fields.note_base64) {
             (Some(_), Some(_)) => return Self::TwoNotes(id.id()),
             (Some(NoteValue(note)), None) | (None, Some(NoteBase64Value(note))) => note,
             (None, None) => Vec::new(),
         };
-        let (quantity, ticket) = (fields.quantity.get(), fields.ticket.get());
+        let quantity = fields.quantity.get();
         let hold = fields.hold_ms.get().map(|ms| Duration::from_millis(ms.into()));
         let trace = fields.traceparent.0;
-        if note.is_empty()
-            && trace.is_none()
-            && id.text().or(product.text()).or(user.text()).is_none()
-        {
+        let has_name = id.text().is_some() || product.text().is_some() || user.text().is_some();
+        if !has_name && note.is_empty() && trace.is_none() {
             let request = Reserve::unmarked(id.id(), product.id(), user.id(), quantity);
-            return Self::Plain(
-                ticket.into_iter().fold(request.hold_for(hold), Reserve::with_ticket),
-            );
+            return Self::Plain(match fields.ticket.get() {
+                Some(ticket) => request.hold_for(hold).with_ticket(ticket),
+                None => request.hold_for(hold),
+            });
         }
         let order = NamedReserve::unmarked(id, product, user, quantity)
             .hold_for(hold)
             .with_note(note)
             .traced(trace);
-        Self::Named(Box::new(ticket.into_iter().fold(order, NamedReserve::with_ticket)))
+        Self::Named(Box::new(match fields.ticket.get() {
+            Some(ticket) => order.with_ticket(ticket),
+            None => order,
+        }))
     }
 }
 

@@ -91,7 +91,10 @@ impl NumberRule {
             Self::Millis(..) => read_millis,
             Self::Time => read_time_ms,
         };
-        plain_digits(text).map_or_else(|| reader(&String::from_utf8_lossy(text)), Ok)
+        match plain_digits(text) {
+            Some(number) => Ok(number),
+            None => reader(&String::from_utf8_lossy(text)),
+        }
     }
 
     fn read_json(&self, argument: &Argument<'_>) -> Result<u64, InputError> {
@@ -153,7 +156,8 @@ impl<T: TryFrom<u64>> ValueRule<T> for NumberRule {
             let numbers = TIME_RANGES_MS.into_iter().filter(|range| *range.start() <= COUNT_MAX);
             return [digits, date].into_iter().chain(numbers.map(integer)).collect();
         }
-        let (digits, number) = (text(&number_pattern(self.range())), integer(self.range()));
+        let digits = text(&number_pattern(self.range()));
+        let number = integer(self.range());
         let is_long = *self.range().end() > u32::MAX.into();
         if is_long { vec![digits, number] } else { vec![number, digits] }
     }

@@ -154,7 +154,8 @@ pub struct BanPageInput {
 }
 
 pub(super) async fn list_bans(client: &Client, input: &BanPageInput) -> AdapterResult {
-    let (from, limit) = (input.from.get().unwrap_or(0), input.limit.get());
+    let from = input.from.get().unwrap_or(0);
+    let limit = input.limit.get();
     let bans = match &input.user {
         Some(user) => client.ban_of(&user.0).await?.into_iter().collect(),
         // The additional ban shows whether there is a next page.
@@ -168,7 +169,8 @@ pub(super) async fn list_bans(client: &Client, input: &BanPageInput) -> AdapterR
 /// Signs a ticket. The sale comes from the leader. No reply contains a secret, so the leader signs
 /// if this node lacks the key.
 pub(super) async fn issue_ticket(context: &AdapterContext, input: &TicketInput) -> AdapterResult {
-    let (client, name) = (context.client(), input.sale.as_str());
+    let client = context.client();
+    let name = input.sale.as_str();
     // The cache would not know a line that an operator has just created or removed.
     let (sale, line) = try_join(client.sale(name), client.line(name)).await?;
     let sale = sale.ok_or(ReportStatus::UnknownSale)?;
@@ -184,7 +186,8 @@ pub(super) async fn issue_ticket(context: &AdapterContext, input: &TicketInput) 
         getrandom::fill(&mut unique).expect("the operating system provides random bytes");
         ReservationId::with_time(earliest_ms, u128::from_le_bytes(unique))
     });
-    let (user, tier) = (input.user.0.id(), input.tier.get());
+    let user = input.user.0.id();
+    let tier = input.tier.get();
     let claims = TicketClaims { sale: sale.name, user, tier, earliest_ms, latest_ms, reservation };
     let key = (context.node.ticket_key)(sale.name, wanted.id);
     let ticket = match key.filter(|key| key.fingerprint() == wanted.fingerprint) {
@@ -194,7 +197,8 @@ pub(super) async fn issue_ticket(context: &AdapterContext, input: &TicketInput) 
             AdapterReply::error(ReportStatus::Unavailable, detail)
         })?,
     };
-    let (ticket, id) = (ticket.to_string(), reservation.map(|id| id.to_string()));
+    let ticket = ticket.to_string();
+    let id = reservation.map(|id| id.to_string());
     let issued = IssuedTicketJson { ticket, key: wanted.id, earliest_ms, latest_ms, id };
     Ok(ReplyView::Ticket(issued).into())
 }

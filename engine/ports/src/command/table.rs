@@ -11,16 +11,19 @@ use sluice_json::views::{
     DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, ReturnTermsJson,
     SaleJson,
 };
-use sluice_protocol::operation::Operation as Op;
+use sluice_protocol::operation::{Effect, Operation as Op};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus::{Invalid, UnknownLine, UnknownProduct, UnknownSale};
 
+use super::arguments::{Argument, ArgumentError};
 use super::available::AvailableInput;
+use super::basket::{BasketInput, NewBasketInput};
 use super::checkout::*;
 use super::declaration::CommandBasis::{self, IssuesTicket, Sends};
-use super::declaration::CommandSubject::{self, Reservation, WaitingUser};
+use super::declaration::CommandSubject::{self, Figures, Reservation, WaitingUser};
 use super::declaration::ReplyDelivery::{Cacheable, JsonOrCsv, Streamed};
-use super::declaration::{CommandDeclaration, ReplyShape, commands, report, view};
+use super::declaration::{ReplyShape, SchemaSource, commands, first, report, view};
+use super::direct::DirectCommand;
 use super::groups::*;
 use super::lines::*;
 use super::lookups::*;
@@ -34,6 +37,30 @@ use super::values::{
     IdValue, InputValue, ProductValue, SaleValue, SecretValue, StockValue, UserValue, VersionValue,
 };
 use crate::context::AdapterContext;
+
+/// The columns of a row that do not depend on a request.
+pub(crate) struct CommandDeclaration {
+    pub(crate) name: &'static str,
+    pub(crate) summary: &'static str,
+    pub(super) basis: CommandBasis,
+    pub(crate) input: SchemaSource,
+    pub(crate) parse: for<'a> fn(&'a Argument<'a>) -> Result<AdapterCommand, ArgumentError>,
+    pub(crate) route: &'static str,
+    pub(crate) reply: ReplyShape,
+    /// Empty if the Redis port lacks the command.
+    pub(crate) syntax: &'static str,
+}
+
+impl CommandDeclaration {
+    /// Whether the input has the field `traceparent`.
+    pub(crate) fn is_traced(&self) -> bool {
+        self.basis.operation().is_some_and(|it| it.declaration().item_texts.is_traced())
+    }
+
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.basis.operation().is_none_or(|it| !matches!(it.declaration().effect, Effect::Write(_)))
+    }
+}
 
 const STATUS: ReplyShape = report(&[], &[]);
 const CHANGED: ReplyShape = report(&["changed"], &[]);
@@ -83,64 +110,79 @@ commands! { |context, client, it|
     Reserve(ReserveInput): Sends(Op::Reserve);
         http "POST /v1/reservations" => RESERVATION;
         redis "RESERVE product id user quantity [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
-            [TRACEPARENT traceparent]", Reservation(it.id());
+            [TRACEPARENT traceparent]";
+        subject Reservation(it.id());
+        direct DirectCommand::Reserve(it);
         call reserve(client, it).await?;
     /// Move the deadline of a hold to a later time
     Extend(ExtendInput): Sends(Op::Extend);
         http "POST /v1/reservations/{id}/extend" => RESERVATION;
-        redis "EXTEND product id deadline_ms [TRACEPARENT traceparent]", Reservation(it.id.0.id());
+        redis "EXTEND product id deadline_ms [TRACEPARENT traceparent]";
+        subject Reservation(it.id.0.id());
+        trace it.traceparent;
         call client.extend_order(
             checked_id(client, &it.id, it.product.as_ref()).await?, it.deadline_ms.get()
         ).await?.report();
     /// Sell the units of a reservation
     Confirm(ConfirmInput): Sends(Op::Confirm);
         http "POST /v1/reservations/{id}/confirm" => RESERVATION;
-        redis "CONFIRM product id [VERSION version] [TRACEPARENT traceparent]",
-            Reservation(it.id.0.id());
+        redis "CONFIRM product id [VERSION version] [TRACEPARENT traceparent]";
+        subject Reservation(it.id.0.id());
+        trace it.traceparent;
+        direct DirectCommand::Confirm(it);
         call confirm(client, it).await?;
     /// Free the units of a reservation
     Cancel(CancelInput): Sends(Op::Cancel);
         http "POST /v1/reservations/{id}/cancel" => RESERVATION;
-        redis "CANCEL product id [REASON reason] [TRACEPARENT traceparent]",
-            Reservation(it.id.0.id());
+        redis "CANCEL product id [REASON reason] [TRACEPARENT traceparent]";
+        subject Reservation(it.id.0.id());
+        trace it.traceparent;
+        direct DirectCommand::Cancel(it);
         call client.cancel_order(
             checked_id(client, &it.id, it.product.as_ref()).await?, it.reason.get()
         ).await?.report();
     /// Return the outcome of an id, or block an id that has none
     Resolve(ReservationInput): Sends(Op::Resolve);
         http "POST /v1/reservations/{id}/resolve" => RESERVATION;
-        redis "RESOLVE product id", Reservation(it.id.0.id());
+        redis "RESOLVE product id";
+        subject Reservation(it.id.0.id());
         call resolve(client, it).await?;
     /// Read a reservation
     ShowReservation(ReservationInput): Sends(Op::QueryReservation);
         http "GET /v1/reservations/{id}"
             => ReplyShape { sometimes: RESERVATION.sometimes, ..view::<ProductNumberJson>() };
-        redis "SHOW product id", Reservation(it.id.0.id());
+        redis "SHOW product id";
+        subject Reservation(it.id.0.id());
         call show_reservation(client, it).await?;
     /// Hold all items of a basket, or none
-    ReserveBasket(Box<BasketInput<(), Option<HoldValue>>>): Sends(Op::ReserveBasket);
+    ReserveBasket(Box<NewBasketInput>): Sends(Op::ReserveBasket);
         http "POST /v1/baskets" => BASKET;
         redis "ORDER id RESERVE user [ITEM items: product quantity]... [TICKET ticket] \
-            [HOLD_MS hold_ms] [NOTE note] [CONFIRM confirm] [TRACEPARENT traceparent]",
-            Reservation(it.id.0.id());
+            [HOLD_MS hold_ms] [NOTE note] [CONFIRM confirm] [TRACEPARENT traceparent]";
+        subject Reservation(it.id.0.id());
+        trace it.traceparent;
+        direct DirectCommand::Basket(it);
         call it.reserve(client).await?;
     /// Replace the items of a hold
     ChangeItems(Box<BasketInput<VersionValue<2>, ()>>): Sends(Op::ReserveBasket);
         http "PUT /v1/reservations/{id}/items" => BASKET;
         redis "ORDER id CHANGE user version [ITEM items: product quantity]... [TICKET ticket] \
-            [NOTE note] [CONFIRM confirm] [TRACEPARENT traceparent]",
-            Reservation(it.id.0.id());
+            [NOTE note] [CONFIRM confirm] [TRACEPARENT traceparent]";
+        subject Reservation(it.id.0.id());
+        trace it.traceparent;
         call it.change(client).await?;
     /// Read an order with all its items
     ShowOrder(ReservationInput): Sends(Op::QueryReservation);
         http "GET /v1/reservations/{id}/items" => ORDER;
-        redis "ORDER id SHOW", Reservation(it.id.0.id());
+        redis "ORDER id SHOW";
+        subject Reservation(it.id.0.id());
         call show_order(client, &it.id).await?;
     /// Take sold units back
     ReturnUnits(Box<ReturnInput>): Sends(Op::Return);
         http "POST /v1/returns" => report(&["sequence", "repeated"], &["returned", "folded", "unverified", "detail"]);
         redis "ORDER order RETURN id [ITEM items: product quantity]... [USER user] \
             [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
+        trace it.traceparent;
         call client.return_units(&it.to_return()).await?.report();
     /// List the reservations of a user
     ListUserReservations(LookupInput<UserValue, Option<ProductValue>>): Sends(Op::ListReservations);
@@ -163,6 +205,7 @@ commands! { |context, client, it|
     /// Read the available units for display, at most 1 s old
     ShowAvailable(AvailableInput): Sends(Op::QueryProduct);
         http "GET /v1/products/{product}/available" => view::<AvailableJson>();
+        subject Figures;
         call it.read(context).await?;
     /// Create a product, or change its terms
     PutProduct(TermsInput<StockValue>): Sends(Op::PutProduct);
@@ -328,7 +371,9 @@ commands! { |context, client, it|
     JoinLine(JoinLineInput): Sends(Op::JoinLine);
         http "POST /v1/sales/{sale}/line/join"
             => report(&["place", "late", "line_id", "tier", "joined_ms"], &["position"]);
-        redis "JOIN sale user [TIER tier] [TRACEPARENT traceparent]", WaitingUser(it.user.0.id());
+        redis "JOIN sale user [TIER tier] [TRACEPARENT traceparent]";
+        subject WaitingUser(it.user.0.id());
+        trace it.traceparent;
         call client.join_line(it.sale.as_str(), &it.user.0, it.tier.get()).await?.report();
     /// Present a place: the status is admitted, or queueing while the user waits
     ClaimTicket(ClaimInput): Sends(Op::ClaimTicket);
@@ -337,12 +382,14 @@ commands! { |context, client, it|
             "ahead_min", "ahead_max", "wait_ms_min", "wait_ms_likely", "wait_ms_max",
         ]);
         redis "CLAIM sale user place [QUANTITY quantity] [ITEM items: product quantity]... \
-            [ALL all]", WaitingUser(it.user.0.id());
+            [ALL all]";
+        subject WaitingUser(it.user.0.id());
         call claim_ticket(context, it).await?;
     /// Give back the unused ticket of a place, or withdraw its claim
     LeaveLine(LeaveLineInput): Sends(Op::LeaveLine);
         http "POST /v1/sales/{sale}/line/leave" => CHANGED;
-        redis "LEAVE sale user place", WaitingUser(it.user.0.id());
+        redis "LEAVE sale user place";
+        subject WaitingUser(it.user.0.id());
         call client.leave_line(it.sale.as_str(), &it.user.0, &it.place.get()).await?.report();
     /// Read the public state of a line from the cache of the node
     ShowLine(SaleInput): Sends(Op::QueryLine);

@@ -82,7 +82,8 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin, F: Future<Output = 
     respond: impl Fn(Parts, Vec<u8>) -> F,
 ) -> Option<(Bytes, S)> {
     let (stream, flags) = TimedStream::new(stream, timeout, deadline.into());
-    let (respond, flags, has_refused) = (&respond, &flags, &AtomicBool::new(false));
+    let (respond, flags) = (&respond, &flags);
+    let has_refused = &AtomicBool::new(false);
     let answer = move |request: Request<Incoming>| async move {
         // The stream does not notice the start of a request that hyper has already buffered. So
         // the body needs its own timeout.

@@ -112,8 +112,10 @@ impl RequestRules {
 
     /// The same response as bytes, for a connection that hyper has given up.
     pub(super) fn refusal_text(&self, fault: RequestFault) -> String {
-        let (status, date) = (fault.status, httpdate::fmt_http_date(SystemTime::now()));
-        let (media_type, body) = (self.media_type, (self.document)(fault));
+        let status = fault.status;
+        let date = httpdate::fmt_http_date(SystemTime::now());
+        let media_type = self.media_type;
+        let body = (self.document)(fault);
         format!(
             "HTTP/1.1 {status}\r\ncontent-type: {media_type}\r\ncache-control: no-store\r\n\
              connection: close\r\ncontent-length: {}\r\ndate: {date}\r\n\r\n{body}",
@@ -137,7 +139,8 @@ impl RequestRules {
     }
 
     async fn read_body(&self, mut body: Incoming) -> Result<Vec<u8>, RequestFault> {
-        let (mut bytes, max) = (Vec::new(), self.body_bytes_max);
+        let mut bytes = Vec::new();
+        let max = self.body_bytes_max;
         loop {
             // The hint is the rest of `Content-Length`, so a long body is refused before it comes.
             if body.size_hint().lower().saturating_add(bytes.len() as u64) > max as u64 {

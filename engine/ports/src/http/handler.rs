@@ -178,8 +178,10 @@ async fn poll(context: &AdapterContext, login: &Login, command: &AdapterCommand)
             Ok(failure) if !failure.report.is_success => return failure,
             reply => reply.ok(),
         };
-        let refusal = authorize_again(context, &mut current, command).err();
-        if let Some(reply) = refusal.or(reply) {
+        if let Err(refusal) = authorize_again(context, &mut current, command) {
+            return refusal;
+        }
+        if let Some(reply) = reply {
             return reply;
         }
     }

@@ -64,8 +64,14 @@ pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
     let (route, in_path) = head.path.and_then(find_route).ok_or(Unusual)?;
     let [host, origin, content_type, authorization, length, key, trace] =
         read_headers(head.headers).ok_or(Unusual)?;
-    let body_len = length.map_or(Some(0), plain_digits).filter(|len| *len <= PART_BYTES_MAX as u64);
-    let len = head_len + body_len.ok_or(Unusual)? as usize;
+    let body_len = match length {
+        Some(digits) => plain_digits(digits).ok_or(Unusual)?,
+        None => 0,
+    };
+    if body_len > PART_BYTES_MAX as u64 {
+        return Err(Unusual);
+    }
+    let len = head_len + body_len as usize;
     let body = bytes.get(head_len..len).ok_or(Incomplete)?;
     let command = read_command(route, in_path, key, trace, body).ok_or(Unusual)?;
     let web = WebRequest { method: "POST", host, origin, content_type };

@@ -42,7 +42,8 @@ impl HttpProblem {
     pub(super) fn into_body(mut self) -> String {
         use sluice_json::port::to_string;
         let report = &mut *self.reply.report;
-        let (code, detail) = (report.status.name(), to_string(explanation(report)));
+        let code = report.status.name();
+        let detail = to_string(explanation(report));
         report.detail = None;
         let fields = to_string(report);
         // The report starts with its own field `status`, which is the code here.
@@ -76,7 +77,9 @@ impl HttpProblem {
     }
 
     pub(super) fn into_response(mut self) -> Response<Body> {
-        let (status, retry_after_s, allow) = (self.status, self.retry_after_s(), self.allow.take());
+        let status = self.status;
+        let retry_after_s = self.retry_after_s();
+        let allow = self.allow.take();
         let mut response = response(PROBLEM_JSON, self.into_body());
         *response.status_mut() = status;
         let headers = response.headers_mut();

@@ -36,7 +36,8 @@ pub fn parse_connection(bytes: &[u8]) -> Vec<Result<AdapterCommand, HttpProblem>
     let rules = RequestRules { needs_host: false, ..PORT_RULES };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let runtime = runtime.expect("a runtime without I/O needs no resources");
-    let (timeout, mut rest) = (Duration::from_secs(60), bytes.to_vec());
+    let timeout = Duration::from_secs(60);
+    let mut rest = bytes.to_vec();
     while !rest.is_empty() {
         let stream = tokio::io::join(&rest[..], tokio::io::sink());
         let limits = (timeout, Instant::now() + timeout);

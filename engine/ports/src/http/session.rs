@@ -7,7 +7,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use bytes::Buf;
 use hyper::StatusCode;
 use sluice_access::accounts::Login;
-use sluice_protocol::outcome::Outcome;
 
 use super::connection::PORT_RULES;
 use super::handler::{bearer_token, problem_of};
@@ -50,7 +49,8 @@ impl<'a> HttpSession<'a> {
 
     /// Returns the length of the request. hyper explains and counts each refused one.
     fn accept_hot(&mut self, bytes: &[u8]) -> Result<usize, HotMiss> {
-        let (request, access) = (hot_request::parse(bytes)?, &self.link.node.access);
+        let request = hot_request::parse(bytes)?;
+        let access = &self.link.node.access;
         access.web_guard.check(&request.web).map_err(|_| HotMiss::Unusual)?;
         let token = bearer_token(request.authorization).ok_or(HotMiss::Unusual)?;
         let login = access.accounts.log_in(token).map_err(|_| HotMiss::Unusual)?;
@@ -113,11 +113,13 @@ impl PortSession for HttpSession<'_> {
                 }
             }
         }
-        let need = self.tunnel.as_mut().and_then(|it| it.step(&mut input, &mut self.output));
-        need.unwrap_or_else(|| {
-            self.tunnel = None;
-            if input.bytes.is_empty() { NextRequest } else { Step }
-        })
+        if let Some(tunnel) = &mut self.tunnel
+            && let Some(need) = tunnel.step(&mut input, &mut self.output)
+        {
+            return need;
+        }
+        self.tunnel = None;
+        if input.bytes.is_empty() { NextRequest } else { Step }
     }
 
     fn batch(&self) -> Option<(&Login, &[AdapterCommand])> {
@@ -126,10 +128,7 @@ impl PortSession for HttpSession<'_> {
 
     fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) -> bool {
         let (_, [command]) = self.request.take().expect("a reply has a request");
-        let reply: AdapterReply = match replies.next().expect("each command has a reply") {
-            BatchReply::Reserve(outcome) => outcome.report().into(),
-            BatchReply::Other(reply) => reply,
-        };
+        let reply = AdapterReply::from(replies.next().expect("each command has a reply"));
         if reply.report.is_success {
             return self.respond(StatusCode::OK, None, &sluice_json::port::to_string(&reply));
         }

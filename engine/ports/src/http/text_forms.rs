@@ -36,10 +36,13 @@ pub(super) fn read_query_part(part: &str) -> Option<String> {
 pub(super) fn read_id_header(value: &[u8]) -> Option<String> {
     let text = str::from_utf8(value).ok()?;
     let inside = |start| text.strip_prefix(start)?.strip_suffix('"');
-    match inside("%\"") {
-        Some(encoded) => decode(encoded),
-        None => inside("\"").and_then(unescape).or_else(|| Some(text.to_owned())),
+    if let Some(encoded) = inside("%\"") {
+        return decode(encoded);
     }
+    if let Some(unquoted) = inside("\"").and_then(unescape) {
+        return Some(unquoted);
+    }
+    Some(text.to_owned())
 }
 
 /// Writes a text as a value of a query.
@@ -59,7 +62,8 @@ fn decode(text: &str) -> Option<String> {
 
 /// Removes the backslashes before `"` and `\`. `None` if one of the two stands alone.
 fn unescape(escaped: &str) -> Option<String> {
-    let (mut text, mut letters) = (String::with_capacity(escaped.len()), escaped.chars());
+    let mut text = String::with_capacity(escaped.len());
+    let mut letters = escaped.chars();
     while let Some(letter) = letters.next() {
         text.push(match letter {
             '\\' => letters.next().filter(|next| matches!(next, '"' | '\\'))?,

@@ -57,10 +57,17 @@ impl<S> TimedStream<S> {
     /// The first request has started already, and must be complete at `deadline`.
     pub(super) fn new(stream: S, timeout: Duration, deadline: Instant) -> (Self, Arc<StreamFlags>) {
         let shared = Arc::new(StreamFlags { is_receiving: true.into(), ..StreamFlags::default() });
-        let (flags, request_deadline) = (Arc::clone(&shared), Box::pin(sleep_until(deadline)));
-        let (has_dropped_refusal, write_deadline) = (false, None);
+        let flags = Arc::clone(&shared);
+        let request_deadline = Box::pin(sleep_until(deadline));
         (
-            Self { stream, has_dropped_refusal, timeout, flags, request_deadline, write_deadline },
+            Self {
+                stream,
+                has_dropped_refusal: false,
+                timeout,
+                flags,
+                request_deadline,
+                write_deadline: None,
+            },
             shared,
         )
     }

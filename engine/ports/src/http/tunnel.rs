@@ -33,10 +33,12 @@ impl HyperTunnel {
         input: &mut SessionInput<'_>,
     ) -> Self {
         let (mut stream, far_end) = tokio::io::duplex(TUNNEL_BYTES_MAX);
-        let (worker, waker) = (&link.workers[link.worker_of(connection)], link.waker(connection));
+        let worker = &link.workers[link.worker_of(connection)];
+        let waker = link.waker(connection);
         // The deadline may have passed, so hyper must find the bytes in its first read.
         write(&mut stream, input, &mut Context::from_waker(&waker));
-        let (context, deadline) = (Arc::clone(&worker.context), input.deadline);
+        let context = Arc::clone(&worker.context);
+        let deadline = input.deadline;
         let task = worker.runtime.spawn(async move {
             let limits = (context.node.limits.request_timeout, deadline);
             let answer = |head, body| respond_on_port(&context, is_late, head, body);

@@ -7,6 +7,7 @@
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use sluice_access::accounts::Login;
 use sluice_access::role::Permission;
 use sluice_protocol::Answer;
 
@@ -41,6 +42,8 @@ pub(super) struct PortContext<'a> {
     pub(super) unread_bytes: usize,
     /// The requests of each [`AdapterPort`] that the metrics still lack.
     pub(super) requests: [u64; 2],
+    /// The same for the requests that were answered without an adapter thread.
+    pub(super) direct_replies: u64,
     pub(super) is_stopping: bool,
 }
 
@@ -48,8 +51,13 @@ impl PortContext<'_> {
     /// All net threads share the counters, so each writes to them only once in a turn.
     pub(super) fn report_requests(&mut self) {
         let metrics = &self.link.node.metrics;
-        let counters = [&metrics.redis_requests, &metrics.http_requests];
-        for (counter, count) in counters.into_iter().zip(std::mem::take(&mut self.requests)) {
+        let [redis, http] = std::mem::take(&mut self.requests);
+        let direct = std::mem::take(&mut self.direct_replies);
+        for (counter, count) in [
+            (&metrics.redis_requests, redis),
+            (&metrics.http_requests, http),
+            (&metrics.requests_direct, direct),
+        ] {
             if count > 0 {
                 counter.inc_by(count);
             }
@@ -71,8 +79,9 @@ pub(super) struct PortConnection<'a> {
     /// The commands of a batch that is at the frontend, and how many lack their answer.
     progress: Vec<CommandProgress>,
     unanswered: usize,
-    /// The shares of this connection in `input_bytes` and `unread_bytes` of the context.
-    reported: (usize, usize),
+    /// The shares of this connection in the fields of the context with these names.
+    input_bytes: usize,
+    unread_bytes: usize,
     /// When the client last completed a request, started one, or read replies.
     last_progress: Instant,
     logged_out_since: Option<Instant>,
@@ -103,7 +112,8 @@ impl<'a> PortConnection<'a> {
             batch_started: None,
             progress: Vec::new(),
             unanswered: 0,
-            reported: (0, 0),
+            input_bytes: 0,
+            unread_bytes: 0,
             last_progress: now,
             logged_out_since: None,
             is_shrunk: true,
@@ -126,7 +136,8 @@ impl<'a> PortConnection<'a> {
         if self.need == SessionNeed::NextRequest && !self.is_socket_full {
             self.last_progress = now;
         }
-        (self.need, self.is_shrunk) = (SessionNeed::Step, false);
+        self.need = SessionNeed::Step;
+        self.is_shrunk = false;
         self.append(bytes);
     }
 
@@ -135,12 +146,15 @@ impl<'a> PortConnection<'a> {
         if !self.may_step(context) || self.need == SessionNeed::NextRequest {
             return self.encrypt();
         }
-        let (now, output_len) = (context.now, self.session.outgoing().len());
+        let now = context.now;
+        let output_len = self.session.outgoing().len();
         let deadline = self.last_progress + context.link.node.limits.request_timeout;
-        let (bytes, has_ended) = (&mut self.input, self.is_half_closed);
+        let bytes = &mut self.input;
+        let has_ended = self.is_half_closed;
         self.need = self.session.step(SessionInput { bytes, has_ended, deadline, now });
         if self.session.outgoing().len() > output_len {
-            (self.last_progress, self.is_shrunk) = (now, false);
+            self.last_progress = now;
+            self.is_shrunk = false;
         }
         if self.input.is_empty() && self.input.try_reclaim(4 * INPUT_BYTES_MAX) {
             self.input = BytesMut::new();
@@ -151,10 +165,11 @@ impl<'a> PortConnection<'a> {
         self.start_batch(context, frontend);
     }
 
-    /// Takes the frontend's answer to the command with this index.
-    pub(super) fn answer(&mut self, index: usize, answer: Answer, context: &mut PortContext) {
+    /// Takes the frontend's answers to the items of the command with this index.
+    pub(super) fn answer(&mut self, index: usize, answers: &[Answer], context: &mut PortContext) {
         let (_, commands) = self.session.batch().expect("a batch waits for all its answers");
-        self.progress[index] = commands[index].progress_after(answer);
+        let command = commands[index].direct().expect("only a direct command has items");
+        self.progress[index] = command.progress_after(answers);
         self.unanswered -= 1;
         if self.unanswered > 0 {
             return;
@@ -163,11 +178,8 @@ impl<'a> PortConnection<'a> {
             return self.forward(context);
         }
         let mut progress = std::mem::take(&mut self.progress);
-        let to_reply = |progress| match progress {
-            CommandProgress::Answered(reply) => reply,
-            _ => unreachable!("all commands are answered"),
-        };
-        self.complete(&mut progress.drain(..).map(to_reply), context.now);
+        context.direct_replies += progress.len() as u64;
+        self.complete(&mut progress.drain(..).filter_map(CommandProgress::into_reply), context.now);
         self.progress = progress;
     }
 
@@ -176,7 +188,9 @@ impl<'a> PortConnection<'a> {
         if !self.session.complete(replies) {
             self.need = SessionNeed::Close;
         }
-        (self.batch_started, self.last_progress, self.is_shrunk) = (None, now, false);
+        self.batch_started = None;
+        self.last_progress = now;
+        self.is_shrunk = false;
         self.encrypt();
     }
 
@@ -200,7 +214,7 @@ impl<'a> PortConnection<'a> {
         if !self.is_socket_full {
             self.session.mark_all_sent();
         }
-        if bytes > 0 && self.reported.1 > 0 {
+        if bytes > 0 && self.unread_bytes > 0 {
             self.last_progress = now;
         }
     }
@@ -213,7 +227,8 @@ impl<'a> PortConnection<'a> {
         let is_done = (self.need == Close || lacks_input) && self.batch_started.is_none();
         if let Some(tls) = self.tls.as_mut().filter(|it| is_done && it.outgoing().is_empty()) {
             tls.end_output();
-            (self.need, self.last_progress) = (Close, context.now);
+            self.need = Close;
+            self.last_progress = context.now;
         }
         let is_late = self.deadline(context).is_some_and(|deadline| deadline <= context.now);
         if is_late {
@@ -221,14 +236,17 @@ impl<'a> PortConnection<'a> {
         }
         let has_ended = self.is_aborted || is_late || is_done && self.unsent().is_empty();
         if !self.is_shrunk && context.now >= self.last_progress + SHRINK_AFTER {
-            (self.input, self.is_shrunk) = (BytesMut::from(&self.input[..]), true);
+            self.input = BytesMut::from(&self.input[..]);
+            self.is_shrunk = true;
             self.progress.shrink_to(1);
             self.session.shrink();
         }
-        let usage = if has_ended { (0, 0) } else { (self.input.len(), self.unsent().len()) };
-        let before = std::mem::replace(&mut self.reported, usage);
-        context.input_bytes = context.input_bytes + usage.0 - before.0;
-        context.unread_bytes = context.unread_bytes + usage.1 - before.1;
+        context.input_bytes -= self.input_bytes;
+        context.unread_bytes -= self.unread_bytes;
+        self.input_bytes = if has_ended { 0 } else { self.input.len() };
+        self.unread_bytes = if has_ended { 0 } else { self.unsent().len() };
+        context.input_bytes += self.input_bytes;
+        context.unread_bytes += self.unread_bytes;
         !has_ended
     }
 
@@ -283,7 +301,7 @@ impl<'a> PortConnection<'a> {
             _ if self.batch_started.is_some() => None,
             SessionNeed::RestOfRequest => Some(limits.request_timeout),
             SessionNeed::NextRequest => self.session.idle_max(),
-            _ => None,
+            SessionNeed::Step | SessionNeed::Worker | SessionNeed::Close => None,
         };
         let login = self.logged_out_since.map(|since| since + limits.handshake_timeout);
         patience.map(|time| self.last_progress + time).into_iter().chain(login).min()
@@ -303,17 +321,12 @@ impl<'a> PortConnection<'a> {
         let Some((login, commands)) = self.session.batch() else { return };
         self.batch_started = Some(context.now);
         context.requests[self.port as usize] += commands.len() as u64;
-        if commands.iter().all(AdapterCommand::is_direct)
-            && login.account().check(Permission::Buy).is_ok()
-            && frontend
-                .is_some_and(|it| it.has_capacity(context.frames.item_count + commands.len()))
-        {
+        if may_go_direct(login, commands, &context.frames, frontend) {
             self.progress.resize_with(commands.len(), || CommandProgress::Open);
-            for (index, command) in commands.iter().enumerate() {
-                command.visit_item(|item, texts| {
-                    context.frames.add((self.id, index), item, texts);
+            for (index, command) in commands.iter().filter_map(AdapterCommand::direct).enumerate() {
+                if context.frames.add(self.id, index, command) {
                     self.unanswered += 1;
-                });
+                }
             }
         }
         if self.unanswered == 0 {
@@ -354,4 +367,21 @@ impl<'a> PortConnection<'a> {
             None => &self.session.outgoing()[self.written..],
         }
     }
+}
+
+/// Whether the frontend may get a batch. It gets all its commands, or none.
+#[inline]
+fn may_go_direct(
+    login: &Login,
+    commands: &[AdapterCommand],
+    frames: &SharedFrames,
+    frontend: Option<&dyn PortFrontend>,
+) -> bool {
+    let Some(frontend) = frontend else { return false };
+    let mut item_count = frames.item_count;
+    for command in commands {
+        let Some(direct) = command.direct() else { return false };
+        item_count += direct.item_count();
+    }
+    login.account().check(Permission::Buy).is_ok() && frontend.has_capacity(item_count)
 }

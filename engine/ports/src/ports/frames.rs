@@ -3,13 +3,19 @@
 
 use std::collections::HashMap;
 
-use sluice_protocol::limits::{ITEMS_MAX, REQUEST_BODY_MAX};
+use sluice_protocol::basket::TicketBasketItem;
+use sluice_protocol::limits::{ITEMS_MAX, NAME_MAX, REQUEST_BODY_MAX};
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::text::{TextFields, TextList};
 
-/// A frame with this many bytes gets no further item. The rest leaves space for the last item, and
-/// for the entries of items without texts.
+use crate::command::{DirectCommand, DirectStage};
+
+/// A frame with this many bytes gets no further command. The rest leaves space for the first item
+/// of the last command, and for the entries of items without texts.
 const FULL_BYTES: usize = REQUEST_BODY_MAX * 3 / 4;
+
+/// The most bytes of each further item of a basket, with the name of its product.
+const FURTHER_ITEM_BYTES_MAX: usize = size_of::<TicketBasketItem>() + NAME_MAX;
 
 /// The frontend of a net thread, as the ports see it.
 pub trait PortFrontend {
@@ -21,8 +27,14 @@ pub trait PortFrontend {
     fn submit(&mut self, number: u64, items: RequestItems<'_>, texts: TextList, budget_ms: u32);
 }
 
-/// A connection, and the index of a command in its batch.
-type ItemOwner = (u64, usize);
+/// A command whose items are consecutive in one frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ItemOwner {
+    pub(super) connection: u64,
+    /// The index of the command in its batch.
+    pub(super) command: usize,
+    pub(super) item_count: usize,
+}
 
 /// The frames of one net thread.
 #[derive(Default)]
@@ -38,35 +50,35 @@ pub(super) struct SharedFrames {
 
 pub(super) struct SharedFrame {
     operation: Operation,
+    stage: DirectStage,
     bytes: Vec<u8>,
     texts: TextList,
+    pub(super) item_count: usize,
     pub(super) owners: Vec<ItemOwner>,
 }
 
 impl SharedFrames {
+    /// Adds all items of the command with this index to one frame. Returns `false` if the command
+    /// is invalid, and so has none.
     #[inline]
-    pub(super) fn add(&mut self, owner: ItemOwner, item: RequestItems<'_>, texts: TextFields<'_>) {
-        let operation = item.operation();
-        let has_space = |frame: &SharedFrame| {
-            frame.operation == operation
-                && frame.owners.len() < ITEMS_MAX
-                && frame.bytes.len() + frame.texts.byte_len() < FULL_BYTES
-        };
-        let index = self.open.iter().rposition(has_space).unwrap_or_else(|| self.start(operation));
-        let frame = &mut self.open[index];
-        frame.bytes.extend_from_slice(item.bytes());
-        frame.texts.set(frame.owners.len(), texts);
-        frame.owners.push(owner);
-        self.item_count += 1;
+    pub(super) fn add(
+        &mut self,
+        connection: u64,
+        index: usize,
+        command: DirectCommand<'_>,
+    ) -> bool {
+        let owner = ItemOwner { connection, command: index, item_count: command.item_count() };
+        let mut chosen = None;
+        command.visit_items(|item, texts| {
+            let at = *chosen
+                .get_or_insert_with(|| self.choose(owner, item.operation(), command.stage()));
+            self.open[at].push(item, texts);
+        });
+        chosen.is_some()
     }
 
     pub(super) fn submit(&mut self, frontend: &mut dyn PortFrontend, budget_ms: u32) {
-        // A reserve must not see a later confirm or cancel of its batch.
-        self.open.sort_by_key(|frame| match frame.operation {
-            Operation::Cancel => 2,
-            Operation::Confirm | Operation::ConfirmVersion => 1,
-            _ => 0,
-        });
+        self.open.sort_by_key(|frame| frame.stage);
         self.item_count = 0;
         for mut frame in self.open.drain(..) {
             self.last_number += 1;
@@ -81,12 +93,106 @@ impl SharedFrames {
         self.submitted.remove(&number).expect("the frontend answers each frame once")
     }
 
-    fn start(&mut self, operation: Operation) -> usize {
+    /// Gives a command its place in a frame, and returns the index of this frame. Only the newest
+    /// frame of an operation qualifies, so that a small basket does not pass a large one.
+    #[inline]
+    fn choose(&mut self, owner: ItemOwner, operation: Operation, stage: DirectStage) -> usize {
+        let newest = self.open.iter().rposition(|frame| frame.operation == operation);
+        let index = match newest {
+            Some(index) if self.open[index].has_space(owner.item_count) => index,
+            Some(_) | None => self.start(operation, stage),
+        };
+        self.open[index].owners.push(owner);
+        self.item_count += owner.item_count;
+        index
+    }
+
+    fn start(&mut self, operation: Operation, stage: DirectStage) -> usize {
         let (mut bytes, mut owners) =
             self.spare.take().map(|spare| (spare.bytes, spare.owners)).unwrap_or_default();
         bytes.clear();
         owners.clear();
-        self.open.push(SharedFrame { operation, bytes, texts: TextList::new(), owners });
+        let texts = TextList::new();
+        self.open.push(SharedFrame { operation, stage, bytes, texts, item_count: 0, owners });
         self.open.len() - 1
+    }
+}
+
+impl SharedFrame {
+    #[inline]
+    fn has_space(&self, items: usize) -> bool {
+        let further_bytes = (items - 1) * FURTHER_ITEM_BYTES_MAX;
+        self.item_count + items <= ITEMS_MAX
+            && self.bytes.len() + self.texts.byte_len() + further_bytes < FULL_BYTES
+    }
+
+    #[inline]
+    fn push(&mut self, item: RequestItems<'_>, texts: TextFields<'_>) {
+        self.bytes.extend_from_slice(item.bytes());
+        self.texts.set(self.item_count, texts);
+        self.item_count += 1;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::NewBasketInput;
+
+    /// The number, the items and the encoded length of each frame.
+    #[derive(Default)]
+    struct RecordingFrontend(Vec<(u64, usize, usize)>);
+
+    impl PortFrontend for RecordingFrontend {
+        fn has_capacity(&self, _: usize) -> bool {
+            true
+        }
+
+        fn submit(&mut self, number: u64, items: RequestItems<'_>, texts: TextList, _: u32) {
+            let mut body = items.bytes().to_vec();
+            texts.encode(items.len(), &mut body);
+            self.0.push((number, items.len(), body.len()));
+        }
+    }
+
+    /// Submits one basket of each connection. Returns the connections in each frame.
+    fn frames_of(baskets: &[String]) -> Vec<Vec<u64>> {
+        let mut frames = SharedFrames::default();
+        for (connection, line) in (0..).zip(baskets) {
+            let words: Vec<_> = line.split(' ').map(str::as_bytes).collect();
+            let basket = NewBasketInput::from_words(&words).unwrap();
+            assert!(frames.add(connection, 0, DirectCommand::Basket(&basket)));
+        }
+        let mut frontend = RecordingFrontend::default();
+        frames.submit(&mut frontend, 1000);
+        let connections_of = |(number, items, bytes)| {
+            let owners = frames.take_answered(number).owners;
+            assert_eq!(owners.iter().map(|owner| owner.item_count).sum::<usize>(), items);
+            assert!(items <= ITEMS_MAX && bytes <= REQUEST_BODY_MAX, "{items} in {bytes} bytes");
+            owners.iter().map(|owner| owner.connection).collect()
+        };
+        frontend.0.into_iter().map(connections_of).collect()
+    }
+
+    fn basket(product: &str, items: usize) -> String {
+        format!("order RESERVE ada{}", format!(" ITEM {product} 1").repeat(items))
+    }
+
+    #[test]
+    fn the_baskets_of_all_connections_share_a_frame() {
+        let baskets = vec![basket("SNK", 3); 50];
+        assert_eq!(frames_of(&baskets), [Vec::from_iter(0..50)]);
+    }
+
+    #[test]
+    fn full_frames_keep_each_basket_whole_and_in_its_order() {
+        let ticket = format!(" TICKET {}", "A".repeat(150));
+        for (product, options) in [("7", ""), (&"n".repeat(128), ""), (&"n".repeat(128), &ticket)] {
+            let sizes = [100, 1, 37, 99, 2].repeat(20);
+            let baskets = sizes.iter().map(|items| basket(product, *items) + options);
+            let frames = frames_of(&baskets.collect::<Vec<_>>());
+            assert!(frames.len() > 1);
+            assert_eq!(frames.concat(), Vec::from_iter(0..100));
+        }
     }
 }

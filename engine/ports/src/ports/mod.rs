@@ -1,9 +1,10 @@
 //! The Redis connections and the HTTP connections of one net thread, as a state machine without
 //! sockets.
 //!
-//! On the leader, the reserves, confirms and cancels of one turn go to the thread's own frontend,
-//! in one frame for each kind. All other batches of the turn go to the adapter threads. So do those
-//! for which the frontend has no capacity: the client then waits in the fair queue for them.
+//! On the leader, the reserves, baskets, confirms and cancels of one turn go to the thread's own
+//! frontend, in one frame for each kind. All other batches of the turn go to the adapter threads.
+//! So do those for which the frontend has no capacity: the client then waits in the fair queue for
+//! them.
 //!
 //! - `connection`: one connection; `tls_records`: its encryption
 //! - `frames`: the frames that connections share
@@ -77,6 +78,7 @@ impl<'a> PortLoop<'a> {
             input_bytes: 0,
             unread_bytes: 0,
             requests: [0; 2],
+            direct_replies: 0,
             is_stopping: false,
         };
         Self {
@@ -130,7 +132,8 @@ impl<'a> PortLoop<'a> {
 
     /// Takes the messages of the adapter threads. Passes each new socket to `add_socket`.
     pub fn collect(&mut self, mut add_socket: impl FnMut(u64, TcpStream, ConnectionSlot)) {
-        let (link, now) = (self.context.link, self.context.now);
+        let link = self.context.link;
+        let now = self.context.now;
         for message in link.inbox.try_iter() {
             match message {
                 PortMessage::Accepted(PortSocket { port, stream, tls, slots: [open, slot] }) => {
@@ -181,7 +184,6 @@ impl<'a> PortLoop<'a> {
             let entry = self.connections.get_mut(id).expect("a changed connection exists");
             entry.connection.step(&mut self.context, frontend.as_deref());
         }
-        self.context.report_requests();
         if let Some(frontend) = frontend {
             let budget_ms = self.context.link.node.limits.deadline.as_millis() as u32;
             self.context.frames.submit(frontend, budget_ms);
@@ -194,12 +196,14 @@ impl<'a> PortLoop<'a> {
     /// If no such frame waits, or if it has another number of items.
     pub fn answered(&mut self, number: u64, mut answers: &[Answer]) {
         let frame = self.context.frames.take_answered(number);
-        assert_eq!(frame.owners.len(), answers.len(), "each item has one answer");
-        for batch in frame.owners.chunk_by(|first, second| first.0 == second.0) {
-            let own = answers.split_off(..batch.len()).expect("the lengths are equal");
-            self.change(batch[0].0, |connection, context| {
-                for (&(_, index), answer) in batch.iter().zip(own) {
-                    connection.answer(index, *answer, context);
+        assert_eq!(frame.item_count, answers.len(), "each item has one answer");
+        for batch in frame.owners.chunk_by(|first, second| first.connection == second.connection) {
+            let item_count = batch.iter().map(|owner| owner.item_count).sum();
+            let mut of_batch = answers.split_off(..item_count).expect("the lengths are equal");
+            self.change(batch[0].connection, |connection, context| {
+                for owner in batch {
+                    let own = of_batch.split_off(..owner.item_count).expect("the sum is equal");
+                    connection.answer(owner.command, own, context);
                 }
             });
         }
@@ -208,6 +212,7 @@ impl<'a> PortLoop<'a> {
 
     /// Sends the other batches of this turn to the adapter threads, in one message for each.
     pub fn forward(&mut self) {
+        self.context.report_requests();
         for (worker, batches) in self.context.link.workers.iter().zip(&mut self.context.forwarded) {
             if !batches.is_empty() {
                 // This fails only if the node was dropped without a stop.
@@ -240,9 +245,10 @@ impl<'a> PortLoop<'a> {
         let divisor = if self.is_memory_short { 8 } else { 4 };
         let is_input_limited =
             self.context.input_bytes > self.context.link.node.limits.reply_bytes_max / divisor;
-        if !std::mem::replace(&mut self.is_memory_short, is_input_limited) && is_input_limited {
+        if is_input_limited && !self.is_memory_short {
             self.change_all();
         }
+        self.is_memory_short = is_input_limited;
         let Self { context, connections, changed, timers, .. } = self;
         changed.retain(|&id| {
             let entry = connections.get_mut(&id).expect("only this function removes connections");
@@ -274,8 +280,10 @@ impl<'a> PortLoop<'a> {
 
     /// When the next turn must start, even without an input.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let at_once = (!self.changed.is_empty()).then_some(self.context.now);
-        at_once.or_else(|| self.timers.first().map(|(time, _)| *time))
+        if !self.changed.is_empty() {
+            return Some(self.context.now);
+        }
+        self.timers.first().map(|(time, _)| *time)
     }
 
     /// Passes an input to a connection. Returns `None` if the connection has ended.

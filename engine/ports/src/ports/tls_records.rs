@@ -25,8 +25,13 @@ impl TlsRecords {
     pub fn new(mut tls: Box<ServerConnection>) -> Self {
         // `encrypt` empties the buffer of rustls after each write.
         tls.set_buffer_limit(None);
-        let (has_input_ended, has_output_ended) = (false, false);
-        Self { tls, records: Vec::new(), written: 0, has_input_ended, has_output_ended }
+        Self {
+            tls,
+            records: Vec::new(),
+            written: 0,
+            has_input_ended: false,
+            has_output_ended: false,
+        }
     }
 
     /// Appends the contents of all complete records to `plaintext`. An invalid record ends the

@@ -12,7 +12,8 @@ pub(super) fn write_array(out: &mut RespEncoder, reply: &impl Serialize) {
     let mut writer = ArrayWriter { out, len: 0 };
     reply.serialize(&mut writer).expect("a reply is a map whose keys are strings");
     // The length is known only now, and its header must come first.
-    let (len, end) = (writer.len, out.bytes.len());
+    let len = writer.len;
+    let end = out.bytes.len();
     out.array(len);
     out.bytes[start..].rotate_left(end - start);
 }

@@ -154,6 +154,29 @@ impl CatalogEntry {
         format!("{} {}", self.name.to_ascii_uppercase(), self.usage).trim_end().to_owned()
     }
 
+    /// The group of the command in the documentation of Redis.
+    fn group(&self) -> &'static str {
+        use RedisVerb::*;
+        match self.verb {
+            ForEngine | Get | Mget => "module",
+            Stream => "stream",
+            Sentinel
+            | Role
+            | Subscribe { .. }
+            | Unsubscribe { .. }
+            | Hello
+            | Auth
+            | Client
+            | Command
+            | Info
+            | Ping
+            | Echo
+            | Select
+            | Reset
+            | Quit => "connection",
+        }
+    }
+
     /// The names of the required arguments, and those of the optional ones.
     fn arguments(&self) -> (Vec<&str>, Vec<&str>) {
         let mut parts = self.usage.split('[');
@@ -186,14 +209,7 @@ impl CatalogEntry {
         out.map(4);
         out.pair("summary", &self.summary);
         out.pair("since", env!("CARGO_PKG_VERSION"));
-        out.pair(
-            "group",
-            match self.verb {
-                RedisVerb::Stream => "stream",
-                _ if self.is_for_engine() => "module",
-                _ => "connection",
-            },
-        );
+        out.pair("group", self.group());
         out.bulk("arguments");
         out.array(required.len() + optional.len());
         for (position, name) in required.iter().chain(&optional).enumerate() {

@@ -7,6 +7,8 @@ use sluice_access::accounts::{Accounts, Login, LoginError};
 
 use super::catalog::{self, CatalogEntry, RedisVerb};
 use super::encoder::{RespEncoder, quote};
+use super::sentinel::SentinelConnection;
+use super::streams::StreamRequest;
 use crate::context::AdapterMetrics;
 
 /// The version of Redis whose protocol this port speaks. Libraries choose their features by it.
@@ -51,42 +53,70 @@ impl<'a> RedisClientState<'a> {
         &mut self,
         entry: &CatalogEntry,
         arguments: &[&[u8]],
+        sentinel: Option<&mut SentinelConnection<'_>>,
         out: &mut RespEncoder,
     ) {
-        match (entry.verb, arguments) {
-            (RedisVerb::Ping, []) => out.simple("PONG"),
-            (RedisVerb::Ping | RedisVerb::Echo, [message]) => out.bulk(message),
-            (RedisVerb::Hello, _) => self.hello(arguments, out),
-            (RedisVerb::Auth, [.., token]) if arguments.len() <= 2 => {
-                let name = if arguments.len() == 2 { arguments[0] } else { DEFAULT_NAME };
-                if self.log_in(name, token, out) {
-                    out.simple("OK");
+        use RedisVerb::*;
+        match (entry.verb, arguments, sentinel) {
+            (Ping, [] | [_], Some(sentinel)) if sentinel.is_subscribed() && !out.is_resp3 => {
+                out.array(2);
+                out.bulk("pong");
+                out.bulk(arguments.concat());
+            }
+            (Ping, [], _) => out.simple("PONG"),
+            (Ping | Echo, [message], _) => out.bulk(message),
+            (Hello, _, _) => self.hello(arguments, out),
+            (Auth, [token], _) => self.auth(DEFAULT_NAME, token, out),
+            (Auth, [name, token], _) => self.auth(name, token, out),
+            (Client, [subcommand, rest @ ..], sentinel) => {
+                if let (Some(sentinel), [attribute, value]) = (sentinel, rest) {
+                    sentinel.note_client_info(attribute, value);
                 }
+                self.client(subcommand, rest, out);
             }
-            (RedisVerb::Client, [subcommand, rest @ ..]) => self.client(subcommand, rest, out),
-            (RedisVerb::Command, _) => catalog::describe(arguments, out),
-            (RedisVerb::Info, _) => out.bulk(format!(
-                "# Server\r\nredis_version:{REDIS_VERSION}\r\nredis_mode:standalone\r\n\
-                 sluice_version:{SLUICE_VERSION}\r\n\r\n# Persistence\r\nloading:0\r\n\r\n\
-                 # Replication\r\nrole:master\r\n\r\n# Cluster\r\ncluster_enabled:0\r\n"
-            )),
-            (RedisVerb::Select, [b"0"]) => out.simple("OK"),
-            (RedisVerb::Select, [_]) => {
-                out.error("ERR", "DB index is out of range: use database 0");
-            }
-            (RedisVerb::Reset, []) => {
-                (self.login, self.name, out.is_resp3) = (self.accounts.log_in(b""), None, false);
-                out.simple("RESET");
-            }
-            (RedisVerb::Quit, _) => {
+            (Command, _, _) => catalog::describe(arguments, out),
+            (Info, _, _) => out.bulk(server_info()),
+            (Select, [b"0"], _) => out.simple("OK"),
+            (Select, [_], _) => out.error("ERR", "DB index is out of range: use database 0"),
+            (Reset, [], sentinel) => self.reset(sentinel, out),
+            (Quit, _, _) => {
                 self.has_quit = true;
                 out.simple("OK");
             }
-            _ => out.error(
+            (Sentinel, [subcommand, rest @ ..], Some(it)) => it.sentinel(subcommand, rest, out),
+            (Role, [], Some(it)) => it.role(out),
+            (Subscribe { by_pattern }, [_, ..], Some(it)) => {
+                it.subscribe(by_pattern, arguments, out);
+            }
+            (Unsubscribe { by_pattern }, _, Some(it)) => it.unsubscribe(by_pattern, arguments, out),
+            // A session with a node has queued each valid command about the stream.
+            (Stream, _, _) => match StreamRequest::parse(&entry.name, arguments) {
+                Err(error) => error.write(out),
+                Ok(_) => out.error("ERR", "this session has no node"),
+            },
+            (Ping | Echo | Auth | Client | Select | Reset, _, _)
+            | (Sentinel | Role | Subscribe { .. } | Unsubscribe { .. }, _, _)
+            | (ForEngine | Get | Mget, _, _) => out.error(
                 "ERR",
                 format_args!("wrong number of arguments; usage: {}", entry.synopsis()),
             ),
         }
+    }
+
+    fn auth(&mut self, name: &[u8], token: &[u8], out: &mut RespEncoder) {
+        if self.log_in(name, token, out) {
+            out.simple("OK");
+        }
+    }
+
+    fn reset(&mut self, sentinel: Option<&mut SentinelConnection<'_>>, out: &mut RespEncoder) {
+        if let Some(sentinel) = sentinel {
+            sentinel.end_subscriptions();
+        }
+        self.login = self.accounts.log_in(b"");
+        self.name = None;
+        out.is_resp3 = false;
+        out.simple("RESET");
     }
 
     /// Logs in, or writes an error. After an error, the connection keeps its previous account.
@@ -113,13 +143,18 @@ impl<'a> RedisClientState<'a> {
             [version @ (b"2" | b"3"), options @ ..] => (*version == b"3", options),
             _ => return out.error("NOPROTO", "unsupported protocol version: use 2 or 3"),
         };
-        let (mut credentials, mut name) = (None, None);
+        let mut credentials = None;
+        let mut name = None;
         while let [option, values @ ..] = options {
             match (&option.to_ascii_uppercase()[..], values) {
                 (b"AUTH", [name, token, rest @ ..]) => {
-                    (credentials, options) = (Some((name, token)), rest);
+                    credentials = Some((name, token));
+                    options = rest;
                 }
-                (b"SETNAME", [value, rest @ ..]) => (name, options) = (Some(value.to_vec()), rest),
+                (b"SETNAME", [value, rest @ ..]) => {
+                    name = Some(value.to_vec());
+                    options = rest;
+                }
                 // The word is not quoted, because it may be a misplaced token.
                 _ => return out.error("ERR", "syntax error in the options of HELLO"),
             }
@@ -131,7 +166,8 @@ impl<'a> RedisClientState<'a> {
             return out
                 .error("NOAUTH", format_args!("{error}, with HELLO 3 AUTH <account> <token>"));
         }
-        (out.is_resp3, self.name) = (is_resp3, name.or(self.name.take()));
+        out.is_resp3 = is_resp3;
+        self.name = name.or(self.name.take());
         out.map(7);
         out.pair("server", "sluice");
         out.pair("version", REDIS_VERSION);
@@ -148,7 +184,8 @@ impl<'a> RedisClientState<'a> {
     fn client(&mut self, subcommand: &[u8], arguments: &[&[u8]], out: &mut RespEncoder) {
         match (&subcommand.to_ascii_uppercase()[..], arguments) {
             (b"SETINFO", [attribute, value]) => {
-                let (attribute, value) = (quote(attribute), quote(value));
+                let attribute = quote(attribute);
+                let value = quote(value);
                 tracing::debug!(client = self.id, %attribute, %value, "a Redis client named its library");
                 out.simple("OK");
             }
@@ -171,4 +208,12 @@ impl<'a> RedisClientState<'a> {
             ),
         }
     }
+}
+
+fn server_info() -> String {
+    format!(
+        "# Server\r\nredis_version:{REDIS_VERSION}\r\nredis_mode:standalone\r\n\
+         sluice_version:{SLUICE_VERSION}\r\n\r\n# Persistence\r\nloading:0\r\n\r\n\
+         # Replication\r\nrole:master\r\n\r\n# Cluster\r\ncluster_enabled:0\r\n"
+    )
 }

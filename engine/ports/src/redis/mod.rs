@@ -7,7 +7,8 @@
 //! - `streams`: the events as a stream of Redis
 //! - `catalog`: the list of commands, and the replies to `COMMAND`
 //! - `syntax`: the arguments of the commands `SLUICE.*`
-//! - [`parser`]: splits bytes into commands; `encoder`: writes replies; `array`: their fields
+//! - `replies`: the replies to these commands; `array`: their fields
+//! - [`parser`]: splits bytes into commands; `encoder`: writes the values of the protocol
 //!
 //! Deliberately not here: counters, scripts and transactions. A command without an id, such as
 //! `DECR`, would take stock twice when a client repeats it.
@@ -18,6 +19,7 @@ mod connection_commands;
 mod encoder;
 pub mod parser;
 mod refusals;
+mod replies;
 mod sentinel;
 pub mod session;
 mod stock_keys;

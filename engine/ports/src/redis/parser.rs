@@ -109,7 +109,8 @@ impl RespParser {
             if (bytes > COMMAND_BYTES_MAX as u64 || count > WORDS_MAX as u64)
                 && !self.may_be_long(words.first().copied(), bytes, count)
             {
-                (self.skipping, *input) = (Some((len + 2, words_left)), rest);
+                self.skipping = Some((len + 2, words_left));
+                *input = rest;
                 return Ok(false);
             }
             let Some((word, after)) = rest.split_at_checked(len as usize + 2) else {
@@ -133,11 +134,13 @@ impl RespParser {
     fn skip(&mut self, input: &mut &[u8]) -> Result<RespEvent, RespError> {
         while let Some((bytes_left, words_left)) = &mut self.skipping {
             let skipped = (*bytes_left).min(input.len() as u64);
-            (*input, *bytes_left) = (&input[skipped as usize..], *bytes_left - skipped);
+            *input = &input[skipped as usize..];
+            *bytes_left -= skipped;
             if (*bytes_left, *words_left) == (0, 0) {
                 self.skipping = None;
             } else if let Some(len) = length(input, b'$')? {
-                (*bytes_left, *words_left) = (len + 2, *words_left - 1);
+                *bytes_left = len + 2;
+                *words_left -= 1;
             } else {
                 return Ok(RespEvent::NeedsInput);
             }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
 
-use super::catalog::RedisVerb;
 use super::encoder::{RespEncoder, quote};
 use super::subscriptions::{NEW_MASTER, NEW_REPLICA, REPLICA_DOWN, REPLICA_UP, Subscriptions};
 use crate::sentinel_state::{RedisAddress, RedisMember, RedisTopology, SentinelState};
@@ -64,49 +63,29 @@ impl<'a> SentinelConnection<'a> {
     /// The command that shows this still gets its reply.
     fn mark_guided(&mut self) {
         if !self.is_guided && !self.state.names.is_empty() {
-            (self.is_guided, self.dismissal) = (true, Some(self.state.dismissal()));
+            self.is_guided = true;
+            self.dismissal = Some(self.state.dismissal());
         }
     }
 
-    /// Returns `false` if the caller must answer the command.
-    pub(super) fn answer(
-        &mut self,
-        verb: RedisVerb,
-        words: &[&[u8]],
-        out: &mut RespEncoder,
-    ) -> bool {
-        let is_subscribed = self.subscriber.as_ref().is_some_and(|it| !it.subscriptions.is_empty());
-        match (verb, words) {
-            (RedisVerb::Sentinel, [subcommand, rest @ ..]) => self.sentinel(subcommand, rest, out),
-            (RedisVerb::Role, []) => {
-                self.mark_guided();
-                self.role(out);
-            }
-            (RedisVerb::Subscribe { by_pattern }, [_, ..]) => {
-                self.mark_guided();
-                self.subscriptions().add(by_pattern, words, out);
-            }
-            (RedisVerb::Unsubscribe { by_pattern }, _) => {
-                self.subscriptions().remove(by_pattern, words, out);
-            }
-            (RedisVerb::Ping, [] | [_]) if is_subscribed && !out.is_resp3 => {
-                out.array(2);
-                out.bulk("pong");
-                out.bulk(words.concat());
-            }
-            (RedisVerb::Client, [_, attribute, library])
-                if attribute.eq_ignore_ascii_case(b"LIB-NAME") =>
-            {
-                self.is_silent = SILENT_LIBRARIES.iter().any(|it| library.starts_with(it));
-                return false;
-            }
-            (RedisVerb::Reset, []) => {
-                self.end_subscriptions();
-                return false;
-            }
-            _ => return false,
+    pub(super) fn is_subscribed(&self) -> bool {
+        self.subscriber.as_ref().is_some_and(|it| !it.subscriptions.is_empty())
+    }
+
+    pub(super) fn subscribe(&mut self, by_pattern: bool, names: &[&[u8]], out: &mut RespEncoder) {
+        self.mark_guided();
+        self.subscriptions().add(by_pattern, names, out);
+    }
+
+    pub(super) fn unsubscribe(&mut self, by_pattern: bool, names: &[&[u8]], out: &mut RespEncoder) {
+        self.subscriptions().remove(by_pattern, names, out);
+    }
+
+    /// Takes the arguments of `CLIENT SETINFO`.
+    pub(super) fn note_client_info(&mut self, attribute: &[u8], value: &[u8]) {
+        if attribute.eq_ignore_ascii_case(b"LIB-NAME") {
+            self.is_silent = SILENT_LIBRARIES.iter().any(|library| value.starts_with(library));
         }
-        true
     }
 
     /// Writes the events since the last call.
@@ -130,7 +109,8 @@ impl<'a> SentinelConnection<'a> {
         new: &RedisTopology,
     ) -> Vec<(&'static str, String)> {
         let words = |member| self.host_and_port(member).join(" ");
-        let (master, mut events) = (words(&new.master), Vec::new());
+        let master = words(&new.master);
+        let mut events = Vec::new();
         if old.is_none_or(|old| old.master.address != new.master.address) {
             let previous = words(&old.unwrap_or(new).master);
             events.push((NEW_MASTER, format!("{name} {previous} {master}")));
@@ -149,8 +129,14 @@ impl<'a> SentinelConnection<'a> {
         events
     }
 
-    fn sentinel(&mut self, subcommand: &[u8], arguments: &[&[u8]], out: &mut RespEncoder) {
-        let (verb, names) = (&subcommand.to_ascii_uppercase()[..], &self.state.names);
+    pub(super) fn sentinel(
+        &mut self,
+        subcommand: &[u8],
+        arguments: &[&[u8]],
+        out: &mut RespEncoder,
+    ) {
+        let verb = &subcommand.to_ascii_uppercase()[..];
+        let names = &self.state.names;
         let name = match (verb, arguments) {
             _ if names.is_empty() => {
                 return out.error("ERR", "Sentinel is off: set adapters.sentinel_names");
@@ -219,9 +205,11 @@ impl<'a> SentinelConnection<'a> {
         all: &RedisTopology,
         out: &mut RespEncoder,
     ) {
-        let ([host, port], master) = (self.host_and_port(member), self.host_and_port(&all.master));
+        let [host, port] = self.host_and_port(member);
+        let master = self.host_and_port(&all.master);
         let flags = if member.is_up { role.into() } else { format!("s_down,{role},disconnected") };
-        let (id, others) = (format!("{:040x}", member.node), all.replicas.len());
+        let id = format!("{:040x}", member.node);
+        let others = all.replicas.len();
         let [count, quorum] = [others, others.div_ceil(2) + 1].map(|number| number.to_string());
         let epoch = all.epoch.to_string();
         // predis finds these fields by their position.
@@ -248,7 +236,8 @@ impl<'a> SentinelConnection<'a> {
         fields.into_iter().for_each(|(name, value)| out.pair(name, value));
     }
 
-    fn role(&self, out: &mut RespEncoder) {
+    pub(super) fn role(&mut self, out: &mut RespEncoder) {
+        self.mark_guided();
         let topology = self.state.topology();
         if let Some(all) = topology.as_ref().filter(|all| all.master.node == all.own) {
             let replicas = all.replicas.iter().filter(|replica| replica.is_up);
@@ -284,13 +273,14 @@ impl<'a> SentinelConnection<'a> {
         let subscriber = self.subscriber.get_or_insert_with(|| {
             let id = NEXT_SUBSCRIBER_ID.fetch_add(1, Ordering::Relaxed);
             self.state.set_subscriber(id, Some(self.waker.clone()));
-            let (subscriptions, announced) = (Subscriptions::default(), self.state.topology());
+            let subscriptions = Subscriptions::default();
+            let announced = self.state.topology();
             Box::new(SentinelSubscriber { id, subscriptions, announced })
         });
         &mut subscriber.subscriptions
     }
 
-    fn end_subscriptions(&mut self) {
+    pub(super) fn end_subscriptions(&mut self) {
         if let Some(subscriber) = self.subscriber.take() {
             self.state.set_subscriber(subscriber.id, None);
         }

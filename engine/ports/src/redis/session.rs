@@ -22,11 +22,12 @@ use sluice_protocol::report::ReportStatus;
 
 use super::catalog::{self, CatalogEntry, RedisVerb};
 use super::connection_commands::RedisClientState;
-use super::encoder::{ReplyForm, RespEncoder, quote};
+use super::encoder::{RespEncoder, quote};
 use super::parser::{
     COMMAND_BYTES_MAX, RespEvent, RespParser, STREAM_BYTES_MAX, STREAM_WORDS_MAX, WORDS_MAX,
 };
 use super::refusals::advice;
+use super::replies::ReplyForm;
 use super::sentinel::SentinelConnection;
 use super::streams::{StreamQueue, StreamRequest};
 use super::{stock_keys, syntax};
@@ -44,6 +45,17 @@ const OWN_REPLIES_MAX: usize = 16;
 
 /// This many figures count as one such reply.
 const FIGURES_PER_REPLY: usize = 32;
+
+/// What the session has done with the next command of its input.
+enum CommandIntake {
+    /// It waits in a batch, or this many known figures have answered it.
+    Added {
+        figures: usize,
+    },
+    Answered,
+    /// The replies to earlier commands must come first. So it is parsed again later.
+    Postponed,
+}
 
 /// The state of one connection. Call [`Self::receive`]. If [`Self::batch`] then has commands,
 /// execute them and call [`Self::complete_batch`]. Send the bytes of [`Self::output`], and repeat.
@@ -107,54 +119,34 @@ impl<'a> RedisSession<'a> {
         if let (Some(sentinel), Ok(_)) = (&mut self.sentinel, &self.client.login) {
             sentinel.announce(&mut self.out);
         }
-        let (mut words, mut own_replies, mut figures) = (Vec::with_capacity(8), 0, 0);
-        while !self.is_closed() && own_replies + figures / FIGURES_PER_REPLY < OWN_REPLIES_MAX {
+        // A basket with four items fits.
+        let mut words = Vec::with_capacity(16);
+        let mut own_replies = 0;
+        let mut all_figures = 0;
+        while !self.is_closed() && own_replies + all_figures / FIGURES_PER_REPLY < OWN_REPLIES_MAX {
             self.parser.allows_long = self.streams.is_some() && self.is_logged_in();
-            let before = (*input, self.parser);
-            let event = self.parser.next(input, &mut words);
-            if event == Ok(RespEvent::NeedsInput) {
-                return true;
-            }
-            let entry = words.first().and_then(|name| catalog::find(name));
-            if let Some(entry) = entry.filter(|entry| entry.verb == RedisVerb::Stream)
-                && event == Ok(RespEvent::Command)
-                && self.add_stream_command(entry, &words[1..])
-            {
-                continue;
-            }
-            if self.has_stream_commands() {
-                (*input, self.parser) = before;
-                break;
-            }
-            let parsed = entry
-                .filter(|entry| event == Ok(RespEvent::Command) && self.may_call_engine(entry))
-                .map(|entry| match entry.verb {
-                    RedisVerb::ForEngine => syntax::parse(&entry.rows, &words[1..]),
-                    _ => stock_keys::parse(entry, &words[1..], self.node),
-                });
-            match (parsed, event) {
-                (Some(Ok((command, form))), _) if self.may_add(&command) => {
-                    figures += self.add(command, form);
-                    continue;
-                }
-                (_, Ok(RespEvent::Empty)) => {}
-                // The replies of the batch must come first. So this command is parsed again later.
-                _ if !self.commands.is_empty() => {
-                    (*input, self.parser) = before;
+            let input_before = *input;
+            let parser_before = self.parser;
+            let intake = match self.parser.next(input, &mut words) {
+                Ok(RespEvent::NeedsInput) => return true,
+                Ok(RespEvent::Command) => self.take_command(&words),
+                Ok(RespEvent::Empty) if self.has_stream_commands() => CommandIntake::Postponed,
+                Ok(RespEvent::Empty) => CommandIntake::Answered,
+                Ok(RespEvent::Oversized) => self.answer_in_order(Self::refuse_oversized),
+                Err(error) => self.answer_in_order(|session| {
+                    session.out.error("ERR", error);
+                    session.has_failed = true;
+                }),
+            };
+            match intake {
+                CommandIntake::Added { figures } => all_figures += figures,
+                CommandIntake::Answered => own_replies += 1,
+                CommandIntake::Postponed => {
+                    *input = input_before;
+                    self.parser = parser_before;
                     break;
                 }
-                (Some(Err(why)), _) => {
-                    self.out
-                        .reply(&AdapterReply::error(ReportStatus::Invalid, why), ReplyForm::Array);
-                }
-                (_, Ok(RespEvent::Command)) => self.answer(entry, &words),
-                (_, Ok(_)) => self.refuse_oversized(),
-                (_, Err(error)) => {
-                    self.out.error("ERR", error);
-                    self.has_failed = true;
-                }
             }
-            own_replies += 1;
         }
         false
     }
@@ -168,10 +160,7 @@ impl<'a> RedisSession<'a> {
     /// Takes one reply for each command of the batch.
     pub fn complete_batch(&mut self, mut replies: impl Iterator<Item = BatchReply>) {
         for (_, form) in self.batch_entries.drain(..) {
-            match &replies.next().expect("each command has a reply") {
-                BatchReply::Reserve(outcome) => self.out.reserve_outcome(outcome, form),
-                BatchReply::Other(reply) => self.out.reply(reply, form),
-            }
+            self.out.batch_reply(&replies.next().expect("each command has a reply"), form);
         }
         self.commands.clear();
         self.frees_units = false;
@@ -187,6 +176,46 @@ impl<'a> RedisSession<'a> {
         self.has_failed
             || self.client.has_quit
             || self.sentinel.as_ref().is_some_and(SentinelConnection::is_dismissed)
+    }
+
+    #[inline]
+    fn take_command(&mut self, words: &[&[u8]]) -> CommandIntake {
+        let entry = catalog::find(words[0]);
+        let arguments = &words[1..];
+        if let Some(entry) = entry
+            && entry.verb == RedisVerb::Stream
+            && self.add_stream_command(entry, arguments)
+        {
+            return CommandIntake::Added { figures: 0 };
+        }
+        if self.has_stream_commands() {
+            return CommandIntake::Postponed;
+        }
+        let Some(entry) = entry.filter(|entry| self.may_call_engine(entry)) else {
+            return self.answer_in_order(|session| session.answer(entry, words));
+        };
+        let parsed = if entry.verb == RedisVerb::ForEngine {
+            syntax::parse(&entry.rows, arguments)
+        } else {
+            stock_keys::parse(entry, arguments, self.node)
+        };
+        match parsed {
+            Ok((command, _)) if !self.may_add(&command) => CommandIntake::Postponed,
+            Ok((command, form)) => CommandIntake::Added { figures: self.add(command, form) },
+            Err(why) => self.answer_in_order(|session| {
+                let invalid = AdapterReply::error(ReportStatus::Invalid, why);
+                session.out.reply(&invalid, ReplyForm::Array);
+            }),
+        }
+    }
+
+    /// Calls `answer`, unless earlier commands still lack their replies.
+    fn answer_in_order(&mut self, answer: impl FnOnce(&mut Self)) -> CommandIntake {
+        if self.has_stream_commands() || !self.commands.is_empty() {
+            return CommandIntake::Postponed;
+        }
+        answer(self);
+        CommandIntake::Answered
     }
 
     /// Adds a command to the batch, or answers it with known figures and returns their number.
@@ -264,7 +293,7 @@ impl<'a> RedisSession<'a> {
     /// Whether the batch has space for a command, and none on which it may depend.
     fn may_add(&self, command: &AdapterCommand) -> bool {
         use AdapterCommand::{ChangeItems, Reserve, ReserveBasket};
-        use CommandSubject::{Figures, Reservation, WaitingUser};
+        use CommandSubject::{Figures, Reservation, WaitingUser, Whole};
         if self.frees_units && matches!(command, Reserve(_) | ReserveBasket(_) | ChangeItems(_)) {
             return false;
         }
@@ -273,7 +302,7 @@ impl<'a> RedisSession<'a> {
             (Reservation(id), Reservation(other)) => id == other,
             (WaitingUser(user), WaitingUser(other)) => user == other,
             (Figures, Figures) => false,
-            _ => true,
+            (Reservation(_) | WaitingUser(_) | Figures | Whole, _) => true,
         };
         self.commands.len() < BATCH_COMMANDS_MAX && !self.batch_entries.iter().any(conflicts)
     }
@@ -285,7 +314,8 @@ impl<'a> RedisSession<'a> {
         if verb == Some(Reset) {
             self.end_transaction(false);
         }
-        let (name, out) = (words[0].to_ascii_uppercase(), &mut self.out);
+        let name = words[0].to_ascii_uppercase();
+        let out = &mut self.out;
         self.is_transaction_refused |= name != b"EXEC";
         let stream_key = self.node.and_then(|node| node.stream_key.as_ref());
         let names_stream = stream_key.is_some_and(|key| words[1..] == [key.as_bytes()]);
@@ -317,17 +347,8 @@ impl<'a> RedisSession<'a> {
             }
             (b"EXISTS", _) if names_stream => out.integer(1),
             (b"TYPE", _) if names_stream => out.simple("stream"),
-            (_, Some(entry)) if entry.verb == RedisVerb::Stream => {
-                match StreamRequest::parse(&entry.name, &words[1..]) {
-                    Err(error) => error.write(out),
-                    Ok(_) => out.error("ERR", "this session has no node"),
-                }
-            }
             (_, Some(entry)) => {
-                if !self.sentinel.as_mut().is_some_and(|it| it.answer(entry.verb, &words[1..], out))
-                {
-                    self.client.execute(entry, &words[1..], out);
-                }
+                self.client.execute(entry, &words[1..], self.sentinel.as_mut(), out);
             }
             (_, None) => {
                 out.error(

@@ -8,7 +8,7 @@ use sluice_client::ProductKey;
 use sluice_input::NamePattern;
 
 use super::catalog::{CatalogEntry, RedisVerb};
-use super::encoder::ReplyForm;
+use super::replies::ReplyForm;
 use crate::command::{AdapterCommand, AvailableInput};
 use crate::context::AdapterNode;
 

@@ -1,7 +1,8 @@
 //! Reads the arguments of the commands `SLUICE.*` by the syntax in the table of commands.
 
-use super::encoder::{ReplyForm, quote};
-use crate::command::{AdapterCommand, Argument, CommandDeclaration, ReserveInput};
+use super::encoder::quote;
+use super::replies::ReplyForm;
+use crate::command::{AdapterCommand, Argument, CommandDeclaration, NewBasketInput, ReserveInput};
 
 /// The syntax of one row of the table. Several rows can have the same verb.
 pub(super) struct RedisSyntax {
@@ -39,6 +40,11 @@ pub(super) fn parse(
     {
         return Ok((AdapterCommand::Reserve(input), form));
     }
+    if rows[0].verb == "ORDER"
+        && let Some(input) = NewBasketInput::from_words(arguments)
+    {
+        return Ok((AdapterCommand::ReserveBasket(Box::new(input)), form));
+    }
     match read(rows, arguments) {
         // A name or a note can be the text `JSON`. The command is then incomplete without it.
         Err(why) if form == ReplyForm::Json => {
@@ -50,10 +56,10 @@ pub(super) fn parse(
 
 fn read(rows: &[RedisSyntax], words: &[&[u8]]) -> Result<AdapterCommand, String> {
     let Some(row) = rows.iter().find(|row| row.is_selected_by(words)) else {
-        let action = rows[0].action().and_then(|(at, _)| words.get(at));
-        let why = action.map_or("the action is missing".to_owned(), |action| {
-            format!("unknown action {}", quote(action))
-        });
+        let why = match rows[0].action().and_then(|(at, _)| words.get(at)) {
+            Some(action) => format!("unknown action {}", quote(action)),
+            None => "the action is missing".to_owned(),
+        };
         let all: Vec<_> = rows.iter().map(RedisSyntax::synopsis).collect();
         return Err(format!("{why}; usage: {}", all.join(", or ")));
     };
@@ -183,6 +189,44 @@ mod tests {
             assert_eq!(is_found_plain, is_plain, "{line}");
             assert_eq!(input.map(AdapterCommand::Reserve), read(&rows, &words).ok(), "{line}");
         }
+    }
+
+    #[test]
+    fn a_basket_without_serde_equals_the_one_from_its_row() {
+        let row = COMMANDS.iter().find(|row| row.name == "ReserveBasket").unwrap();
+        let rows = [RedisSyntax::new(row).unwrap()];
+        let ticket = format!("TICKET {}", "A".repeat(150));
+        let trace = format!("TRACEPARENT 00-{:032}-{:016}-01", 1, 2);
+        let many = ["ITEM 7 1"; 99].join(" ");
+        let parts = [
+            "ITEM 7 1",
+            "item ITEM 2",
+            "ITEM 07 0",
+            "ITEM 7",
+            &many,
+            "CONFIRM 1",
+            "confirm no",
+            "NOTE ITEM",
+            "HOLD_MS 15m",
+            "HOLD_MS 0",
+            &ticket,
+            &trace,
+            "TRACEPARENT wrong",
+            "",
+        ];
+        let mut valid = 0;
+        for start in ["A-1 RESERVE ada", "1 reserve 007", "A-1 CHANGE ada", "A-1 RESERVE "] {
+            for nth in 0..parts.len().pow(3) {
+                let chosen = [0, 1, 2].map(|at| parts[nth / parts.len().pow(at) % parts.len()]);
+                let line = format!("{start} {}", chosen.join(" ").trim());
+                let words: Vec<_> = line.split(' ').map(str::as_bytes).collect();
+                let input = NewBasketInput::from_words(&words).map(Box::new);
+                valid += usize::from(input.is_some());
+                let of_row = read(&rows, &words).ok();
+                assert_eq!(input.map(AdapterCommand::ReserveBasket), of_row, "{line}");
+            }
+        }
+        assert!(valid > 500, "{valid}");
     }
 
     #[test]

@@ -126,6 +126,8 @@ metrics! {
     http_connections: Gauge = "sluice_http_connections",
     /// HTTP requests and `SLUICE.*` commands that this node has received, by `port`.
     port_requests: Family<[(&'static str, &'static str); 1], Counter> = "sluice_port_requests",
+    /// Requests of the Redis port and the HTTP port that the leader has answered on a net thread.
+    port_requests_direct: Counter = "sluice_port_requests_direct",
     /// Requests of the Redis port and the HTTP port that ended without an answer of the leader.
     port_requests_unanswered: Counter = "sluice_port_requests_unanswered",
     /// Products that this node was asked for by `GET`, `MGET` and `/available`, by `result`.

@@ -142,6 +142,7 @@ pub(super) fn adapter_node(
             http_connections: metrics.http_connections.clone(),
             redis_requests: requests("redis"),
             http_requests: requests("http"),
+            requests_direct: metrics.port_requests_direct.clone(),
             requests_unanswered: metrics.port_requests_unanswered.clone(),
             logins_refused: metrics.logins_refused.clone(),
             requests_forbidden: metrics.requests_forbidden.clone(),

@@ -100,7 +100,8 @@ pub(super) async fn read_range(
     count: usize,
     is_reverse: bool,
 ) -> StreamResult<Vec<NamedRecord>> {
-    let (count, mut events) = (count.min(RANGE_ENTRIES_MAX + 1), Vec::new());
+    let count = count.min(RANGE_ENTRIES_MAX + 1);
+    let mut events = Vec::new();
     if !is_reverse {
         events = read_forward(client, range.clone(), count).await?;
     }

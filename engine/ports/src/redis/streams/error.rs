@@ -7,7 +7,8 @@ use sluice_client::pool::PoolError;
 use sluice_protocol::report::StatusClass;
 
 use crate::command::AdapterReply;
-use crate::redis::encoder::{ReplyForm, RespEncoder};
+use crate::redis::encoder::RespEncoder;
+use crate::redis::replies::ReplyForm;
 
 pub(super) type StreamResult<T = ()> = Result<T, StreamError>;
 

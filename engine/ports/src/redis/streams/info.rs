@@ -19,7 +19,8 @@ pub(super) async fn write_stream(
     full: Option<usize>,
     out: &mut RespEncoder,
 ) -> StreamResult {
-    let (range, pools) = (stored(client).await?, pools(client, account).await?);
+    let range = stored(client).await?;
+    let pools = pools(client, account).await?;
     let first = read_range(client, range.clone(), full.unwrap_or(1), false).await?;
     let last = read_range(client, range.clone(), 1, true).await?;
     let [first_id, last_id] =

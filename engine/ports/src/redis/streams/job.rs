@@ -117,7 +117,8 @@ impl StreamJob {
         request: &StreamRequest,
         out: &mut RespEncoder,
     ) -> StreamResult<Option<Receipt>> {
-        let (client, account) = (self.context.client(), self.login.account());
+        let client = self.context.client();
+        let account = self.login.account();
         self.authorize(request)?;
         if let Some(key) = &self.context.node.stream_key
             && key.as_bytes() != request.key
@@ -134,7 +135,8 @@ impl StreamJob {
             }
             StreamAction::Range { count: 0, .. } => out.null_array(),
             StreamAction::Range { ids, count, is_reverse } => {
-                let (all, range) = (stored(client).await?, between(client, *ids).await?);
+                let all = stored(client).await?;
+                let range = between(client, *ids).await?;
                 let range = range.start.max(all.start)..range.end.min(all.end);
                 let events = Box::pin(entries::read_range(client, range, *count, *is_reverse));
                 write_entries(out, &events.await?)?;
@@ -153,7 +155,8 @@ impl StreamJob {
         command: &PoolAction,
         out: &mut RespEncoder,
     ) -> StreamResult {
-        let (account, group) = (&self.login.account().name, pool_name(&request.group));
+        let account = &self.login.account().name;
+        let group = pool_name(&request.group);
         let is_logged = groups::operation_of(command).declaration().is_audited()
             && !self.context.node.access.accounts.is_open();
         let change = is_logged.then(|| audit_text(command));
@@ -174,7 +177,8 @@ impl StreamJob {
         options: &ReadOptions,
         out: &mut RespEncoder,
     ) -> StreamResult<Option<Receipt>> {
-        let (started, mut next) = (Instant::now(), None);
+        let started = Instant::now();
+        let mut next = None;
         let time_left = || options.block.saturating_sub(started.elapsed());
         let is_history = options.worker.is_some() && options.after.is_some();
         let client = match self.context.client() {
@@ -212,12 +216,14 @@ impl StreamJob {
 
     /// Uses the present roles of the account, because a read may have waited.
     fn authorize(&self, request: &StreamRequest) -> StreamResult {
-        let (node, mut login) = (&self.context.node, self.login.clone());
+        let node = &self.context.node;
+        let mut login = self.login.clone();
         node.access.accounts.refresh(&mut login).map_err(|error| {
             node.metrics.logins_refused.inc();
             StreamError::Port(AdapterReply::error(ReportStatus::Unauthenticated, error))
         })?;
-        let (account, pool) = (login.account(), pool_name(&request.group));
+        let account = login.account();
+        let pool = pool_name(&request.group);
         let (operation, group) = match &request.action {
             StreamAction::Pool(action) => (groups::operation_of(action), pool.as_str()),
             StreamAction::Read(ReadOptions { worker: Some(_), .. }) => {
@@ -291,7 +297,12 @@ fn no_group(request: &StreamRequest) -> StreamError {
         StreamAction::Pool(Seek(_) | AddWorker(_) | RemoveWorker(_) | WorkersInfo) => {
             format!("No such consumer group '{group}' for key name '{key}'")
         }
-        _ => format!("No such key '{key}' or consumer group '{group}'"),
+        StreamAction::Pool(_)
+        | StreamAction::Range { .. }
+        | StreamAction::Len
+        | StreamAction::Delete
+        | StreamAction::StreamInfo(_)
+        | StreamAction::GroupsInfo => format!("No such key '{key}' or consumer group '{group}'"),
     };
     StreamError::Redis("NOGROUP", text.into())
 }

@@ -57,7 +57,8 @@ impl EntryId {
     }
 
     pub(super) fn write(self, out: &mut RespEncoder) {
-        let (mut text, mut len) = ([b'-'; 41], 0);
+        let mut text = [b'-'; 41];
+        let mut len = 0;
         for number in [self.time_ms, self.sequence] {
             let mut buffer = itoa::Buffer::new();
             let digits = buffer.format(number).as_bytes();
@@ -115,7 +116,8 @@ pub(super) fn redis_name(pool: GroupName) -> Vec<u8> {
 
 fn unescape(text: &str) -> Option<Vec<u8>> {
     let has_capitals = ESCAPE_PREFIXES.iter().position(|it| text.starts_with(it))? == 1;
-    let (mut rest, mut name) = (&text.as_bytes()[2..], Vec::new());
+    let mut rest = &text.as_bytes()[2..];
+    let mut name = Vec::new();
     while let Some(byte) = rest.split_off_first() {
         name.push(match byte {
             b'.' => match rest.split_off_first()? {

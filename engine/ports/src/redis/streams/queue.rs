@@ -77,9 +77,11 @@ impl<'a> StreamQueue<'a> {
     }
 
     pub(in crate::redis) fn start(&mut self, login: &Login, is_resp3: bool, is_guided: bool) {
-        let (context, blocking) = (Arc::clone(&self.worker.context), Arc::clone(&self.blocking));
+        let context = Arc::clone(&self.worker.context);
+        let blocking = Arc::clone(&self.blocking);
         context.node.metrics.redis_requests.inc_by(self.len() as u64);
-        let (login, is_blocked) = (login.clone(), Default::default());
+        let login = login.clone();
+        let is_blocked = Default::default();
         let job = StreamJob { context, blocking, login, is_resp3, is_blocked, is_guided };
         self.task = Some(self.worker.runtime.spawn(job.run(self.take())));
     }

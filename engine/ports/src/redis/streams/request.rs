@@ -112,7 +112,8 @@ impl StreamRequest {
                 StreamAction::Pool(parse_auto_claim(worker_name(worker)?, idle, start, rest)?)
             }
             ("xrange", [_, start, end, rest @ ..]) | ("xrevrange", [_, end, start, rest @ ..]) => {
-                let (ids, is_reverse) = (range(start, end)?, name == "xrevrange");
+                let ids = range(start, end)?;
+                let is_reverse = name == "xrevrange";
                 StreamAction::Range {
                     ids,
                     count: count_option(rest, usize::MAX)?.unwrap_or(0),
@@ -151,13 +152,15 @@ impl StreamRequest {
 }
 
 fn parse_read(mut words: &[&[u8]], has_group: bool) -> StreamResult<StreamRequest> {
-    let (mut options, mut group) = (ReadOptions::default(), Vec::new());
+    let mut options = ReadOptions::default();
+    let mut group = Vec::new();
     loop {
         let option = words.split_off_first().ok_or(SYNTAX)?;
         match words {
             [_, ..] if is(option, "STREAMS") => break,
             [count, rest @ ..] if is(option, "COUNT") => {
-                (options.count, words) = (natural(count, NO_INTEGER)? as usize, rest);
+                options.count = natural(count, NO_INTEGER)? as usize;
+                words = rest;
             }
             [ms, rest @ ..] if is(option, "BLOCK") => {
                 options.block = match integer(ms, "timeout is not an integer or out of range")? {
@@ -168,7 +171,9 @@ fn parse_read(mut words: &[&[u8]], has_group: bool) -> StreamResult<StreamReques
                 words = rest;
             }
             [name, worker, rest @ ..] if has_group && is(option, "GROUP") => {
-                (group, options.worker, words) = (name.to_vec(), Some(worker_name(worker)?), rest);
+                group = name.to_vec();
+                options.worker = Some(worker_name(worker)?);
+                words = rest;
             }
             _ if has_group && is(option, "NOACK") => options.is_without_ack = true,
             _ => Err(SYNTAX)?,
@@ -274,14 +279,16 @@ fn parse_auto_claim(
     mut options: &[&[u8]],
 ) -> StreamResult<PoolAction> {
     const BAD_COUNT: &str = "COUNT must be > 0";
-    let (mut terms, mut count) = (Claim::default(), 100);
+    let mut terms = Claim::default();
+    let mut count = 100;
     terms.idle_ms_min = natural(idle, "Invalid min-idle-time argument for XAUTOCLAIM")?;
     let start = EntryId::parse_bound(start, false)?;
     while let Some(option) = options.split_off_first() {
         match options {
             _ if is(option, "JUSTID") => terms.keeps_deliveries = true,
             [value, rest @ ..] if is(option, "COUNT") => {
-                (count, options) = (natural(value, BAD_COUNT)? as usize, rest);
+                count = natural(value, BAD_COUNT)? as usize;
+                options = rest;
             }
             _ => Err(SYNTAX)?,
         }
