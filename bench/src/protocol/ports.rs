@@ -1,15 +1,17 @@
 //! Protocol adapter for the Redis port and the HTTP port of Sluice.
 //!
-//! A burst is a pipeline of reserves. The adapter allocates no memory, and reads only the status of
-//! each reply. Deliberately not here: baskets, texts and retries.
+//! A burst is a pipeline of reserves or of baskets. The adapter allocates no memory, and reads only
+//! the status of each reply. Deliberately not here: texts and retries.
 
 use std::io::Write;
 use std::net::TcpStream;
 
+use sluice_protocol::{ProductId, ReservationId};
+
 use super::redis::append_number;
 use super::{ProtocolAdapter, ReceivedAnswers, ResponseCounts, SentBurst};
 use crate::error::BenchError;
-use crate::workload::{PlannedReservation, Workload, with_hex_digits};
+use crate::workload::{BASKET_ITEMS, PlannedReservation, Workload, WorkloadKind, with_hex_digits};
 
 /// The protocol of a port.
 #[derive(Clone, Copy, Debug)]
@@ -44,9 +46,13 @@ impl ProtocolAdapter for PortAdapter {
         let tag = self.next;
         self.next += u64::from(items);
         for reservation in (tag..self.next).map(|number| self.workload.reservation(number)) {
-            match self.dialect {
-                PortDialect::Redis => write_command(reservation, out),
-                PortDialect::Http => write_post(reservation, out),
+            let is_basket = self.workload.kind() == WorkloadKind::Basket;
+            let basket = is_basket.then(|| self.workload.basket(reservation.user));
+            match (self.dialect, basket) {
+                (PortDialect::Redis, None) => write_command(reservation, out),
+                (PortDialect::Redis, Some(products)) => write_order(reservation, products, out),
+                (PortDialect::Http, None) => post_reserve(reservation, out),
+                (PortDialect::Http, Some(products)) => post_basket(reservation, products, out),
             }
         }
         SentBurst { tag, items }
@@ -85,26 +91,60 @@ impl ProtocolAdapter for PortAdapter {
 fn write_command(PlannedReservation { id, product, user }: PlannedReservation, out: &mut Vec<u8>) {
     out.extend_from_slice(b"*5\r\n$14\r\nSLUICE.RESERVE\r\n");
     append_number(out, product.0);
-    out.extend_from_slice(b"$32\r\n");
-    out.extend_from_slice(&with_hex_digits([b'#'; 32], id.0));
-    out.extend_from_slice(b"\r\n");
+    append_id(out, id);
     append_number(out, user.0);
     out.extend_from_slice(b"$1\r\n1\r\n");
 }
 
-fn write_post(PlannedReservation { id, product, user }: PlannedReservation, out: &mut Vec<u8>) {
-    /// The length of a body with the longest numbers. Blanks fill a shorter one.
-    const BODY_LEN: usize = 77;
-    out.extend_from_slice(
-        b"POST /v1/reservations HTTP/1.1\r\nHost: localhost\r\n\
-          Content-Type: application/json\r\nIdempotency-Key: ",
-    );
+fn write_order(basket: PlannedReservation, products: [ProductId; BASKET_ITEMS], out: &mut Vec<u8>) {
+    const _: () = assert!(4 + 3 * BASKET_ITEMS == 13, "the command announces 13 words");
+    out.extend_from_slice(b"*13\r\n$12\r\nSLUICE.ORDER\r\n");
+    append_id(out, basket.id);
+    out.extend_from_slice(b"$7\r\nRESERVE\r\n");
+    append_number(out, basket.user.0);
+    for product in products {
+        out.extend_from_slice(b"$4\r\nITEM\r\n");
+        append_number(out, product.0);
+        out.extend_from_slice(b"$1\r\n1\r\n");
+    }
+}
+
+fn append_id(out: &mut Vec<u8>, id: ReservationId) {
+    out.extend_from_slice(b"$32\r\n");
     out.extend_from_slice(&with_hex_digits([b'#'; 32], id.0));
-    let mut body = [b' '; BODY_LEN];
+    out.extend_from_slice(b"\r\n");
+}
+
+fn post_reserve(PlannedReservation { id, product, user }: PlannedReservation, out: &mut Vec<u8>) {
+    // The longest numbers need all bytes. Blanks fill a shorter body.
+    let mut body = [b' '; 77];
     write!(&mut body[..], r#"{{"product":"{}","user":"{}","quantity":1}}"#, product.0, user.0)
         .expect("the longest numbers fit");
-    write!(out, "\r\nContent-Length: {BODY_LEN}\r\n\r\n").expect("a vector accepts all bytes");
-    out.extend_from_slice(&body);
+    write_post("/v1/reservations", id, &body, out);
+}
+
+fn post_basket(basket: PlannedReservation, products: [ProductId; BASKET_ITEMS], out: &mut Vec<u8>) {
+    let mut body = [b' '; 42 + 48 * BASKET_ITEMS];
+    let mut rest = &mut body[..];
+    write!(rest, r#"{{"user":"{}","items":"#, basket.user.0).expect("the longest number fits");
+    for (nth, product) in products.iter().enumerate() {
+        let separator = if nth == 0 { '[' } else { ',' };
+        write!(rest, r#"{separator}{{"product":"{}","quantity":1}}"#, product.0)
+            .expect("the longest numbers fit");
+    }
+    rest.write_all(b"]}").expect("the end fits");
+    write_post("/v1/baskets", basket.id, &body, out);
+}
+
+fn write_post(path: &str, id: ReservationId, body: &[u8], out: &mut Vec<u8>) {
+    out.extend_from_slice(b"POST ");
+    out.extend_from_slice(path.as_bytes());
+    out.extend_from_slice(
+        b" HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nIdempotency-Key: ",
+    );
+    out.extend_from_slice(&with_hex_digits([b'#'; 32], id.0));
+    write!(out, "\r\nContent-Length: {}\r\n\r\n", body.len()).expect("a vector accepts all bytes");
+    out.extend_from_slice(body);
 }
 
 /// Returns the first string of an array, or the line of any other reply, and the bytes after the
@@ -148,7 +188,6 @@ fn parse_length(digits: &[u8]) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workload::WorkloadKind;
 
     #[test]
     fn only_complete_replies_with_a_known_status_are_counted() {

@@ -24,8 +24,12 @@ pub(super) enum RowName {
     Pipeline,
     /// Redis port ÷ Valkey, sold out, one call each
     SoldOut,
+    /// Redis port ÷ Valkey, baskets of three items, one call each
+    SingleBasket,
     /// HTTP ÷ native, one call each
     Http,
+    /// HTTP ÷ Valkey, baskets of three items, one call each
+    HttpBasket,
     /// Native ÷ Valkey, best batch
     Batch,
     /// Native ÷ Valkey, baskets of three items
@@ -86,7 +90,11 @@ impl RowName {
             Self::SingleNoDisk => (Rate, Some(1.1), [RedisPort, Valkey(Memory)].map(single)),
             Self::Pipeline => (Rate, Some(7.0), port(Hot, 16)),
             Self::SoldOut => (Rate, Some(1.8), port(SoldOut, 1)),
+            Self::SingleBasket => (Rate, Some(2.0), port(Basket, 1)),
             Self::Http => (Rate, Some(0.85), [Contender::Http, Native].map(single)),
+            Self::HttpBasket => {
+                (Rate, Some(2.0), [Contender::Http, Valkey(Always)].map(|it| calls(it, Basket, 1)))
+            }
             Self::Batch => (Rate, Some(25.0), best_batch(Hot, 1024)),
             Self::Basket => (Rate, Some(10.0), best_batch(Basket, 341)),
             Self::Texts => (Rate, None, [Texts, Hot].map(|it| peak(Native, it, TEXT_ITEMS_MAX))),

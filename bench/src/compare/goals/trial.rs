@@ -140,7 +140,7 @@ impl TrialSetup<'_> {
         match trial.server {
             Contender::RedisPort => load_port(PortDialect::Redis, server.redis_address(), None),
             Contender::Http => {
-                let off = BenchError::Usage("the row http needs the HTTP port, without TLS");
+                let off = BenchError::Usage("the rows for HTTP need the HTTP port, without TLS");
                 load_port(PortDialect::Http, server.http_address().ok_or(off)?, None)
             }
             Contender::Front => {
