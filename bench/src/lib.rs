@@ -5,7 +5,7 @@
 //! - [`protocol`]: writes requests and parses replies, for Sluice and for Redis
 //! - [`connection`], [`driver`]: the load generator, with many connections on one thread. Its
 //!   latencies include the time for which a slow server has delayed the sending of a request
-//! - [`callers`]: sends the same workloads through the client crate
+//! - [`callers`]: sends the same workloads through the client crate; `runtime`: runs such a client
 //! - [`bots`]: measures honest buyers while scripts attack a sale
 //! - [`server`]: starts and stops servers for a measurement; [`process`]: reads how much processor
 //!   time and memory they use
@@ -41,6 +41,7 @@ pub mod names;
 pub mod process;
 pub mod protocol;
 pub mod restart;
+mod runtime;
 pub mod server;
 pub mod soak;
 pub mod stream;

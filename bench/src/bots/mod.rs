@@ -7,40 +7,33 @@
 //! machine causes in any case. The scripts have their own connections and their own thread. After
 //! the rounds, a closed loop for each kind of sender measures the processor time of the server.
 //!
+//! - `plan`: the loads; `open_loop`: runs one of them
 //! - `sender`: the kinds of senders, and their answers; `shop`: the server, and the requests
 //! - `adapter`: sends the requests and checks the answers; `report`: the result
 //!
 //! Deliberately not here: clusters. There, each rejection also waits for a ReadIndex.
 
 mod adapter;
+mod open_loop;
+mod plan;
 mod report;
 mod sender;
 mod shop;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use indicatif::ProgressBar;
-use serde::Serialize;
 
-use self::adapter::{AnswerClass, BotsAdapter};
+use self::adapter::BotsAdapter;
+use self::open_loop::{OpenLoop, OpenLoopOutcome};
+pub use self::plan::BotsPlan;
 use self::report::{BotsReport, BotsResults, BotsRound, CostSamples};
 use self::sender::SenderKind;
 use self::shop::BotsShop;
 use crate::args::ServerBenchArgs;
-use crate::driver::{LoadPlan, RequestPacing, drive};
+use crate::driver::drive;
 use crate::error::BenchError;
 use crate::machine::Machine;
-use crate::measure::Measurement;
-
-/// The share of the requests that come from honest buyers.
-const HONEST_SHARE: f64 = 0.05;
-
-/// The largest number of requests in one open loop. Each prepared request needs 154 bytes.
-const REQUESTS_MAX: f64 = 20e6;
-
-/// A closed loop lasts this part of an open loop.
-const COST_TIME_DIVISOR: u32 = 5;
 
 /// A closed loop gets this many different requests for each second. With fewer, the bans of its
 /// users would fit into the processor's cache.
@@ -60,50 +53,6 @@ const COST_SENDERS: [SenderKind; 10] = [
     SenderKind::Forged,
     SenderKind::SoldOut,
 ];
-
-/// What the measurement does.
-#[derive(Clone, Copy, Debug, Serialize)]
-pub struct BotsPlan {
-    /// The load of one open loop. The honest buyers and the scripts each get this number of
-    /// connections, and their part of the rate.
-    load: LoadPlan,
-    /// The requests a second of the honest buyers and the scripts together.
-    rate: f64,
-    bans: u64,
-    rounds: u32,
-}
-
-impl BotsPlan {
-    /// Creates the plan. `bans` and `rounds` must be at least 1.
-    ///
-    /// # Errors
-    /// If a round would have no honest buyer, or more requests than fit into memory.
-    pub fn new(load: LoadPlan, rate: f64, bans: u64, rounds: u32) -> Result<Self, BenchError> {
-        let honest_buyers = rate * HONEST_SHARE * load.measure.as_secs_f64();
-        let requests = rate * (load.warm_up + load.measure).as_secs_f64();
-        if honest_buyers >= 1.0 && requests <= REQUESTS_MAX {
-            return Ok(Self { load, rate, bans, rounds });
-        }
-        Err(BenchError::Usage(
-            "--workload bots needs 20 to 20 million requests in a round: change --rate or --seconds",
-        ))
-    }
-
-    fn honest_rate(&self) -> f64 {
-        self.rate * HONEST_SHARE
-    }
-
-    fn cost_load(&self) -> LoadPlan {
-        LoadPlan {
-            pacing: RequestPacing::Closed,
-            connections: 8,
-            frame: 400,
-            pipeline: 2,
-            warm_up: self.load.warm_up / COST_TIME_DIVISOR,
-            measure: self.load.measure / COST_TIME_DIVISOR,
-        }
-    }
-}
 
 /// Runs the measurement and prints the report.
 ///
@@ -143,46 +92,6 @@ pub fn run(plan: &BotsPlan, args: &ServerBenchArgs) -> Result<(), BenchError> {
     match report.wrong_answers + report.unexplained_units {
         0 => Ok(()),
         answers => Err(BenchError::WrongAnswers { answers: answers as usize }),
-    }
-}
-
-/// An open loop whose requests are prepared.
-struct OpenLoop {
-    are_honest: bool,
-    load: LoadPlan,
-    rate: f64,
-    adapter: BotsAdapter,
-}
-
-/// The result of an open loop.
-struct OpenLoopOutcome {
-    are_honest: bool,
-    offered_rate: f64,
-    measured: Measurement,
-    answers: BTreeMap<AnswerClass, u64>,
-}
-
-impl OpenLoop {
-    /// Prepares the requests of the honest buyers, or those of the scripts.
-    fn new(plan: &BotsPlan, shop: &mut BotsShop, are_honest: bool) -> Self {
-        let (rate, sender_of): (f64, fn(u64) -> SenderKind) = match are_honest {
-            true => (plan.honest_rate(), |_| SenderKind::Honest),
-            false => (plan.rate - plan.honest_rate(), SenderKind::script),
-        };
-        let load = LoadPlan { pacing: RequestPacing::Open { per_second: rate }, ..plan.load };
-        let count = (rate * (load.warm_up + load.measure).as_secs_f64()) as u64 + 1;
-        Self { are_honest, load, rate, adapter: BotsAdapter::new(shop.prepare(count, sender_of)) }
-    }
-
-    fn run(mut self, shop: &BotsShop) -> Result<OpenLoopOutcome, BenchError> {
-        let (address, process) = (shop.server.address(), shop.server.process());
-        let measured = drive(&mut self.adapter, address, &self.load, Some(&process), &mut |_| {})?;
-        Ok(OpenLoopOutcome {
-            are_honest: self.are_honest,
-            offered_rate: self.rate,
-            measured,
-            answers: self.adapter.answers,
-        })
     }
 }
 

@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::adapter::AnswerClass;
+use super::open_loop::OpenLoopOutcome;
+use super::plan::BotsPlan;
 use super::sender::SenderKind;
-use super::{BotsPlan, OpenLoopOutcome};
 use crate::args::ServerBenchArgs;
 use crate::machine::Machine;
 use crate::measure::{LatencyPercentiles, Measurement, median};

@@ -9,8 +9,8 @@ use std::time::Instant;
 
 use serde::Serialize;
 
+use super::set_up::{BASELINE_DURATION, CatchUpArgs, bytes_in, run_load};
 use super::steady::{BuyerStats, SteadyLoad};
-use super::{BASELINE_DURATION, CatchUpArgs, bytes_in, run_load};
 use crate::connection::connect;
 use crate::error::BenchError;
 use crate::protocol::sluice::SluiceAdapter;

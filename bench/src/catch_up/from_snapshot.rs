@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use super::CatchUpArgs;
+use super::set_up::{BASELINE_DURATION, CatchUpArgs};
 use super::steady::{BuyerStats, SteadyLoad};
 use crate::connection::connect;
 use crate::error::BenchError;
@@ -50,7 +50,7 @@ impl CatchUpArgs {
         adapter.prepare(&mut connect(cluster.address(cluster.leader()?))?)?;
         self.fill(&cluster, &mut adapter)?;
         let steady_load = SteadyLoad::start(&cluster, adapter, self.rate);
-        std::thread::sleep(super::BASELINE_DURATION);
+        std::thread::sleep(BASELINE_DURATION);
         let (before, adapter) = steady_load.finish()?;
         let steady_load = SteadyLoad::start(&cluster, adapter, self.rate);
         let arrival = FileArrival::watch(cluster.next_data_folder());

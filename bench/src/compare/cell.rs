@@ -7,7 +7,8 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use super::{RoundPlan, benchmark};
+use super::benchmark;
+use super::rounds::RoundPlan;
 use crate::connection::connect;
 use crate::driver::{LoadPlan, RequestPacing, drive};
 use crate::error::BenchError;

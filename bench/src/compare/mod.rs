@@ -3,7 +3,8 @@
 //!
 //! Both sides are measured alternately, on the same machine and with the same load generator.
 //! [`cell`] measures one system under one load, [`benchmark`] runs `redis-benchmark`, and [`table`]
-//! prints the result. [`redis_port`] compares the Redis port of Sluice with Redis.
+//! prints the result. [`redis_port`] compares the Redis port of Sluice with Redis. `rounds` says
+//! how long each comparison runs.
 //!
 //! The comparison favours Redis. Redis is measured with two load generators, and the higher rate
 //! counts. It writes no dumps and does not rewrite its append-only file. Its script gets the time
@@ -17,17 +18,18 @@ pub mod cell;
 pub mod goals;
 pub mod nodes;
 pub mod redis_port;
+mod rounds;
 pub mod table;
-
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use indicatif::ProgressBar;
-use serde::Serialize;
 
 use self::cell::{CellResult, ComparisonCell, LoadLevel, System};
 use self::nodes::NodesArgs;
 use self::redis_port::RedisPortArgs;
+pub use self::rounds::RoundPlan;
+use self::rounds::{FULL, QUICK};
+use self::table::RedisComparison;
 use crate::args::BenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
@@ -60,59 +62,8 @@ pub struct RedisArgs {
     bench: BenchArgs,
 }
 
-/// Number of rounds and their duration.
-#[derive(Clone, Copy, Debug, Serialize)]
-pub struct RoundPlan {
-    /// Number of rounds. Each round measures every cell once.
-    pub rounds: usize,
-    /// Time before the measurement starts.
-    pub warm_up: Duration,
-    /// Duration of the measurement.
-    pub measure: Duration,
-}
-
-const FULL: RoundPlan = RoundPlan {
-    rounds: 3,
-    warm_up: Duration::from_millis(400),
-    measure: Duration::from_millis(1500),
-};
-const QUICK: RoundPlan = RoundPlan {
-    rounds: 1,
-    warm_up: Duration::from_millis(200),
-    measure: Duration::from_millis(700),
-};
-
 /// Requests a second at which latencies are compared. Both systems can sustain these rates.
 const EQUAL_LOADS: [f64; 2] = [10_000.0, 20_000.0];
-
-/// All results, and all settings that are needed to repeat the comparison.
-#[derive(Debug, Serialize)]
-pub struct RedisComparison {
-    machine: Machine,
-    /// The name and the version of the other server, such as `Valkey 8.1.1`.
-    redis_version: String,
-    script: &'static str,
-    basket_script: &'static str,
-    effort: RoundPlan,
-    /// Accepted reservations a second: Sluice ÷ Redis with `appendfsync always`. Each system is
-    /// measured with several burst sizes, and its best rate counts. This is the median of the
-    /// rounds.
-    reserve_ratio: f64,
-    /// The same ratio for refusals of a sold-out product.
-    sold_out_ratio: f64,
-    /// The same ratio for 50 clients that each have one request in flight.
-    single_call_ratio: f64,
-    /// `reserve_ratio` against a Redis that keeps its data in memory only.
-    reserve_ratio_memory: f64,
-    /// `sold_out_ratio` against a Redis that keeps its data in memory only.
-    sold_out_ratio_memory: f64,
-    /// `single_call_ratio` against a Redis that keeps its data in memory only.
-    single_call_ratio_memory: f64,
-    /// `reserve_ratio` and `reserve_ratio_memory` for baskets of three items.
-    basket_ratio: f64,
-    basket_ratio_memory: f64,
-    rows: Vec<CellResult>,
-}
 
 impl CompareCommand {
     /// Runs the comparison and prints the report.

@@ -17,7 +17,7 @@ use indicatif::ProgressBar;
 use serde::Serialize;
 
 use super::cell::LoadLevel;
-use super::{FULL, QUICK, RoundPlan};
+use super::rounds::{FULL, QUICK, RoundPlan};
 use crate::args::ServerBenchArgs;
 use crate::connection::connect;
 use crate::driver::drive;

@@ -11,9 +11,9 @@ use clap::Args;
 use indicatif::ProgressBar;
 use serde::Serialize;
 
-use super::RoundPlan;
 use super::benchmark;
 use super::cell::{CellResult, ComparisonCell, LoadLevel, System};
+use super::rounds::RoundPlan;
 use crate::args::BenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;

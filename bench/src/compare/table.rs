@@ -1,15 +1,45 @@
-//! Prints a comparison with Redis as a table.
-//!
-//! Deliberately not here: the JSON report, for which serde serialises [`RedisComparison`].
+//! The result of a comparison with Redis, and its form as a table.
 
 use std::fmt::Write;
 
-use super::RedisComparison;
+use serde::Serialize;
+
 use super::cell::{CellResult, LoadLevel, System};
+use super::rounds::RoundPlan;
+use crate::machine::Machine;
 use crate::server::redis::RedisDurability;
 use crate::workload::WorkloadKind;
 
 const PER_MS: f64 = 1e3;
+
+/// All results, and all settings that are needed to repeat the comparison.
+#[derive(Debug, Serialize)]
+pub struct RedisComparison {
+    pub(super) machine: Machine,
+    /// The name and the version of the other server, such as `Valkey 8.1.1`.
+    pub(super) redis_version: String,
+    pub(super) script: &'static str,
+    pub(super) basket_script: &'static str,
+    pub(super) effort: RoundPlan,
+    /// Accepted reservations a second: Sluice ÷ Redis with `appendfsync always`. Each system is
+    /// measured with several burst sizes, and its best rate counts. This is the median of the
+    /// rounds.
+    pub(super) reserve_ratio: f64,
+    /// The same ratio for refusals of a sold-out product.
+    pub(super) sold_out_ratio: f64,
+    /// The same ratio for 50 clients that each have one request in flight.
+    pub(super) single_call_ratio: f64,
+    /// `reserve_ratio` against a Redis that keeps its data in memory only.
+    pub(super) reserve_ratio_memory: f64,
+    /// `sold_out_ratio` against a Redis that keeps its data in memory only.
+    pub(super) sold_out_ratio_memory: f64,
+    /// `single_call_ratio` against a Redis that keeps its data in memory only.
+    pub(super) single_call_ratio_memory: f64,
+    /// `reserve_ratio` and `reserve_ratio_memory` for baskets of three items.
+    pub(super) basket_ratio: f64,
+    pub(super) basket_ratio_memory: f64,
+    pub(super) rows: Vec<CellResult>,
+}
 
 /// Returns the comparison as text.
 pub fn format_comparison(comparison: &RedisComparison) -> String {

@@ -11,9 +11,9 @@ use super::events::make_events;
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
+use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;
 use crate::stream::fill::progress_bar;
-use crate::stream::runtime;
 
 /// Measure the memory of the connectors
 #[derive(Debug, Args)]

@@ -7,9 +7,9 @@ use sluice_client::{Client, Reserve};
 use crate::connection::connect;
 use crate::error::BenchError;
 use crate::protocol::sluice::SluiceAdapter;
+use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;
 use crate::stream::fill::progress_bar;
-use crate::stream::runtime;
 use crate::workload::{Workload, WorkloadKind};
 
 const RESERVATIONS_AT_ONCE: usize = 4_096;

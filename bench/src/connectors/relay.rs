@@ -17,8 +17,8 @@ use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
+use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;
-use crate::stream::runtime;
 
 /// Measure a relay
 #[derive(Debug, Args)]

@@ -23,8 +23,8 @@ use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::median;
+use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;
-use crate::stream::runtime;
 
 /// Measure how fast events reach a database
 #[derive(Debug, Args)]

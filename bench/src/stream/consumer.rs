@@ -11,9 +11,11 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use sluice_client::{Client, ConsumerMessage, Delivery, Start};
 
-use super::{GROUP, fill, runtime};
+use super::args::GROUP;
+use super::fill;
 use crate::error::BenchError;
 use crate::process::ProcessStats;
+use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;
 
 /// Maximum number of events in a batch.

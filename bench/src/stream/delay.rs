@@ -17,14 +17,16 @@ use serde::Serialize;
 use sluice_client::{Client, ConsumeError, ReservationId, Start};
 use tokio::sync::watch;
 
+use super::args::{GROUP, StreamArgs};
 use super::consumer::{BATCH, consumer_ended, expect_delivery};
-use super::{GROUP, StreamArgs, fill, runtime};
+use super::fill;
 use crate::args::ServerBenchArgs;
 use crate::driver::{LoadPlan, RequestPacing, drive};
 use crate::error::BenchError;
 use crate::measure::LatencyPercentiles;
 use crate::protocol::sluice::SluiceAdapter;
 use crate::protocol::{ProtocolAdapter, ReceivedAnswers, ResponseCounts, SentBurst};
+use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;
 use crate::workload::Workload;
 

@@ -6,11 +6,12 @@
 
 use sluice_client::{Client, GroupSettings, Start};
 
+use super::args::{GROUP, StreamArgs};
 use super::consumer::{ConsumptionResult, consume_all};
 use super::fill::{fill, put_on_sale};
-use super::{GROUP, StreamArgs, runtime};
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
+use crate::runtime::runtime;
 use crate::server::sluice::{SluiceServer, create_data_folder};
 
 impl StreamArgs {

@@ -10,14 +10,15 @@ use std::time::Duration;
 use serde::Serialize;
 use sluice_client::{Client, Consumer, GroupOutcome, Start};
 
+use super::args::{GROUP, StreamArgs};
 use super::consumer::{BATCH, consumer_ended};
 use super::fill::{fill, put_on_sale};
-use super::{GROUP, StreamArgs, runtime};
 use crate::args::ServerBenchArgs;
 use crate::driver::{LoadPlan, RequestPacing, drive};
 use crate::error::BenchError;
 use crate::measure::median;
 use crate::protocol::sluice::SluiceAdapter;
+use crate::runtime::runtime;
 use crate::server::sluice::SluiceServer;
 
 /// Duration of a measurement as a share of `--seconds`. The load reserves as fast as it can, so a

@@ -1,6 +1,7 @@
 //! `sluice-bench stream`: how many events a second a consumer can read, how soon it gets them, and
 //! what a lagging group costs.
 //!
+//! - `args` has the arguments of the command.
 //! - [`fill`] makes events by reserving units.
 //! - [`consumer`] reads all events through the client crate, as an order system would.
 //! - [`full_consumption`] measures this consumer with events from memory and from files.
@@ -12,6 +13,7 @@
 //! Each result is compared with a baseline from the same run. Deliberately not here: whether each
 //! event is delivered once and in order. Other tests check that.
 
+mod args;
 pub mod consumer;
 pub mod delay;
 pub mod fill;
@@ -20,10 +22,9 @@ pub mod lagging_group;
 pub mod redis;
 mod workers;
 
-use clap::Args;
 use serde::Serialize;
-use tokio::runtime::Runtime;
 
+pub use self::args::StreamArgs;
 use self::consumer::ConsumptionResult;
 use self::delay::DeliveryDelay;
 use self::lagging_group::LaggingGroupCost;
@@ -33,40 +34,6 @@ use crate::error::BenchError;
 use crate::machine::Machine;
 use crate::measure::{LatencyPercentiles, median};
 use crate::server::redis::{REDIS_SERVER, version};
-
-/// Maximum of `--events`. The server keeps only a limited number of recent events in memory. All
-/// events of a round must fit there, and the load makes a few more than requested.
-const MEMORY_EVENTS_MAX: u64 = 500_000;
-
-/// The name of the consumer group.
-const GROUP: &str = "orders";
-
-/// Measure the event stream
-#[derive(Debug, Args)]
-pub struct StreamArgs {
-    /// Make at least this many events in each round that reads from memory, and in each round with
-    /// Redis
-    #[arg(long, default_value_t = 500_000, value_parser = clap::value_parser!(u64).range(1..=MEMORY_EVENTS_MAX))]
-    events: u64,
-    /// Run this many rounds; the report shows the median
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
-    rounds: u32,
-    /// Read at least this many events from disk
-    #[arg(long, default_value_t = 5_000_000, value_parser = clap::value_parser!(u64).range(1..))]
-    disk_events: u64,
-    /// Send this many reservations a second while the delivery delay is measured
-    #[arg(long, default_value_t = 50_000.0)]
-    rate: f64,
-    /// Measure the delivery delay for this many seconds; the sale with a lagging group takes a
-    /// fifth of it
-    #[arg(long, default_value_t = 5.0)]
-    seconds: f64,
-    /// Let the lagging group lag by at least this many events
-    #[arg(long, default_value_t = 2_000_000, value_parser = clap::value_parser!(u64).range(1..))]
-    lag: u64,
-    #[command(flatten)]
-    server: ServerBenchArgs,
-}
 
 #[derive(Debug, Serialize)]
 struct StreamReport<'a> {
@@ -142,12 +109,6 @@ impl StreamArgs {
 /// Returns the median of the events a second.
 fn median_rate(rounds: &[ConsumptionResult]) -> f64 {
     median(&rounds.iter().map(|round| round.rate).collect::<Vec<_>>())
-}
-
-/// Creates a runtime that runs the client and the consumer on the calling thread.
-pub(crate) fn runtime() -> Result<Runtime, BenchError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(BenchError::io("starting a runtime"))
 }
 
 /// Returns the report as text.

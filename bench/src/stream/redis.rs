@@ -11,8 +11,8 @@ use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
+use super::args::{GROUP, StreamArgs};
 use super::consumer::{BATCH, ConsumptionResult, ConsumptionTimer};
-use super::{GROUP, StreamArgs};
 use crate::connection::connect;
 use crate::driver::{LoadPlan, RequestPacing, drive};
 use crate::error::BenchError;

@@ -6,10 +6,10 @@ use std::net::SocketAddr;
 
 use serde::Serialize;
 
+use super::args::{GROUP, StreamArgs};
 use super::consumer::{ConsumptionResult, ConsumptionTimer};
 use super::fill::{fill, put_on_sale};
 use super::redis::{RedisConsumer, STREAM};
-use super::{GROUP, StreamArgs};
 use crate::connection::connect;
 use crate::error::BenchError;
 use crate::process::ProcessStats;
