@@ -5,18 +5,20 @@
 #[allow(dead_code, reason = "these tests use a part of it")]
 #[path = "../harness/http_client.rs"]
 pub mod client;
-#[allow(dead_code, reason = "these tests use a part of it")]
-#[path = "../harness/line_port.rs"]
-mod line_port;
+#[allow(dead_code, unused_imports, reason = "these tests use a part of it")]
+#[path = "../harness/ports/mod.rs"]
+mod ports;
 
-use serde_json::{Value, json};
 use sluice_access::role::Role;
 use sluice_client::new_reservation_id;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::until;
 
 use self::client::{HttpClient, ack_request, sequences};
-use self::line_port::{LinePort, create_sale};
+use self::ports::call::{
+    Call, cancel, claim, join, put_line, put_product, reserve, restock, show_line,
+};
+use self::ports::{HttpPort, Port, RedisPort, Reply};
 use crate::harness::{ClusterHarness, run, seed};
 
 fn http_of(harness: &ClusterHarness, id: u64) -> HttpClient {
@@ -58,9 +60,26 @@ fn buyers_and_a_consumer_continue_on_other_nodes_after_a_fail_over() {
 }
 
 /// The members of a line's state that a fail-over must not change.
-fn lasting_state(state: &Value) -> Value {
+fn lasting_state(state: &Reply) -> Vec<&str> {
     let names = "line_id commitment root seed start_ms early_joins late_joins tickets issued tiers";
-    names.split(' ').map(|name| (name, state.get(name).unwrap().clone())).collect()
+    names.split(' ').map(|name| &state[name]).collect()
+}
+
+/// Creates a sale that is not open, with one product and a line.
+fn put_sale_with_line(http: &HttpClient, sale: &str, product: &str, stock: u64) {
+    let mut port = HttpPort::new(http);
+    port.succeeds(&put_product(product, stock).with("hold_ms", 3_600_000), "done");
+    http.done(&format!("PUT /v1/sales/{sale}"));
+    http.done(&format!("PUT /v1/sales/{sale}/products/{product}"));
+    let line = put_line(sale).with("rate_per_minute", 1200).with("wave_ms", 500);
+    port.succeeds(&line.with("ticket_ms", 3_600_000), "done");
+}
+
+/// Joins a line. Returns the reply, and the claim of two units with this place.
+fn joined(port: &mut dyn Port, sale: &str, user: &str) -> (Reply, Call) {
+    let reply = port.succeeds(&join(sale, user), "joined");
+    let claim = claim(sale, user, &reply["place"]).with("quantity", 2);
+    (reply, claim)
 }
 
 #[test]
@@ -75,57 +94,51 @@ fn a_line_keeps_its_places_and_tickets_when_the_leader_is_killed() {
 
         // In `taken`, user 1 has the ticket for the only unit, and a late user waits. In `empty`,
         // the whole early crowd waits for a restock.
-        let mut taken = LinePort::http("taken", &old);
-        let mut empty = LinePort::http("empty", &old);
-        for (port, product, stock) in [(&mut taken, 7, 1), (&mut empty, 8, 0)] {
-            create_sale(&old, port.sale, product, stock);
-            assert_eq!(port.put(500, 3_600_000)["status"], "done");
-        }
-        let winner = taken.join(1);
-        let crowd: Vec<_> = (10..30).map(|user| (user, empty.join(user))).collect();
+        put_sale_with_line(&old, "taken", "7", 1);
+        put_sale_with_line(&old, "empty", "8", 0);
+        let mut port = HttpPort::new(&old);
+        let (_, winner) = joined(&mut port, "taken", "1");
+        let users = Vec::from_iter((10..30).map(|user| user.to_string()));
+        let crowd = Vec::from_iter(users.iter().map(|user| joined(&mut port, "empty", user).1));
         old.done("POST /v1/sales/taken/open");
         old.done("POST /v1/sales/empty/open");
-        let ticket = taken.wait_for_ticket(1, &winner);
-        let late = taken.join(2);
+        let admitted = port.wait_for_ticket(&winner);
+        let (late_join, late) = joined(&mut port, "taken", "2");
         let before = [
-            taken.wait_for_state(|state| state["phase"] == "all_taken" && state["late_joins"] == 1),
-            empty.wait_for_state(|state| state["phase"] == "no_stock"),
+            port.wait_for(&show_line("taken"), "done phase=all_taken late_joins=1"),
+            port.wait_for(&show_line("empty"), "done phase=no_stock"),
         ];
-        let places_ahead = |port: &mut LinePort| -> Vec<_> {
-            crowd
-                .iter()
-                .map(|(user, place)| port.claim(*user, place)["ahead"].as_u64().unwrap())
-                .collect()
+        let places_ahead = |port: &mut dyn Port| -> Vec<_> {
+            crowd.iter().map(|claim| port.send(claim).number("ahead")).collect()
         };
-        let ahead = places_ahead(&mut empty);
+        let ahead = places_ahead(&mut port);
         assert!(ahead.iter().min() < ahead.iter().max(), "{ahead:?}");
 
         // The caches of the other nodes are still empty, so all states come from the new leader.
         harness.kill(leader);
-        let mut taken = LinePort::http("taken", &first);
-        let mut empty = LinePort::redis("empty", RespClient::connect(redis).unwrap());
-        assert_eq!(
-            [taken.show(), empty.show()].each_ref().map(lasting_state),
-            before.each_ref().map(lasting_state)
-        );
-        assert_eq!(places_ahead(&mut empty), ahead);
-        let waiting = taken.claim(2, &late);
-        assert_eq!(json!([waiting["stage"], waiting["ahead"]]), json!(["not_called", 0]));
-        assert!(taken.join(3)["position"].as_u64() > late["position"].as_u64());
-        assert_eq!(taken.claim(1, &winner)["status"], "admitted");
+        let mut http = HttpPort::new(&first);
+        let mut redis = RedisPort::new(RespClient::connect(redis).unwrap());
+        let after = [http.send(&show_line("taken")), redis.send(&show_line("empty"))];
+        assert_eq!(after.each_ref().map(lasting_state), before.each_ref().map(lasting_state));
+        assert_eq!(places_ahead(&mut redis), ahead);
+        http.succeeds(&late, "queueing stage=not_called ahead=0");
+        assert!(http.send(&join("taken", "3")).number("position") > late_join.number("position"));
+        http.succeeds(&winner, "admitted");
 
         // The ticket of the old leader reserves once, and both lines continue.
-        let id = new_reservation_id();
-        assert_eq!(taken.reserve(id, 7, 1, 1, &ticket)["status"], "reserved");
-        first.expect(&format!("POST /v1/reservations/{id}/cancel"), 200, "cancelled");
-        assert_eq!(taken.reserve(new_reservation_id(), 7, 1, 1, &ticket)["fault"], "not_admitted");
-        let next = taken.wait_for_ticket(2, &late);
-        assert_eq!(taken.reserve(new_reservation_id(), 7, 2, 1, &next)["status"], "reserved");
-        let restock = first.with("Idempotency-Key", &new_reservation_id().to_string());
-        restock.done(r#"POST /v1/products/8/restock {"quantity":1}"#);
-        let (user, place) = &crowd[(0..crowd.len()).min_by_key(|at| ahead[*at]).unwrap()];
-        let next = empty.wait_for_ticket(*user, place);
-        assert_eq!(empty.reserve(new_reservation_id(), 8, *user, 1, &next)["status"], "reserved");
+        let buy = |id, product, user, admitted: &Reply| {
+            reserve(id, product, user, 1).with("ticket", &admitted["ticket"])
+        };
+        let ids = [(); 5].map(|()| new_reservation_id().to_string());
+        http.succeeds(&buy(&ids[0], "7", "1", &admitted), "reserved");
+        http.succeeds(&cancel(&ids[0]), "cancelled");
+        http.fails(&buy(&ids[1], "7", "1", &admitted), "bad_ticket fault=not_admitted");
+        let next = http.wait_for_ticket(&late);
+        http.succeeds(&buy(&ids[2], "7", "2", &next), "reserved");
+        http.succeeds(&restock(&ids[3], "8", 1), "done");
+        let nearest = (0..crowd.len()).min_by_key(|at| ahead[*at]).unwrap();
+        let next = redis.wait_for_ticket(&crowd[nearest]);
+        redis.succeeds(&buy(&ids[4], "8", &users[nearest], &next), "reserved");
     });
 }
 

@@ -1,5 +1,5 @@
-//! Tests of a server inside the test process: its configuration, its start, its threads, the ops
-//! port, and its answers to clients that violate the protocol.
+//! Tests of a server inside the test process: its configuration, its start, its threads, what a
+//! shop does through each port, the ops port, and its answers to clients that violate the protocol.
 //!
 //! These tests must not start child processes. Between `fork` and `exec`, a child has copies of all
 //! file descriptors, including the locks of data directories. Another test that restarts its server
@@ -14,20 +14,23 @@
 mod client_roles;
 mod client_tls;
 mod config;
+mod direct_baskets;
 mod event_threads;
 mod hostile_clients;
 mod http_port;
 mod lookup_index;
-mod names;
+mod native_port;
 mod ops_access;
 mod ops_port;
 mod ops_reports;
+#[path = "../harness/ports/mod.rs"]
+mod ports;
 mod random_bytes;
 mod recovery;
-mod redis_checkout;
 mod redis_limits;
-mod redis_names;
 mod redis_port;
+mod redis_syntax;
+mod scenarios;
 mod shared_frames;
 mod statement_details;
 mod statements;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use sluice_access::token::AccessToken;
-use sluice_client::{Client, ReservationId, TicketIssuer, new_key_secret, new_reservation_id};
+use sluice_client::{ReservationId, new_reservation_id};
 use sluice_testkit::resp_client::{RespClient, RespValue, resp_command};
 use sluice_testkit::{TestServer, until};
 
@@ -48,60 +48,13 @@ pub fn run_script(client: &mut RespClient, script: &str) {
 }
 
 #[test]
-fn a_sale_has_the_same_replies_in_resp2_and_resp3() {
+fn hello_chooses_the_version_of_the_protocol() {
+    let (_server, mut client) = start_with_stock(3);
     for version in [2, 3] {
-        let (_server, mut client) = start_with_stock(3);
         let hello = client.call(&format!("HELLO {version}")).unwrap();
         assert_eq!(hello.field("proto"), &RespValue::Integer(version));
         assert_eq!(matches!(hello, RespValue::Map(_)), version == 3);
-        run_script(
-            &mut client,
-            "SLUICE.PRODUCT 7 TERMS PER_USER_LIMIT 2 HOLD_MS 900000 -> done
-            sluice.reserve 7 #1 42 2 -> reserved
-            SLUICE.RESERVE 7 #1 42 2 -> reserved repeated=1
-            SLUICE.RESERVE 7 #1 42 1 -> id_conflict
-            SLUICE.RESERVE 7 #2 42 1 -> limit_reached limit=2 user_units=2
-            SLUICE.RESERVE 7 #3 43 2 -> insufficient free=1 held=2
-            SLUICE.RESERVE 8 #4 43 1 -> unknown_product
-            SLUICE.PRODUCT 0 SHOW -> unknown_product
-            SLUICE.SHOW 7 #1 -> reserved user=42 quantity=2
-            SLUICE.CONFIRM 8 #1 -> id_conflict
-            SLUICE.CANCEL 8 #1 -> id_conflict
-            SLUICE.CONFIRM 7 #1 -> confirmed
-            SLUICE.CONFIRM 7 #1 -> confirmed repeated=1
-            SLUICE.CANCEL 7 #1 -> confirmed
-            SLUICE.RESERVE 7 #1 42 2 -> confirmed
-            SLUICE.RESERVE 7 #5 44 1 -> reserved
-            SLUICE.CANCEL 7 #5 REASON 9 -> cancelled
-            SLUICE.CONFIRM 7 #5 -> cancelled
-            SLUICE.SHOW 7 #5 -> cancelled reason=9
-            SLUICE.SHOW 7 #6 -> unknown_reservation
-            SLUICE.RESOLVE 7 #6 -> tombstone
-            SLUICE.RESERVE 7 #6 45 1 -> tombstone
-            SLUICE.PRODUCT 7 RESTOCK #7 5 -> done
-            SLUICE.PRODUCT 7 RESTOCK #7 5 -> done repeated=1
-            SLUICE.PRODUCT 7 WRITEOFF #8 6 -> done
-            SLUICE.PRODUCT 7 PUT 4 -> stock_differs stock_at_creation=3
-            SLUICE.PRODUCT 7 SEAL -> done
-            SLUICE.RESERVE 7 #9 46 1 -> sold_out
-            SLUICE.PRODUCT 7 SHOW -> done stock=2 free=0 sold=2 sealed=1 hold_ms=900000
-            SLUICE.PRODUCT 7 RETIRE -> done",
-        );
     }
-}
-
-#[test]
-fn a_late_copy_takes_no_units_after_a_refusal() {
-    let (_server, mut client) = start_with_stock(1);
-    run_script(
-        &mut client,
-        "SLUICE.RESERVE 7 #1 1 1 -> reserved
-        SLUICE.RESERVE 7 #2 2 1 -> insufficient
-        SLUICE.SHOW 7 #2 -> unknown_reservation
-        SLUICE.CANCEL 7 #1 -> cancelled
-        SLUICE.RESERVE 7 #2 2 1 -> insufficient repeated=1
-        SLUICE.RESERVE 7 #3 2 1 -> reserved",
-    );
 }
 
 #[test]
@@ -125,6 +78,10 @@ fn a_wrong_command_gets_an_error_and_keeps_the_connection() {
         SLUICE.RESERVE 7 #1 1 1 TICKET x -> INVALID
         SLUICE.RESERVE 7 #1 1 1 NOW -> INVALID
         SLUICE.PRODUCT 7 TERMS HOLD_MS 1000 HOLD_MS 2000 -> INVALID
+        SLUICE.PRODUCT 7 TERMS LATE_CONFIRMS 2 -> INVALID
+        SLUICE.ORDER A-1 RESERVE ada ITEM 7 -> INVALID
+        SLUICE.ORDER A-1 RETURN R-1 7 1 -> INVALID
+        SLUICE.ORDER A-1 CHANGE ada 1 ITEM 7 1 -> INVALID
         SLUICE.RESERVE 7 00000000000170008000000000000001 1 1 -> TOO_OLD
         SLUICE.JOIN Drop 1 -> INVALID
         SLUICE.JOIN drop\0 1 -> INVALID
@@ -206,6 +163,43 @@ fn the_commands_of_a_pipeline_take_effect_in_their_order() {
 }
 
 #[test]
+fn a_pipeline_takes_the_units_that_its_earlier_commands_have_freed() {
+    let (_server, mut client) = start_with_stock(2);
+    let lines = [
+        ("SLUICE.ORDER A RESERVE ada ITEM 7 2", "reserved"),
+        ("SLUICE.ORDER A CHANGE ada 2 ITEM 7 1", "reserved"),
+        ("SLUICE.RESERVE 7 B bob 1", "reserved"),
+        ("SLUICE.CANCEL 7 B", "cancelled"),
+        ("SLUICE.ORDER C RESERVE eve ITEM 7 1 CONFIRM 1", "confirmed"),
+        ("SLUICE.ORDER C RETURN R", "done"),
+        ("SLUICE.ORDER A CHANGE ada 3 ITEM 7 2", "reserved"),
+    ];
+    client.send(&lines.map(|(line, _)| resp_command(line)).concat()).unwrap();
+    for (line, status) in lines {
+        assert_eq!(client.receive().unwrap().status(), status, "{line}");
+    }
+}
+
+/// The reply to the copy needs a read, and that to the other reserve does not.
+#[tokio::test]
+async fn a_pipeline_says_whether_an_expiry_is_final() {
+    let (_server, mut client) = start_with_stock(9);
+    run_script(&mut client, "SLUICE.RESERVE 7 old 1 1 HOLD_MS 1 -> reserved");
+    let status =
+        |client: &mut RespClient| answered(client, "SLUICE.SHOW 7 old").status().to_owned();
+    until("the expiry", async || status(&mut client) == "expired").await;
+    for is_final in ["0", "1"] {
+        let ids = ["old".to_owned(), new_reservation_id().to_string()];
+        let pipeline = ids.map(|id| resp_command(&format!("SLUICE.RESERVE 7 {id} 1 1")));
+        client.send(&pipeline.concat()).unwrap();
+        let [copy, other] = [(); 2].map(|()| client.receive().unwrap());
+        assert_eq!([copy.status(), other.status()], ["expired", "reserved"]);
+        assert_eq!(copy.field("final").text(), is_final);
+        run_script(&mut client, "SLUICE.CANCEL 7 old -> expired");
+    }
+}
+
+#[test]
 fn a_connection_that_speaks_http_is_closed_before_its_body_runs() {
     let (server, mut client) = start_with_stock(1);
     let body = format!("SLUICE.RESERVE 7 {} 1 1\r\n", new_reservation_id());
@@ -217,39 +211,6 @@ fn a_connection_that_speaks_http_is_closed_before_its_body_runs() {
     }
     client.send(body.as_bytes()).unwrap();
     assert_eq!(client.receive().unwrap().status(), "reserved", "the unit was still free");
-}
-
-#[tokio::test]
-async fn a_forged_ticket_does_not_use_up_the_id_of_the_real_one() {
-    let (server, mut redis) = start_with_stock(1);
-    let client = Client::connect(&server.url()).await.unwrap();
-    let (client, secret) = (client.with_deadline(sluice_testkit::TIMEOUT), new_key_secret());
-    let change = sluice_client::SaleChange {
-        opens_ms: Some(1),
-        requires_ticket: Some(true),
-        ..Default::default()
-    };
-    let _ = client.put_sale("drop", change).await.unwrap();
-    let _ = client.add_sale_key("drop", 1, &secret).await.unwrap();
-    let _ = client.add_sale_products("drop", &[7.into()]).await;
-    let now_ms = new_reservation_id().created_ms().unwrap();
-    let issue = |secret: &_| {
-        TicketIssuer::new("drop", 1, secret).unwrap().issue_single_use(
-            5,
-            0,
-            now_ms - 60_000..=now_ms + 3_600_000,
-        )
-    };
-    let (ticket, forged) = (issue(&secret), issue(&new_key_secret()));
-    let line = format!("SLUICE.RESERVE 7 {} 5 1", ticket.claims().reservation.unwrap());
-    run_script(
-        &mut redis,
-        &format!(
-            "{line} -> bad_ticket fault=missing
-            {line} TICKET {forged} -> bad_ticket
-            {line} TICKET {ticket} -> reserved"
-        ),
-    );
 }
 
 #[tokio::test]

@@ -11,36 +11,48 @@ use sluice_testkit::{TIMEOUT, TestServer};
 
 use crate::redis_port::{put_product, run_script};
 
-const CHUNKED: &str = "Transfer-Encoding: chunked\r\n\r\n";
 const RARE: &str = "GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n";
 
-fn start(io: &str) -> TestServer {
+pub fn start(io: &str) -> TestServer {
     TestServer::start_with_config(|it| {
         it.with("adapters.deadline", "60s").with("adapters.threads", 1).with("node.io", io)
     })
 }
 
-fn connect_http(server: &TestServer) -> BufReader<TcpStream> {
+pub fn connect_http(server: &TestServer) -> BufReader<TcpStream> {
     let socket = TcpStream::connect(server.http_address()).unwrap();
     socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     socket.set_nodelay(true).unwrap();
     BufReader::new(socket)
 }
 
-/// hyper serves a chunked request.
-fn reserve(id: &str, is_chunked: bool) -> String {
-    let head =
-        "POST /v1/reservations HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json";
-    let body = r#"{"product":"7","user":"1","quantity":1}"#;
+/// A `POST` with an id. hyper serves a chunked one.
+pub fn post(path: &str, id: &str, headers: &str, body: &str, is_chunked: bool) -> String {
+    let len = body.len();
     let rest = match is_chunked {
-        true => format!("{CHUNKED}{:x}\r\n{body}\r\n0\r\n\r\n", body.len()),
-        false => format!("Content-Length: {}\r\n\r\n{body}", body.len()),
+        true => format!("Transfer-Encoding: chunked\r\n\r\n{len:x}\r\n{body}\r\n0\r\n\r\n"),
+        false => format!("Content-Length: {len}\r\n\r\n{body}"),
     };
-    format!("{head}\r\nIdempotency-Key: {id}\r\n{rest}")
+    format!(
+        "POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n\
+         Idempotency-Key: {id}\r\n{headers}{rest}"
+    )
+}
+
+fn reserve(id: &str, is_chunked: bool) -> String {
+    post("/v1/reservations", id, "", r#"{"product":"7","user":"1","quantity":1}"#, is_chunked)
+}
+
+/// The value of a metric without labels.
+pub fn metric(server: &TestServer, name: &str) -> u64 {
+    let ops = server.ops_address().to_string();
+    let (_, metrics) = http_client::get(&ops, "/metrics", TIMEOUT).unwrap();
+    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value.unwrap_or_else(|| panic!("there is no metric {name}")).parse().unwrap()
 }
 
 /// Sends the bytes, and returns the next response without the value of its date.
-fn exchange(socket: &mut BufReader<TcpStream>, request: &str) -> String {
+pub fn exchange(socket: &mut BufReader<TcpStream>, request: &str) -> String {
     socket.get_mut().write_all(request.as_bytes()).unwrap();
     let (mut response, mut len) = (String::new(), 0);
     for line in socket.lines().map(Result::unwrap).take_while(|line| !line.is_empty()) {
@@ -63,12 +75,7 @@ fn frequent_requests_need_no_adapter_thread_even_after_a_rare_one() {
         }
         client
     });
-    let open_connections = || {
-        let ops = server.ops_address().to_string();
-        let (_, metrics) = http_client::get(&ops, "/metrics", TIMEOUT).unwrap();
-        let line = metrics.lines().find_map(|it| it.strip_prefix("sluice_connections_open "));
-        line.unwrap().parse::<u64>().unwrap()
-    };
+    let open_connections = || metric(&server, "sluice_connections_open");
     let (before, mut http) = (open_connections(), connect_http(&server));
     // The start of the next request returns from hyper with the connection.
     let request = reserve("a", false);

@@ -43,8 +43,11 @@ pub fn send<'a>(
     let mut words = request.splitn(3, ' ');
     let [method, target, body] = [(); 3].map(|()| words.next().unwrap_or_default());
     let mut builder = Request::builder().method(method).uri(format!("http://{address}{target}"));
-    for (name, value) in headers.into_iter().chain([("Connection", "close")]) {
+    for (name, value) in headers {
         builder = builder.header(name, value);
+    }
+    if builder.headers_ref().is_some_and(|headers| !headers.contains_key("Connection")) {
+        builder = builder.header("Connection", "close");
     }
     let sent = builder.body(body).map_err(ureq::Error::from);
     let sent = sent.and_then(|request| agent(tls, READ_TIMEOUT, READ_TIMEOUT).run(request));

@@ -1,24 +1,21 @@
-//! Tests of the HTTP port on a single node. The client compares each response with `/openapi.json`.
+//! What only the HTTP port has, on a single node.
+//! The client compares each response with `/openapi.json`.
 
 mod access;
-mod checkout;
 #[path = "../../harness/http_client.rs"]
-mod client;
+pub mod client;
 mod consumers;
 mod dashboard;
 mod dashboard_search;
-mod extensions;
 mod framing;
 mod gap;
 mod hostile;
 mod input;
-#[path = "../../harness/line_port.rs"]
-mod line_port;
 mod lines;
 mod lookups;
 mod names;
 mod openapi;
-mod random_ids;
+mod orders;
 mod shop;
 mod true_answers;
 

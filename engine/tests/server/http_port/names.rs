@@ -4,13 +4,7 @@ use serde_json::{Value, json};
 
 use super::client::HttpClient;
 use super::{start, with_new_key};
-
-/// Texts that break a careless URL, page, terminal or spreadsheet.
-fn hostile_texts() -> Vec<String> {
-    let texts =
-        ["a/b?c#d", "100%2F", "..", ",..", " \"x\"\r\n\u{1b}[2J", "=1+1", "<script>👟", "007"];
-    texts.map(String::from).into_iter().chain(["ü".repeat(64)]).collect()
-}
+use crate::scenarios::names::hostile_texts;
 
 /// Encodes every byte of a text for a URL.
 fn encoded(text: &str) -> String {
@@ -28,13 +22,11 @@ pub fn order(product: &str, user: &str) -> String {
 }
 
 #[test]
-fn each_text_comes_back_as_it_was_sent() {
+fn the_lookup_in_a_refusal_finds_the_hold_with_any_texts() {
     let (_server, http) = start();
     for text in hostile_texts() {
         let path = encoded(&text);
-        http.done(&format!(r#"PUT /v1/products/{path} {{"stock":"1","per_user_limit":1}}"#));
-        let restock = format!(r#"POST /v1/products/{path}/restock {{"quantity":1}}"#);
-        with_id(&http, &format!("+{}", text.replace('ü', "u"))).done(&restock);
+        http.done(&format!(r#"PUT /v1/products/{path} {{"stock":"2","per_user_limit":1}}"#));
         let body = json!({ "product": text, "user": text, "quantity": 1, "note": text });
         with_id(&http, &text).expect(&format!("POST /v1/reservations {body}"), 200, "reserved");
 
@@ -42,16 +34,9 @@ fn each_text_comes_back_as_it_was_sent() {
         let page = http.done(&format!("GET {}", refusal["lookup"].as_str().unwrap()));
         let [hold] = &page["reservations"].as_array().unwrap()[..] else { panic!("{page}") };
         assert_eq!([&hold["id"], &hold["product"], &hold["user"], &hold["note"]], [&text[..]; 4]);
-
-        http.expect(&format!("POST /v1/reservations/{path}/confirm"), 200, "confirmed");
-        let sold = http.expect(&format!("GET /v1/reservations/{path}"), 200, "confirmed");
         let product = http.done(&format!("GET /v1/products/{path}"));
-        assert_eq!([&sold["user"], &product["product"], &product["free"]], [&text, &text, "1"]);
-        assert!(sold["product_number"].is_string(), "{sold}");
-        assert_eq!(
-            [&sold["product_number"], &hold["product_number"]],
-            [&product["product_number"]; 2]
-        );
+        assert!(hold["product_number"].is_string(), "{hold}");
+        assert_eq!(hold["product_number"], product["product_number"]);
     }
 }
 
@@ -65,6 +50,11 @@ fn all_forms_of_one_text_mean_this_text() {
         [(r#"a"b\ c"#, false), (r#""a\"b\\ c""#, true), (r#"%"a%22b\ c""#, true)]
     {
         let reply = http.with("Idempotency-Key", form).expect(&order("..", "7"), 200, "reserved");
+        assert_eq!(reply["repeated"], is_repeat, "{form}");
+    }
+    let id = sluice_client::new_reservation_id().to_string();
+    for (form, is_repeat) in [(&id, false), (&format!("\"{id}\""), true)] {
+        let reply = http.with("Idempotency-Key", form).expect(&order("..", "8"), 200, "reserved");
         assert_eq!(reply["repeated"], is_repeat, "{form}");
     }
     // A JSON number and its digits are one user. With a leading zero, the digits are another.
@@ -109,75 +99,31 @@ fn a_text_that_cannot_be_a_name_or_a_note_is_refused_with_the_cause() {
 }
 
 #[test]
-fn sales_tickets_bans_and_lines_take_names() {
+fn sales_and_bans_list_names() {
     let (_server, http) = start();
-    http.done(r#"PUT /v1/sales/drop {"requires_ticket":true,"opens_ms":"1"}"#);
-    http.done(&format!(r#"PUT /v1/sales/drop/keys/1 {{"secret":"{}"}}"#, "a".repeat(64)));
+    http.done("PUT /v1/sales/drop");
     http.expect("PUT /v1/sales/drop/products/SNK", 404, "unknown_product");
     http.done(r#"PUT /v1/products/SNK {"stock":"5"}"#);
     http.done("PUT /v1/sales/drop/products/SNK");
     assert_eq!(http.done("GET /v1/sales/drop/products")["products"][0]["product"], "SNK");
-    let ticket = http.done(r#"POST /v1/sales/drop/tickets {"user":"ada"}"#)["ticket"].take();
-    let buy = |user| order("SNK", user).replace('}', &format!(r#","ticket":{ticket}}}"#));
-    with_id(&http, "1").expect(&buy("bob"), 409, "bad_ticket");
-    with_id(&http, "2").expect(&buy("ada"), 200, "reserved");
 
     http.done(r#"PUT /v1/bans/ada {"reason":4}"#);
     http.done("PUT /v1/bans/7");
-    with_id(&http, "3").expect(&buy("ada"), 409, "banned");
     let first = http.done("GET /v1/bans?limit=1");
     let second = http.done(&format!("GET /v1/bans?from={}", first["next"].as_str().unwrap()));
     let (number, name) = (&first["bans"][0], &second["bans"][0]);
     let found = json!([number["user"], name["user"], name["reason"], second["next"]]);
     assert_eq!(found, json!(["7", "ada", 4, null]));
-    http.done("DELETE /v1/bans/ada");
-    with_id(&http, "4").expect(&buy("ada"), 200, "reserved");
-
-    http.done("PUT /v1/sales/drop/line");
-    let joined = http.expect(r#"POST /v1/sales/drop/line/join {"user":"eve"}"#, 200, "joined");
-    let claim = |user| {
-        let body = json!({ "user": user, "place": joined["place"] });
-        http.send(&format!("POST /v1/sales/drop/line/claim {body}"))
-    };
-    assert_eq!((claim("eve").status, &claim("Eve").json["code"]), (200, &json!("bad_place")));
 }
 
 #[test]
-fn a_retired_product_keeps_its_name_until_a_request_takes_it_over() {
+fn the_refusal_of_a_retired_name_has_the_route_that_takes_it_over() {
     let (_server, http) = start();
     http.done(r#"PUT /v1/products/SNK {"stock":"1"}"#);
     http.done("POST /v1/products/SNK/retire");
     let refusal = http.expect(r#"PUT /v1/products/SNK {"stock":"1"}"#, 409, "retired");
     assert!(refusal["detail"].as_str().unwrap().contains("/reuse-name"), "{refusal}");
-    for _ in 0..2 {
-        http.done(r#"POST /v1/products/SNK/reuse-name {"stock":"5"}"#);
-    }
-    assert_eq!(http.done("GET /v1/products/SNK")["free"], "5");
-    assert_eq!(http.done("GET /v1/products")["products"].as_array().unwrap().len(), 2);
     http.expect(r#"POST /v1/products/7/reuse-name {"stock":"5"}"#, 409, "invalid");
-}
-
-#[test]
-fn a_count_shows_its_shortfall_and_a_confirm_beyond_it_shows_the_cause() {
-    let (_server, http) = start();
-    http.done(r#"PUT /v1/products/SNK {"stock":"10"}"#);
-    for id in ["1", "2"] {
-        with_id(&http, id).expect(&order("SNK", "ada"), 200, "reserved");
-    }
-    for is_repeat in [false, true] {
-        let it = with_id(&http, "wms/1").done(r#"POST /v1/products/SNK/count {"units":1}"#);
-        let found = json!([it["free"], it["held"], it["shortfall"], it["repeated"]]);
-        assert_eq!(found, json!(["0", "2", "1", is_repeat]));
-    }
-    let older = r#"POST /v1/products/SNK/count {"units":9,"taken_ms":"2020-01-01T00:00Z"}"#;
-    assert!(with_id(&http, "wms/0").expect(older, 409, "bad_moment")["earliest_ms"].is_string());
-    http.expect("POST /v1/reservations/2/confirm", 200, "confirmed");
-    let beyond = http.expect("POST /v1/reservations/1/confirm", 409, "cancelled");
-    assert_eq!(beyond["cause"], "shortfall");
-    assert_eq!(
-        with_id(&http, "wms/2").done(r#"POST /v1/products/SNK/count {"units":3}"#)["free"],
-        "3"
-    );
 }
 
 #[test]
@@ -193,6 +139,8 @@ fn a_count_can_be_previewed_and_leaves_out_unshipped_units() {
     with_id(&http, "wms/1").expect(&count(r#"{"units":1,"unshipped":2}"#), 409, "invalid");
     let counted = with_id(&http, "wms/1").done(&count(r#"{"units":10,"unshipped":1}"#));
     assert_eq!(figures(counted), json!(["9", "9", "0"]));
+    let older = count(r#"{"units":9,"taken_ms":"2020-01-01T00:00Z"}"#);
+    with_id(&http, "wms/0").expect(&older, 409, "bad_moment");
 
     http.done("PUT /v1/sales/drop {}");
     http.done(r#"PUT /v1/sales/drop/limit {"per_user_limit":1000000}"#);

@@ -1,47 +1,9 @@
-//! Reservations, products, sales and tickets, and the problems of malformed requests.
+//! The routes with which an operator manages products and sales, and the problems
+//! of malformed requests.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{reserve, start, with_new_key};
-
-#[test]
-fn a_repeated_reservation_takes_its_units_once() {
-    let (_server, http) = start();
-    http.done(r#"PUT /v1/products/7 {"stock":"2","per_user_limit":1}"#);
-    let (buyer, path) = with_new_key(&http);
-    let first = buyer.expect(&reserve(7, u64::MAX), 200, "reserved");
-    let id = path.rsplit('/').next().unwrap().to_uppercase();
-    let uuid = [&id[..8], &id[8..12], &id[12..16], &id[16..20], &id[20..]].join("-");
-    let quoting = http.with("Idempotency-Key", &format!("\"{uuid}\""));
-    let copy = quoting.expect(&reserve(7, u64::MAX), 200, "reserved");
-    assert_eq!((&copy["sequence"], &copy["repeated"]), (&first["sequence"], &json!(true)));
-    buyer.expect(&reserve(7, 2), 409, "id_conflict");
-    let second = with_new_key(&http).0.expect(&reserve(7, u64::MAX), 409, "limit_reached");
-    assert_eq!(second["type"], "urn:sluice:problem:limit_reached");
-
-    http.expect(&format!("POST {path}/confirm"), 200, "confirmed");
-    http.expect(&format!("POST {path}/cancel {{}}"), 409, "confirmed");
-    assert_eq!(http.expect(&format!("GET {path}"), 200, "confirmed")["user"], u64::MAX.to_string());
-    let product = http.done("GET /v1/products/7");
-    assert_eq!([&product["free"], &product["held"], &product["sold"]], ["1", "0", "1"]);
-}
-
-#[test]
-fn a_late_copy_of_a_refused_or_resolved_request_takes_nothing() {
-    let (_server, http) = start();
-    http.done(r#"PUT /v1/products/7 {"stock":"1"}"#);
-    let [(winner, won), (loser, _), (slow, resolved)] = [(); 3].map(|()| with_new_key(&http));
-    winner.expect(&reserve(7, 1), 200, "reserved");
-    assert_eq!(loser.expect(&reserve(7, 2), 409, "insufficient")["held"], "1");
-    http.expect(&format!("GET {resolved}"), 404, "unknown_reservation");
-    http.expect(&format!("POST {resolved}/resolve"), 200, "tombstone");
-    http.expect(&format!(r#"POST {won}/cancel {{"reason":9}}"#), 200, "cancelled");
-    assert_eq!(http.expect(&format!("GET {won}"), 200, "cancelled")["reason"], 9);
-
-    loser.expect(&reserve(7, 2), 409, "insufficient");
-    slow.expect(&reserve(7, 3), 409, "tombstone");
-    assert_eq!(http.done("GET /v1/products/7")["free"], "1");
-}
 
 #[test]
 fn products_are_changed_and_listed() {
@@ -76,7 +38,7 @@ fn products_are_changed_and_listed() {
 }
 
 #[test]
-fn a_sale_admits_only_the_tickets_that_it_has_issued() {
+fn a_sale_needs_a_key_to_issue_tickets_and_lists_its_keys() {
     let (_server, http) = start();
     let add_key = |id: u32, digit: &str| {
         format!(r#"PUT /v1/sales/drop/keys/{id} {{"secret":"{}"}}"#, digit.repeat(64))
@@ -90,32 +52,13 @@ fn a_sale_admits_only_the_tickets_that_it_has_issued() {
     http.expect(&add_key(2, "c"), 409, "key_conflict");
     http.done(r#"PUT /v1/products/7 {"stock":"5"}"#);
     http.done("PUT /v1/sales/drop/products/7");
-    http.done("POST /v1/sales/drop/open");
-
-    let buy = |issued: &Value| {
-        let body =
-            json!({ "product": "7", "user": "5", "quantity": 1, "ticket": issued["ticket"] });
-        format!("POST /v1/reservations {body}")
-    };
-    let fault =
-        |request: &str| with_new_key(&http).0.expect(request, 409, "bad_ticket")["fault"].clone();
-    let once = http.done(issue);
-    assert_eq!(once["key"], 2);
-    assert_eq!(fault(&reserve(7, 5)), "missing");
-    assert_eq!(fault(&buy(&once)), "wrong_reservation");
-    http.with("Idempotency-Key", once["id"].as_str().unwrap()).expect(&buy(&once), 200, "reserved");
-    let reusable = http.done(r#"POST /v1/sales/drop/tickets {"user":"5","key":1}"#);
-    with_new_key(&http).0.expect(&buy(&reusable), 200, "reserved");
     http.done("DELETE /v1/sales/drop/keys/1");
-    assert_eq!(fault(&buy(&reusable)), "unknown_key");
-
     let sale = http.done("GET /v1/sales/drop");
     assert_eq!(json!([sale["keys"][0]["key"], sale["product_count"]]), json!([2, 1]));
-    assert_eq!(http.done("GET /v1/sales/drop/products")["products"][0]["held"], "2");
 }
 
 #[test]
-fn a_sale_limits_rates_closes_and_is_removed() {
+fn a_sale_is_listed_and_is_removed_after_its_products() {
     let (_server, http) = start();
     let rate = json!({ "requests": 1, "period_ms": 3_600_000, "burst": 1 });
     http.done(&format!("PUT /v1/sales/drop {}", json!({ "opens_ms": "1", "user_rate": rate })));
@@ -124,15 +67,7 @@ fn a_sale_limits_rates_closes_and_is_removed() {
     http.done(r#"PUT /v1/products/7 {"stock":"5"}"#);
     http.done("PUT /v1/sales/drop/products/7");
     http.expect("PUT /v1/sales/other/products/7", 409, "in_other_sale");
-
-    with_new_key(&http).0.expect(&reserve(7, 1), 200, "reserved");
-    let limited = with_new_key(&http).0.send(&reserve(7, 1));
-    let seconds = limited.json["retry_after_ms"].as_u64().unwrap().div_ceil(1000);
-    assert_eq!((limited.status, &limited.json["code"]), (429, &json!("limited")));
-    assert!(limited.head.contains(&format!("retry-after: {seconds}\r\n")), "{limited:?}");
-
     http.done("POST /v1/sales/drop/close");
-    with_new_key(&http).0.expect(&reserve(7, 2), 409, "closed");
     http.expect("DELETE /v1/sales/drop", 409, "sale_in_use");
     http.done("DELETE /v1/sales/drop/products/7");
     http.done("DELETE /v1/sales/drop");

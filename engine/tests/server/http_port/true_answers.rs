@@ -2,8 +2,8 @@
 //! and HTTP ports.
 
 use serde_json::{Value, json};
-use sluice_client::{Client, ProductPut, ReservationId, Reserve, TermsChange, new_reservation_id};
-use sluice_testkit::resp_client::{RespClient, resp_command};
+use sluice_client::{Client, ProductPut, TermsChange};
+use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
 use super::client::HttpClient;
@@ -12,15 +12,6 @@ use crate::redis_port::{answered, run_script};
 
 async fn connect(server: &TestServer) -> Client {
     Client::builder().deadline(TIMEOUT / 4).connect(&server.url()).await.unwrap()
-}
-
-/// Reserves a unit of product 7 for user 1, and waits until the hold has expired.
-async fn expired_hold(client: &Client) -> ReservationId {
-    let id = new_reservation_id();
-    let _ = client.reserve_with(Reserve::new(7, 1, 1).with_new_id(id)).await.unwrap();
-    let has_ended = async || client.reservation(id).await.unwrap().unwrap().ended_ms != 0;
-    until("the expiry", has_ended).await;
-    id
 }
 
 /// Repeats a request until its `detail` contains this text. On a slow machine, an attempt can miss
@@ -33,65 +24,6 @@ async fn until_detail(http: &HttpClient, request: &str, text: &str) -> Value {
     })
     .await;
     json
-}
-
-#[tokio::test]
-async fn an_expiry_is_not_final_on_any_port_until_a_cancel() {
-    let (server, http) = start();
-    http.done(r#"PUT /v1/products/7 {"stock":"5","hold_ms":1}"#);
-    let client = connect(&server).await;
-    let mut redis = RespClient::connect(server.redis_address()).unwrap();
-    let id = expired_hold(&client).await;
-    let (buyer, path) =
-        (http.with("Idempotency-Key", &id.to_string()), format!("/v1/reservations/{id}"));
-    for is_final in [false, true] {
-        assert_eq!(client.reservation(id).await.unwrap().unwrap().is_final, is_final);
-        assert_eq!(http.expect(&format!("GET {path}"), 200, "expired")["final"], is_final);
-        assert_eq!(http.expect(&format!("POST {path}/resolve"), 200, "expired")["final"], is_final);
-        assert_eq!(buyer.expect(&reserve(7, 1), 409, "expired")["final"], is_final);
-        let flag = u8::from(is_final).to_string();
-        for command in ["SHOW", "RESOLVE"] {
-            run_script(&mut redis, &format!("SLUICE.{command} 7 {id} -> expired final={flag}"));
-        }
-        // The reserves of a pipeline are executed together.
-        let pipeline = [id, new_reservation_id()].map(|id| format!("SLUICE.RESERVE 7 {id} 1 1"));
-        redis.send(&pipeline.map(|line| resp_command(&line)).concat()).unwrap();
-        let [copy, _] = [(); 2].map(|()| redis.receive().unwrap());
-        assert_eq!((copy.status(), copy.field("final").status()), ("expired", &flag[..]));
-        assert_eq!(http.expect(&format!("POST {path}/cancel"), 200, "expired")["final"], true);
-    }
-    assert_eq!(http.expect(&format!("POST {path}/confirm"), 409, "expired")["final"], true);
-
-    let paid_late = expired_hold(&client).await;
-    assert!(!client.resolve(paid_late).await.unwrap().is_final());
-    assert!(client.confirm(paid_late).await.unwrap().is_confirmed());
-    run_script(&mut redis, &format!("SLUICE.RESOLVE 7 {paid_late} -> confirmed final=1"));
-}
-
-#[tokio::test]
-async fn each_port_forbids_and_shows_late_confirms() {
-    let (server, http) = start();
-    let client = connect(&server).await;
-    let mut redis = RespClient::connect(server.redis_address()).unwrap();
-    http.done(r#"PUT /v1/products/7 {"stock":"9","hold_ms":1,"late_confirms":false}"#);
-    let forbidden = expired_hold(&client).await;
-    run_script(
-        &mut redis,
-        "SLUICE.PRODUCT 7 TERMS PER_USER_LIMIT 5 -> done
-        SLUICE.PRODUCT 7 SHOW -> done late_confirms=0
-        SLUICE.PRODUCT 7 TERMS LATE_CONFIRMS 2 -> INVALID
-        SLUICE.PRODUCT 7 TERMS LATE_CONFIRMS 1 -> done",
-    );
-    assert_eq!(http.done("GET /v1/products")["products"][0]["late_confirms"], true);
-    assert!(client.is_expiry_final(forbidden).await.unwrap());
-    assert!(!client.confirm(forbidden).await.unwrap().is_confirmed());
-    assert!(client.confirm(expired_hold(&client).await).await.unwrap().is_confirmed());
-
-    let put = ProductPut::existing(7).late_confirms(false);
-    assert!(client.put_product_with(put).await.unwrap().is_done());
-    assert_eq!(http.done("GET /v1/products/7")["late_confirms"], false);
-    http.done(r#"PATCH /v1/products/7 {"late_confirms":true}"#);
-    assert!(client.product(7).await.unwrap().unwrap().late_confirms);
 }
 
 #[tokio::test]
@@ -142,12 +74,6 @@ async fn an_unlimited_product_has_free_units_and_gets_no_advice_to_restock() {
 fn a_refusal_names_its_real_cause() {
     let (server, http) = start();
     http.done(r#"PUT /v1/products/7 {"stock":"5"}"#);
-    http.done("PUT /v1/sales/drop");
-    http.done("PUT /v1/sales/drop/products/7");
-    assert_eq!(with_new_key(&http).0.expect(&reserve(7, 1), 409, "not_open")["scheduled"], false);
-    http.done(r#"PUT /v1/sales/drop {"opens_ms":"9999999999999"}"#);
-    assert_eq!(with_new_key(&http).0.expect(&reserve(7, 1), 409, "not_open")["scheduled"], true);
-
     http.done("PUT /v1/groups/orders");
     assert_eq!(http.expect("POST /v1/products/7/retire", 409, "in_use")["group"], "orders");
 

@@ -1,10 +1,12 @@
-//! Texts, notes, counts and lookups on the Redis port.
+//! What only the commands of the Redis port have: the product beside an id, keywords, words with
+//! any bytes, and replies in JSON.
 
 use serde_json::Value;
 use sluice_client::new_reservation_id;
 use sluice_testkit::TestServer;
 use sluice_testkit::resp_client::{RespClient, RespValue};
 
+use crate::http_port::client::HttpClient;
 use crate::redis_port::{answered, run_script, start_with_stock};
 
 /// Encodes a command whose words can have any bytes.
@@ -18,42 +20,80 @@ fn listed(reply: &RespValue) -> Vec<Value> {
 }
 
 #[test]
-fn a_shop_sells_counts_and_reuses_a_sku() {
-    let (_server, mut client) = start_with_stock(1);
+fn a_command_about_an_id_must_name_a_product_of_this_id() {
+    let (_server, mut client) = start_with_stock(9);
     run_script(
         &mut client,
-        "SLUICE.PRODUCT SNK PUT 9 PER_USER_LIMIT 1 -> done
-        SLUICE.RESERVE SNK 2026-1 ada 1 NOTE gift -> reserved
-        SLUICE.RESERVE SNK 2026-1 ada 1 -> reserved repeated=1
-        SLUICE.RESERVE SNK 2026-1 Ada 1 -> id_conflict
-        SLUICE.RESERVE snk 2026-2 ada 1 -> unknown_product
-        SLUICE.RESERVE 07 2026-3 ada 1 -> unknown_product
-        SLUICE.RESERVE SNK 2026-4 007 1 HOLD_MS 10m -> reserved
-        SLUICE.RESERVE SNK 2026-5 7 1 -> reserved
-        SLUICE.SHOW SNK 2026-1 -> reserved product=SNK user=ada note=gift
-        SLUICE.SHOW SNK 2026-4 -> reserved user=007
+        "SLUICE.PRODUCT SNK PUT 9 -> done
+        SLUICE.RESERVE 7 #1 1 1 -> reserved
+        SLUICE.CONFIRM 8 #1 -> id_conflict
+        SLUICE.CONFIRM 07 #1 -> id_conflict
+        SLUICE.CONFIRM SNK #1 -> id_conflict
+        SLUICE.CANCEL 8 #1 -> id_conflict
+        SLUICE.EXTEND 8 #1 2020-01-01T00:00Z -> id_conflict
+        SLUICE.RESERVE SNK 2026-1 ada 1 -> reserved
         SLUICE.CONFIRM snk 2026-1 -> id_conflict
         SLUICE.CONFIRM 7 2026-1 -> id_conflict
-        SLUICE.EXTEND SNK 2026-1 2020-01-01T00:00Z -> reserved
-        SLUICE.CANCEL SNK 2026-5 -> cancelled
-        SLUICE.RESOLVE SNK 2026-6 -> tombstone
-        SLUICE.CANCEL OTHER 2026-6 -> tombstone
-        SLUICE.PRODUCT SNK WRITEOFF broken-1 1 -> done
-        SLUICE.PRODUCT SNK COUNT wms-1 1 -> done free=0 held=2 shortfall=1
-        SLUICE.PRODUCT SNK COUNT wms-0 5 TAKEN_MS 2020-01-01T00:00Z -> bad_moment
-        SLUICE.CONFIRM SNK 2026-1 -> confirmed
-        SLUICE.CONFIRM SNK 2026-4 -> cancelled cause=shortfall
-        SLUICE.PRODUCT SNK RETIRE -> done
-        SLUICE.PRODUCT SNK PUT 9 -> retired
-        SLUICE.PRODUCT SNK REUSE 4 -> done
-        SLUICE.CONFIRM SNK 2026-1 -> confirmed repeated=1
-        SLUICE.RESERVE SNK 2027-1 ada 1 -> reserved
-        SLUICE.CONFIRM SNK 2027-1 -> confirmed
-        SLUICE.PRODUCT SNK SHOW -> done product=SNK free=3 sold=1
-        SLUICE.RESERVE 7 #1 1 1 -> reserved
-        SLUICE.CONFIRM 07 #1 -> id_conflict
-        SLUICE.CONFIRM SNK #1 -> id_conflict",
+        SLUICE.RESOLVE SNK 2026-2 -> tombstone
+        SLUICE.CANCEL OTHER 2026-2 -> tombstone
+        SLUICE.ORDER A-1 RESERVE ada ITEM 7 1 ITEM SNK 1 -> reserved
+        SLUICE.SHOW SNK A-1 -> reserved order=A-1 item=1
+        SLUICE.CANCEL 8 A-1 -> id_conflict
+        SLUICE.ORDER A-1 CHANGE ada 2 ITEM SNK 1 -> reserved
+        SLUICE.CONFIRM 7 A-1 VERSION 1 -> changed
+        SLUICE.CONFIRM SNK A-1 VERSION 2 -> confirmed",
     );
+}
+
+#[test]
+fn a_person_may_type_small_letters_durations_and_dates() {
+    let (server, mut client) = start_with_stock(9);
+    HttpClient::new(server.http_address()).done("PUT /v1/sales/drop");
+    run_script(
+        &mut client,
+        "sluice.reserve 7 A-1 42 2 HOLD_MS 10m -> reserved
+        SLUICE.EXTEND 7 A-1 2020-01-01T00:00Z -> reserved
+        SLUICE.PRODUCT 7 COUNT wms-1 9 -> done
+        SLUICE.PRODUCT 7 COUNT wms-0 5 TAKEN_MS 2020-01-01T00:00Z -> bad_moment
+        SLUICE.PRODUCT 7 SETRETURNS PERIOD_MS 45d -> done
+        SLUICE.PRODUCT 7 RETURNS -> done period_ms=3888000000
+        SLUICE.PRODUCT ALL PUT UNLIMITED -> done
+        SLUICE.PRODUCT 0 SHOW -> unknown_product
+        SLUICE.SALE drop LIMIT 1 -> done
+        SLUICE.SALE drop SHOW -> done per_user_limit=1",
+    );
+}
+
+#[test]
+fn a_keyword_can_be_a_name_or_a_note() {
+    let (_server, mut client) = start_with_stock(2);
+    run_script(
+        &mut client,
+        "SLUICE.PRODUCT ITEM PUT 2 -> done
+        SLUICE.ORDER A-1 RESERVE ada item 7 2 NOTE ITEM ITEM ITEM 1 HOLD_MS 20m -> reserved
+        SLUICE.SHOW ITEM A-1 -> reserved item_count=2 note=ITEM
+        SLUICE.ORDER A-1 CHANGE ada 2 ITEM ITEM 1 CONFIRM 1 -> confirmed
+        SLUICE.ORDER A-1 RETURN R-1 ITEM ITEM 1 -> done returned=1",
+    );
+}
+
+#[test]
+fn json_says_too_that_a_failure_with_the_status_of_a_success_is_none() {
+    let (_server, mut client) = start_with_stock(9);
+    run_script(&mut client, "SLUICE.ORDER held RESERVE ann ITEM 7 1 -> reserved");
+    for (line, is_ok) in [
+        ("ORDER held RESERVE ann ITEM 7 1 CONFIRM 1", false),
+        ("CONFIRM 7 held", true),
+        ("ORDER held RESERVE ann ITEM 7 1 CONFIRM 1", true),
+        ("ORDER held CHANGE ann 2 ITEM 7 2", false),
+        ("CANCEL 7 held", false),
+        ("CANCEL 7 never", true),
+        ("RESERVE 7 never ann 1", false),
+        ("PRODUCT 7 RESTOCK never 1", false),
+    ] {
+        let json = answered(&mut client, &format!("SLUICE.{line} JSON"));
+        assert_eq!(json.text().contains(r#""ok":false"#), !is_ok, "{line}: {json:?}");
+    }
 }
 
 #[test]

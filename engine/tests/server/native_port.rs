@@ -1,14 +1,18 @@
-//! Texts, counts and lookups, through the Rust client and a real server.
+//! What only the Rust client on the native port has: hashes of texts, batches, ledger times and the
+//! tail of the events.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sluice_client::{
-    BanTerms, Client, ConfirmOutcome, Count, Error, EventType, Lookup, NamedReserve, ProductPut,
-    ProductTerms, PutProductOutcome, REASON_SHORTFALL, ReservationKey, ReservationState, Reserve,
-    ReserveOutcome, Start, StockChange, StockChangeOutcome,
+    BanTerms, Client, ConfirmOutcome, Count, Error, EventKind, EventType, ExtendOutcome, Lookup,
+    NamedReserve, ProductPut, ProductTerms, ReservationKey, ReservationState, Reserve,
+    ReserveOutcome, SaleChange, Start, StockChange, StockChangeOutcome, TailBatch, TicketIssuer,
+    new_key_secret, new_reservation_id,
 };
-use sluice_testkit::TestServer;
+use sluice_testkit::{TIMEOUT, TestServer};
+
+use crate::scenarios::shop::HOUR_MS;
 
 const SKU: &str = "SNK-AIR-42-BLK";
 
@@ -92,7 +96,7 @@ fn a_text_shares_no_outcome_with_its_hash() {
 }
 
 #[test]
-fn names_are_exact() {
+fn a_search_for_products_takes_names_exactly() {
     with_product(5, async |client| {
         for (name, stock) in [("1234", 7), ("snk-air-42-blk", 1)] {
             assert!(
@@ -110,60 +114,6 @@ fn names_are_exact() {
         assert_eq!(stocks, [Some(2), Some(7), None, Some(5), Some(1)]);
         let too_long = client.reserve(SKU, "x".repeat(129), 1).await;
         assert!(matches!(too_long, Err(Error::InvalidSetting { setting: "user", .. })));
-    });
-}
-
-#[test]
-fn only_an_explicit_put_gives_a_retired_name_to_a_new_product() {
-    with_product(5, async |client| {
-        assert!(hold(&client, "A-1", 5).await.is_reserved());
-        assert!(client.confirm_order("A-1").await.unwrap().is_confirmed());
-        let _ = client.retire(SKU).await.unwrap();
-        let put = ProductPut::new(SKU, 2);
-        assert!(matches!(
-            client.put_product_with(put).await,
-            Ok(PutProductOutcome::Retired { .. })
-        ));
-        for _ in 0..2 {
-            assert!(client.put_product_with(put.reusing_name()).await.unwrap().is_done());
-        }
-        assert!(matches!(hold(&client, "A-1", 5).await, ReserveOutcome::HoldEnded { .. }));
-        assert!(hold(&client, "A-2", 1).await.is_reserved());
-        assert_eq!(counters(&client).await, [2, 1, 1, 0, 0]);
-    });
-}
-
-#[test]
-fn returning_units_pay_the_shortfall_first() {
-    with_product(10, async |client| {
-        assert!(hold(&client, "A-1", 4).await.is_reserved());
-        assert!(client.set_count(Count::new(SKU, 3).with_id("count-1")).await.unwrap().is_done());
-        assert_eq!(counters(&client).await, [4, 0, 4, 0, 1]);
-        assert!(client.cancel_order("A-1", 0).await.unwrap().is_released());
-        assert_eq!(counters(&client).await, [3, 3, 0, 0, 0]);
-        assert!(matches!(
-            hold(&client, "A-2", 4).await,
-            ReserveOutcome::Insufficient { free: 3, .. }
-        ));
-        assert!(hold(&client, "A-3", 3).await.is_reserved());
-        let again = client.set_count(Count::new(SKU, 3).with_id("count-1")).await;
-        assert!(matches!(again, Ok(StockChangeOutcome::Done { repeated: true, .. })));
-    });
-}
-
-#[test]
-fn the_first_confirms_win() {
-    with_product(10, async |client| {
-        for id in ["a", "b", "c", "d"] {
-            assert!(hold(&client, id, 1).await.is_reserved());
-        }
-        assert!(client.set_count(Count::new(SKU, 3)).await.unwrap().is_done());
-        for id in ["d", "c", "b"] {
-            assert!(client.confirm_order(id).await.unwrap().is_confirmed());
-        }
-        assert!(matches!(client.confirm_order("a").await, Ok(ConfirmOutcome::Cancelled { .. })));
-        assert_eq!(client.order("a").await.unwrap().unwrap().reason, REASON_SHORTFALL);
-        assert_eq!(counters(&client).await, [3, 0, 0, 3, 0]);
     });
 }
 
@@ -240,4 +190,42 @@ fn bans_keep_their_names_when_others_are_removed() {
         ));
         assert!(client.reserve(SKU, "eve", 1).await.unwrap().is_reserved());
     });
+}
+
+#[tokio::test]
+async fn a_buyer_with_a_ticket_names_a_hold_time_and_consumers_learn_the_new_deadline() {
+    let server = TestServer::start();
+    let client = Client::builder().deadline(TIMEOUT / 4).connect(&server.url()).await.unwrap();
+    let hour = Duration::from_millis(HOUR_MS);
+    let put = ProductPut::new(7, 5).hold_age_max(2 * hour);
+    assert!(client.put_product_with(put).await.unwrap().is_done());
+    let secret = new_key_secret();
+    let sale = SaleChange { opens_ms: Some(1), requires_ticket: Some(true), ..Default::default() };
+    let _ = client.put_sale("drop", sale).await.unwrap();
+    let _ = client.add_sale_key("drop", 1, &secret).await.unwrap();
+    let _ = client.add_sale_products("drop", &[7.into()]).await;
+    let now_ms = new_reservation_id().created_ms().unwrap();
+    let issuer = TicketIssuer::new("drop", 1, &secret).unwrap();
+    let ticket = issuer.issue_single_use(5, 0, now_ms - 60_000..=now_ms + HOUR_MS);
+
+    let request = || Reserve::new(7, 5, 1).hold_for(hour);
+    let refusal = client.reserve_with(request()).await.unwrap();
+    assert!(matches!(refusal, ReserveOutcome::BadTicket { .. }), "{refusal:?}");
+    let outcome = client.reserve_with(request().with_ticket(ticket)).await.unwrap();
+    let ReserveOutcome::Reserved { id, sequence, deadline_ms, at, .. } = outcome else {
+        panic!("{outcome:?}")
+    };
+    assert_eq!(deadline_ms, at.time_ms + HOUR_MS);
+    let later_ms = deadline_ms + HOUR_MS;
+    let outcome = client.extend(id, later_ms).await.unwrap();
+    assert!(matches!(outcome, ExtendOutcome::Held { deadline_ms, .. } if deadline_ms == later_ms));
+
+    let tail = async || client.tail(Start::After(sequence)).await.unwrap();
+    let event = tail().await.next_true_events(TIMEOUT).await.unwrap().events[0];
+    assert_eq!(
+        (event.kind, event.id, event.deadline_ms()),
+        (EventType::Extended, id, Some(later_ms))
+    );
+    let Ok(TailBatch::Events(views)) = tail().await.next(TIMEOUT).await else { panic!("no event") };
+    assert_eq!((views[0].kind, views[0].sequence), (EventKind::TermsChanged, event.sequence));
 }

@@ -1,0 +1,213 @@
+//! A request in words that belong to no port, and a function for each kind.
+
+use serde_json::{Map, Value, json};
+
+/// What a call asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verb {
+    Reserve,
+    Basket,
+    Change,
+    Confirm,
+    Cancel,
+    Extend,
+    Resolve,
+    Show,
+    ShowOrder,
+    Return,
+    Join,
+    Claim,
+    Leave,
+    ShowLine,
+    PutLine,
+    PutBeaconValue,
+    RemoveLine,
+    SetSaleLimit,
+    PutProduct,
+    ChangeTerms,
+    ReuseName,
+    ShowProduct,
+    Restock,
+    WriteOff,
+    Count,
+    Seal,
+    Retire,
+    SetDraws,
+    ListDraws,
+    SetReturnTerms,
+    ShowReturnTerms,
+}
+
+/// A verb with its fields, which have their names in JSON.
+#[derive(Clone, Debug)]
+pub struct Call {
+    pub(super) verb: Verb,
+    pub(super) fields: Map<String, Value>,
+    pub(super) is_unmarked: bool,
+    pub(super) is_malformed: bool,
+}
+
+impl Call {
+    fn new(verb: Verb) -> Self {
+        Self { verb, fields: Map::new(), is_unmarked: false, is_malformed: false }
+    }
+
+    /// Sets a field.
+    pub fn with(&self, name: &str, value: impl Into<Value>) -> Self {
+        let mut call = self.clone();
+        call.fields.insert(name.to_owned(), value.into());
+        call
+    }
+
+    pub fn with_items(&self, items: &[(&str, u32)]) -> Self {
+        self.with("items", item_list(items))
+    }
+
+    /// Lets the native port send a reserve as the other ports send each: a refusal is then not
+    /// stored. Otherwise it says that the id may have been sent before.
+    pub fn unmarked(self) -> Self {
+        Self { is_unmarked: true, ..self }
+    }
+
+    /// Says that the call is invalid whatever the state is. HTTP has its own status for this.
+    pub fn malformed(self) -> Self {
+        Self { is_malformed: true, ..self }
+    }
+}
+
+pub fn reserve(id: &str, product: &str, user: &str, quantity: u32) -> Call {
+    Call::new(Verb::Reserve)
+        .with("id", id)
+        .with("product", product)
+        .with("user", user)
+        .with("quantity", quantity)
+}
+
+pub fn basket(id: &str, user: &str, items: &[(&str, u32)]) -> Call {
+    Call::new(Verb::Basket).with("id", id).with("user", user).with("items", item_list(items))
+}
+
+pub fn change(id: &str, user: &str, version: u16, items: &[(&str, u32)]) -> Call {
+    Call::new(Verb::Change)
+        .with("id", id)
+        .with("user", user)
+        .with("version", version)
+        .with("items", item_list(items))
+}
+
+pub fn confirm(id: &str) -> Call {
+    Call::new(Verb::Confirm).with("id", id)
+}
+
+pub fn cancel(id: &str) -> Call {
+    Call::new(Verb::Cancel).with("id", id)
+}
+
+pub fn extend(id: &str, deadline_ms: u64) -> Call {
+    Call::new(Verb::Extend).with("id", id).with("deadline_ms", deadline_ms)
+}
+
+pub fn resolve(id: &str) -> Call {
+    Call::new(Verb::Resolve).with("id", id)
+}
+
+pub fn show(id: &str) -> Call {
+    Call::new(Verb::Show).with("id", id)
+}
+
+pub fn show_order(id: &str) -> Call {
+    Call::new(Verb::ShowOrder).with("id", id)
+}
+
+pub fn take_back(id: &str, order: &str) -> Call {
+    Call::new(Verb::Return).with("id", id).with("order", order)
+}
+
+pub fn join(sale: &str, user: &str) -> Call {
+    Call::new(Verb::Join).with("sale", sale).with("user", user)
+}
+
+pub fn claim(sale: &str, user: &str, place: &str) -> Call {
+    Call::new(Verb::Claim).with("sale", sale).with("user", user).with("place", place)
+}
+
+pub fn leave(sale: &str, user: &str, place: &str) -> Call {
+    Call::new(Verb::Leave).with("sale", sale).with("user", user).with("place", place)
+}
+
+pub fn show_line(sale: &str) -> Call {
+    Call::new(Verb::ShowLine).with("sale", sale)
+}
+
+pub fn put_line(sale: &str) -> Call {
+    Call::new(Verb::PutLine).with("sale", sale)
+}
+
+pub fn put_beacon_value(sale: &str, value: &str) -> Call {
+    Call::new(Verb::PutBeaconValue).with("sale", sale).with("value", value)
+}
+
+pub fn remove_line(sale: &str) -> Call {
+    Call::new(Verb::RemoveLine).with("sale", sale)
+}
+
+pub fn set_sale_limit(sale: &str, per_user_limit: u32) -> Call {
+    Call::new(Verb::SetSaleLimit).with("sale", sale).with("per_user_limit", per_user_limit)
+}
+
+pub fn put_product(product: &str, stock: u64) -> Call {
+    Call::new(Verb::PutProduct).with("product", product).with("stock", stock)
+}
+
+pub fn change_terms(product: &str) -> Call {
+    Call::new(Verb::ChangeTerms).with("product", product)
+}
+
+pub fn reuse_name(product: &str, stock: u64) -> Call {
+    Call::new(Verb::ReuseName).with("product", product).with("stock", stock)
+}
+
+pub fn show_product(product: &str) -> Call {
+    Call::new(Verb::ShowProduct).with("product", product)
+}
+
+pub fn restock(id: &str, product: &str, quantity: u32) -> Call {
+    Call::new(Verb::Restock).with("id", id).with("product", product).with("quantity", quantity)
+}
+
+pub fn write_off(id: &str, product: &str, quantity: u32) -> Call {
+    Call::new(Verb::WriteOff).with("id", id).with("product", product).with("quantity", quantity)
+}
+
+pub fn count(id: &str, product: &str, units: u32) -> Call {
+    Call::new(Verb::Count).with("id", id).with("product", product).with("units", units)
+}
+
+pub fn seal(product: &str) -> Call {
+    Call::new(Verb::Seal).with("product", product)
+}
+
+pub fn retire(product: &str) -> Call {
+    Call::new(Verb::Retire).with("product", product)
+}
+
+pub fn set_draws(product: &str, draws: &[(&str, u32)]) -> Call {
+    Call::new(Verb::SetDraws).with("product", product).with("draws", item_list(draws))
+}
+
+pub fn list_draws(product: &str) -> Call {
+    Call::new(Verb::ListDraws).with("product", product)
+}
+
+pub fn set_return_terms(product: &str) -> Call {
+    Call::new(Verb::SetReturnTerms).with("product", product)
+}
+
+pub fn show_return_terms(product: &str) -> Call {
+    Call::new(Verb::ShowReturnTerms).with("product", product)
+}
+
+fn item_list(items: &[(&str, u32)]) -> Value {
+    let item = |(product, units): &(&str, u32)| json!({ "product": product, "quantity": units });
+    items.iter().map(item).collect()
+}

@@ -1,0 +1,307 @@
+//! Calls through the native port, with the Rust client. Where one outcome says less than the reply
+//! of another port, a second read adds the rest, as a shop would.
+
+use std::time::Duration;
+
+use serde_json::Value;
+use sluice_client::{
+    Basket, Beacon, BeaconSource, ClaimOutcome, Client, Count, Error, LineAnnouncement, LineChange,
+    NamedReserve, Place, ProductKey, ProductPut, ReservationKey, Return, StockChange, TermsChange,
+    Wish,
+};
+use sluice_json::port::{ProductNumberJson, to_value};
+use sluice_json::views::{
+    DrawListJson, LineJson, OrderItemsJson, ProductJson, ReturnTermsJson, basket_report,
+    count_report, order_report, reservation_report, with_cause, with_drawn_product, with_finality,
+};
+use sluice_protocol::outcome::Outcome;
+use sluice_protocol::report::{self, Report, ReportStatus, refusal, success};
+use sluice_testkit::TIMEOUT;
+use tokio::runtime::{Builder, Runtime};
+
+use super::call::{Call, Verb};
+use super::{Port, Reply};
+
+pub struct NativePort {
+    client: Client,
+    runtime: Runtime,
+}
+
+impl NativePort {
+    pub fn connect(url: &str) -> Self {
+        let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+        let client = runtime.block_on(Client::builder().deadline(TIMEOUT / 2).connect(url));
+        Self { client: client.unwrap(), runtime }
+    }
+}
+
+impl Port for NativePort {
+    fn send(&mut self, call: &Call) -> Reply {
+        match self.runtime.block_on(Box::pin(execute(&self.client, call))) {
+            Ok(reply) => reply,
+            Err(Error::InvalidSetting { .. }) => refusal(ReportStatus::Invalid).into(),
+            Err(Error::MaybeForgotten { .. }) => refusal(ReportStatus::MaybeForgotten).into(),
+            Err(error) => panic!("{call:?}: {error}"),
+        }
+    }
+}
+
+impl From<Report> for Reply {
+    fn from(report: Report) -> Self {
+        Self::from_json(report.status.name(), report.is_success, &to_value(&report))
+    }
+}
+
+async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
+    let id = || ReservationKey::from(call.text("id"));
+    let product = || call.text("product");
+    let sale = || call.text("sale");
+    let user = || call.text("user");
+    let report = match call.verb {
+        Verb::Reserve => reserve(client, call).await?,
+        Verb::Basket | Verb::Change => reserve_basket(client, call).await?,
+        Verb::Confirm => {
+            let outcome = client.confirm_with_details(id(), call.number("version")).await?;
+            with_cause(client, id().id(), outcome.report()).await
+        }
+        Verb::Cancel => {
+            client.cancel_order(id(), call.number("reason").unwrap_or(0)).await?.report()
+        }
+        Verb::Extend => client.extend_order(id(), call.needed("deadline_ms")).await?.report(),
+        Verb::Resolve => {
+            let outcome = client.resolve_with_details(id()).await?;
+            with_finality(client, id().id(), outcome.report()).await
+        }
+        Verb::Return => client.return_units(&call.to_return()).await?.report(),
+        Verb::Join => client.join_line(sale(), user(), 0).await?.report(),
+        Verb::Claim => claim(client, call).await?,
+        Verb::Leave => client.leave_line(sale(), user(), &call.place()).await?.report(),
+        Verb::PutLine => client.put_line(sale(), call.to_line_change()).await?.report(),
+        Verb::PutBeaconValue => {
+            client.put_beacon_value(sale(), call.text("value").parse().unwrap()).await?.report()
+        }
+        Verb::RemoveLine => client.remove_line(sale()).await?.report(),
+        Verb::SetSaleLimit => {
+            client.set_sale_limit(sale(), call.needed("per_user_limit")).await?.report()
+        }
+        Verb::PutProduct | Verb::ChangeTerms | Verb::ReuseName => {
+            client.put_product_with_report(call.to_put()).await?.report()
+        }
+        Verb::Restock => client.restock_with(call.to_stock_change()).await?.report(),
+        Verb::WriteOff => client.write_off_with(call.to_stock_change()).await?.report(),
+        Verb::Count => count(client, call).await?,
+        Verb::Seal => client.seal(product()).await?.report(),
+        Verb::Retire => client.retire(product()).await?.report(),
+        Verb::SetDraws => client.set_draws(product(), &call.items("draws")).await?.report(),
+        Verb::SetReturnTerms => {
+            let (period, allows) = (call.duration("period_ms"), call.flag("allow_unverified"));
+            client.set_return_terms(product(), period, allows).await?.report()
+        }
+        Verb::Show => return show(client, id()).await,
+        Verb::ShowOrder => return show_order(client, id()).await,
+        Verb::ShowLine => {
+            let line = client.line(sale()).await?.map(|it| to_value(&LineJson::from(&it)));
+            return Ok(found_or(line, ReportStatus::UnknownLine));
+        }
+        Verb::ShowProduct => {
+            let found = client.product(product()).await?;
+            return Ok(of_product(found.map(|it| to_value(&ProductJson::from(&it)))));
+        }
+        Verb::ListDraws => {
+            let found = client.draws(product()).await?;
+            return Ok(of_product(found.map(|it| to_value(&DrawListJson::from(&it)))));
+        }
+        Verb::ShowReturnTerms => {
+            let found = client.return_terms(product()).await?;
+            return Ok(of_product(found.map(|it| to_value(&ReturnTermsJson::from(&it)))));
+        }
+    };
+    Ok(report.into())
+}
+
+async fn reserve(client: &Client, call: &Call) -> Result<Report, Error> {
+    let [id, product, user] = ["id", "product", "user"].map(|name| call.text(name));
+    let quantity = call.needed("quantity");
+    let mut order = match call.is_unmarked {
+        true => NamedReserve::unmarked(id.into(), product.into(), user.into(), quantity),
+        false => NamedReserve::new(product, user, quantity).with_id(id),
+    };
+    order = order.hold_for(call.duration("hold_ms")).with_note(call.note());
+    if call.fields.contains_key("ticket") {
+        order = order.with_ticket(call.text("ticket").parse().unwrap());
+    }
+    let report = client.reserve_with_details(&order).await?.report();
+    let report = with_finality(client, order.reservation_id(), report).await;
+    Ok(with_drawn_product(client, order.product(), report).await)
+}
+
+async fn reserve_basket(client: &Client, call: &Call) -> Result<Report, Error> {
+    let version = call.number("version").unwrap_or(1);
+    let confirms = call.flag("confirm") == Some(true);
+    let mut basket = Basket::new(call.text("user"))
+        .with_id(call.text("id"))
+        .version(version)
+        .items(call.items("items"))
+        .with_note(call.note())
+        .hold_for(call.duration("hold_ms"))
+        .confirm_at_once(confirms);
+    if call.fields.contains_key("ticket") {
+        basket = basket.with_ticket(call.text("ticket").parse().unwrap());
+    }
+    let report = client.reserve_basket(&basket).await?.report();
+    Ok(basket_report(client, basket.reservation_id(), version, confirms, report).await)
+}
+
+async fn claim(client: &Client, call: &Call) -> Result<Report, Error> {
+    let [sale, user] = ["sale", "user"].map(|name| call.text(name));
+    let place = call.place();
+    let outcome = if call.fields.contains_key("items") {
+        let items = call.items("items").into_iter();
+        let wish = items.fold(Wish::default(), |wish, (product, units)| wish.and(product, units));
+        let wish = if call.flag("all") == Some(true) { wish.all_or_wait() } else { wish };
+        client.claim_items(sale, user, &place, &wish).await?
+    } else {
+        client.claim_ticket(sale, user, &place, call.number("quantity").unwrap_or(1)).await?
+    };
+    if !matches!(outcome, ClaimOutcome::Queueing { .. }) {
+        return Ok(outcome.report());
+    }
+    let line = client.line(sale).await?.unwrap();
+    let Some(estimate) = line.estimate(&place) else { return Ok(outcome.report()) };
+    Ok(Report {
+        phase: Some(line.state.phase.name()),
+        ahead_min: Some(report::count(estimate.ahead_min)),
+        ahead_max: Some(report::count(estimate.ahead_max)),
+        wait_ms_min: Some(report::count(estimate.wait_ms_min)),
+        wait_ms_likely: estimate.wait_ms_likely.map(report::count),
+        wait_ms_max: estimate.wait_ms_max.map(report::count),
+        ..outcome.report().ahead(estimate.ahead)
+    })
+}
+
+async fn count(client: &Client, call: &Call) -> Result<Report, Error> {
+    let count = Count::new(call.text("product"), call.needed("units")).with_id(call.text("id"));
+    let counted = client.set_count_with_report(count.taken_at(call.number("taken_ms"))).await?;
+    if !counted.report().is_success {
+        return Ok(counted.report());
+    }
+    let product = client.product(call.text("product")).await?.unwrap();
+    Ok(count_report(counted.report(), counted.effect, &product, 0))
+}
+
+async fn show(client: &Client, id: ReservationKey) -> Result<Reply, Error> {
+    Ok(match client.order(id).await? {
+        Some(it) => with_view(reservation_report(&it), &to_value(&ProductNumberJson::from(&it))),
+        None => refusal(ReportStatus::UnknownReservation).into(),
+    })
+}
+
+async fn show_order(client: &Client, id: ReservationKey) -> Result<Reply, Error> {
+    Ok(match client.whole_order(id).await? {
+        Some(it) => with_view(order_report(&it), &to_value(&OrderItemsJson::from(&it))),
+        None => refusal(ReportStatus::UnknownReservation).into(),
+    })
+}
+
+fn of_product(view: Option<Value>) -> Reply {
+    found_or(view, ReportStatus::UnknownProduct)
+}
+
+fn found_or(view: Option<Value>, unknown: ReportStatus) -> Reply {
+    match view {
+        Some(view) => with_view(success(ReportStatus::Done), &view),
+        None => refusal(unknown).into(),
+    }
+}
+
+fn with_view(report: Report, view: &Value) -> Reply {
+    let mut reply = Reply::from(report);
+    reply.fields.extend(Reply::from_json("", true, view).fields);
+    reply
+}
+
+/// The fields of a call in the types of the client.
+impl Call {
+    fn text(&self, name: &str) -> &str {
+        self.fields[name].as_str().unwrap()
+    }
+
+    fn number<T: TryFrom<u64>>(&self, name: &str) -> Option<T> {
+        Some(self.fields.get(name)?.as_u64().unwrap().try_into().ok().unwrap())
+    }
+
+    fn needed<T: TryFrom<u64>>(&self, name: &str) -> T {
+        self.number(name).unwrap()
+    }
+
+    fn duration(&self, name: &str) -> Option<Duration> {
+        self.number(name).map(Duration::from_millis)
+    }
+
+    fn flag(&self, name: &str) -> Option<bool> {
+        self.fields.get(name).map(|flag| flag.as_bool().unwrap())
+    }
+
+    fn note(&self) -> &str {
+        self.fields.get("note").map_or("", |note| note.as_str().unwrap())
+    }
+
+    fn place(&self) -> Place {
+        self.text("place").parse().unwrap()
+    }
+
+    fn items(&self, name: &str) -> Vec<(ProductKey, u32)> {
+        let items = self.fields.get(name).into_iter().flat_map(|list| list.as_array().unwrap());
+        let pair = |item: &Value| {
+            (item["product"].as_str().unwrap().into(), item["quantity"].as_u64().unwrap() as u32)
+        };
+        items.map(pair).collect()
+    }
+
+    fn to_return(&self) -> Return {
+        let request = Return::new(self.text("order"))
+            .with_id(self.text("id"))
+            .items(self.items("items"))
+            .write_off(self.flag("write_off") == Some(true))
+            .keep_limit(self.flag("keep_limit") == Some(true));
+        if self.fields.contains_key("user") { request.user(self.text("user")) } else { request }
+    }
+
+    fn to_stock_change(&self) -> StockChange {
+        StockChange::new(self.text("product"), self.needed("quantity")).with_key(self.text("id"))
+    }
+
+    fn to_put(&self) -> ProductPut {
+        let put = match self.number("stock") {
+            Some(stock) => ProductPut::new(self.text("product"), stock),
+            None => ProductPut::existing(self.text("product")),
+        };
+        let put = if self.verb == Verb::ReuseName { put.reusing_name() } else { put };
+        let terms = TermsChange {
+            opens_ms: self.number("opens_ms"),
+            closes_ms: self.number("closes_ms"),
+            per_user_limit: self.number("per_user_limit"),
+            hold_ms: self.number("hold_ms"),
+        };
+        put.terms(terms)
+            .late_confirms(self.flag("late_confirms"))
+            .hold_age_max(self.duration("hold_age_ms_max"))
+    }
+
+    fn to_line_change(&self) -> LineChange {
+        let to_beacon = |beacon: &Value| Beacon {
+            source: BeaconSource::new(beacon["source"].as_str().unwrap()).unwrap(),
+            round: beacon["round"].as_u64().unwrap(),
+            time_ms: beacon["time_ms"].as_u64().unwrap(),
+        };
+        LineChange {
+            rate_per_minute: self.number("rate_per_minute"),
+            wave_ms: self.number("wave_ms"),
+            ticket_ms: self.number("ticket_ms"),
+            announcement: self.fields.get("announcement").map(|it| LineAnnouncement {
+                early_until_ms: it["early_until_ms"].as_u64().unwrap(),
+                beacon: it.get("beacon").map(to_beacon),
+            }),
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The line of a sale.
+//!
+//! A wave passes all called users who do not claim in time, and a busy machine can delay any claim.
+//! So only one user claims in each wave, and the next user joins after that wave.
+
+use serde_json::json;
+use sluice_client::{Bytes32, Draw, UserId};
+use sluice_protocol::line::order::{EARLY_END, commitment};
+
+use super::shop::{HOUR_MS, SALE, Shop, new_id, now_ms, put_quick_line};
+use crate::ports::call::*;
+use crate::ports::{Port, Reply, repeat_until};
+
+on_each_port! {
+    users_wait_and_buy,
+    users_name_products_and_give_tickets_back,
+    a_place_belongs_to_the_exact_name,
+}
+
+fn users_wait_and_buy(shop: &mut Shop) {
+    shop.fails(&put_quick_line(), "unknown_sale");
+    shop.put_sale_of(1);
+    shop.add_key(1, "a");
+    let of_gateway = shop.issue_ticket(&json!({ "user": "1", "valid_ms": HOUR_MS }));
+    shop.fails(&join(SALE, "1"), "unknown_line");
+    shop.succeeds(&put_quick_line(), "done changed=1");
+    shop.succeeds(&put_quick_line(), "done changed=0");
+
+    let [absent, _] =
+        ["2", "4"].map(|user| shop.succeeds(&join(SALE, user), "joined late=0 !position"));
+    let expected = "queueing stage=before_draw phase=gathering !ahead ahead_min=0 ahead_max=2 \
+        wait_ms_min=500 !wait_ms_max";
+    shop.succeeds(&claim_two("2", &absent), expected);
+    let seed = draw(shop);
+
+    // A browser compares its own position with the threshold.
+    let winner = shop.succeeds(&join(SALE, "1"), "joined");
+    let called_below = |state: &Reply| state.list("tiers")[0]["called_below"].as_u64();
+    let is_called = |state: &Reply| called_below(state) > Some(winner.number("position"));
+    let state = repeat_until(|| shop.send(&show_line(SALE)), is_called);
+    assert!(Some(seed.position(UserId(2))) < called_below(&state));
+    refuse_bad_places(shop, &winner);
+    shop.succeeds(&claim_two("1", &winner), "queueing stage=applicant ahead_max wait_ms_min");
+    let admitted = shop.wait_for_ticket(&claim_two("1", &winner));
+    assert_eq!(admitted.number("units"), 1, "the user has asked for two units, and one exists");
+    shop.fails(&claim_two("2", &absent), "place_passed");
+
+    let second_try = shop.succeeds(&join(SALE, "2"), "joined");
+    shop.wait_for(&show_line(SALE), "done phase=all_taken late_joins=3");
+    let expected = "queueing stage=not_called phase=all_taken ahead=0 ahead_min=0 ahead_max=0 \
+        !wait_ms_likely !wait_ms_max";
+    shop.succeeds(&claim_two("2", &second_try), expected);
+
+    let ticket = &admitted["ticket"];
+    shop.fails(
+        &buy("1", 1, of_gateway["ticket"].as_str().unwrap()),
+        "bad_ticket fault=unknown_key",
+    );
+    shop.fails(&buy("2", 1, ticket), "bad_ticket fault=wrong_user");
+    let id = new_id();
+    shop.succeeds(&buy("1", 1, ticket).with("id", &id[..]), "reserved");
+    shop.succeeds(&cancel(&id), "cancelled");
+    shop.fails(&buy("1", 1, ticket), "bad_ticket fault=not_admitted");
+    shop.fails(&claim_two("1", &winner), "place_passed");
+
+    // The cancelled unit goes to the next user. A second unit is not promised to this user.
+    let admitted = shop.wait_for_ticket(&claim_two("2", &second_try));
+    shop.set_up(&restock(&new_id(), "7", 1));
+    shop.fails(&buy("2", 2, &admitted["ticket"]), "bad_ticket fault=too_many_units");
+    shop.succeeds(&buy("2", 1, &admitted["ticket"]), "reserved");
+    shop.wait_for(&show_line(SALE), "done used=2").assert_has("done issued=2 tickets=0");
+
+    shop.succeeds(&remove_line(SALE), "done changed=1");
+    shop.fails(&claim_two("1", &winner), "unknown_line");
+    shop.wait_for(&show_line(SALE), "unknown_line");
+    shop.issue_ticket(&json!({ "user": "1" }));
+}
+
+fn users_name_products_and_give_tickets_back(shop: &mut Shop) {
+    shop.put_sale_of(5);
+    shop.set_up(&put_product("HALL", 1));
+    shop.set_up(&put_product("CHILD", 9));
+    shop.set_up(&set_draws("CHILD", &[("HALL", 1)]));
+    shop.put_sale(&json!({}), &["CHILD"]);
+    shop.set_up(&put_quick_line());
+    let wish = |user, joined: &Reply, items: &[(&str, u32)]| {
+        claim(SALE, user, &joined["place"]).with_items(items).with("all", true)
+    };
+    let both = [("7", 1), ("CHILD", 1)];
+    let first = shop.succeeds(&join(SALE, "1"), "joined");
+    shop.succeeds(&wish("1", &first, &both), "queueing stage=before_draw");
+    shop.succeeds(&wish("1", &first, &[("CHILD", 1); 2]), "queueing stage=no_stock");
+    shop.succeeds(&wish("1", &first, &[("HALL", 1)]), "queueing stage=not_in_sale");
+    shop.fails(&wish("1", &first, &[("CHLID", 1)]), "unknown_product");
+    shop.fails(&wish("1", &first, &[("7", 1); 9]).malformed(), "invalid");
+    shop.fails(&wish("1", &first, &[]).malformed(), "invalid");
+    shop.succeeds(&leave(SALE, "1", &first["place"]), "done changed=0");
+
+    shop.open_sale();
+    let admitted = shop.wait_for(&wish("1", &first, &both), "admitted units=2");
+    let second = shop.succeeds(&join(SALE, "2"), "joined");
+    shop.wait_for(&wish("2", &second, &both), "queueing stage=all_taken");
+    shop.fails(&leave(SALE, "2", &first["place"]), "bad_place");
+    shop.succeeds(&leave(SALE, "1", &first["place"]), "done changed=1");
+    shop.fails(&buy("1", 1, &admitted["ticket"]), "bad_ticket fault=not_admitted");
+    let admitted = shop.wait_for(&wish("2", &second, &both), "admitted units=2");
+    shop.succeeds(&basket("A-1", "2", &both).with("ticket", &admitted["ticket"]), "reserved");
+}
+
+fn a_place_belongs_to_the_exact_name(shop: &mut Shop) {
+    shop.put_sale_of(5);
+    shop.open_sale();
+    shop.set_up(&put_line(SALE));
+    let joined = shop.succeeds(&join(SALE, "eve"), "joined");
+    assert!(shop.send(&claim(SALE, "eve", &joined["place"])).is_success);
+    shop.fails(&claim(SALE, "Eve", &joined["place"]), "bad_place");
+}
+
+/// Closes the early list of two users, adds a late user, passes the value of the beacon, and opens
+/// the sale. Returns the order that follows from the published values.
+fn draw(shop: &mut Shop) -> Draw {
+    let value = "c".repeat(64);
+    let later_ms = now_ms() + HOUR_MS;
+    let no_beacon = shop.send(&put_beacon_value(SALE, &value));
+    assert!(no_beacon["detail"].contains("announced no beacon"), "{no_beacon:?}");
+    shop.fails(&announce(later_ms, later_ms), "invalid");
+    shop.set_up(&announce(later_ms, later_ms + 1000));
+    shop.fails(&put_beacon_value(SALE, &value), "wrong_phase phase=gathering");
+    let announced = shop.wait_for(&show_line(SALE), "done beacon_source=dice");
+    announced.assert_has("done beacon_round=9 !root rate_per_minute=1200");
+
+    // The engine refuses a time that has passed while the request was on its way.
+    repeat_until(|| shop.send(&announce(now_ms() + 200, later_ms)), |reply| reply.has("done"));
+    let listed = shop.wait_for(&show_line(SALE), "done phase=awaiting_draw");
+    listed.assert_has("done early_joins=2 !ordering_key !seed");
+    shop.succeeds(&join(SALE, "3"), &format!("joined late=1 position={EARLY_END}"));
+    shop.set_up(&put_beacon_value(SALE, &value));
+    shop.open_sale();
+
+    let drawn = shop.wait_for(&show_line(SALE), "done seed");
+    let bytes = |text: &str| text.parse::<Bytes32>().unwrap();
+    let key = bytes(&drawn["ordering_key"]);
+    let draw = Draw::new(&key, &bytes(&listed["root"]), Some(&bytes(&value)));
+    assert_eq!(commitment(&key.0), bytes(&announced["commitment"]));
+    drawn.assert_has(&format!("done seed={} beacon_value={value}", draw.seed()));
+    shop.fails(&put_beacon_value(SALE, &"d".repeat(64)), "wrong_phase");
+    draw
+}
+
+/// `joined` has the place of user 1, and the line has called it.
+fn refuse_bad_places(shop: &mut Shop, joined: &Reply) {
+    shop.fails(&claim_two("9", joined), "bad_place fault=wrong_user");
+    let mut forged = joined["place"].to_owned();
+    let other = if &forged[140..141] == "A" { "B" } else { "A" };
+    forged.replace_range(140..141, other);
+    shop.fails(&claim_two("1", joined).with("place", forged), "bad_place fault=bad_signature");
+}
+
+/// Announces round 9 of the beacon `dice`.
+fn announce(until_ms: u64, beacon_ms: u64) -> Call {
+    let beacon = json!({ "source": "dice", "round": 9, "time_ms": beacon_ms });
+    put_line(SALE).with("announcement", json!({ "early_until_ms": until_ms, "beacon": beacon }))
+}
+
+fn claim_two(user: &str, joined: &Reply) -> Call {
+    claim(SALE, user, &joined["place"]).with("quantity", 2)
+}
+
+fn buy(user: &str, quantity: u32, ticket: &str) -> Call {
+    reserve(&new_id(), "7", user, quantity).with("ticket", ticket)
+}

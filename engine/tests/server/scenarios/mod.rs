@@ -1,0 +1,49 @@
+//! What a shop and its buyers do. Each scenario is written once, and is a test on each port, such
+//! as `scenarios::baskets::a_refusal_names_each_item_that_fails::redis`.
+//!
+//! - `reserves`: single reservations and their repeats; `holds`: their deadlines
+//! - `baskets`: baskets, changes and draws; `returns`: sold units that come back
+//! - `admission`: windows, limits, tickets and bans; `lines`: the waiting room
+//! - `names`: texts, and the names of retired products; `counts`: a warehouse counts
+//! - `shop`: the server and the port of a scenario
+//!
+//! Deliberately not here: what belongs to the syntax of one port.
+
+/// Declares a test on each port for each of these functions. Settings of the server may follow its
+/// name.
+macro_rules! on_each_port {
+    ($($scenario:ident $(with $settings:expr)?,)*) => {$(
+        mod $scenario {
+            use crate::scenarios::shop::{PortKind, Shop};
+
+            fn run(port: PortKind) {
+                super::$scenario(&mut Shop::open(port, &[$($settings)?]));
+            }
+
+            #[test]
+            fn native() {
+                run(PortKind::Native);
+            }
+
+            #[test]
+            fn redis() {
+                run(PortKind::Redis);
+            }
+
+            #[test]
+            fn http() {
+                run(PortKind::Http);
+            }
+        }
+    )*};
+}
+
+mod admission;
+mod baskets;
+mod counts;
+mod holds;
+mod lines;
+pub mod names;
+mod reserves;
+mod returns;
+pub mod shop;
