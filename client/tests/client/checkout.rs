@@ -1,7 +1,7 @@
 //! Baskets, changes and returns on a real server: competing buyers, frames, and lost replies.
 
-use std::collections::VecDeque;
-use std::io;
+use std::collections::{HashSet, VecDeque};
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -13,8 +13,7 @@ use sluice_protocol::header::{Header, complete_frame};
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::{Answer, FrameType, HEADER_LEN, PROTOCOL_VERSION_MAX};
 use sluice_testkit::TestServer;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks, frame_len};
 use zerocopy::IntoBytes;
 
 use crate::deadlines::long_deadlines;
@@ -33,73 +32,71 @@ struct ProxyScript {
     seen: Vec<(Operation, u16, u8)>,
 }
 
-async fn read_frame(stream: &mut TcpStream) -> io::Result<(Header, Vec<u8>)> {
-    let mut bytes = vec![0; HEADER_LEN];
-    stream.read_exact(&mut bytes).await?;
-    let header = Header::parse(&bytes, PROTOCOL_VERSION_MAX).unwrap().unwrap();
-    bytes.resize(header.frame_len(), 0);
-    stream.read_exact(&mut bytes[HEADER_LEN..]).await?;
-    Ok((header, bytes))
+struct ScriptHooks {
+    script: Arc<Mutex<ProxyScript>>,
+    /// The correlation ids of the replies to hide.
+    hidden: HashSet<u64>,
 }
 
-async fn forward(
-    mut client: TcpStream,
-    url: String,
-    script: Arc<Mutex<ProxyScript>>,
-) -> io::Result<()> {
-    let mut server = TcpStream::connect(url.trim_start_matches("sluice://")).await?;
-    loop {
-        let (header, request) = read_frame(&mut client).await?;
-        let (mut step, mut reply) = (None, Vec::new());
-        if let FrameType::Request(kind) = header.kind
-            && kind != Operation::Ping
-        {
-            let (body, _) = header.split_body(&request[HEADER_LEN..]).unwrap();
-            let attempt = match RequestItems::parse(kind, body).unwrap() {
-                RequestItems::ReserveBasket(items) => items[0].reserve.attempt,
-                _ => 0,
-            };
-            let mut script = script.lock().unwrap();
-            script.seen.push((kind, header.count, attempt));
-            step = script.steps.pop_front();
+impl ProxyHooks for ScriptHooks {
+    fn message_len(&self, bytes: &[u8]) -> Option<usize> {
+        frame_len(bytes)
+    }
+
+    fn on_request(&mut self, request: &[u8]) -> ProxyAction {
+        let header = Header::parse(request, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let kind = match header.kind {
+            FrameType::Request(kind) if kind != Operation::Ping => kind,
+            _ => return ProxyAction::Pass,
+        };
+        let (body, _) = header.split_body(&request[HEADER_LEN..]).unwrap();
+        let attempt = match RequestItems::parse(kind, body).unwrap() {
+            RequestItems::ReserveBasket(items) => items[0].reserve.attempt,
+            _ => 0,
+        };
+        let mut script = self.script.lock().unwrap();
+        script.seen.push((kind, header.count, attempt));
+        match script.steps.pop_front() {
+            Some(ProxyStep::Answer(answer)) => ProxyAction::Answer(reply_of(&header, kind, answer)),
+            Some(ProxyStep::HideReply) => {
+                self.hidden.insert(header.correlation);
+                ProxyAction::Pass
+            }
+            None => ProxyAction::Pass,
         }
-        let mut answer = Answer::outcome_unknown();
-        if let Some(ProxyStep::Answer(own)) = step {
-            answer = own;
-        } else {
-            server.write_all(&request).await?;
-            reply = read_frame(&mut server).await?.1;
+    }
+
+    fn on_reply(&mut self, reply: &[u8]) -> ProxyAction {
+        let header = Header::parse(reply, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        match header.kind {
+            FrameType::Reply(kind) if self.hidden.remove(&header.correlation) => {
+                ProxyAction::Replace(reply_of(&header, kind, Answer::outcome_unknown()))
+            }
+            _ => ProxyAction::Pass,
         }
-        if let (Some(_), FrameType::Request(kind)) = (step, header.kind) {
-            reply = [vec![0; HEADER_LEN], answer.as_bytes().repeat(header.count.into())].concat();
-            complete_frame(
-                &mut reply,
-                FrameType::Reply(kind),
-                header.version,
-                header.count,
-                0,
-                header.correlation,
-            );
-        }
-        client.write_all(&reply).await?;
     }
 }
 
-/// Returns a client whose requests meet these steps.
+/// A reply that has this answer for each item of the frame with this header.
+fn reply_of(header: &Header, kind: Operation, answer: Answer) -> Vec<u8> {
+    let Header { version, count, correlation, .. } = *header;
+    let mut reply = [vec![0; HEADER_LEN], answer.as_bytes().repeat(count.into())].concat();
+    complete_frame(&mut reply, FrameType::Reply(kind), version, count, 0, correlation);
+    reply
+}
+
+/// Returns a client whose requests meet these steps, as long as the proxy is not dropped.
 async fn through_proxy(
     server: &TestServer,
     steps: impl Into<VecDeque<ProxyStep>>,
-) -> (Client, Arc<Mutex<ProxyScript>>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+) -> (Proxy, Client, Arc<Mutex<ProxyScript>>) {
     let script = Arc::new(Mutex::new(ProxyScript { steps: steps.into(), seen: Vec::new() }));
-    let (address, url, shared) =
-        (listener.local_addr().unwrap(), server.url(), Arc::clone(&script));
-    tokio::spawn(async move {
-        while let Ok((client, _)) = listener.accept().await {
-            tokio::spawn(forward(client, url.clone(), Arc::clone(&shared)));
-        }
-    });
-    (long_deadlines().connect(&address.to_string()).await.unwrap(), script)
+    let shared = Arc::clone(&script);
+    let new_hooks = move || ScriptHooks { script: Arc::clone(&shared), hidden: HashSet::new() };
+    let server: SocketAddr = server.url().trim_start_matches("sluice://").parse().unwrap();
+    let proxy = Proxy::with_hooks(server, new_hooks);
+    let client = long_deadlines().connect(&proxy.address().to_string()).await.unwrap();
+    (proxy, client, script)
 }
 
 /// Starts a server with this stock of each product, and two clients.
@@ -182,7 +179,7 @@ async fn a_user_who_asks_for_five_sizes_at_once_gets_one() {
 #[tokio::test]
 async fn baskets_share_frames_and_an_invalid_one_spoils_no_other() {
     let (server, ..) = start(&["X"], 100_000).await;
-    let (client, script) = through_proxy(&server, []).await;
+    let (_proxy, client, script) = through_proxy(&server, []).await;
     let basket = |items| Basket::new(7).items(vec![("X", 1); items]);
     let mut baskets = vec![basket(0), basket(101), basket(100).hold_for(Duration::ZERO)];
     baskets.extend((0..25).map(|_| basket(100)));
@@ -203,7 +200,7 @@ async fn baskets_share_frames_and_an_invalid_one_spoils_no_other() {
 async fn a_basket_and_a_return_take_effect_once_although_their_replies_are_lost() {
     let (server, direct, _) = start(&["X", "Y"], 5).await;
     let steps = [ProxyStep::Answer(Answer::busy(1)), ProxyStep::HideReply];
-    let (client, script) = through_proxy(&server, steps).await;
+    let (_proxy, client, script) = through_proxy(&server, steps).await;
     let basket = cart(1, &[("X", 2), ("Y", 2)]).confirm_at_once(true);
     assert!(reserve(&client, basket).await.is_confirmed());
     let kind = Operation::ReserveBasket;
@@ -226,7 +223,7 @@ async fn giving_up_on_a_change_leaves_the_hold_and_reports_no_outcome() {
     assert!(reserve(&direct, cart(1, &[("X", 2)])).await.is_reserved());
     // `Queueing` after an unknown outcome ends the attempts. A resolve would find the old hold.
     let steps = [Answer::outcome_unknown(), Answer::queueing()].map(ProxyStep::Answer);
-    let (client, script) = through_proxy(&server, steps).await;
+    let (_proxy, client, script) = through_proxy(&server, steps).await;
     let change = cart(2, &[("Y", 1)]);
     let unresolved = Err(Error::Unresolved { id: change.reservation_id() });
     assert_eq!(client.reserve_basket(&change).await, unresolved);

@@ -2,6 +2,9 @@
 
 A fault is a function that gets a `Passage`. It returns the reply for the client, or `None` to cut
 the connection.
+
+The tests in Rust share the proxy of `sluice-testkit`. This one is separate because the scenarios
+are Python functions that run without a build, and because it also understands HTTP.
 """
 
 import asyncio

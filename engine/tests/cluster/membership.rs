@@ -1,19 +1,19 @@
 //! An operator's work on a cluster of real processes, through the command line: create it, add,
 //! remove and replace nodes, and read the errors of impossible commands.
 
-use std::io::{self, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_server::peers::operator::OperatorRequest;
 use sluice_testkit::event_reader;
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 
 use crate::harness::cluster::EXIT_REFUSED;
 use crate::harness::command::{CommandResult, run_sluice, run_sluice_text};
+use crate::harness::proxies::peer_frame_len;
 use crate::harness::{ClusterHarness, RunningCallers, TIMEOUT, run, seed, snapshots_in};
 
 /// Answers before and after each step.
@@ -132,33 +132,24 @@ fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-/// Opens a proxy that forwards a join request to `to`, but not its answer. Returns its address.
-fn start_proxy_without_answers(to: SocketAddr) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    thread::spawn(move || {
-        for stream in listener.incoming() {
-            let (mut from, mut to) = (stream.unwrap(), TcpStream::connect(to).unwrap());
-            // The frames are the handshake, the challenge and the proof.
-            let _ = forward_frame(&mut from, &mut to)
-                .and_then(|()| forward_frame(&mut to, &mut from))
-                .and_then(|()| forward_frame(&mut from, &mut to));
-            let _ = to.shutdown(Shutdown::Write);
-            // Wait until the node has answered everything and closed the connection.
-            let _ = to.read_to_end(&mut Vec::new());
-            let _ = from.shutdown(Shutdown::Both);
-        }
-    });
-    address
+/// Lets a join request pass, but not its answer. The only reply that passes is the challenge.
+#[derive(Default)]
+struct JoinAnswerDropper {
+    has_challenged: bool,
 }
 
-/// Forwards one frame of the peer protocol. Its header has 16 bytes, with the length at byte 8.
-fn forward_frame(from: &mut TcpStream, to: &mut TcpStream) -> io::Result<()> {
-    let mut frame = vec![0; 16];
-    from.read_exact(&mut frame)?;
-    frame.resize(16 + u32::from_le_bytes(frame[8..12].try_into().unwrap()) as usize, 0);
-    from.read_exact(&mut frame[16..])?;
-    to.write_all(&frame)
+impl ProxyHooks for JoinAnswerDropper {
+    fn message_len(&self, bytes: &[u8]) -> Option<usize> {
+        peer_frame_len(bytes)
+    }
+
+    fn on_reply(&mut self, _: &[u8]) -> ProxyAction {
+        if self.has_challenged {
+            return ProxyAction::Drop;
+        }
+        self.has_challenged = true;
+        ProxyAction::Pass
+    }
 }
 
 #[test]
@@ -210,7 +201,8 @@ async fn join_after_a_lost_answer(
         second.join_with(&token, &closed_address, "200ms").code_and_outcome(),
         (3, "unavailable")
     );
-    let unanswered = second.join_with(&token, &start_proxy_without_answers(first.peers), "500ms");
+    let proxy = Proxy::with_hooks(first.peers, JoinAnswerDropper::default);
+    let unanswered = second.join_with(&token, &proxy.address().to_string(), "500ms");
     assert_eq!(unanswered.code_and_outcome(), (3, "unavailable"), "{unanswered:?}");
     assert!(unanswered.message().contains("run the same command again"), "{unanswered:?}");
     let roles = [(1, "leader"), (2, "learner")];

@@ -5,16 +5,15 @@
 #[path = "../harness/http_client.rs"]
 mod client;
 
-use std::io::{self, Read};
-use std::net::{Shutdown, SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::Command;
-use std::thread;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use sluice_access::token::AccessToken;
 use sluice_testkit::TestServer;
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 
-use self::client::{HttpClient, connect, forbid_additions};
+use self::client::{HttpClient, forbid_additions};
 
 const PACKAGE: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -47,25 +46,15 @@ fn output_of(command: &mut Command) -> String {
     out.into_owned()
 }
 
-/// Starts a proxy that closes the first connection instead of passing on the first response.
-fn start_lossy_proxy(server: SocketAddr) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
-    thread::spawn(move || {
-        for (number, client) in listener.incoming().enumerate() {
-            let (mut client, mut upstream) = (client.unwrap(), connect(server));
-            let (mut from, mut to) = (client.try_clone().unwrap(), upstream.try_clone().unwrap());
-            thread::spawn(move || io::copy(&mut from, &mut to));
-            thread::spawn(move || {
-                match number {
-                    0 => upstream.read_exact(&mut [0])?,
-                    _ => drop(io::copy(&mut upstream, &mut client)?),
-                }
-                client.shutdown(Shutdown::Both)
-            });
-        }
-    });
-    address
+/// Closes the first connection instead of passing on its first response.
+struct ResponseCutter {
+    is_first_connection: bool,
+}
+
+impl ProxyHooks for ResponseCutter {
+    fn on_reply(&mut self, _: &[u8]) -> ProxyAction {
+        if self.is_first_connection { ProxyAction::Cut } else { ProxyAction::Pass }
+    }
 }
 
 #[test]
@@ -73,10 +62,14 @@ fn start_lossy_proxy(server: SocketAddr) -> SocketAddr {
 fn the_java_example_buys_once_although_a_response_is_lost() {
     let directory = tempfile::tempdir().unwrap();
     let (server, http, token) = start(directory.path());
+    let is_first = AtomicBool::new(true);
+    let proxy = Proxy::with_hooks(server.http_address(), move || ResponseCutter {
+        is_first_connection: is_first.swap(false, Ordering::Relaxed),
+    });
     let output = output_of(
         limited("java")
             .arg(format!("{PACKAGE}/tests/releases/data/71fa258f/examples/Reserve.java"))
-            .args([&format!("http://{}", start_lossy_proxy(server.http_address())), "1", "42"])
+            .args([&format!("http://{}", proxy.address()), "1", "42"])
             .env("SLUICE_TOKEN", token.reveal()),
     );
     for expected in ["no response", r#""repeated":true"#, r#""status":"confirmed""#] {

@@ -1,11 +1,10 @@
 //! The answers of commands are true, and their advice works.
 
-use std::io::{self, Read, Write};
-use std::net::{TcpListener, TcpStream};
-use std::thread;
+use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 use sluice_client::new_reservation_id;
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 use sluice_testkit::{http_request, until};
 
 use crate::run;
@@ -135,32 +134,26 @@ fn ids_are_strings_too_and_a_large_one_causes_one_warning() {
     assert!(digest.contains(&format!(r#""product_str":"{LARGE_ID}""#)), "{digest}");
 }
 
-/// Forwards requests and their replies, until a request has 16 times the byte 0x4b.
-/// It drops this request and all later ones.
-fn start_request_dropper(server: String) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    let serve = move |mut client: TcpStream| -> io::Result<u64> {
-        let (mut server, mut bytes) = (TcpStream::connect(&server)?, [0; 4096]);
-        let (mut replies, mut to_client) = (server.try_clone()?, client.try_clone()?);
-        thread::spawn(move || io::copy(&mut replies, &mut to_client));
-        loop {
-            let len = client.read(&mut bytes)?;
-            if len == 0 || bytes[..len].windows(16).any(|window| window == [0x4b; 16]) {
-                return io::copy(&mut client, &mut io::sink());
-            }
-            server.write_all(&bytes[..len])?;
-        }
-    };
-    thread::spawn(move || listener.incoming().flatten().for_each(|client| drop(serve(client))));
-    address
+/// Drops the first request that has 16 times the byte 0x4b, and all later ones of its connection.
+#[derive(Default)]
+struct RequestDropper {
+    is_dropping: bool,
+}
+
+impl ProxyHooks for RequestDropper {
+    fn on_request(&mut self, request: &[u8]) -> ProxyAction {
+        self.is_dropping |= request.windows(16).any(|window| window == [0x4b; 16]);
+        if self.is_dropping { ProxyAction::Drop } else { ProxyAction::Pass }
+    }
 }
 
 #[test]
 fn an_unanswered_confirm_must_be_repeated_and_not_resolved() {
     let shop = TestShop::start();
     shop.run("sluice product put 7 --stock 1 --deadline 60s");
-    let dropper = start_request_dropper(shop.server.url.trim_start_matches("sluice://").to_owned());
+    let server: SocketAddr = shop.server.url.trim_start_matches("sluice://").parse().unwrap();
+    let proxy = Proxy::with_hooks(server, RequestDropper::default);
+    let dropper = proxy.address();
     let id = "4b".repeat(16);
     let confirm = format!("sluice confirm {id} --server {dropper} --deadline 500ms --json");
     let mut error = Value::Null;

@@ -4,8 +4,9 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value;
+use sluice_testkit::proxy::Proxy;
 use sluice_testkit::{
-    Forwarder, NatsServer, PASSWORD, PostgresServer, WebhookAnswer, WebhookReceiver, psql,
+    NatsServer, PASSWORD, PostgresServer, WebhookAnswer, WebhookReceiver, psql,
 };
 use tempfile::NamedTempFile;
 
@@ -139,7 +140,7 @@ fn a_stream_of_the_same_name_on_another_broker_is_another_destination() {
     let (mut shop, [ours, other]) = (shop_with_events(), [(); 2].map(|()| NatsServer::start()));
     let mut first = start_relay(&shop, &format!("--nats {}", ours.url()));
     catch_up(&shop, &mut first);
-    let new_host = Forwarder::start(ours.address());
+    let new_host = Proxy::start(ours.address());
     let mut second = start_relay(&shop, &format!("--nats {}", new_host.address()));
     second.wait_until("the standby", &|relay| relay.notice("standby").is_some());
     first.stop();

@@ -3,7 +3,8 @@
 use std::process::Command;
 
 use serde_json::json;
-use sluice_testkit::{Forwarder, RabbitmqServer};
+use sluice_testkit::proxy::Proxy;
+use sluice_testkit::RabbitmqServer;
 
 use crate::connector::wait_until;
 use crate::push_trial::{
@@ -118,7 +119,7 @@ fn unbound_gap(server: &RabbitmqServer) {
 }
 
 fn other_hosts(server: &RabbitmqServer) {
-    let (shop, front) = (shop_with_events(), Forwarder::start(server.address()));
+    let (shop, front) = (shop_with_events(), Proxy::start(server.address()));
     let direct = format!("--rabbitmq {} --exchange moved --queue moved", server.url());
     let forwarded = direct.replace(&server.address().to_string(), &front.address().to_string());
     let mut first = start_relay(&shop, &direct);

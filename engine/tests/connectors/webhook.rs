@@ -5,7 +5,8 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use sluice_testkit::{Forwarder, WEBHOOK_SECRET, WebhookAnswer, WebhookReceiver, WebhookRequest};
+use sluice_testkit::proxy::Proxy;
+use sluice_testkit::{WEBHOOK_SECRET, WebhookAnswer, WebhookReceiver, WebhookRequest};
 use tempfile::NamedTempFile;
 
 use crate::subject::{AfterFailover, AfterRefusal, Arrival, Arrivals, POISON_USER, Setup, Subject};
@@ -15,7 +16,7 @@ connector_suite!(start, #[ignore = "needs setpriv: apt-get install util-linux"])
 struct WebhookSubject {
     receiver: WebhookReceiver,
     /// The address that moves in a failover.
-    front: Option<Forwarder>,
+    front: Option<Proxy>,
     /// The requests that survive a failover.
     replicated: Vec<WebhookRequest>,
     secret: NamedTempFile,
@@ -26,7 +27,7 @@ fn start(setup: Setup<'_>) -> Box<dyn Subject> {
         Setup::Tls(certificates) => WebhookReceiver::start_with_tls(certificates),
         Setup::Single | Setup::Replicated => WebhookReceiver::start(),
     };
-    let front = matches!(setup, Setup::Replicated).then(|| Forwarder::start(receiver.address()));
+    let front = matches!(setup, Setup::Replicated).then(|| Proxy::start(receiver.address()));
     let secret = NamedTempFile::new().unwrap();
     fs::write(&secret, format!("{WEBHOOK_SECRET}\n")).unwrap();
     Box::new(WebhookSubject { receiver, front, replicated: Vec::new(), secret })

@@ -8,18 +8,14 @@
 //! these proxies.
 
 use std::collections::BTreeSet;
-use std::net::TcpListener;
+use std::sync::{Arc, Condvar, Mutex};
 use std::thread;
 use std::time::Duration;
 
 use serde_json::Value;
 use sluice_launcher::cluster::NodeEndpoints;
 use sluice_launcher::free_address;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::watch;
-use tokio::task::LocalSet;
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 
 use super::ClusterHarness;
 use super::network_faults::PeerNetwork;
@@ -33,22 +29,34 @@ const LEN_AT: usize = 8;
 /// Maximum length of a greeting, which is the first frame on a connection between nodes.
 const GREETING_MAX: usize = 64 * 1024;
 
-/// The current state of all proxies.
-#[derive(Clone, Debug, Default)]
-struct ProxyState {
+/// The proxies of a cluster. Dropping them ends all connections.
+pub struct PeerProxies {
+    endpoints: Vec<NodeEndpoints>,
+    proxies: Vec<Proxy>,
+    links: Arc<PeerLinks>,
+}
+
+/// The faults of all directions, and a signal for their end.
+#[derive(Default)]
+struct PeerLinks {
+    faults: Mutex<LinkFaults>,
+    healed: Condvar,
+}
+
+#[derive(Default)]
+struct LinkFaults {
     /// Blocked directions, as pairs of sender and receiver.
     blocked: BTreeSet<(u64, u64)>,
     /// Delay for all data.
     delay: Duration,
-    /// How often all connections were closed. When this number changes, the proxies close their
-    /// connections.
-    resets: u64,
 }
 
-/// The proxies of a cluster. Dropping them ends all connections.
-pub struct PeerProxies {
-    endpoints: Vec<NodeEndpoints>,
-    state: watch::Sender<ProxyState>,
+/// One connection to a node.
+struct PeerHooks {
+    links: Arc<PeerLinks>,
+    /// The node that has connected. `None` until its greeting has arrived.
+    from: Option<u64>,
+    to: u64,
 }
 
 impl PeerProxies {
@@ -60,38 +68,22 @@ impl PeerProxies {
 
     /// Starts a proxy for each of `nodes` nodes. All directions are open.
     pub fn start(nodes: u64) -> Self {
-        let (state, receiver) = watch::channel(ProxyState::default());
-        let mut endpoints = Vec::new();
-        let mut listeners = Vec::new();
-        for node in 1..=nodes {
-            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-            let (listen, advertise) = (free_address().unwrap(), listener.local_addr().unwrap());
-            let endpoint = NodeEndpoints { listen, advertise, client_address: None };
-            endpoints.push(endpoint);
-            listeners.push((node, listener, endpoint));
+        let mut network = Self { endpoints: vec![], proxies: vec![], links: Arc::default() };
+        for to in 1..=nodes {
+            let listen = free_address().unwrap();
+            let links = Arc::clone(&network.links);
+            let new_hooks = move || PeerHooks { links: Arc::clone(&links), from: None, to };
+            let proxy = Proxy::with_hooks(listen, new_hooks);
+            let advertise = proxy.address();
+            network.endpoints.push(NodeEndpoints { listen, advertise, client_address: None });
+            network.proxies.push(proxy);
         }
-        thread::spawn(move || {
-            let runtime =
-                tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-            LocalSet::new().block_on(&runtime, async move {
-                for (node, listener, endpoint) in listeners {
-                    tokio::task::spawn_local(accept_connections(
-                        node,
-                        listener,
-                        endpoint,
-                        receiver.clone(),
-                    ));
-                }
-                let mut receiver = receiver;
-                while receiver.changed().await.is_ok() {}
-            });
-        });
-        Self { endpoints, state }
+        network
     }
 
     /// Delays all data by this time.
     pub fn delay(&self, delay: Duration) {
-        self.state.send_modify(|state| state.delay = delay);
+        self.links.faults.lock().unwrap().delay = delay;
     }
 }
 
@@ -108,99 +100,65 @@ impl PeerNetwork for PeerProxies {
     }
 
     fn block(&self, from: u64, to: u64) {
-        self.state.send_modify(|state| {
-            state.blocked.insert((from, to));
-        });
+        self.links.faults.lock().unwrap().blocked.insert((from, to));
     }
 
     fn heal(&self, drop_waiting_data: bool) {
-        self.state.send_modify(|state| {
-            *state = ProxyState {
-                resets: state.resets + u64::from(drop_waiting_data),
-                ..ProxyState::default()
-            };
-        });
-    }
-}
-
-async fn accept_connections(
-    node: u64,
-    listener: TcpListener,
-    endpoint: NodeEndpoints,
-    state: watch::Receiver<ProxyState>,
-) {
-    listener.set_nonblocking(true).unwrap();
-    let listener = tokio::net::TcpListener::from_std(listener).unwrap();
-    loop {
-        let (stream, _) = listener.accept().await.unwrap();
-        let state = state.clone();
-        tokio::task::spawn_local(async move {
-            // The error can be ignored: both connections are closed now, so both nodes notice it.
-            let _ = forward_connection(node, stream, endpoint, state).await;
-        });
-    }
-}
-
-async fn forward_connection(
-    to: u64,
-    mut stream: TcpStream,
-    endpoint: NodeEndpoints,
-    mut state: watch::Receiver<ProxyState>,
-) -> std::io::Result<()> {
-    stream.set_nodelay(true)?;
-    let greeting = read_greeting(&mut stream).await?;
-    let from = sender(&greeting);
-    let resets = state.borrow().resets;
-    wait_until_open(&mut state, from, to).await;
-    let mut node = TcpStream::connect(endpoint.listen).await?;
-    node.set_nodelay(true)?;
-    node.write_all(&greeting).await?;
-    let (from_read, from_write) = stream.into_split();
-    let (to_read, to_write) = node.into_split();
-    tokio::select! {
-        ended = forward(from_read, to_write, (from, to), state.clone()) => ended,
-        ended = forward(to_read, from_write, (to, from), state.clone()) => ended,
-        _ = state.wait_for(|state| state.resets != resets) => Ok(()),
-    }
-}
-
-async fn forward(
-    mut read: OwnedReadHalf,
-    mut write: OwnedWriteHalf,
-    (from, to): (u64, u64),
-    mut state: watch::Receiver<ProxyState>,
-) -> std::io::Result<()> {
-    let mut bytes = vec![0; 64 * 1024];
-    loop {
-        let len = read.read(&mut bytes).await?;
-        if len == 0 {
-            return Ok(());
+        if drop_waiting_data {
+            self.proxies.iter().for_each(Proxy::cut_connections);
         }
-        wait_until_open(&mut state, from, to).await;
-        let delay = state.borrow().delay;
-        if !delay.is_zero() {
-            tokio::time::sleep(delay).await;
+        *self.links.faults.lock().unwrap() = LinkFaults::default();
+        self.links.healed.notify_all();
+    }
+}
+
+impl Drop for PeerProxies {
+    /// Lets the threads of blocked directions end.
+    fn drop(&mut self) {
+        self.heal(true);
+    }
+}
+
+impl PeerLinks {
+    /// Lets data wait while its direction is blocked, and then for the delay.
+    fn pass(self: &Arc<Self>, from: u64, to: u64) -> ProxyAction {
+        let links = Arc::clone(self);
+        ProxyAction::Pause(Box::new(move || {
+            let is_blocked = |faults: &mut LinkFaults| faults.blocked.contains(&(from, to));
+            let faults = links.faults.lock().unwrap();
+            let delay = links.healed.wait_while(faults, is_blocked).unwrap().delay;
+            thread::sleep(delay);
+        }))
+    }
+}
+
+impl ProxyHooks for PeerHooks {
+    const CONNECTS_WITH_FIRST_REQUEST: bool = true;
+
+    fn message_len(&self, bytes: &[u8]) -> Option<usize> {
+        // A delay for each frame would add up, so only the greeting is a message of its own.
+        if self.from.is_some() {
+            return Some(bytes.len());
         }
-        write.write_all(&bytes[..len]).await?;
+        let len = peer_frame_len(bytes)?;
+        assert!(len <= HEADER_LEN + GREETING_MAX, "the first frame is a greeting");
+        Some(len)
+    }
+
+    fn on_request(&mut self, request: &[u8]) -> ProxyAction {
+        let from = *self.from.get_or_insert_with(|| sender(request));
+        self.links.pass(from, self.to)
+    }
+
+    fn on_reply(&mut self, _: &[u8]) -> ProxyAction {
+        self.links.pass(self.to, self.from.expect("the greeting has arrived"))
     }
 }
 
-/// Waits until the direction from `from` to `to` is open.
-async fn wait_until_open(state: &mut watch::Receiver<ProxyState>, from: u64, to: u64) {
-    if state.wait_for(|state| !state.blocked.contains(&(from, to))).await.is_err() {
-        // The test has ended.
-        std::future::pending::<()>().await;
-    }
-}
-
-async fn read_greeting(stream: &mut TcpStream) -> std::io::Result<Vec<u8>> {
-    let mut frame = vec![0; HEADER_LEN];
-    stream.read_exact(&mut frame).await?;
-    let len = u32::from_le_bytes(frame[LEN_AT..LEN_AT + 4].try_into().unwrap()) as usize;
-    assert!(len <= GREETING_MAX, "the first frame is a greeting");
-    frame.resize(HEADER_LEN + len, 0);
-    stream.read_exact(&mut frame[HEADER_LEN..]).await?;
-    Ok(frame)
+/// The length of the frame between nodes at the start of `bytes`, once its header has arrived.
+pub fn peer_frame_len(bytes: &[u8]) -> Option<usize> {
+    let body_len = bytes.get(LEN_AT..LEN_AT + 4)?.try_into().unwrap();
+    Some(HEADER_LEN + u32::from_le_bytes(body_len) as usize)
 }
 
 /// The node that sends the greeting, or 0 for an operator.

@@ -1,5 +1,6 @@
 //! Serves each connection of a loopback port on its own thread.
 
+use std::io;
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
@@ -8,13 +9,22 @@ use socket2::SockRef;
 
 /// Dropping it closes the port and cuts all connections, as the end of a process does.
 #[derive(Debug)]
-pub(crate) struct Acceptor {
+pub struct Acceptor {
+    address: SocketAddr,
     listener: Arc<TcpListener>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Acceptor {
-    pub(crate) fn start(address: SocketAddr, serve: Arc<dyn Fn(&TcpStream) + Send + Sync>) -> Self {
+    /// Opens the port. An error of `serve` ends only its connection.
+    ///
+    /// # Panics
+    /// If the port is in use.
+    pub fn start(
+        address: SocketAddr,
+        serve: impl Fn(&TcpStream) -> io::Result<()> + Send + Sync + 'static,
+    ) -> Self {
+        let serve = Arc::new(serve);
         let listener = Arc::new(TcpListener::bind(address).expect("the port is free"));
         let shared = Arc::clone(&listener);
         let thread = thread::spawn(move || {
@@ -31,7 +41,12 @@ impl Acceptor {
                 let _ = stream.shutdown(Shutdown::Both);
             }
         });
-        Self { listener, thread: Some(thread) }
+        Self { address, listener, thread: Some(thread) }
+    }
+
+    /// The address for clients.
+    pub fn address(&self) -> SocketAddr {
+        self.address
     }
 }
 

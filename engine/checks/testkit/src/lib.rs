@@ -5,7 +5,8 @@
 //! - [`cluster_security`]: certificates and accounts for a cluster
 //! - [`PostgresServer`], [`MysqlServer`], [`NatsServer`], [`RabbitmqServer`], [`ForeignProcess`]:
 //!   other servers as processes. They end when they are dropped
-//! - [`WebhookReceiver`]: records webhooks; [`Forwarder`]: an address that moves in a failover
+//! - [`WebhookReceiver`]: records webhooks
+//! - [`proxy`]: watches or disturbs connections; [`Acceptor`]: the port of a stand-in for a server
 //! - [`PgBouncer`], [`psql`]: a pooler, and the reference client of PostgreSQL
 //! - [`BackgroundTask`], [`until`]: run a program in the background, and wait for its effects
 //! - [`raw_client`]: a client that can violate the protocol; [`resp_client`]: one for Redis
@@ -29,13 +30,13 @@ mod drivers;
 pub mod event_reader;
 mod fixed_port;
 mod foreign_process;
-mod forwarder;
 pub mod http_request;
 mod memory_dir;
 mod mysql;
 mod nats;
 mod pgbouncer;
 mod postgres;
+pub mod proxy;
 mod rabbitmq;
 pub mod raw_client;
 pub mod resp_client;
@@ -45,11 +46,11 @@ mod test_server;
 mod until;
 mod webhook;
 
+pub use acceptor::Acceptor;
 pub use background_task::{BackgroundTask, Shutdown};
 pub use copy_dir::copy_dir;
 pub use fixed_port::fixed_address;
 pub use foreign_process::{ForeignProcess, PASSWORD, installed_program};
-pub use forwarder::Forwarder;
 pub use memory_dir::memory_dir;
 pub use mysql::{MysqlFlavour, MysqlServer};
 pub use nats::NatsServer;

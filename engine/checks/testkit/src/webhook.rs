@@ -126,14 +126,11 @@ impl WebhookReceiver {
     pub fn restart(&mut self) {
         self.kill();
         let endpoint = Arc::clone(&self.endpoint);
-        let serve = move |stream: &TcpStream| {
-            // An error ends only this connection.
-            let _ = match endpoint.tls.clone().map(ServerConnection::new) {
-                Some(tls) => endpoint.serve(StreamOwned::new(tls.expect("TLS is set up"), stream)),
-                None => endpoint.serve(stream),
-            };
+        let serve = move |stream: &TcpStream| match endpoint.tls.clone().map(ServerConnection::new) {
+            Some(tls) => endpoint.serve(StreamOwned::new(tls.expect("TLS is set up"), stream)),
+            None => endpoint.serve(stream),
         };
-        self.acceptor = Some(Acceptor::start(self.address, Arc::new(serve)));
+        self.acceptor = Some(Acceptor::start(self.address, serve));
     }
 
     /// Neither records nor answers requests until [`Self::resume`].

@@ -2,10 +2,10 @@
 //! take replies away after the server has executed their commands.
 
 use std::collections::VecDeque;
-use std::io::{self, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
+
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 
 /// What the proxy does to the next reply that has the status in the first field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,40 +23,37 @@ pub struct ProxyRecord {
     pub connections: Vec<String>,
     /// The faults that have not happened yet, in their order.
     pub faults_left: VecDeque<ReplyFault>,
-    is_stopped: bool,
 }
 
 /// A running proxy. [`Self::stop`] ends it.
 pub struct ReplyProxy {
     pub port: u16,
     record: Arc<Mutex<ProxyRecord>>,
-    acceptor: JoinHandle<()>,
+    proxy: Proxy,
+}
+
+struct LibraryHooks {
+    record: Arc<Mutex<ProxyRecord>>,
+    /// The position in [`ProxyRecord::connections`].
+    connection: usize,
 }
 
 impl ReplyProxy {
     pub fn start(server_port: u16, faults: &[ReplyFault]) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = listener.local_addr().unwrap().port();
         let faults_left = faults.iter().copied().collect();
         let record = Arc::new(Mutex::new(ProxyRecord { faults_left, ..ProxyRecord::default() }));
         let shared = Arc::clone(&record);
-        let acceptor = thread::spawn(move || {
-            for client in listener.incoming() {
-                if shared.lock().unwrap().is_stopped {
-                    break;
-                }
-                let server = TcpStream::connect(("127.0.0.1", server_port)).unwrap();
-                forward(client.unwrap(), server, &shared);
-            }
+        let server = SocketAddr::from((Ipv4Addr::LOCALHOST, server_port));
+        let proxy = Proxy::with_hooks(server, move || {
+            let connections = &mut shared.lock().unwrap().connections;
+            connections.push(String::new());
+            LibraryHooks { record: Arc::clone(&shared), connection: connections.len() - 1 }
         });
-        Self { port, record, acceptor }
+        Self { port: proxy.address().port(), record, proxy }
     }
 
     pub fn stop(self) -> ProxyRecord {
-        self.record.lock().unwrap().is_stopped = true;
-        // This connection wakes the thread. It fails if the thread has already ended.
-        let _ = TcpStream::connect(("127.0.0.1", self.port));
-        self.acceptor.join().unwrap();
+        drop(self.proxy);
         self.record.lock().unwrap().clone()
     }
 }
@@ -68,56 +65,35 @@ impl ProxyRecord {
         lines.filter(|line| !line.starts_with(['*', '$'])).collect::<Vec<_>>().join(" ")
     }
 
-    /// Returns the bytes to send instead of a reply, or `None` to close the connection.
-    fn apply_fault(&mut self, reply: String) -> Option<String> {
+    fn apply_fault(&mut self, reply: &str) -> ProxyAction {
         let is_due = |fault: &mut ReplyFault| {
             let (ReplyFault::Cut(status) | ReplyFault::Error(status, _)) = *fault;
             reply.lines().any(|line| line == status)
         };
         match self.faults_left.pop_front_if(is_due) {
-            Some(ReplyFault::Cut(_)) => None,
+            Some(ReplyFault::Cut(_)) => ProxyAction::Cut,
             Some(ReplyFault::Error(status, error)) => {
                 // Replies to `PING` may come before and after the array.
                 let mut lines: Vec<_> = reply.lines().map(str::to_owned).collect();
                 let start = lines.iter().position(|line| line == status).unwrap() - 2;
                 let strings: usize = lines[start].strip_prefix('*').unwrap().parse().unwrap();
                 lines.splice(start..=start + 2 * strings, [format!("-{error}")]);
-                Some(lines.join("\r\n") + "\r\n")
+                ProxyAction::Replace((lines.join("\r\n") + "\r\n").into_bytes())
             }
-            None => Some(reply),
+            None => ProxyAction::Pass,
         }
     }
 }
 
-/// Starts one thread for each direction of a connection.
-fn forward(client: TcpStream, server: TcpStream, record: &Arc<Mutex<ProxyRecord>>) {
-    let number = {
-        let connections = &mut record.lock().unwrap().connections;
-        connections.push(String::new());
-        connections.len() - 1
-    };
-    let (requests, replies) = (Arc::clone(record), Arc::clone(record));
-    spawn_copy(client.try_clone().unwrap(), server.try_clone().unwrap(), move |request| {
-        requests.lock().unwrap().connections[number].push_str(&request);
-        Some(request)
-    });
-    // The server writes a small reply with one call, so one read returns all of it.
-    spawn_copy(server, client, move |reply| replies.lock().unwrap().apply_fault(reply));
-}
+impl ProxyHooks for LibraryHooks {
+    fn on_request(&mut self, request: &[u8]) -> ProxyAction {
+        let request = str::from_utf8(request).unwrap();
+        self.record.lock().unwrap().connections[self.connection].push_str(request);
+        ProxyAction::Pass
+    }
 
-/// Copies text until a side closes or `filter` returns `None`. Then closes both sides.
-fn spawn_copy(
-    mut from: TcpStream,
-    mut to: TcpStream,
-    filter: impl Fn(String) -> Option<String> + Send + 'static,
-) {
-    thread::spawn(move || {
-        let mut buffer = vec![0; 64 * 1024];
-        while let Ok(len @ 1..) = from.read(&mut buffer)
-            && let Some(text) = filter(String::from_utf8(buffer[..len].to_vec()).unwrap())
-            && to.write_all(text.as_bytes()).is_ok()
-        {}
-        // A side may be closed already.
-        let _: [io::Result<()>; 2] = [from, to].map(|side| side.shutdown(Shutdown::Both));
-    });
+    /// The server writes a small reply with one call, so one read returns all of it.
+    fn on_reply(&mut self, reply: &[u8]) -> ProxyAction {
+        self.record.lock().unwrap().apply_fault(str::from_utf8(reply).unwrap())
+    }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::fixture::{KEYS, MovingShop, ShopRedis, import_line};
+use super::fixture::{KEYS, MovingShop, import_line};
 use crate::dry_runs::{ROUNDS, RandomRound, forget_buyers};
 use crate::shop::TestShop;
 
@@ -11,7 +11,7 @@ const STOCK: &str = "--stock-key stock:{product} --no-buyers";
 fn forgetful_shop(names: &[String]) -> MovingShop {
     let sluice = TestShop::start_forgetful();
     forget_buyers(&sluice, names);
-    MovingShop { redis: ShopRedis::start(sluice.dir.path(), ""), sluice }
+    MovingShop::beside(sluice)
 }
 
 #[test]

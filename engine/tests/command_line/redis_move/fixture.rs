@@ -1,13 +1,13 @@
 //! A Redis beside a Sluice, and a proxy that stops an import at a chosen command.
 
-use std::io::{self, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::cell::RefCell;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::mpsc;
-use std::thread;
 
 use serde_json::Value;
 use sluice_client::new_reservation_id;
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{ForeignProcess, TIMEOUT, fixed_address, until};
 
@@ -57,12 +57,18 @@ impl ShopRedis {
 pub struct MovingShop {
     pub redis: ShopRedis,
     pub sluice: TestShop,
+    /// The proxies of stopped imports, which need them until they end.
+    proxies: RefCell<Vec<Proxy>>,
 }
 
 impl MovingShop {
     pub fn start() -> Self {
-        let sluice = TestShop::start();
-        Self { redis: ShopRedis::start(sluice.dir.path(), ""), sluice }
+        Self::beside(TestShop::start())
+    }
+
+    /// Starts a Redis beside this Sluice.
+    pub fn beside(sluice: TestShop) -> Self {
+        Self { redis: ShopRedis::start(sluice.dir.path(), ""), sluice, proxies: RefCell::default() }
     }
 
     pub fn import(&self, flags: &str, exit: i32, word: &str) -> Value {
@@ -83,15 +89,12 @@ impl MovingShop {
     /// Starts an import with few keys, and returns when it sends this command. Redis gets the
     /// command when the sender is dropped.
     pub fn import_until(&self, command: &str) -> (ForeignProcess, mpsc::Sender<()>) {
-        let (listener, redis) = (TcpListener::bind("127.0.0.1:0").unwrap(), self.redis.address);
-        let import = self.spawn_import(listener.local_addr().unwrap());
-        let (marker, (stops, stopped)) = (format!("\n{command}\r"), mpsc::channel());
-        thread::spawn(move || {
-            for client in listener.incoming().take(2) {
-                let (marker, stops) = (marker.clone(), stops.clone());
-                thread::spawn(move || forward(client?, redis, &marker, &stops));
-            }
-        });
+        let marker = format!("\n{command}\r");
+        let (stops, stopped) = mpsc::channel();
+        let new_hooks = move || CommandStopper { marker: marker.clone(), stops: stops.clone() };
+        let proxy = Proxy::with_hooks(self.redis.address, new_hooks);
+        let import = self.spawn_import(proxy.address());
+        self.proxies.borrow_mut().push(proxy);
         let resume = stopped.recv_timeout(TIMEOUT);
         let resume = resume.unwrap_or_else(|_| panic!("{}", import.log_text()));
         (import, resume)
@@ -140,23 +143,20 @@ pub fn buy(checkout: &mut RespClient, product: &str, user: &str) -> String {
     status
 }
 
-fn forward(
-    mut client: TcpStream,
-    redis: SocketAddr,
-    marker: &str,
-    stops: &mpsc::Sender<mpsc::Sender<()>>,
-) -> io::Result<()> {
-    let (mut server, mut buffer) = (TcpStream::connect(redis)?, [0; 4096]);
-    let (mut replies, mut back) = (server.try_clone()?, client.try_clone()?);
-    back.set_nodelay(true)?;
-    thread::spawn(move || io::copy(&mut replies, &mut back).and(back.shutdown(Shutdown::Both)));
-    while let len @ 1.. = client.read(&mut buffer)? {
-        if String::from_utf8_lossy(&buffer[..len]).contains(marker) {
-            let (resume, resumed) = mpsc::channel();
-            drop(stops.send(resume));
-            let _ = resumed.recv();
+/// Stops each request that contains the marker, and sends the test the means to resume it.
+struct CommandStopper {
+    marker: String,
+    stops: mpsc::Sender<mpsc::Sender<()>>,
+}
+
+impl ProxyHooks for CommandStopper {
+    fn on_request(&mut self, request: &[u8]) -> ProxyAction {
+        if !String::from_utf8_lossy(request).contains(&self.marker) {
+            return ProxyAction::Pass;
         }
-        server.write_all(&buffer[..len])?;
+        let (resume, resumed) = mpsc::channel();
+        // The test takes only the first sender. A later one is dropped here, so its request passes.
+        drop(self.stops.send(resume));
+        ProxyAction::Pause(Box::new(move || resumed.recv().unwrap_or_default()))
     }
-    server.shutdown(Shutdown::Both)
 }

@@ -155,7 +155,7 @@ fn a_user_who_may_only_read_imports_over_tls() {
 #[test]
 #[ignore = "needs Redis"]
 fn only_a_primary_with_all_keys_is_read() {
-    let MovingShop { redis, sluice } = MovingShop::start();
+    let MovingShop { redis, sluice, .. } = MovingShop::start();
     sluice.run("touch sentinel.conf");
     let replica = format!("--replicaof 127.0.0.1 {}", redis.address.port());
     let cluster = format!("--cluster-enabled yes --cluster-port {}", fixed_address().port());

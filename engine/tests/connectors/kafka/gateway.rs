@@ -1,4 +1,7 @@
-//! A proxy before one Kafka broker. It adds TLS and SASL, and holds back requests or responses.
+//! The front of one Kafka broker. It adds TLS and SASL, and holds back requests or responses.
+//!
+//! It is the other end of the client's handshake and login, so it is a server of its own, and not a
+//! hook of the test kit's proxy.
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -13,9 +16,9 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use sluice_access::test_certificates::TestCertificates;
 use sluice_client::certificates::read_authorities;
-use sluice_testkit::{PASSWORD, fixed_address};
+use sluice_testkit::{Acceptor, PASSWORD, fixed_address};
 
-use super::wire::{KafkaExchange, KafkaListener, read_frame, write_frame};
+use super::wire::{KafkaExchange, read_frame, write_frame};
 
 pub(super) const USER: &str = "shop";
 
@@ -35,7 +38,7 @@ pub(super) struct GatewayRules {
 pub(super) struct KafkaGateway {
     pub(super) address: SocketAddr,
     rules: Arc<Mutex<GatewayRules>>,
-    listener: Option<KafkaListener>,
+    listener: Option<Acceptor>,
 }
 
 impl KafkaGateway {
@@ -62,7 +65,7 @@ impl KafkaGateway {
             stream.shutdown(std::net::Shutdown::Write)?;
             io::copy(&mut stream, &mut io::sink()).map(drop)
         };
-        self.listener = Some(KafkaListener::open(self.address, Arc::new(serve)));
+        self.listener = Some(Acceptor::start(self.address, serve));
     }
 
     pub(super) fn close(&mut self) {

@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut};
-use sluice_testkit::fixed_address;
+use sluice_testkit::{Acceptor, fixed_address};
 
-use super::wire::{KafkaExchange, KafkaListener, read_frame, write_frame};
+use super::wire::{KafkaExchange, read_frame, write_frame};
 
 pub(super) const PRODUCE: i16 = 0;
 pub(super) const ADD_PARTITIONS: i16 = 24;
@@ -47,7 +47,7 @@ const REQUESTS: [(i16, i64, ModelHandler); 15] = [
 ];
 
 pub(super) struct ModelBroker {
-    pub(super) listener: KafkaListener,
+    pub(super) listener: Acceptor,
     state: Arc<Mutex<BrokerState>>,
 }
 
@@ -67,7 +67,7 @@ impl ModelBroker {
             handle(&mut shared.lock().unwrap(), &mut call);
             write_frame(&mut stream, &call.output)?;
         };
-        Self { listener: KafkaListener::open(address, Arc::new(serve)), state }
+        Self { listener: Acceptor::start(address, serve), state }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, BrokerState> {

@@ -70,7 +70,7 @@ pub(super) fn mock_brokers(count: i32) -> MockBrokers {
 impl KafkaBroker {
     pub(super) fn address(&self) -> String {
         match self {
-            Self::Model(model) => model.listener.address.to_string(),
+            Self::Model(model) => model.listener.address().to_string(),
             Self::Mock(mock) => mock.borrow().bootstrap_servers(),
             Self::External(address) => address.clone(),
         }

@@ -1,10 +1,6 @@
-//! The frames and the primitive types of Kafka's protocol, and a listener for the test servers.
+//! The frames and the primitive types of Kafka's protocol.
 
 use std::io::{self, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
-use std::thread::{self, JoinHandle};
 
 use bytes::{Buf, BufMut};
 
@@ -83,43 +79,4 @@ pub(super) fn read_frame(stream: &mut dyn Read) -> io::Result<Vec<u8>> {
 pub(super) fn write_frame(stream: &mut dyn Write, frame: &[u8]) -> io::Result<()> {
     stream.write_all(&[&(frame.len() as u32).to_be_bytes(), frame].concat())?;
     stream.flush()
-}
-
-type ServeStream = dyn Fn(&TcpStream) -> io::Result<()> + Send + Sync;
-
-/// Serves each connection on a thread. Dropping it closes the port and all connections.
-pub(super) struct KafkaListener {
-    pub(super) address: SocketAddr,
-    is_closed: Arc<AtomicBool>,
-    thread: Option<JoinHandle<()>>,
-}
-
-impl KafkaListener {
-    pub(super) fn open(address: SocketAddr, serve: Arc<ServeStream>) -> Self {
-        let listener = TcpListener::bind(address).unwrap();
-        let is_closed = Arc::new(AtomicBool::new(false));
-        let must_end = is_closed.clone();
-        let thread = thread::spawn(move || {
-            let mut streams = Vec::new();
-            for stream in listener.incoming().take_while(|_| !must_end.load(Ordering::SeqCst)) {
-                let (stream, serve) = (Arc::new(stream.unwrap()), serve.clone());
-                streams.push(Arc::downgrade(&stream));
-                thread::spawn(move || stream.set_nodelay(true).and_then(|()| serve(&stream)));
-            }
-            // A child of another test can have a copy of the socket until it executes its program.
-            let _ = socket2::SockRef::from(&listener).shutdown(Shutdown::Both);
-            for stream in streams.iter().filter_map(Weak::upgrade) {
-                let _ = stream.shutdown(Shutdown::Both);
-            }
-        });
-        Self { address, is_closed, thread: Some(thread) }
-    }
-}
-
-impl Drop for KafkaListener {
-    fn drop(&mut self) {
-        self.is_closed.store(true, Ordering::SeqCst);
-        let _ = TcpStream::connect(self.address);
-        let _ = self.thread.take().map(JoinHandle::join);
-    }
 }

@@ -1,14 +1,12 @@
 //! A shop's own handler. The example adds up points, so it shows an event that is applied twice.
 
 use std::future::pending;
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
 
 use sluice_client::{Event, EventType, Texts};
 use sluice_mysql::{MysqlConnection, MysqlError, MysqlHandler, MysqlSink, MysqlTransaction};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks};
 use tokio::sync::Notify;
 
 use self::example::LoyaltyPoints;
@@ -20,13 +18,11 @@ use crate::shop::block_on;
 mod example;
 
 pub(super) fn lost_replies_to_commits_count_no_point_twice(it: &mut MysqlFixture) {
-    let (listener, server) = (block_on(TcpListener::bind("127.0.0.1:0")).unwrap(), it.db.address());
-    let url = it.db.url().replace(&server.to_string(), &listener.local_addr().unwrap().to_string());
-    let proxy = block_on(async { tokio::spawn(drop_replies(listener, server)).abort_handle() });
+    let proxy = Proxy::with_hooks(it.db.address(), CommitCutter::default);
+    let url = it.db.url().replace(&it.db.address().to_string(), &proxy.address().to_string());
     let target = format!("{url}?ssl-mode=disabled").parse().unwrap();
     let counts =
         it.drain(MysqlSink::new(it.consumer(), target, LoyaltyPoints::default()).batch_max(20));
-    proxy.abort();
     assert!(counts.connection_losses > 1 && counts.repeated > 0, "{counts:?}");
     assert_exact_points(it);
 }
@@ -115,26 +111,21 @@ fn assert_exact_points(it: &MysqlFixture) {
 }
 
 /// Closes each connection when the server confirms a commit of orders.
-async fn drop_replies(listener: TcpListener, server: SocketAddr) {
-    loop {
-        let (mut client, _) = listener.accept().await.unwrap();
-        let mut server = TcpStream::connect(server).await.unwrap();
-        let (mut request, mut reply) = (Vec::with_capacity(1 << 16), Vec::with_capacity(1 << 16));
-        let (mut has_orders, mut commits) = (false, false);
-        loop {
-            let read = tokio::select! {
-                read = client.read_buf(&mut request) => read,
-                read = server.read_buf(&mut reply) => read,
-            };
-            if read.unwrap_or(0) == 0 || commits {
-                break;
-            }
-            let text = String::from_utf8_lossy(&request);
-            has_orders |= text.contains("INSERT INTO `sluice_orders`");
-            commits = has_orders && text.contains("COMMIT AND");
-            let _ = (server.write_all(&request).await, client.write_all(&reply).await);
-            request.clear();
-            reply.clear();
-        }
+#[derive(Default)]
+struct CommitCutter {
+    has_orders: bool,
+    is_committing: bool,
+}
+
+impl ProxyHooks for CommitCutter {
+    fn on_request(&mut self, request: &[u8]) -> ProxyAction {
+        let text = String::from_utf8_lossy(request);
+        self.has_orders |= text.contains("INSERT INTO `sluice_orders`");
+        self.is_committing = self.has_orders && text.contains("COMMIT AND");
+        ProxyAction::Pass
+    }
+
+    fn on_reply(&mut self, _: &[u8]) -> ProxyAction {
+        if self.is_committing { ProxyAction::Cut } else { ProxyAction::Pass }
     }
 }

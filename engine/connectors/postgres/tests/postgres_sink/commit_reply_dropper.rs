@@ -2,97 +2,75 @@
 //! but the client never receives the reply.
 
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
-use tempfile::TempDir;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{UnixListener, UnixStream};
-use tokio::task::JoinHandle;
-
-/// The port number. PostgreSQL clients derive the name of the Unix socket from it.
-const PORT: u16 = 5432;
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks, ProxyTarget};
 
 /// The running proxy. Dropping it closes the proxy.
 pub(crate) struct CommitReplyDropper {
-    folder: TempDir,
-    /// The number of commits whose replies were dropped.
-    pub(crate) dropped_replies: Arc<AtomicUsize>,
-    task: JoinHandle<()>,
+    proxy: Proxy,
+    counts: Arc<Mutex<CommitCounts>>,
+}
+
+#[derive(Default)]
+struct CommitCounts {
+    commits: usize,
+    dropped_replies: usize,
+}
+
+struct CommitHooks {
+    counts: Arc<Mutex<CommitCounts>>,
+    drops_max: usize,
+    has_events: bool,
+    must_drop_reply: bool,
 }
 
 impl CommitReplyDropper {
     /// Starts the proxy. It drops the reply of every second commit of events, `drops_max` times in
     /// all.
-    pub(crate) fn open(target: PathBuf, drops_max: usize) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let listener = UnixListener::bind(folder.path().join(format!(".s.PGSQL.{PORT}"))).unwrap();
-        let dropped_replies = Arc::new(AtomicUsize::new(0));
-        let (drop_counter, commits) = (Arc::clone(&dropped_replies), Arc::new(AtomicUsize::new(0)));
-        let task = tokio::spawn(async move {
-            while let Ok((client, _)) = listener.accept().await {
-                let Ok(postgres) = UnixStream::connect(&target).await else { continue };
-                tokio::spawn(forward(
-                    client,
-                    postgres,
-                    Arc::clone(&commits),
-                    Arc::clone(&drop_counter),
-                    drops_max,
-                ));
-            }
+    pub(crate) fn open(socket: PathBuf, drops_max: usize) -> Self {
+        let counts = Arc::<Mutex<CommitCounts>>::default();
+        let shared = Arc::clone(&counts);
+        let proxy = Proxy::with_hooks(ProxyTarget::Socket(socket), move || CommitHooks {
+            counts: Arc::clone(&shared),
+            drops_max,
+            has_events: false,
+            must_drop_reply: false,
         });
-        Self { folder, dropped_replies, task }
+        Self { proxy, counts }
     }
 
     pub(crate) fn url(&self) -> String {
-        format!("postgres://postgres@/postgres?host={}&port={PORT}", self.folder.path().display())
+        format!("postgres://postgres@{}/postgres?sslmode=disable", self.proxy.address())
+    }
+
+    /// The number of commits whose replies were dropped.
+    pub(crate) fn dropped_replies(&self) -> usize {
+        self.counts.lock().unwrap().dropped_replies
     }
 }
 
-impl Drop for CommitReplyDropper {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
-}
-
-async fn forward(
-    mut client: UnixStream,
-    mut postgres: UnixStream,
-    commits: Arc<AtomicUsize>,
-    dropped_replies: Arc<AtomicUsize>,
-    drops_max: usize,
-) {
-    let (mut request, mut reply) = (vec![0; 1 << 16], vec![0; 1 << 16]);
-    let (mut has_events, mut must_drop_reply) = (false, false);
-    loop {
-        tokio::select! {
-            len = client.read(&mut request) => {
-                let Ok(len @ 1..) = len else { return };
-                let has = |text: &[u8]| request[..len].windows(text.len()).any(|word| word == text);
-                has_events |= has(b"INSERT INTO applied_events");
-                // The client waits for all earlier replies before it commits, so `COMMIT` arrives
-                // in a separate message.
-                if has(b"COMMIT\0") && std::mem::take(&mut has_events) {
-                    let nth = commits.fetch_add(1, Ordering::Relaxed);
-                    must_drop_reply =
-                        nth % 2 == 1 && dropped_replies.load(Ordering::Relaxed) < drops_max;
-                }
-                if postgres.write_all(&request[..len]).await.is_err() {
-                    return;
-                }
-            }
-            len = postgres.read(&mut reply) => {
-                let Ok(len @ 1..) = len else { return };
-                if must_drop_reply {
-                    // PostgreSQL has replied, so the transaction is committed. The proxy does not
-                    // forward the reply.
-                    dropped_replies.fetch_add(1, Ordering::Relaxed);
-                    return;
-                }
-                if client.write_all(&reply[..len]).await.is_err() {
-                    return;
-                }
-            }
+impl ProxyHooks for CommitHooks {
+    fn on_request(&mut self, request: &[u8]) -> ProxyAction {
+        let has = |text: &[u8]| request.windows(text.len()).any(|word| word == text);
+        self.has_events |= has(b"INSERT INTO applied_events");
+        // The client waits for all earlier replies before it commits, so `COMMIT` arrives in a
+        // separate message.
+        if has(b"COMMIT\0") && std::mem::take(&mut self.has_events) {
+            let mut counts = self.counts.lock().unwrap();
+            counts.commits += 1;
+            self.must_drop_reply =
+                counts.commits.is_multiple_of(2) && counts.dropped_replies < self.drops_max;
         }
+        ProxyAction::Pass
+    }
+
+    fn on_reply(&mut self, _: &[u8]) -> ProxyAction {
+        if !self.must_drop_reply {
+            return ProxyAction::Pass;
+        }
+        // PostgreSQL has replied, so the transaction is committed.
+        self.counts.lock().unwrap().dropped_replies += 1;
+        ProxyAction::Cut
     }
 }

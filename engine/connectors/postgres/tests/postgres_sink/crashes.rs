@@ -1,7 +1,5 @@
 //! The two moments of a crash that the random kills of the test program `connectors` seldom hit.
 
-use std::sync::atomic::Ordering;
-
 use sluice_postgres::PostgresSink;
 
 use crate::commit_reply_dropper::CommitReplyDropper;
@@ -25,7 +23,7 @@ async fn a_commit_whose_reply_is_lost_is_not_repeated() {
     shop.assert_orders_match().await;
     shop.assert_each_event_applied_once().await;
     let counts = running_sink.stop().await;
-    assert_eq!(proxy.dropped_replies.load(Ordering::Relaxed), 12);
+    assert_eq!(proxy.dropped_replies(), 12);
     assert!(counts.repeated >= 12, "committed events were not recognised: {counts:?}");
 }
 
