@@ -47,6 +47,7 @@ const TAMPERINGS: &[Tampering] = &[
     ("a refusal reports one more free unit", "linearizability", report_one_more_free_unit),
     ("a refusal is delayed until it is no longer true", "linearizability", delay_a_refusal),
     ("an acknowledged entry is lost", "finality", drop_an_entry),
+    ("a line of a basket gets another answer", "linearizability", refuse_a_line_of_a_basket),
     ("an entry is duplicated", "finality", duplicate_an_entry),
     ("a confirmed reservation is reported as cancelled", "outcome", report_confirmed_as_cancelled),
     ("refused ids are reported as held", "existence", report_refused_as_held),
@@ -170,9 +171,11 @@ fn delay_a_refusal(evidence: &mut RunEvidence) {
 }
 
 fn report_confirmed_as_cancelled(evidence: &mut RunEvidence) {
-    change_one(evidence, |_, answer| {
-        let other = Answer::cancelled(answer.as_of(), answer.sequence());
-        (answer.status() == Some(Status::Confirmed)).then_some(other)
+    // The test has read the final state only of single reservations.
+    change_one(evidence, |request, answer| {
+        let is_confirmed = matches!(request, RecordedRequest::Confirm(_))
+            && answer.status() == Some(Status::Confirmed);
+        is_confirmed.then(|| Answer::cancelled(answer.as_of(), answer.sequence()))
     });
 }
 
@@ -266,6 +269,17 @@ fn drop_an_entry(evidence: &mut RunEvidence) {
     let (mut log, at) = (evidence.committed_log().unwrap(), index_of_a_hold(evidence) as usize - 1);
     log[at] = empty(&log[at]);
     replace_logs(evidence, &log);
+}
+
+fn refuse_a_line_of_a_basket(evidence: &mut RunEvidence) {
+    let second_line = evidence.events.iter_mut().find_map(|event| match event {
+        ClientEvent::Answered(_, _, RecordedReply::Run(answers)) => {
+            answers.get_mut(1).filter(|answer| answer.status() == Some(Status::Reserved))
+        }
+        _ => None,
+    });
+    let answer = second_line.expect("a basket with several items is held");
+    *answer = Answer::insufficient(answer.as_of(), 0, 0, 0);
 }
 
 fn duplicate_an_entry(evidence: &mut RunEvidence) {

@@ -208,7 +208,7 @@ fn a_leader_with_a_nearly_full_disk_is_replaced_and_admits_no_reservation() {
         let url =
             format!("sluice://{}", scenario.harness.cluster.node(scenario.node).launch().listen);
         let client = builder.connect(&url).await.unwrap();
-        let product = scenario.load.audit_log.borrow().products()[1];
+        let product = scenario.load.audit_log.products()[1];
         let outcome = client.with_deadline(SHORT_DEADLINE).reserve(product, UserId(1), 1).await;
         assert!(outcome.is_err(), "the reservation must not be admitted: {outcome:?}");
         assert!(client.product(product).await.unwrap().is_some());

@@ -8,13 +8,11 @@
 //! cluster is started after [`KILLS_PER_CLUSTER`] kills, so a run of an hour needs no more disk
 //! space than a run of a minute.
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::env;
-use std::rc::Rc;
 use std::time::Instant;
 
-use sluice_audit::{AuditLog, InitialTerms};
+use sluice_audit::InitialTerms;
 
 use crate::harness::{ClusterHarness, RandomCallers, SeededRng, random_answers, run, seed};
 
@@ -94,7 +92,7 @@ async fn kill_one_cluster(seed: u64, cycles: u64, counts: &mut KillCounts) {
     // the harness reads these entries.
     killer.harness.kill(FIRST_NODE);
     killer.harness.restart(FIRST_NODE).await;
-    let mut audit_logs: Vec<Rc<RefCell<AuditLog>>> = Vec::new();
+    let mut audit_logs = Vec::new();
     let mut done = 0;
     while done < cycles {
         let load = killer.harness.start_sale(&PRODUCTS).await;

@@ -5,9 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use sluice_testkit::proxy::Proxy;
-use sluice_testkit::{
-    NatsServer, PASSWORD, PostgresServer, WebhookAnswer, WebhookReceiver, psql,
-};
+use sluice_testkit::{NatsServer, PASSWORD, PostgresServer, WebhookAnswer, WebhookReceiver, psql};
 use tempfile::NamedTempFile;
 
 use crate::connector::{ConnectorProcess, wait_until};

@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use serde_json::json;
-use sluice_testkit::proxy::Proxy;
 use sluice_testkit::RabbitmqServer;
+use sluice_testkit::proxy::Proxy;
 
 use crate::connector::wait_until;
 use crate::push_trial::{

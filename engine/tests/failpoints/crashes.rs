@@ -9,19 +9,19 @@
 
 mod server;
 
-use std::cell::RefCell;
 use std::env;
 use std::fs::File;
-use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_audit::{AuditLog, InitialTerms, OutcomeClaim, RecordingClient};
+use sluice_audit::{InitialTerms, OutcomeClaim};
 use sluice_client::{Client, ProductId, UserId};
 use sluice_storage::failpoint::{ErrorEffect, PLAN_VARIABLE, POINTS, PointInfo, PointPhase};
 use sluice_storage::wal::Backend;
 
 use self::server::{CrashHarness, wait_until};
-use crate::harness::{SeededRng, ServerHarness, TIMEOUT, backend, run, seed, snapshots_in};
+use crate::harness::{
+    SaleLog, SeededRng, ServerHarness, TIMEOUT, backend, run, seed, snapshots_in,
+};
 
 /// Crashes at each fail point, if SLUICE_FAIL_ROUNDS is not set.
 const ROUNDS: u64 = 3;
@@ -325,13 +325,12 @@ fn a_stall_longer_than_every_deadline_makes_no_answer_wrong() {
 /// Reserves one unit for each of ten users, with a short deadline. Returns the outcomes.
 async fn reserve_ten(
     harness: &ServerHarness,
-    audit_log: &Rc<RefCell<AuditLog>>,
+    audit_log: &SaleLog,
     product: ProductId,
 ) -> Vec<Option<OutcomeClaim>> {
     let deadline = Duration::from_millis(300);
     let builder = Client::builder().deadline(deadline).resolve_budget(deadline);
-    let client =
-        RecordingClient::new(builder.connect(&harness.url).await.unwrap(), Rc::clone(audit_log));
+    let client = audit_log.recording(builder.connect(&harness.url).await.unwrap());
     let requests: Vec<_> =
         (1..=10).map(|user| client.new_reservation(product, UserId(user), 1)).collect();
     client.reserve_many(&requests).await
@@ -351,7 +350,7 @@ fn block_the_log(flag: &str) {
         let mut harness = ServerHarness::start(seed(), &[&FLAGS[..], &[flag]].concat()).await;
         let client = harness.client().await;
         let audit_log = harness.open_sale(&client, &PRODUCTS).await;
-        let product = *audit_log.borrow().products().last().unwrap();
+        let product = *audit_log.products().last().unwrap();
         assert!(
             reserve_ten(&harness, &audit_log, product)
                 .await

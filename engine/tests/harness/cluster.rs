@@ -4,16 +4,13 @@
 //! A node that ends unexpectedly fails the test. Deliberately not here: which faults occur, and
 //! when.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
-use std::rc::Rc;
 use std::time::Duration;
 
 use sluice_access::role::Role;
-use sluice_audit::AuditLog;
 use sluice_checker::recorded_run::RunEvidence;
 use sluice_client::Client;
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster, NodeEndpoints};
@@ -22,7 +19,7 @@ use sluice_server::peers::operator_client::OperatorClient;
 use sluice_testkit::cluster_security::ClusterSecurity;
 
 use super::evidence::{EvidenceCollector, check_all_used};
-use super::{SaleHarness, TIMEOUT, snapshots_in, with_common};
+use super::{SaleHarness, SaleLog, TIMEOUT, snapshots_in, with_common};
 
 /// Interval between two checks of a condition.
 const POLL: Duration = Duration::from_millis(5);
@@ -129,7 +126,7 @@ impl ClusterHarness {
         launch: ClusterLaunch,
         seed: u64,
         endpoints: &[NodeEndpoints],
-        collector: Option<EvidenceCollector>,
+        mut collector: Option<EvidenceCollector>,
         operator: OperatorClient,
     ) -> Self {
         let logs: Vec<PathBuf> =
@@ -138,8 +135,9 @@ impl ClusterHarness {
         let cluster = LocalCluster::start_as(operator, &launch, endpoints).await;
         let cluster = cluster.unwrap_or_else(|error| panic!("{error}\n{}", sale.log_output()));
         sale.url = cluster.url();
-        if let Some(EvidenceCollector { recorder, .. }) = &collector {
-            recorder.set_nodes(cluster.ids().map(|id| cluster.node(id).launch().listen).collect());
+        if let Some(EvidenceCollector { recorder, .. }) = &mut collector {
+            let nodes: Vec<_> = cluster.ids().map(|id| cluster.node(id).launch().listen).collect();
+            recorder.start_proxies(&nodes);
             sale.url = recorder.url();
         }
         Self { dir, sale, cluster, launch, evidence: collector }
@@ -245,7 +243,7 @@ impl ClusterHarness {
     }
 
     /// Makes each running node the leader in turn, and compares all audit logs with its state.
-    pub async fn audit_on_every_node(&self, audit_logs: &[Rc<RefCell<AuditLog>>]) {
+    pub async fn audit_on_every_node(&self, audit_logs: &[SaleLog]) {
         self.wait_until_caught_up().await;
         for id in self.running() {
             self.transfer_leadership(id).await;

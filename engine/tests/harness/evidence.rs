@@ -36,11 +36,7 @@ pub struct EvidenceCollector {
 impl EvidenceCollector {
     /// Creates the collector for a cluster of `nodes` nodes that is started later.
     pub fn start(nodes: u64) -> Self {
-        Self {
-            recorder: TrafficRecorder::start(nodes),
-            logs: Vec::new(),
-            entry_data: HashMap::new(),
-        }
+        Self { recorder: TrafficRecorder::new(nodes), logs: Vec::new(), entry_data: HashMap::new() }
     }
 
     /// The addresses of the nodes, changed so that the nodes direct their clients to the recorder.

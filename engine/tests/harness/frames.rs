@@ -1,60 +1,277 @@
-//! Converts frames of clients and servers to the calls and replies that the checkers use.
+//! Converts the frames of clients and servers to the calls and replies that the checkers judge.
 //!
 //! Deliberately not here: connections, and the order of the frames.
 
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use sluice_core::ledger::command::{LineCommand, SaleCommand};
+use sluice_model::access_operation::{AccessOperation, AccessQuery};
+use sluice_model::checkout_request::{BasketRequest, RunItem, RunItems};
+use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::{RecordedReply, RecordedRequest};
-use sluice_protocol::FrameKind;
-use sluice_protocol::request::{RequestItem, parse_items};
-use sluice_protocol::response::{self, ProductReply, ReservationReply};
+use sluice_model::line_request::LineRequest;
+use sluice_protocol::basket::{BasketItem, ReturnItem};
+use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::response::parse_items;
+use sluice_protocol::text::{TextFields, TextList};
+use sluice_protocol::ticket::Ticket;
+use sluice_protocol::{Answer, ProductId, Texts};
+use zerocopy::{FromBytes, Immutable, KnownLayout, Unaligned};
 
-/// The calls in a request frame, one for each item. Empty if the frame is not a request that the
-/// checkers use.
-pub fn requests_in(kind: FrameKind, body: &[u8]) -> Vec<RecordedRequest> {
-    match kind {
-        FrameKind::Reserve => each(body, RecordedRequest::Reserve),
-        FrameKind::Confirm => each(body, RecordedRequest::Confirm),
-        FrameKind::Cancel => each(body, RecordedRequest::Cancel),
-        FrameKind::Resolve => each(body, RecordedRequest::Resolve),
-        FrameKind::QueryReservation => each(body, RecordedRequest::QueryReservation),
-        FrameKind::QueryProduct => each(body, RecordedRequest::QueryProduct),
-        FrameKind::PutProduct => each(body, RecordedRequest::PutProduct),
-        FrameKind::Restock => each(body, RecordedRequest::Restock),
-        FrameKind::WriteOff => each(body, RecordedRequest::WriteOff),
-        FrameKind::Retire => each(body, RecordedRequest::Retire),
-        FrameKind::Seal => each(body, RecordedRequest::Seal),
-        FrameKind::ListProducts => each(body, RecordedRequest::ListProducts),
-        _ => Vec::new(),
-    }
+/// One item of a frame, or the items of one basket or return.
+#[derive(Clone, Debug)]
+pub struct FrameCall {
+    pub request: RecordedRequest,
+    pub texts: Texts,
 }
 
-fn each<T: RequestItem + Copy>(
-    body: &[u8],
+/// The calls in a request. `None` if the model does not know the request, so that no checker can
+/// judge its answer.
+pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCall>> {
+    use RecordedRequest as Call;
+    use RequestItems as R;
+
+    let one = |request| vec![FrameCall { request, texts: texts.get(0).into() }];
+    let sale = |command| Call::Access(AccessOperation::Sale(command));
+    let line = |command| Call::Line(LineRequest::Change(command));
+    Some(match items {
+        R::Ping(()) => Vec::new(),
+
+        R::Reserve(items) => each(items, texts, Call::Reserve),
+        R::ReserveWithTicket(items) => each(items, texts, Call::TicketReserve),
+        R::ReserveFor(items) => each(items, texts, Call::ReserveFor),
+        R::ReserveBasket(items) => baskets(items, texts, |item| (*item, None)),
+        R::ReserveBasketWithTicket(items) => baskets(items, texts, |it| (it.line, Some(it.ticket))),
+        R::Extend(items) => each(items, texts, Call::Extend),
+        R::Confirm(items) => each(items, texts, Call::Confirm),
+        R::ConfirmVersion(items) => each(items, texts, Call::ConfirmVersion),
+        R::Cancel(items) => each(items, texts, Call::Cancel),
+        R::Resolve(items) => each(items, texts, Call::Resolve),
+        R::Return(items) => returns(items, texts),
+        R::QueryReservation(items) => each(items, texts, Call::QueryReservation),
+        R::ListReservations(item) => one(Call::ListReservations(*item)),
+
+        R::PutProduct(items) => each(items, texts, Call::PutProduct),
+        R::PutProductWithHoldAge(items) => each(items, texts, Call::PutHoldAge),
+        R::ReuseName(items) => each(items, texts, Call::ReuseName),
+        R::Restock(items) => each(items, texts, Call::Restock),
+        R::WriteOff(items) => each(items, texts, Call::WriteOff),
+        R::SetCount(items) => each(items, texts, Call::SetCount),
+        R::Seal(items) => each(items, texts, Call::Seal),
+        R::Retire(items) => each(items, texts, Call::Retire),
+        R::SetDraws(item) => one(Call::SetDraws(*item)),
+        R::SetReturnTerms(items) => each(items, texts, Call::SetReturnTerms),
+        R::QueryProduct(items) => each(items, texts, Call::QueryProduct),
+        R::ListProducts(item) => one(Call::ListProducts(*item)),
+        R::ListDraws(item) => one(Call::AccessQuery(AccessQuery::Draws(*item))),
+
+        R::PutGroup(item) => {
+            let put =
+                GroupOperation::Put(item.name(), item.start_after(), item.settings(), item.kept());
+            one(Call::Group(put))
+        }
+        R::RemoveGroup(item) => one(Call::Group(GroupOperation::Remove(item.name()))),
+        R::SeekGroup(item) => {
+            one(Call::Group(GroupOperation::Seek(item.name(), item.member_or_sequence())))
+        }
+        R::Join(item) => {
+            one(Call::Group(GroupOperation::Join(item.name(), item.member_or_sequence())))
+        }
+        R::Leave(item) => {
+            one(Call::Group(GroupOperation::Leave(item.group_id(), item.member_id())))
+        }
+        R::Ack(items) => each(items, texts, |item| Call::Group(GroupOperation::Ack(item))),
+        R::Nak(items) => each(items, texts, |item| Call::Group(GroupOperation::Nak(item))),
+        R::Redrive(items) => each(items, texts, |item| {
+            Call::Group(GroupOperation::Redrive(item.group_id(), item.sequence()))
+        }),
+        R::DropDeadLetter(items) => each(items, texts, |item| {
+            Call::Group(GroupOperation::Drop(item.group_id(), item.sequence()))
+        }),
+
+        R::PutSale(item) => one(sale(SaleCommand::Put(*item))),
+        R::OpenSale(name) => one(sale(SaleCommand::Open(*name))),
+        R::CloseSale(name) => one(sale(SaleCommand::Close(*name))),
+        R::RemoveSale(name) => one(sale(SaleCommand::Remove(*name))),
+        R::AddSaleProduct(items) => each(items, texts, |it| sale(SaleCommand::AddProduct(it))),
+        R::RemoveSaleProduct(items) => {
+            each(items, texts, |item| sale(SaleCommand::RemoveProduct(item)))
+        }
+        R::AddSaleKey(item) => one(sale(SaleCommand::AddKey(*item))),
+        R::RemoveSaleKey(item) => one(sale(SaleCommand::RemoveKey(*item))),
+        R::SetSaleLimit(item) => one(sale(SaleCommand::SetLimit(*item))),
+        R::PutTier(items) => each(items, texts, |it| Call::Access(AccessOperation::PutTier(it))),
+        R::AddBan(items) => each(items, texts, |it| Call::Access(AccessOperation::AddBan(it))),
+        R::RemoveBan(items) => {
+            each(items, texts, |item| Call::Access(AccessOperation::RemoveBan(item)))
+        }
+        R::ListSales(item) => one(Call::AccessQuery(AccessQuery::Sales(*item))),
+        R::ListSaleProducts(item) => one(Call::AccessQuery(AccessQuery::SaleProducts(*item))),
+        R::ListTiers(item) => one(Call::AccessQuery(AccessQuery::Tiers(*item))),
+        R::ListBans(item) => one(Call::AccessQuery(AccessQuery::Bans(*item))),
+
+        R::PutLine(item) => one(line(LineCommand::Put(*item))),
+        R::RemoveLine(name) => one(line(LineCommand::Remove(*name))),
+        R::PutBeaconValue(item) => one(line(LineCommand::BeaconValue(*item))),
+        R::JoinLine(items) => each(items, texts, |item| Call::Line(LineRequest::Join(item))),
+        R::ClaimTicket(items) => each(items, texts, |item| Call::Line(LineRequest::Claim(item))),
+        R::ClaimItems(items) => each(items, texts, |item| Call::Line(LineRequest::Wish(item))),
+        R::LeaveLine(items) => each(items, texts, |item| Call::Line(LineRequest::Leave(item))),
+        R::QueryLine(name) => one(Call::Line(LineRequest::Query(*name))),
+
+        R::RaiseLimits(_)
+        | R::TakeOver(_)
+        | R::Resume(_)
+        | R::ImportBuyers(_)
+        | R::CreatePool(_)
+        | R::AckEvents(_)
+        | R::BindGroup(_)
+        | R::RecordCatalogue(_) => return None,
+
+        R::QueryRestore(_)
+        | R::CheckOldNodes(_)
+        | R::QueryReturnTerms(_)
+        | R::SignTicket(_)
+        | R::ListGroups(_)
+        | R::ListMembers(_)
+        | R::ListDeadLetters(_)
+        | R::QueryBinding(_)
+        | R::QueryStream(_)
+        | R::QueryQueuePosition(_)
+        | R::Fetch(_)
+        | R::TakeEvents(_)
+        | R::ChangePool(_)
+        | R::QueryPool(_)
+        | R::ListPending(_) => return None,
+    })
+}
+
+/// The reply to each of the requests of one frame. `rows` is the reply without its texts.
+pub fn replies_in(
+    operation: Operation,
+    requests: &[RecordedRequest],
+    rows: &[u8],
+) -> Vec<RecordedReply> {
+    let replies = match operation {
+        Operation::QueryReservation => each_row(rows, RecordedReply::Reservation),
+        Operation::QueryProduct => each_row(rows, RecordedReply::Product),
+        Operation::QueryLine => each_row(rows, |row| RecordedReply::Line(Box::new(row))),
+        Operation::JoinLine | Operation::ClaimTicket | Operation::ClaimItems => {
+            each_row(rows, RecordedReply::Signed)
+        }
+        Operation::ListReservations => vec![RecordedReply::Reservations(parse_rows(rows))],
+        Operation::ListProducts | Operation::ListSaleProducts | Operation::ListDraws => {
+            vec![RecordedReply::Products(parse_rows(rows))]
+        }
+        Operation::ListSales => vec![RecordedReply::Sales(parse_rows(rows))],
+        Operation::ListTiers => vec![RecordedReply::Tiers(parse_rows(rows))],
+        Operation::ListBans => vec![RecordedReply::Bans(parse_rows(rows))],
+        _ => {
+            assert_eq!(operation.declaration().row_len, size_of::<Answer>(), "{operation:?}");
+            plain_answers(requests, &parse_rows(rows))
+        }
+    };
+    assert_eq!(replies.len(), requests.len(), "each call of {operation:?} has a reply");
+    replies
+}
+
+/// Gives each request its answer. A basket or a return gets the answers to all its items.
+fn plain_answers(requests: &[RecordedRequest], mut answers: &[Answer]) -> Vec<RecordedReply> {
+    let mut replies = Vec::new();
+    for request in requests {
+        let count = request.run().map_or(1, |run| run.iter().count());
+        let own = answers.split_off(..count).expect("each item has an answer");
+        replies.push(match request.run() {
+            Some(_) => RecordedReply::Run(own.to_vec()),
+            None => RecordedReply::Answer(own[0]),
+        });
+    }
+    assert!(answers.is_empty(), "each answer has an item");
+    replies
+}
+
+fn each<T: Copy>(
+    items: &[T],
+    texts: &TextList,
     to_request: impl Fn(T) -> RecordedRequest,
-) -> Vec<RecordedRequest> {
-    parse_items(body).unwrap().iter().copied().map(to_request).collect()
+) -> Vec<FrameCall> {
+    let call = |(nth, item): (usize, &T)| FrameCall {
+        request: to_request(*item),
+        texts: texts.get(nth).into(),
+    };
+    items.iter().enumerate().map(call).collect()
 }
 
-/// The replies in a reply frame, one for each item.
-pub fn replies_in(kind: FrameKind, body: &[u8]) -> Vec<RecordedReply> {
-    match kind {
-        FrameKind::QueryReservationReply => {
-            let replies = response::parse_items::<ReservationReply>(body).unwrap();
-            replies.iter().copied().map(RecordedReply::Reservation).collect()
-        }
-        FrameKind::QueryProductReply => {
-            let replies = response::parse_items::<ProductReply>(body).unwrap();
-            replies.iter().copied().map(RecordedReply::Product).collect()
-        }
-        FrameKind::ListProductsReply => {
-            vec![RecordedReply::Products(
-                response::parse_items::<ProductReply>(body).unwrap().to_vec(),
-            )]
-        }
-        _ => response::parse_items(body)
-            .unwrap()
-            .iter()
-            .copied()
-            .map(RecordedReply::Answer)
-            .collect(),
+fn baskets<T>(
+    items: &[T],
+    texts: &TextList,
+    split: impl Fn(&T) -> (BasketItem, Option<Ticket>),
+) -> Vec<FrameCall> {
+    let to_line = |item: &T| {
+        let (BasketItem { reserve, lines, .. }, _) = split(item);
+        (reserve.product(), reserve.quantity(), lines)
+    };
+    runs(items, texts, to_line, |first, items| {
+        let (shared, ticket) = split(first);
+        RecordedRequest::Basket(BasketRequest { shared, items, ticket })
+    })
+}
+
+fn returns(items: &[ReturnItem], texts: &TextList) -> Vec<FrameCall> {
+    let to_line = |item: &ReturnItem| (item.product(), item.quantity(), item.lines);
+    runs(items, texts, to_line, |first, items| RecordedRequest::Return(*first, items))
+}
+
+/// Splits a frame into its baskets or returns. `to_line` returns the product and the quantity of an
+/// item, and the length of its run.
+fn runs<T>(
+    items: &[T],
+    texts: &TextList,
+    to_line: impl Fn(&T) -> (ProductId, u32, u8),
+    to_request: impl Fn(&T, RunItems) -> RecordedRequest,
+) -> Vec<FrameCall> {
+    let mut calls = Vec::new();
+    let mut start = 0;
+    while let Some(first) = items.get(start) {
+        let (_, _, len) = to_line(first);
+        let end = start + usize::from(len);
+        assert!(start < end && end <= items.len(), "a frame has only whole runs");
+        let to_item = |nth: usize| {
+            let (product, quantity, _) = to_line(&items[nth]);
+            RunItem { product, name: intern(texts.get(nth).product), quantity }
+        };
+        let run = RunItems::new(&(start..end).map(to_item).collect::<Vec<_>>());
+        assert_eq!(run.iter().count(), end - start, "the model has no room for so many items");
+        let shared_texts = TextFields { product: &[], ..texts.get(start) };
+        calls.push(FrameCall { request: to_request(first, run), texts: shared_texts.into() });
+        start = end;
     }
+    calls
+}
+
+/// A recorded request is `Copy`, so its names must live for ever. Each is allocated once.
+fn intern(name: &[u8]) -> &'static str {
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let name = str::from_utf8(name).unwrap();
+    let mut names = NAMES.lock().unwrap();
+    if let Some(known) = names.get(name) {
+        return known;
+    }
+    let name: &str = name.to_owned().leak();
+    names.insert(name);
+    name
+}
+
+fn each_row<Row>(rows: &[u8], to_reply: impl Fn(Row) -> RecordedReply) -> Vec<RecordedReply>
+where
+    Row: FromBytes + KnownLayout + Immutable + Unaligned + Copy,
+{
+    parse_rows(rows).into_iter().map(to_reply).collect()
+}
+
+fn parse_rows<Row: FromBytes + KnownLayout + Immutable + Unaligned + Copy>(
+    rows: &[u8],
+) -> Vec<Row> {
+    parse_items(rows).expect("the reply consists of whole rows").to_vec()
 }

@@ -3,13 +3,14 @@
 //! Callers put load on the servers, and an audit checks the answers. A *caller* is a task that
 //! sends requests through the client crate.
 
+pub mod checkout;
 pub mod cluster;
 pub mod command;
 pub mod command_process;
 pub mod consumer;
 pub mod data_dir_copy;
 pub mod evidence;
-mod frames;
+pub mod frames;
 pub mod isolation;
 pub mod netns;
 pub mod network_faults;
@@ -32,7 +33,7 @@ use tokio::task::LocalSet;
 
 pub use self::cluster::ClusterHarness;
 pub use self::random_callers::{RandomCallers, SeededRng};
-pub use self::sale::{RunningSale, SaleHarness};
+pub use self::sale::{RunningSale, SaleHarness, SaleLog};
 pub use self::steady_callers::RunningCallers;
 
 /// Timeout for anything that hangs. It is longer than any step needs.

@@ -1,18 +1,26 @@
 //! Callers that send all kinds of requests at random, until they are stopped or aborted. All
-//! answers are recorded for the audit, except the answers to reads.
+//! answers are recorded for the audit, except the answers to reads. Some callers are the customers
+//! of [`super::checkout`].
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
 use sluice_audit::{OutcomeClaim, RecordingClient, RequestIndex};
-use sluice_client::{ProductId, UserId};
+use sluice_client::{Client, ProductId, UserId};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::timeout;
 
-/// Number of concurrent callers.
+use super::checkout::customer::Customer;
+use super::checkout::log::CheckoutLog;
+use super::{SaleLog, TIMEOUT};
+
+/// Number of concurrent callers with single reservations.
 const CALLERS: u64 = 48;
+
+/// Number of concurrent customers with baskets.
+const CUSTOMERS: u64 = 8;
 
 /// Maximum number of reservations in one call.
 const BATCH_MAX: u64 = 64;
@@ -50,6 +58,9 @@ pub struct RandomCallers {
     rng: SeededRng,
     client: RecordingClient,
     products: Vec<ProductId>,
+    checkouts: Rc<RefCell<CheckoutLog>>,
+    /// Notified when a customer has finished an order.
+    checked_out: Notify,
     /// Ids that were used. Callers use them again.
     used: RefCell<Vec<RequestIndex>>,
     stopping: Cell<bool>,
@@ -59,12 +70,13 @@ pub struct RandomCallers {
 }
 
 impl RandomCallers {
-    pub fn new(seed: u64, client: RecordingClient) -> Rc<Self> {
-        let products = client.log().products();
+    pub fn new(seed: u64, client: Client, log: &SaleLog) -> Rc<Self> {
         Rc::new(Self {
             rng: SeededRng::new(seed),
-            client,
-            products,
+            client: log.recording(client),
+            products: log.products(),
+            checkouts: Rc::clone(&log.checkouts),
+            checked_out: Notify::new(),
             used: RefCell::default(),
             stopping: Cell::new(false),
             notify_at: Cell::new(usize::MAX),
@@ -72,7 +84,8 @@ impl RandomCallers {
         })
     }
 
-    pub fn start(self: &Rc<Self>) -> Vec<JoinHandle<()>> {
+    /// `sale` is a name that no other sale on these servers has.
+    pub fn start(self: &Rc<Self>, sale: &str) -> Vec<JoinHandle<()>> {
         let call_repeatedly = |_| {
             let callers = Rc::clone(self);
             spawn_local(async move {
@@ -84,16 +97,41 @@ impl RandomCallers {
                 }
             })
         };
-        (0..CALLERS).map(call_repeatedly).collect()
+        let customers = (0..CUSTOMERS).map(|nth| self.start_customer(format!("{sale}-user-{nth}")));
+        (0..CALLERS).map(call_repeatedly).chain(customers).collect()
     }
 
-    /// Waits until the callers have received `more` answers.
+    fn start_customer(self: &Rc<Self>, name: String) -> JoinHandle<()> {
+        let (client, log) = (self.client.client().clone(), Rc::clone(&self.checkouts));
+        let mut customer = Customer::new(name, self.rng.next(), client, log);
+        let callers = Rc::clone(self);
+        spawn_local(async move {
+            while !callers.stopping.get() {
+                // The audit sends a step without an answer again.
+                let _ = customer.check_out().await;
+                callers.checked_out.notify_one();
+            }
+        })
+    }
+
+    /// Waits until the callers have received `more` answers. It also waits until a basket, an
+    /// extension, a change and a return have succeeded, so a fault after it has these to lose.
     pub async fn wait_for_answers(&self, more: usize) {
+        let successes = self.checkouts.borrow().successes;
         let target = self.client.log().answer_count() + more;
         self.notify_at.set(target);
         // A notification for an earlier target may still be pending, so the count is checked again.
         while self.client.log().answer_count() < target {
             self.reached.notified().await;
+        }
+        let check_out = async {
+            while !self.checkouts.borrow().successes.has_each_kind_since(successes) {
+                self.checked_out.notified().await;
+            }
+        };
+        if timeout(TIMEOUT, check_out).await.is_err() {
+            let CheckoutLog { successes: now, wrong_answers, .. } = &*self.checkouts.borrow();
+            panic!("checkouts do not succeed: {successes:?}, then {now:?}; {wrong_answers:?}");
         }
     }
 

@@ -1,95 +1,88 @@
 //! Records all traffic between clients and the nodes of a cluster. Clients connect to proxies, and
 //! the nodes announce only the addresses of these proxies.
 //!
-//! A request is recorded before it is forwarded, and an answer after it has arrived. One thread
-//! does both. Suppose that the answer to request A is recorded before request B. Then the cluster
+//! A request is recorded before it is forwarded, and an answer after it has arrived. One lock
+//! orders both. Suppose that the answer to request A is recorded before request B. Then the cluster
 //! really answered A before it received B. So if the answer to B contradicts the answer to A, the
 //! error is in the cluster, and not in the recording. A lost message appears as a call without an
 //! answer. The proxies do not delay, change or create messages.
 //!
+//! No request passes unchecked: one that the checkers cannot judge fails the test.
 //! Deliberately not here: traffic between nodes ([`super::proxies`]).
 
-use std::cell::RefCell;
-use std::collections::HashMap;
-use std::net::{SocketAddr, TcpListener};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
+use std::collections::{BTreeSet, HashMap};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 
 use sluice_checker::recorded_run::ClientEvent;
-use sluice_model::history::{CallId, RecordedCall};
-use sluice_protocol::header::{FrameHeader, HEADER_LEN};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::watch;
-use tokio::task::LocalSet;
+use sluice_model::history::{CallId, RecordedCall, RecordedRequest};
+use sluice_protocol::header::{HEADER_LEN, Header};
+use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::{FrameType, PROTOCOL_VERSION_MAX};
+use sluice_testkit::fixed_address;
+use sluice_testkit::proxy::{Proxy, ProxyAction, ProxyHooks, frame_len};
 
-use super::frames::{replies_in, requests_in};
-
-/// Requests and answers in the order in which they passed.
-struct TrafficRecord {
-    events: Vec<ClientEvent>,
-    calls: u32,
-    clients: u32,
-    started: Instant,
-    /// A proxy failed, for example because it received an invalid frame. The record is incomplete.
-    is_incomplete: bool,
-}
-
-impl TrafficRecord {
-    fn now_us(&self) -> u64 {
-        self.started.elapsed().as_micros() as u64
-    }
-}
+use super::frames::{FrameCall, calls_in, replies_in};
 
 /// The proxies and their record. Dropping them ends all connections.
 pub struct TrafficRecorder {
     /// The address of each node's proxy.
     pub addresses: Vec<SocketAddr>,
-    /// The addresses of the nodes, once they are known.
-    nodes: watch::Sender<Vec<SocketAddr>>,
+    proxies: Vec<Proxy>,
     record: Arc<Mutex<TrafficRecord>>,
 }
 
+/// Requests and answers in the order in which they passed. A proxy holds the lock while it decodes
+/// a frame. So if it panics, the poisoned lock shows that the record is incomplete.
+struct TrafficRecord {
+    events: Vec<ClientEvent>,
+    /// The requests that have passed, but that the model does not know.
+    unknown_requests: BTreeSet<Operation>,
+    calls: u32,
+    clients: u32,
+    started: Instant,
+}
+
+/// Records one connection.
+struct RecordingHooks {
+    record: Arc<Mutex<TrafficRecord>>,
+    client: u32,
+    node: u64,
+    /// The frames without a reply, by their correlation id.
+    open: HashMap<u64, OpenFrame>,
+}
+
+/// Its calls have consecutive ids.
+struct OpenFrame {
+    first_call: u32,
+    requests: Vec<RecordedRequest>,
+}
+
 impl TrafficRecorder {
-    /// Starts the proxies for `nodes` nodes. The nodes can be started later.
-    pub fn start(nodes: u64) -> Self {
-        let listeners: Vec<_> =
-            (0..nodes).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let addresses = listeners.iter().map(|listener| listener.local_addr().unwrap()).collect();
-        let (nodes, receiver) = watch::channel(Vec::new());
+    /// Chooses the addresses of the proxies for `nodes` nodes, which are started later.
+    pub fn new(nodes: u64) -> Self {
         let record = TrafficRecord {
             events: Vec::new(),
+            unknown_requests: BTreeSet::new(),
             calls: 0,
             clients: 0,
             started: Instant::now(),
-            is_incomplete: false,
         };
-        let record = Arc::new(Mutex::new(record));
-        let shared_record = Arc::clone(&record);
-        thread::spawn(move || {
-            let runtime =
-                tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-            LocalSet::new().block_on(&runtime, async move {
-                for (node, listener) in (1..).zip(listeners) {
-                    tokio::task::spawn_local(accept_connections(
-                        node,
-                        listener,
-                        receiver.clone(),
-                        Arc::clone(&shared_record),
-                    ));
-                }
-                let mut receiver = receiver;
-                while receiver.changed().await.is_ok() {}
-            });
-        });
-        Self { addresses, nodes, record }
+        Self {
+            addresses: (0..nodes).map(|_| fixed_address()).collect(),
+            proxies: Vec::new(),
+            record: Arc::new(Mutex::new(record)),
+        }
     }
 
-    /// Sets the addresses of the nodes.
-    pub fn set_nodes(&self, nodes: Vec<SocketAddr>) {
-        self.nodes.send_replace(nodes);
+    /// Starts the proxies before the nodes with these addresses.
+    pub fn start_proxies(&mut self, nodes: &[SocketAddr]) {
+        for (node, (address, target)) in (1..).zip(self.addresses.iter().zip(nodes)) {
+            let record = Arc::clone(&self.record);
+            let new_hooks = move || RecordingHooks::new(&record, node);
+            self.proxies.push(Proxy::at_address(*address, *target, new_hooks));
+        }
     }
 
     /// The URL for clients.
@@ -100,126 +93,72 @@ impl TrafficRecorder {
 
     /// Everything that was recorded so far.
     pub fn events(&self) -> Vec<ClientEvent> {
-        let record = self.record.lock().unwrap();
-        assert!(!record.is_incomplete, "a recording proxy has failed; its error is printed above");
+        let record = lock(&self.record);
+        let unknown = &record.unknown_requests;
+        assert!(unknown.is_empty(), "the checkers cannot judge {unknown:?}: add it to the model");
         record.events.clone()
     }
 }
 
-async fn accept_connections(
-    node: u64,
-    listener: TcpListener,
-    nodes: watch::Receiver<Vec<SocketAddr>>,
-    record: Arc<Mutex<TrafficRecord>>,
-) {
-    listener.set_nonblocking(true).unwrap();
-    let listener = tokio::net::TcpListener::from_std(listener).unwrap();
-    loop {
-        let (stream, _) = listener.accept().await.unwrap();
-        let to = nodes
-            .borrow()
-            .get(node as usize - 1)
-            .copied()
-            .expect("clients connect after the nodes have started");
-        let record = Arc::clone(&record);
-        tokio::task::spawn_local(async move {
-            let connection_record = Arc::clone(&record);
-            let connection = tokio::task::spawn_local(async move {
-                record_connection(node, stream, to, &connection_record).await
-            });
-            // Only a panic of the task makes the record incomplete. An I/O error is normal: it
-            // means that the connection has ended, or that the node could not be reached.
-            if connection.await.is_err() {
-                record.lock().unwrap_or_else(PoisonError::into_inner).is_incomplete = true;
-            }
-        });
+impl TrafficRecord {
+    fn now_us(&self) -> u64 {
+        self.started.elapsed().as_micros() as u64
     }
 }
 
-/// Requests without an answer, by the correlation id of their frame.
-type OpenRequests = RefCell<HashMap<u64, Vec<CallId>>>;
+impl RecordingHooks {
+    fn new(record: &Arc<Mutex<TrafficRecord>>, node: u64) -> Self {
+        let mut shared = lock(record);
+        shared.clients += 1;
+        Self { record: Arc::clone(record), client: shared.clients, node, open: HashMap::new() }
+    }
+}
 
-async fn record_connection(
-    node: u64,
-    client: TcpStream,
-    to: SocketAddr,
-    record: &Mutex<TrafficRecord>,
-) -> std::io::Result<()> {
-    client.set_nodelay(true)?;
-    let server = TcpStream::connect(to).await?;
-    server.set_nodelay(true)?;
-    let number = {
-        let mut record = record.lock().unwrap();
-        record.clients += 1;
-        record.clients
-    };
-    let open = OpenRequests::default();
-    let (client_read, client_write) = client.into_split();
-    let (server_read, server_write) = server.into_split();
-    let record_requests = |frame: &RawFrame| {
-        let requests = requests_in(frame.header.kind, frame.body());
-        let mut record = record.lock().unwrap();
+impl ProxyHooks for RecordingHooks {
+    fn message_len(&self, bytes: &[u8]) -> Option<usize> {
+        let _record = lock(&self.record);
+        frame_len(bytes)
+    }
+
+    fn on_request(&mut self, frame: &[u8]) -> ProxyAction {
+        let mut record = lock(&self.record);
+        let header = Header::parse(frame, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let FrameType::Request(operation) = header.kind else { return ProxyAction::Pass };
+        let (items, texts) = header.split_body(&frame[HEADER_LEN..]).unwrap();
+        let Some(calls) = calls_in(RequestItems::parse(operation, items).unwrap(), &texts) else {
+            record.unknown_requests.insert(operation);
+            return ProxyAction::Pass;
+        };
+        if calls.is_empty() {
+            return ProxyAction::Pass;
+        }
+        let requests = calls.iter().map(|call| call.request).collect();
+        let open = OpenFrame { first_call: record.calls, requests };
+        let previous = self.open.insert(header.correlation, open);
+        assert!(previous.is_none(), "two open requests have the same correlation id");
         let sent_us = record.now_us();
-        let mut ids = Vec::new();
-        for request in requests {
-            ids.push(CallId(record.calls));
+        for FrameCall { request, texts } in calls {
+            let call = RecordedCall::new(self.client, self.node, request, sent_us);
+            record.events.push(ClientEvent::Sent(RecordedCall { texts, ..call }));
             record.calls += 1;
-            record
-                .events
-                .push(ClientEvent::Sent(RecordedCall::new(number, node, request, sent_us)));
         }
-        let previous = open.borrow_mut().insert(frame.header.correlation, ids);
-        assert!(
-            previous.is_none_or(|previous| previous.is_empty()),
-            "two open requests have the same correlation id"
-        );
-    };
-    let record_replies = |frame: &RawFrame| {
-        let Some(ids) = open.borrow_mut().remove(&frame.header.correlation) else { return };
-        if ids.is_empty() || frame.header.kind.item_len().is_none() {
-            return;
-        }
-        let replies = replies_in(frame.header.kind, frame.body());
-        assert_eq!(ids.len(), replies.len(), "each item has an answer");
-        let mut record = record.lock().unwrap();
+        ProxyAction::Pass
+    }
+
+    fn on_reply(&mut self, frame: &[u8]) -> ProxyAction {
+        let mut record = lock(&self.record);
+        let header = Header::parse(frame, PROTOCOL_VERSION_MAX).unwrap().unwrap();
+        let FrameType::Reply(operation) = header.kind else { return ProxyAction::Pass };
+        let Some(open) = self.open.remove(&header.correlation) else { return ProxyAction::Pass };
+        let (rows, _) = header.split_body(&frame[HEADER_LEN..]).unwrap();
         let received_us = record.now_us();
-        let answers = ids.into_iter().zip(replies);
-        record
-            .events
-            .extend(answers.map(|(id, reply)| ClientEvent::Answered(id, received_us, reply)));
-    };
-    tokio::select! {
-        ended = forward(client_read, server_write, record_requests) => ended,
-        ended = forward(server_read, client_write, record_replies) => ended,
+        for (id, reply) in (open.first_call..).zip(replies_in(operation, &open.requests, rows)) {
+            record.events.push(ClientEvent::Answered(CallId(id), received_us, reply));
+        }
+        ProxyAction::Pass
     }
 }
 
-/// A complete frame.
-struct RawFrame {
-    header: FrameHeader,
-    bytes: Vec<u8>,
-}
-
-impl RawFrame {
-    fn body(&self) -> &[u8] {
-        &self.bytes[HEADER_LEN..]
-    }
-}
-
-async fn forward(
-    read: OwnedReadHalf,
-    mut write: OwnedWriteHalf,
-    on_frame: impl Fn(&RawFrame),
-) -> std::io::Result<()> {
-    let mut read = BufReader::with_capacity(64 * 1024, read);
-    loop {
-        let mut bytes = vec![0; HEADER_LEN];
-        read.read_exact(&mut bytes).await?;
-        let header = FrameHeader::parse(&bytes).unwrap().unwrap();
-        bytes.resize(header.frame_len(), 0);
-        read.read_exact(&mut bytes[HEADER_LEN..]).await?;
-        let frame = RawFrame { header, bytes };
-        on_frame(&frame);
-        write.write_all(&frame.bytes).await?;
-    }
+fn lock(record: &Mutex<TrafficRecord>) -> MutexGuard<'_, TrafficRecord> {
+    record.lock().expect("no recording proxy has failed; otherwise its error is printed above")
 }

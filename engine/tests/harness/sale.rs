@@ -16,6 +16,8 @@ use sluice_launcher::cluster::log_tail;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use super::checkout::log::CheckoutLog;
+use super::checkout::{audit, customer};
 use super::{RandomCallers, SeededRng, TIMEOUT};
 
 /// Interval between two reads of the stock in `stock_after_short_holds`.
@@ -23,6 +25,27 @@ const POLL: Duration = Duration::from_millis(20);
 
 /// Holds with a shorter duration expire during a test.
 const SHORT_HOLD_MS: u32 = 10_000;
+
+/// The requests and answers of one sale.
+#[derive(Clone)]
+pub struct SaleLog {
+    /// Single reservations and changes of the stock.
+    pub reservations: Rc<RefCell<AuditLog>>,
+    /// Baskets, and all that follows them.
+    pub checkouts: Rc<RefCell<CheckoutLog>>,
+}
+
+impl SaleLog {
+    /// The products of the single reservations.
+    pub fn products(&self) -> Vec<ProductId> {
+        self.reservations.borrow().products()
+    }
+
+    /// A client that records single reservations in this log.
+    pub fn recording(&self, client: Client) -> RecordingClient {
+        RecordingClient::new(client, Rc::clone(&self.reservations))
+    }
+}
 
 /// The sale of one test. It creates clients and products, and shows the servers' logs when
 /// something fails.
@@ -96,11 +119,7 @@ impl SaleHarness {
     }
 
     /// Puts new products on sale and returns an audit log that records the answers.
-    pub async fn open_sale(
-        &self,
-        client: &Client,
-        initial_terms: &[InitialTerms],
-    ) -> Rc<RefCell<AuditLog>> {
+    pub async fn open_sale(&self, client: &Client, initial_terms: &[InitialTerms]) -> SaleLog {
         let mut audit_log = AuditLog::default();
         for initial in initial_terms {
             self.products.set(self.products.get() + 1);
@@ -118,18 +137,19 @@ impl SaleHarness {
             assert!(put.is_done(), "{put:?}\n{}", self.log_output());
             audit_log.add_product(product, *initial);
         }
-        Rc::new(RefCell::new(audit_log))
+        SaleLog { reservations: Rc::new(RefCell::new(audit_log)), checkouts: Rc::default() }
     }
 
-    /// Starts a sale with random callers. They read from any node.
+    /// Starts a sale with random callers and customers. They read from any node.
     pub async fn start_sale(&self, initial_terms: &[InitialTerms]) -> RunningSale {
         let client = self.client_reading(ReadFrom::Any).await;
         let audit_log = self.open_sale(&client, initial_terms).await;
-        let callers = RandomCallers::new(
-            self.rng.next(),
-            RecordingClient::new(client, Rc::clone(&audit_log)),
-        );
-        let tasks = callers.start();
+        let name = format!("sale-{}", self.products.get());
+        audit_log.checkouts.borrow_mut().products.extend(customer::products_of(&name));
+        let put = customer::put_products(&client, &audit_log.checkouts).await;
+        put.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
+        let callers = RandomCallers::new(self.rng.next(), client, &audit_log);
+        let tasks = callers.start(&name);
         RunningSale { audit_log, callers, tasks }
     }
 
@@ -138,7 +158,7 @@ impl SaleHarness {
     pub async fn fill_log_until(&self, mut is_done: impl FnMut() -> bool) {
         let client = self.client().await;
         let terms = InitialTerms { stock: 10_000_000, per_user_limit: 0, hold_ms: 600_000 };
-        let product = self.open_sale(&client, &[terms]).await.borrow().products()[0];
+        let product = self.open_sale(&client, &[terms]).await.products()[0];
         while !is_done() {
             let orders: Vec<_> = (1..=500).map(|user| Reserve::new(product, user, 1)).collect();
             for outcome in client.reserve_many(&orders).await {
@@ -148,8 +168,8 @@ impl SaleHarness {
     }
 
     /// Reads the current state of all ids and products in an audit log.
-    pub async fn read_final_state(&self, audit_log: &Rc<RefCell<AuditLog>>) -> FinalState {
-        let (ids, products) = (audit_log.borrow().ids(), audit_log.borrow().products());
+    pub async fn read_final_state(&self, audit_log: &SaleLog) -> FinalState {
+        let (ids, products) = (audit_log.reservations.borrow().ids(), audit_log.products());
         let final_state = read_final_state(&self.client().await, &ids, &products).await;
         final_state.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()))
     }
@@ -159,9 +179,9 @@ impl SaleHarness {
     pub async fn stock_after_short_holds(
         &self,
         client: &Client,
-        audit_log: &Rc<RefCell<AuditLog>>,
+        audit_log: &SaleLog,
     ) -> (Vec<Product>, u64) {
-        let products = audit_log.borrow().products();
+        let products = audit_log.products();
         let settled = async {
             loop {
                 let before = client.stream_bounds().await.unwrap().last;
@@ -183,9 +203,9 @@ impl SaleHarness {
 
     /// Compares all answers in an audit log with the state of the servers. Panics with the details
     /// if an answer was wrong.
-    pub async fn audit(&self, audit_log: &Rc<RefCell<AuditLog>>) -> Findings {
+    pub async fn audit(&self, audit_log: &SaleLog) -> Findings {
         let final_state = self.read_final_state(audit_log).await;
-        let findings = audit_log.borrow_mut().check(&final_state);
+        let findings = audit_log.reservations.borrow_mut().check(&final_state);
         if findings.contradiction_count > 0 || findings.oversold() > 0 {
             let shown: Vec<String> =
                 findings.contradictions.iter().map(ToString::to_string).collect();
@@ -196,15 +216,29 @@ impl SaleHarness {
                 self.log_output()
             );
         }
+        self.audit_checkouts(&audit_log.checkouts).await;
         findings
+    }
+
+    async fn audit_checkouts(&self, log: &RefCell<CheckoutLog>) {
+        if log.borrow().orders.is_empty() {
+            return;
+        }
+        let client = self.client().await;
+        let audited = async {
+            audit::repeat_unanswered(&client, log).await?;
+            let log = log.borrow().clone();
+            audit::audit(&client, &log).await
+        };
+        audited.await.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
     }
 
     /// Aborts all callers, as if their process had been killed. Then another client resolves half
     /// of the unanswered calls, repeats a quarter, and ignores the rest.
-    pub async fn abort_callers(&self, load: RunningSale) -> Rc<RefCell<AuditLog>> {
+    pub async fn abort_callers(&self, load: RunningSale) -> SaleLog {
         let audit_log = load.abort().await;
-        let client = RecordingClient::new(self.client().await, Rc::clone(&audit_log));
-        let unanswered = audit_log.borrow_mut().take_unanswered();
+        let client = audit_log.recording(self.client().await);
+        let unanswered = audit_log.reservations.borrow_mut().take_unanswered();
         for (nth, request) in unanswered.into_iter().enumerate() {
             match nth % 4 {
                 0 | 1 => drop(client.resolve(request).await),
@@ -218,14 +252,14 @@ impl SaleHarness {
 
 /// A running sale.
 pub struct RunningSale {
-    pub audit_log: Rc<RefCell<AuditLog>>,
+    pub audit_log: SaleLog,
     pub callers: Rc<RandomCallers>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl RunningSale {
     /// Stops the callers and waits for their current calls.
-    pub async fn finish(self) -> Rc<RefCell<AuditLog>> {
+    pub async fn finish(self) -> SaleLog {
         self.callers.stop();
         for task in self.tasks {
             task.await.unwrap();
@@ -234,7 +268,7 @@ impl RunningSale {
     }
 
     /// Aborts the callers during their calls.
-    pub async fn abort(self) -> Rc<RefCell<AuditLog>> {
+    pub async fn abort(self) -> SaleLog {
         for task in self.tasks {
             task.abort();
             let _ = task.await;

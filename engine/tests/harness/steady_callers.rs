@@ -7,12 +7,12 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_audit::{AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex};
+use sluice_audit::{InitialTerms, OutcomeClaim, RecordingClient, RequestIndex};
 use sluice_client::{Client, ProductId, UserId};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};
 
-use super::{SaleHarness, SeededRng};
+use super::{SaleHarness, SaleLog, SeededRng};
 
 /// Number of concurrent callers.
 const CALLERS: u64 = 24;
@@ -44,7 +44,7 @@ pub struct SteadyCallers {
 /// Running callers.
 pub struct RunningCallers {
     pub shared: Rc<SteadyCallers>,
-    pub audit_log: Rc<RefCell<AuditLog>>,
+    pub audit_log: SaleLog,
     tasks: Vec<JoinHandle<()>>,
 }
 
@@ -55,8 +55,8 @@ impl RunningCallers {
         let audit_log = sale.open_sale(&client, &PRODUCTS).await;
         let shared = Rc::new(SteadyCallers {
             rng: SeededRng::new(sale.rng.next()),
-            client: RecordingClient::new(client, Rc::clone(&audit_log)),
-            products: audit_log.borrow().products(),
+            client: audit_log.recording(client),
+            products: audit_log.products(),
             failed: RefCell::default(),
             stopping: Cell::new(false),
             answered: Notify::new(),
@@ -75,14 +75,14 @@ impl RunningCallers {
 
     /// Waits until the callers have received `more` answers.
     pub async fn wait_for_answers(&self, more: usize) {
-        let target = self.audit_log.borrow().answer_count() + more;
-        while self.audit_log.borrow().answer_count() < target {
+        let target = self.audit_log.reservations.borrow().answer_count() + more;
+        while self.audit_log.reservations.borrow().answer_count() < target {
             self.shared.answered.notified().await;
         }
     }
 
     /// Stops the callers after their current calls. Panics if any call failed.
-    pub async fn finish(self, sale: &SaleHarness) -> Rc<RefCell<AuditLog>> {
+    pub async fn finish(self, sale: &SaleHarness) -> SaleLog {
         self.shared.stopping.set(true);
         for task in self.tasks {
             task.await.unwrap();

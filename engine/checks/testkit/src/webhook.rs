@@ -126,7 +126,8 @@ impl WebhookReceiver {
     pub fn restart(&mut self) {
         self.kill();
         let endpoint = Arc::clone(&self.endpoint);
-        let serve = move |stream: &TcpStream| match endpoint.tls.clone().map(ServerConnection::new) {
+        let serve = move |stream: &TcpStream| match endpoint.tls.clone().map(ServerConnection::new)
+        {
             Some(tls) => endpoint.serve(StreamOwned::new(tls.expect("TLS is set up"), stream)),
             None => endpoint.serve(stream),
         };

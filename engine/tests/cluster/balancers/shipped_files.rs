@@ -85,6 +85,7 @@ fn buyers_pay_while_all_disks_are_nearly_full() {
             let changes: &[_] = if kind == Haproxy { &[(" backup\n", " disabled\n")] } else { &[] };
             let balancer = start_patient(&site, kind, changes).await;
             if kind == Haproxy {
+                // A probe that succeeds shows nowhere, so wait for one interval of the probes.
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
             until("a node", async || site.send(balancer.http, "GET /v1/sales").status == 401).await;

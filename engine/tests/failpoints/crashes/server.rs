@@ -3,19 +3,16 @@
 //!
 //! Deliberately not here: which fail points are tested, and how often.
 
-use std::cell::RefCell;
 use std::os::unix::process::ExitStatusExt;
-use std::rc::Rc;
 use std::time::Duration;
 
-use sluice_audit::AuditLog;
 use sluice_server::http_client;
 use sluice_server::metrics::stats::{EventStats, Stats};
 use sluice_storage::failpoint::{PLAN_VARIABLE, PointPhase};
 use sluice_testkit::event_reader::{Events, read_complete};
 
 use super::{ANSWERS, PRODUCTS, max_hit, points_in};
-use crate::harness::{RunningSale, ServerHarness, TIMEOUT};
+use crate::harness::{RunningSale, SaleLog, ServerHarness, TIMEOUT};
 
 /// In `crash_late_at`, the process ends this many milliseconds after it has hit the fail point. In
 /// this time, an answer that was sent too early can reach a client, and the audit finds it.
@@ -31,7 +28,7 @@ const POLL: Duration = Duration::from_millis(2);
 pub(crate) struct CrashHarness {
     pub harness: ServerHarness,
     /// The answers that clients received, one log for each sale.
-    audit_logs: Vec<Rc<RefCell<AuditLog>>>,
+    audit_logs: Vec<SaleLog>,
     /// All events that were in the event files after any crash.
     events: Events,
     crash_count: u64,

@@ -5,6 +5,7 @@
 //! Deliberately not here: the recording.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -14,6 +15,9 @@ use sluice_client::{
 };
 use tokio::task::JoinSet;
 
+use crate::checkout::customer::{Customer, products_of, put_products};
+use crate::checkout::log::{CheckoutLog, CheckoutSuccesses};
+
 /// The products: id and stock. The last one has few units, so that it sells out.
 pub const PRODUCTS: [(u64, u64); 3] = [(1, 1_000_000), (2, 50_000), (3, 12)];
 
@@ -22,6 +26,12 @@ pub const PRODUCTS: [(u64, u64); 3] = [(1, 1_000_000), (2, 50_000), (3, 12)];
 pub const HOLD_MS: u32 = 86_400_000;
 
 const CLIENTS: u64 = 5;
+
+/// The clients with baskets, in addition to [`CLIENTS`].
+const CUSTOMERS: u64 = 2;
+
+/// An order with a basket has about this many times the requests of another order.
+const CHECKOUT_WEIGHT: usize = 3;
 
 /// What the clients do in one run of the server.
 #[derive(Clone, Debug)]
@@ -75,6 +85,11 @@ fn terms(hold_ms: u32) -> ProductTerms {
     ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms, unlimited: false }
 }
 
+/// The products of the baskets, with their stock.
+pub fn checkout_products() -> BTreeMap<String, u64> {
+    products_of("shop").into_iter().collect()
+}
+
 /// Runs the clients until they have finished or the server has ended.
 pub async fn run(url: &str, load: &ClientScript, received: &ReceivedOutcomes) {
     let client = Client::builder()
@@ -93,13 +108,23 @@ pub async fn run(url: &str, load: &ClientScript, received: &ReceivedOutcomes) {
     for id in &load.ids_to_read {
         let _ = client.reservation(*id).await;
     }
+    let checkouts = CheckoutLog { products: checkout_products(), ..CheckoutLog::default() };
+    let checkouts = Rc::new(RefCell::new(checkouts));
+    if put_products(&client, &checkouts).await.is_err() {
+        return;
+    }
+    let mut tasks = JoinSet::new();
+    for number in 0..CUSTOMERS {
+        let name = format!("user-{:x}-{number}", load.ids_from);
+        let customer = Customer::new(name, !load.seed ^ number, client.clone(), checkouts.clone());
+        tasks.spawn_local(check_out(customer, load.orders / CHECKOUT_WEIGHT, checkouts.clone()));
+    }
     let scripted_client = ScriptedClient {
         client,
         received: received.clone(),
         rng: Rng::with_seed(load.seed),
         next_id: load.ids_from,
     };
-    let mut tasks = JoinSet::new();
     for number in 0..CLIENTS {
         let mut scripted_client = scripted_client.clone();
         scripted_client.rng = Rng::with_seed(load.seed + number);
@@ -117,6 +142,21 @@ pub async fn run(url: &str, load: &ClientScript, received: &ReceivedOutcomes) {
     tasks.spawn_local(async move { scripted_client.put(puts, from).await });
     while let Some(task) = tasks.join_next().await {
         task.unwrap();
+    }
+}
+
+/// Places at least this many orders, and goes on until a step of each kind has succeeded. Returns
+/// early if the server has ended.
+async fn check_out(mut customer: Customer, orders: usize, log: Rc<RefCell<CheckoutLog>>) {
+    let has_each_kind = || log.borrow().successes.has_each_kind_since(CheckoutSuccesses::default());
+    let mut placed = 0;
+    while placed < orders || !has_each_kind() {
+        if customer.check_out().await.is_err() {
+            return;
+        }
+        let wrong_answers = &log.borrow().wrong_answers;
+        assert!(wrong_answers.is_empty(), "{wrong_answers:?}");
+        placed += 1;
     }
 }
 

@@ -2,8 +2,9 @@
 //!
 //! For each id, the oracle keeps the set of allowed states. An answer reduces the set to one state.
 //! A request without an answer adds the states to which it may lead. The counters of each product
-//! must match the reservations, restocks and write-offs that the server has. Deliberately not here:
-//! reading the state of the server (see `recovery`).
+//! must match the reservations, restocks and write-offs that the server has. Orders with baskets
+//! have their own log, which follows the same rules. Deliberately not here: reading the state of
+//! the server (see `recovery`).
 
 use std::collections::BTreeMap;
 
@@ -12,6 +13,7 @@ use sluice_protocol::response::{ProductView, ReservationView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status};
 
 use super::traffic::{CompletedFrame, RequestItem};
+use crate::checkout::log::{CheckoutLog, StepResult};
 
 /// The first request that used an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +72,7 @@ struct ExpectedProduct {
 pub struct Oracle {
     orders: BTreeMap<u128, ExpectedOrder>,
     products: BTreeMap<u64, ExpectedProduct>,
+    pub checkouts: CheckoutLog,
     /// Number of answers so far.
     pub answers: u64,
 }
@@ -131,6 +134,9 @@ impl Oracle {
                 product_state.hold_ms_max = product_state.hold_ms_max.max(item.terms().hold_ms);
                 product_state.puts_open.push(item.terms().hold_ms);
             }
+            RequestItem::Checkout(order, step) => {
+                self.checkouts.record_sent(order, step);
+            }
             RequestItem::Query(_) | RequestItem::Other => {}
         }
     }
@@ -167,6 +173,9 @@ impl Oracle {
             }
             RequestItem::Query(item) => (item.id(), true),
             RequestItem::Put(item) => return self.record_put_answer(item, answer),
+            RequestItem::Checkout(order, step) => {
+                return self.checkouts.record_result(order, step, step_result(answer));
+            }
             RequestItem::Other => return,
         };
         let order = self.orders.get_mut(&id.0).expect("each answer follows its request");
@@ -317,6 +326,21 @@ impl Oracle {
             ));
         }
         Ok(())
+    }
+}
+
+fn step_result(answer: &Answer) -> StepResult {
+    match answer.status().expect("the status is known in this version") {
+        Status::Already if answer.state().took_nothing() => StepResult::Refused,
+        Status::Reserved
+        | Status::Confirmed
+        | Status::Cancelled
+        | Status::Done
+        | Status::Already => StepResult::Done,
+        Status::Busy | Status::NotLeader | Status::OutcomeUnknown | Status::Full => {
+            StepResult::Unknown
+        }
+        _ => StepResult::Refused,
     }
 }
 

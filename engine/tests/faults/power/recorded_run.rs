@@ -253,6 +253,12 @@ fn run_server(
     );
     let (calls, moments) = trace::read(trace);
     let oracle = oracle_after(before, &events(&calls, &moments, root, base).events);
+    let successes = oracle.checkouts.successes;
+    assert!(
+        successes.has_each_kind_since(before.checkouts.successes),
+        "{}: the trace lacks a basket, an extension, a change or a return: {successes:?}",
+        script.name
+    );
     for (id, state) in received {
         assert!(
             oracle.has_only_state(id, state),

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use sluice_client::Client;
 use sluice_protocol::handshake::Hello;
 use sluice_protocol::header::write_header;
 use sluice_protocol::request::{
@@ -27,8 +28,11 @@ use sluice_protocol::{
 };
 use sluice_storage::wal::Backend;
 
+use super::clients::checkout_products;
 use super::oracle::{FirstUse, Oracle, RecoveredState};
 use super::traffic::take_frame;
+use crate::checkout::audit::audit;
+use crate::checkout::log::CheckoutLog;
 
 /// Timeout for a server that hangs. It is far longer than any start or answer takes.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -119,15 +123,13 @@ pub fn check_recovery(path: &Path, oracle: &Oracle, more_flags: &[&str]) -> Reco
     let mut server = serve(binary(), path).args(more_flags).spawn().unwrap();
     let timeout = ProcessTimeout::start(&server);
     let result = match wait_for_address(&mut server) {
-        Some(address) => {
-            match FrameClient::connect(&address).and_then(|mut client| client.compare(oracle)) {
-                Ok(()) => RecoveryResult::Recovered,
-                Err(error) => {
-                    let _ = server.kill();
-                    RecoveryResult::Failed(format!("{error}\n{}", stderr_text(&mut server)))
-                }
+        Some(address) => match compare(&address, oracle) {
+            Ok(()) => RecoveryResult::Recovered,
+            Err(error) => {
+                let _ = server.kill();
+                RecoveryResult::Failed(format!("{error}\n{}", stderr_text(&mut server)))
             }
-        }
+        },
         None => {
             let code = server.wait().unwrap().code();
             let stderr = stderr_text(&mut server);
@@ -146,6 +148,19 @@ pub fn check_recovery(path: &Path, oracle: &Oracle, more_flags: &[&str]) -> Reco
     } else {
         RecoveryResult::Failed("the server hangs".to_owned())
     }
+}
+
+fn compare(address: &str, oracle: &Oracle) -> Result<(), String> {
+    FrameClient::connect(address)?.compare(oracle)?;
+    if oracle.checkouts.orders.is_empty() {
+        return Ok(());
+    }
+    let log = CheckoutLog { products: checkout_products(), ..oracle.checkouts.clone() };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(async {
+        let client = Client::builder().connections(1).deadline(TIMEOUT).connect(address).await;
+        audit(&client.map_err(|error| error.to_string())?, &log).await
+    })
 }
 
 /// Waits until the server serves and returns its address, or `None` if it ends before.

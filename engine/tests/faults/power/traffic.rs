@@ -6,14 +6,17 @@
 
 use std::collections::HashMap;
 
-use sluice_protocol::request::{
-    self, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
-};
-use sluice_protocol::response::{self, ProductReply, ReservationReply};
-use sluice_protocol::{Answer, FrameHeader, FrameKind};
+use sluice_model::history::RecordedRequest;
+use sluice_protocol::header::{HEADER_LEN, Header};
+use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::request::{PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem};
+use sluice_protocol::{Answer, FrameType, PROTOCOL_VERSION_MAX};
 
-/// One item of a request.
-#[derive(Clone, Copy, Debug)]
+use crate::checkout::order::OrderStep;
+use crate::frames::{FrameCall, calls_in, replies_in};
+
+/// One item of a request, or a whole basket or return.
+#[derive(Clone, Debug)]
 pub enum RequestItem {
     Reserve(ReserveItem),
     Confirm(ReservationIdItem),
@@ -23,7 +26,9 @@ pub enum RequestItem {
     Put(PutProductItem),
     Restock(StockChangeItem),
     WriteOff(StockChangeItem),
-    /// A query of products. Its answer adds nothing to the expected state.
+    /// A step of the order with this name.
+    Checkout(String, OrderStep),
+    /// Such as a query of products. Its answer adds nothing to the expected state.
     Other,
 }
 
@@ -44,8 +49,8 @@ impl CompletedFrame {
 struct RecordedConnection {
     incoming: Vec<u8>,
     outgoing: Vec<u8>,
-    /// The items of each unanswered request, by correlation id.
-    open: HashMap<u64, Vec<RequestItem>>,
+    /// The calls of each unanswered request, by correlation id.
+    open: HashMap<u64, Vec<FrameCall>>,
 }
 
 /// Collects the bytes of each connection and splits them into frames.
@@ -63,7 +68,7 @@ impl TrafficReader {
         let known_len = all.len();
         all.extend_from_slice(bytes);
         let mut valid_len = 0;
-        while let Ok(Some(header)) = FrameHeader::parse(&all[valid_len..]) {
+        while let Ok(Some(header)) = Header::parse(&all[valid_len..], PROTOCOL_VERSION_MAX) {
             let frame = all.get(valid_len..valid_len + header.frame_len());
             let Some(frame) = frame.filter(|frame| header.check_body(frame).is_ok()) else { break };
             valid_len += frame.len();
@@ -76,14 +81,15 @@ impl TrafficReader {
         connection.incoming.extend_from_slice(bytes);
         let mut frames = Vec::new();
         while let Some((header, body)) = take_frame(&mut connection.incoming) {
-            if !header.kind.is_request()
-                || matches!(header.kind, FrameKind::Hello | FrameKind::Ping)
-            {
-                continue;
-            }
-            let items = read_request(header.kind, header.count, &body);
-            connection.open.insert(header.correlation, items.clone());
-            frames.push(CompletedFrame::Request(items));
+            let operation = match header.kind {
+                FrameType::Request(operation) if operation != Operation::Ping => operation,
+                _ => continue,
+            };
+            let (items, texts) = header.split_body(&body).unwrap();
+            let calls = calls_in(RequestItems::parse(operation, items).unwrap(), &texts);
+            let calls = calls.unwrap_or_else(|| panic!("the clients do not send {operation:?}"));
+            frames.push(CompletedFrame::Request(calls.iter().map(to_item).collect()));
+            connection.open.insert(header.correlation, calls);
         }
         frames
     }
@@ -93,74 +99,83 @@ impl TrafficReader {
         connection.outgoing.extend_from_slice(bytes);
         let mut frames = Vec::new();
         while let Some((header, body)) = take_frame(&mut connection.outgoing) {
-            let Some(items) = connection.open.remove(&header.correlation) else {
-                assert!(
-                    matches!(header.kind, FrameKind::Welcome | FrameKind::Pong | FrameKind::Fault),
-                    "reply without a request: {:?}",
-                    header.kind
-                );
-                continue;
+            let operation = match header.kind {
+                FrameType::Reply(operation) if operation != Operation::Ping => operation,
+                _ => continue,
             };
-            let answers = read_reply(header.kind, &body);
-            if !matches!(header.kind, FrameKind::ListProductsReply) {
-                assert_eq!(items.len(), answers.len(), "each item has an answer");
-            }
-            frames.push(CompletedFrame::Reply(items.into_iter().zip(answers).collect()));
+            let calls = connection.open.remove(&header.correlation);
+            let calls = calls.unwrap_or_else(|| panic!("reply without a request: {operation:?}"));
+            let requests: Vec<_> = calls.iter().map(|call| call.request).collect();
+            let (rows, _) = header.split_body(&body).unwrap();
+            let replies = replies_in(operation, &requests, rows);
+            let answers = replies.iter().map(|reply| reply.answer().expect("no page is empty"));
+            frames.push(CompletedFrame::Reply(calls.iter().map(to_item).zip(answers).collect()));
         }
         frames
     }
 }
 
 /// Removes and returns the first complete frame.
-pub fn take_frame(bytes: &mut Vec<u8>) -> Option<(FrameHeader, Vec<u8>)> {
-    let header = FrameHeader::parse(bytes).unwrap()?;
+pub fn take_frame(bytes: &mut Vec<u8>) -> Option<(Header, Vec<u8>)> {
+    let header = Header::parse(bytes, PROTOCOL_VERSION_MAX).unwrap()?;
     let len = header.frame_len();
     if bytes.len() < len {
         return None;
     }
     header.check_body(&bytes[..len]).unwrap();
-    let body = bytes[len - header.length as usize..len].to_vec();
+    let body = bytes[HEADER_LEN..len].to_vec();
     bytes.drain(..len);
     Some((header, body))
 }
 
-fn read_request(kind: FrameKind, count: u16, body: &[u8]) -> Vec<RequestItem> {
-    fn each<T: request::RequestItem>(
-        body: &[u8],
-        to_item: impl Fn(T) -> RequestItem,
-    ) -> Vec<RequestItem> {
-        request::parse_items::<T>(body).unwrap().iter().map(|item| to_item(*item)).collect()
+/// Only the customers of a checkout send texts.
+fn to_item(call: &FrameCall) -> RequestItem {
+    if !call.texts.is_empty() {
+        return to_checkout_item(call);
     }
-    match kind {
-        FrameKind::Reserve => each(body, RequestItem::Reserve),
-        FrameKind::Confirm => each(body, RequestItem::Confirm),
-        FrameKind::Cancel => each(body, RequestItem::Cancel),
-        FrameKind::Resolve => each(body, RequestItem::Resolve),
-        FrameKind::QueryReservation => each(body, RequestItem::Query),
-        FrameKind::PutProduct => each(body, RequestItem::Put),
-        FrameKind::Restock => each(body, RequestItem::Restock),
-        FrameKind::WriteOff => each(body, RequestItem::WriteOff),
-        FrameKind::QueryProduct | FrameKind::ListProducts => {
-            vec![RequestItem::Other; usize::from(count)]
-        }
-        other => panic!("the clients of this test do not send {other:?}"),
+    match call.request {
+        RecordedRequest::Reserve(item) => RequestItem::Reserve(item),
+        RecordedRequest::Confirm(item) => RequestItem::Confirm(item),
+        RecordedRequest::Cancel(item) => RequestItem::Cancel(item),
+        RecordedRequest::Resolve(item) => RequestItem::Resolve(item),
+        RecordedRequest::QueryReservation(item) => RequestItem::Query(item),
+        RecordedRequest::PutProduct(item) => RequestItem::Put(item),
+        RecordedRequest::Restock(item) => RequestItem::Restock(item),
+        RecordedRequest::WriteOff(item) => RequestItem::WriteOff(item),
+        RecordedRequest::QueryProduct(_) => RequestItem::Other,
+        other => panic!("the clients do not send {other:?} without texts"),
     }
 }
 
-fn read_reply(kind: FrameKind, body: &[u8]) -> Vec<Answer> {
-    match kind {
-        FrameKind::QueryReservationReply => response::parse_items::<ReservationReply>(body)
-            .unwrap()
-            .iter()
-            .map(|reply| reply.answer)
-            .collect(),
-        FrameKind::QueryProductReply | FrameKind::ListProductsReply => {
-            response::parse_items::<ProductReply>(body)
-                .unwrap()
-                .iter()
-                .map(|reply| reply.answer)
-                .collect()
+fn to_checkout_item(FrameCall { request, texts }: &FrameCall) -> RequestItem {
+    let id = || texts.id().expect("the id has a name").to_owned();
+    let (order, step) = match *request {
+        RecordedRequest::Basket(basket) => {
+            let step = OrderStep::Basket {
+                version: basket.shared.version(),
+                user: texts.user().expect("the user has a name").to_owned(),
+                note: texts.note().expect("the basket has a note").to_vec(),
+                items: basket.items.iter().map(|it| (it.name.to_owned(), it.quantity)).collect(),
+            };
+            (id(), step)
         }
-        _ => response::parse_items::<Answer>(body).unwrap().to_vec(),
-    }
+        RecordedRequest::Extend(item) => {
+            (id(), OrderStep::Extend { deadline_ms: item.deadline_ms() })
+        }
+        RecordedRequest::ConfirmVersion(item) => {
+            (id(), OrderStep::Confirm { version: item.version() })
+        }
+        RecordedRequest::Cancel(_) => (id(), OrderStep::Cancel),
+        RecordedRequest::Return(shared, items) => {
+            let (_, order) = texts.fields().link().expect("the order has a name");
+            let products = items.iter().map(|item| item.name.to_owned()).collect();
+            let step = OrderStep::Return { id: id(), products, writes_off: shared.writes_off() };
+            (String::from_utf8(order.to_vec()).unwrap(), step)
+        }
+        RecordedRequest::PutProduct(_)
+        | RecordedRequest::QueryProduct(_)
+        | RecordedRequest::Resolve(_) => return RequestItem::Other,
+        other => panic!("the customers do not send {other:?}"),
+    };
+    RequestItem::Checkout(order, step)
 }

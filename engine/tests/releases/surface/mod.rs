@@ -140,7 +140,8 @@ mod thorough {
     #[ignore = "needs PostgreSQL, NATS, and the binary of a release"]
     fn the_lists_of_a_release_are_those_of_its_binary() {
         let variable = |name| {
-            env::var(name).expect("set SLUICE_RELEASE to a commit, and SLUICE_RELEASE_BINARY to a path")
+            env::var(name)
+                .expect("set SLUICE_RELEASE to a commit, and SLUICE_RELEASE_BINARY to a path")
         };
         let release = variable("SLUICE_RELEASE");
         let binary = fs::canonicalize(variable("SLUICE_RELEASE_BINARY")).unwrap();
@@ -149,7 +150,8 @@ mod thorough {
         for part in [NODE, SERVICES] {
             let earlier: Items =
                 RELEASES[first..nth].iter().flat_map(|release| recorded(release, part)).collect();
-            let found = &promised(collect(&binary, part, &RELEASES[first..=nth], &earlier)) - &earlier;
+            let found =
+                &promised(collect(&binary, part, &RELEASES[first..=nth], &earlier)) - &earlier;
             let list = path(&release, part, "txt");
             if !list.exists() {
                 write_list(&list, &found);

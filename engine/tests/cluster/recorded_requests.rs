@@ -1,0 +1,150 @@
+//! The recorder passes all kinds of requests to the checkers, and lets none pass unchecked.
+//!
+//! The checker `finality` fails if a command in the log has no recorded call. So a request that is
+//! recorded wrongly, or not at all, fails these tests.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use sluice_checker::recorded_run::ClientEvent;
+use sluice_client::{
+    BanTerms, Basket, Client, Count, Error, GroupSettings, KeySecret, LineChange, Lookup,
+    NamedReserve, ProductId, ProductPut, ProductTerms, Return, SaleChange, Start, TierTerms,
+    UserId,
+};
+use sluice_model::log_command::CommandKind;
+use sluice_testkit::TestServer;
+
+use crate::harness::evidence::check_and_report;
+use crate::harness::recorder::TrafficRecorder;
+use crate::harness::{ClusterHarness, run, seed};
+
+/// No snapshots, because the checkers need the whole log.
+const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1GiB"];
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+const IN_SALE: ProductId = ProductId(7);
+
+#[test]
+fn the_checkers_judge_the_requests_of_a_whole_shop() {
+    run(async {
+        let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
+        let client = harness.client().await;
+        keep_stock(&client).await.unwrap();
+        check_out(&client).await.unwrap();
+        run_a_sale(&client).await.unwrap();
+        change_a_group(&client).await.unwrap();
+        harness.wait_until_caught_up().await;
+        let evidence = harness.stop_for_evidence().await;
+        check_and_report(&evidence, || harness.log_output());
+
+        let recorded = evidence.events.iter().filter_map(|event| match event {
+            ClientEvent::Sent(call) => call.request.command_kind(),
+            ClientEvent::Answered(..) => None,
+        });
+        let recorded: BTreeSet<CommandKind> = recorded.collect();
+        for kind in [
+            CommandKind::Basket,
+            CommandKind::Return,
+            CommandKind::Extend,
+            CommandKind::SetDraws,
+            CommandKind::SetReturnTerms,
+            CommandKind::Count,
+            CommandKind::ReuseName,
+            CommandKind::Access,
+            CommandKind::Line,
+            CommandKind::Group,
+        ] {
+            assert!(recorded.contains(&kind), "{kind:?} was not recorded");
+        }
+    });
+}
+
+#[test]
+#[should_panic(expected = "the checkers cannot judge {QueryStream}")]
+fn a_request_that_no_checker_can_judge_fails_its_test() {
+    let server = TestServer::start();
+    let mut recorder = TrafficRecorder::new(1);
+    recorder.start_proxies(&[server.url().trim_start_matches("sluice://").parse().unwrap()]);
+    run(async {
+        let client = Client::connect(&recorder.url()).await.unwrap();
+        client.stream_bounds().await.unwrap();
+    });
+    recorder.events();
+}
+
+async fn keep_stock(client: &Client) -> Result<(), Error> {
+    let terms = ProductTerms { hold_ms: 600_000, ..ProductTerms::default() };
+    for product in ["SHOE", "LACES", "SET", "OLD"] {
+        assert!(client.put_product(product, 10, terms).await?.is_done());
+    }
+    assert!(client.put_product(IN_SALE, 10, terms).await?.is_done());
+    assert!(
+        client.put_product_with(ProductPut::existing("SHOE").hold_age_max(HOUR)).await?.is_done()
+    );
+    assert!(client.restock("SHOE", 2).await?.is_done());
+    assert!(client.write_off("SHOE", 1).await?.is_done());
+    assert!(client.set_count(Count::new("LACES", 9)).await?.is_done());
+    assert!(client.set_draws("SET", &[("LACES".into(), 2)]).await?.is_done());
+    assert!(client.draws("SET").await?.is_some());
+    assert!(client.set_return_terms("SHOE", Some(HOUR), None).await?.is_done());
+    let _ = client.seal("OLD").await?;
+    let _ = client.retire("OLD").await?;
+    assert!(client.put_product_with(ProductPut::new("OLD", 3).reusing_name()).await?.is_done());
+    assert!(!client.list_products(0, 10).await?.is_empty());
+    Ok(())
+}
+
+async fn check_out(client: &Client) -> Result<(), Error> {
+    let single = NamedReserve::new("SHOE", "bob", 1).with_id("B-1").hold_for(HOUR);
+    assert!(client.reserve_order(&single).await?.is_reserved());
+    assert!(client.cancel_order("B-1", 1).await?.is_released());
+    let _ = client.resolve_order("B-2").await?;
+
+    let cart = || Basket::new("ann").with_new_id("A-1").item("SHOE", 1);
+    let baskets = [cart().with_note("gift"), Basket::new("eve").item("SHOE", 1).item("SET", 99)];
+    let results = client.reserve_baskets(&baskets).await;
+    assert!(results[0].clone()?.is_reserved() && !results[1].clone()?.is_reserved());
+    assert!(client.reserve_basket(&cart().item("SET", 1).version(2)).await?.is_reserved());
+    let order = client.whole_order("A-1").await?.unwrap();
+    let _ = client.extend_order("A-1", order.deadline_ms + 1).await?;
+    assert!(client.confirm_version("A-1", 2).await?.is_confirmed());
+    assert!(client.return_units(&Return::new("A-1").item("SHOE", 1)).await?.is_done());
+    assert!(client.return_units(&Return::new("A-1").with_id("R-2")).await?.is_done());
+    assert!(client.look_up(&Lookup::of_user("ann")).await?.is_some());
+    Ok(())
+}
+
+async fn run_a_sale(client: &Client) -> Result<(), Error> {
+    assert!(client.put_sale("drop", SaleChange::default()).await?.is_done());
+    assert!(client.set_sale_limit("drop", 2).await?.is_done());
+    client.add_sale_products("drop", &[IN_SALE]).await;
+    assert!(client.add_sale_key("drop", 1, &KeySecret([7; 32])).await?.is_done());
+    let _ = client.put_tier(IN_SALE, 1, TierTerms::default()).await?;
+    assert!(client.tiers(IN_SALE).await?.is_some());
+    assert_eq!(client.sales().await?.len(), 1);
+    assert!(client.sale_products("drop").await?.is_some());
+
+    assert!(client.put_line("drop", LineChange::default()).await?.is_done());
+    let _ = client.join_line("drop", "ann", 0).await?;
+    assert!(client.open_sale("drop").await?.is_done());
+    assert!(client.line("drop").await?.is_some());
+    assert!(client.close_sale("drop").await?.is_done());
+    let _ = client.remove_line("drop").await?;
+    let _ = client.remove_sale_key("drop", 1).await?;
+    client.remove_sale_products("drop", &[IN_SALE]).await;
+    let _ = client.remove_sale("drop").await?;
+
+    client.add_bans(&[(UserId(5), BanTerms::default())]).await;
+    assert_eq!(client.list_bans(0, 10).await?.len(), 1);
+    client.remove_bans(&[UserId(5)]).await;
+    Ok(())
+}
+
+async fn change_a_group(client: &Client) -> Result<(), Error> {
+    assert!(client.put_group("orders", Start::End, &GroupSettings::default()).await?.is_done());
+    assert!(client.seek_group("orders", 1).await?.is_done());
+    assert!(client.remove_group("orders").await?.is_done());
+    Ok(())
+}
