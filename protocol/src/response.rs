@@ -348,6 +348,16 @@ impl Answer {
         LedgerPosition { index: self.index.get(), time_ms: self.time_ms.get() }
     }
 
+    /// Returns this answer for another position. One that says nothing about the ledger has none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_position(self, at: LedgerPosition) -> Self {
+        if self.index.get() == 0 {
+            return self;
+        }
+        Self { index: at.index.into(), time_ms: at.time_ms.into(), ..self }
+    }
+
     /// The sequence of the event that led to the outcome (for `Reserved`, `Confirmed`, `Cancelled`,
     /// `Expired`, `Already`, `Done` and `AlreadyConfirmed`).
     pub fn sequence(&self) -> u64 {

@@ -83,8 +83,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             number == PRODUCTS_CHECKED_MAX || self.ledger.quotas.units(user.0, product) > 0
         };
         if self.ledger.deadlines.products_with_holds().enumerate().any(may_have_holds) {
-            let sweep = &mut self.ledger.bans.sweep;
-            sweep.passes_left = if sweep.next_slot == 0 { 1 } else { 2 };
+            self.ledger.bans.sweep.restart();
         }
     }
 

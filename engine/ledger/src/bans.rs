@@ -63,6 +63,11 @@ impl BanSweep {
         self.passes_left > 0
     }
 
+    /// Makes the sweep read all records from now on.
+    pub(super) fn restart(&mut self) {
+        self.passes_left = if self.next_slot == 0 { 1 } else { 2 };
+    }
+
     /// Whether this progress is valid for a loaded ledger with this many record rows.
     pub(super) fn is_valid(self, rows: u32) -> bool {
         self.passes_left <= 2 && (self.next_slot == 0 || self.is_running() && self.next_slot < rows)

@@ -50,10 +50,11 @@ pub use group_command::{
     AckCommand, ConsumerGroupCommand, GroupById, GroupByName, NakCommand, PoolAckCommand,
     PutGroupCommand, StoredGroupSettings,
 };
-pub(super) use group_command::{
-    ArchivedAckCommand, ArchivedNakCommand, ArchivedPoolAckCommand, ArchivedPutGroupCommand,
+pub(super) use group_command::{ArchivedAckCommand, ArchivedNakCommand};
+pub use group_command::{
+    ArchivedConsumerGroupCommand, ArchivedGroupByName, ArchivedPoolAckCommand,
+    ArchivedPutGroupCommand,
 };
-pub use group_command::{ArchivedConsumerGroupCommand, ArchivedGroupByName};
 
 /// The newest format that this build reads.
 pub const FORMAT: u8 = Formats::NEWEST.entries;

@@ -24,6 +24,7 @@ use crate::chunked_table::NO_ROW;
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
+use crate::formats::Formats;
 use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::COUNT_LEAD_MS_MAX;
 
@@ -106,15 +107,21 @@ impl Ledger {
     }
 
     /// The unsold units now, if there were `units` at this moment.
-    fn unsold_after(&self, product_slot: u32, units: u32, moment_ms: u64) -> u64 {
+    fn unsold_after(&self, product_slot: u32, units: u32, moment_ms: u64, format: u8) -> u64 {
         let product = self.products.get(product_slot);
         let sold_before = self.sales_history.sold_before(product_slot, moment_ms);
         mutant!(CountIgnoresSales => let sold_before = None);
         let mut removed = product.ever_sold() - sold_before.unwrap_or(product.ever_sold());
         let (mut added, mut slot) = (u64::from(units), product.stock_changes.tail);
-        while slot != NO_ROW && self.records.get(slot).time_ms >= moment_ms {
+        // A takeover appends old changes to those of the pause.
+        let may_follow_newer = |change: &OutcomeRecord| {
+            format >= Formats::SETTLED_TAKEOVERS_FROM && self.restore.has_skipped(change.sequence)
+        };
+        while slot != NO_ROW {
             let change = self.records.get(slot);
             match change.kind() {
+                _ if change.time_ms < moment_ms && may_follow_newer(change) => {}
+                _ if change.time_ms < moment_ms => break,
                 IdUse::WriteOff => removed += u64::from(change.quantity),
                 IdUse::Return
                     if ReturnedUnits::from_detail(change.return_detail()).is_written_off => {}
@@ -185,7 +192,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             }
             _ => {
                 let moment_ms = taken_ms.min(now_ms);
-                (moment_ms, self.ledger.unsold_after(slot, units, moment_ms))
+                (moment_ms, self.ledger.unsold_after(slot, units, moment_ms, self.format))
             }
         };
         let product = self.ledger.products.get(slot);

@@ -121,6 +121,13 @@ impl Formats {
     /// alike.
     pub const ONE_ADMISSION_FROM: u8 = 3;
 
+    /// The first format of entries in which the old time of a row that was taken over affects
+    /// neither its refusal nor a later count, and in which the end of a pause starts a ban sweep.
+    pub const SETTLED_TAKEOVERS_FROM: u8 = 3;
+
+    /// The first format of entries in which a new buyer total gets the start of the newest import.
+    pub const DATED_TOTALS_FROM: u8 = 3;
+
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {
         Self {

@@ -139,7 +139,8 @@ impl Ledger {
         sums.recorded_units += u64::from(row.quantity);
         sums.recorded_sold += u64::from(row.purchased_units());
         if row.purchase_line().is_in_total {
-            self.change_buyer_total(row.product, row.user, 0, row.purchased_units());
+            let format = Formats::PURCHASES_FROM;
+            self.change_buyer_total(row.product, row.user, 0, row.purchased_units(), format);
         }
     }
 

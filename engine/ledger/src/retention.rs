@@ -175,6 +175,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             product.has_forgotten_buyers = true;
             return self.release_user_units(sale.user, sale.product, sale.user_units());
         }
-        self.ledger.change_buyer_total(sale.product, sale.user, sale.sold_units().into(), 0);
+        let units = sale.sold_units().into();
+        self.ledger.change_buyer_total(sale.product, sale.user, units, 0, self.format);
     }
 }

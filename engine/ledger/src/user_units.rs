@@ -9,6 +9,7 @@ use sluice_protocol::{Answer, RefusedField, UserId};
 use super::Ledger;
 use crate::effect::EffectSink;
 use crate::entry_applier::EntryApplier;
+use crate::formats::Formats;
 use crate::record_row::OutcomeRecord;
 use crate::sale_sums::sum_key;
 use crate::sales::LedgerSale;
@@ -76,14 +77,19 @@ impl Ledger {
         user: u64,
         units: i64,
         returned: u32,
+        format: u8,
     ) {
         if (units, returned) == (0, 0) {
             return;
         }
         let (totals, records) =
             (&mut self.products.rows.get_mut(product).buyer_totals, &mut self.records);
-        let empty = OutcomeRecord::buyer_total(product, user);
+        let mut empty = OutcomeRecord::buyer_total(product, user);
         let slot = records.find_key(empty.id, true).unwrap_or_else(|| {
+            // The last total tells an import when the newest one has started.
+            if format >= Formats::DATED_TOTALS_FROM && totals.len > 0 {
+                empty.set_imported(0, records.get(totals.tail).time_ms);
+            }
             let slot = records.insert(empty);
             totals.push(&mut records.rows, slot);
             slot

@@ -237,7 +237,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             (true, true) => (0, counted),
             (true, false) => (-i64::from(counted), 0),
         };
-        self.ledger.change_buyer_total(product, user, added, kept);
+        self.ledger.change_buyer_total(product, user, added, kept, self.format);
         self.release_user_units(user, product, (counted - kept).into());
     }
 }

@@ -198,6 +198,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         } else {
             ledger.restore.is_paused = false;
             ledger.restore.added_units.clear();
+            // The takeover can have given holds to users who were banned already.
+            if self.format >= Formats::SETTLED_TAKEOVERS_FROM && ledger.bans.rows.len() > 0 {
+                ledger.bans.sweep.restart();
+            }
             ledger.restore.catalogue.repeated.clear();
             ledger.grace.until_ms = self.at.time_ms.saturating_add(item.grace_ms().into());
             ledger.deadlines.products_with_holds().for_each(|it| ledger.products.mark_changed(it));

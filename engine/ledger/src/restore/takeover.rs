@@ -106,7 +106,11 @@ impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
                 self.ledger.restore.is_caught_up = false;
                 self.ledger.restore.catalogue.is_complete = false;
             }
-            let answer = result.map_or_else(|it| it, |it| Answer::taken_over(at, it.0, it.1));
+            let answer = match result {
+                Ok((has_changed, is_split)) => Answer::taken_over(at, has_changed, is_split),
+                Err(refusal) if self.format < Formats::SETTLED_TAKEOVERS_FROM => refusal,
+                Err(refusal) => refusal.with_position(at),
+            };
             is_full = answer.status() == Some(Status::Full);
             run.iter().for_each(|_| self.effects.on_answer(answer));
             start += run.len();
