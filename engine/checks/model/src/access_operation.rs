@@ -2,8 +2,6 @@
 //!
 //! Deliberately not here: their effects ([`crate::model`]).
 
-use std::hash::{DefaultHasher, Hash, Hasher};
-
 use sluice_ledger::command::SaleCommand;
 use sluice_protocol::ban::{AddBanItem, ListBansItem, UserIdItem};
 use sluice_protocol::request::ProductIdItem;
@@ -11,7 +9,7 @@ use sluice_protocol::sale::SalePageItem;
 use sluice_protocol::tier::PutTierItem;
 use zerocopy::IntoBytes;
 
-use crate::log_command::{CommandKind, LogCommand};
+use crate::log_command::{CommandKind, LogCommand, hash_of};
 
 /// A change of the rules on who may buy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,8 +56,6 @@ impl AccessOperation {
             Self::AddBan(item) => (9, item.as_bytes()),
             Self::RemoveBan(item) => (10, item.as_bytes()),
         };
-        let mut hasher = DefaultHasher::new();
-        tag_and_bytes.hash(&mut hasher);
-        LogCommand::new(CommandKind::Access, hasher.finish().into(), [])
+        LogCommand::new(CommandKind::Access, hash_of(tag_and_bytes).into(), [])
     }
 }

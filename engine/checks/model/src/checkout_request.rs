@@ -2,18 +2,16 @@
 //!
 //! Deliberately not here: their effects ([`crate::model`]).
 
-use std::hash::{DefaultHasher, Hash, Hasher};
-
 use sluice_ledger::command::{BasketLine, ReserveCommand, TicketVerdict};
-use sluice_protocol::basket::{BasketItem, DrawsItem, ReturnItem};
+use sluice_protocol::basket::{BasketItem, ReturnItem};
+use sluice_protocol::limits::BASKET_LINES_MAX;
 use sluice_protocol::request::ReserveItem;
-use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ProductId, Texts};
 use zerocopy::IntoBytes;
 
-use crate::log_command::{CommandKind, LogCommand};
+use crate::log_command::{CommandKind, LogCommand, hash_of};
 
 /// What differs between the items of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,6 +53,16 @@ impl RunItems {
     }
 }
 
+/// The items of one basket or return in the log.
+#[derive(Clone, Debug)]
+pub struct ItemRun<T> {
+    pub(crate) items: Vec<T>,
+    pub(crate) texts: Vec<Texts>,
+    /// The length that the first item names, if the run lacks it. All later items of the batch then
+    /// belong to this run.
+    pub(crate) wrong_len: Option<u8>,
+}
+
 /// A basket, or a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BasketRequest {
@@ -94,26 +102,52 @@ pub(crate) fn basket_line(item: &BasketItem) -> BasketLine {
     BasketLine { reserve, hold_ms, version, lines: item.lines, confirms }
 }
 
-pub(crate) fn basket_command(items: &[BasketLine], texts: &[Texts]) -> LogCommand {
+pub(crate) fn basket_runs(items: &[BasketLine], texts: &[Texts]) -> Vec<ItemRun<BasketLine>> {
+    split_runs(items, texts, |it| {
+        (it.lines, (it.reserve.id, it.reserve.user, it.hold_ms, it.version, it.confirms))
+    })
+}
+
+pub(crate) fn return_runs(items: &[ReturnItem], texts: &[Texts]) -> Vec<ItemRun<ReturnItem>> {
+    split_runs(items, texts, ReturnItem::shared)
+}
+
+pub(crate) fn basket_command(ItemRun { items, texts, .. }: &ItemRun<BasketLine>) -> LogCommand {
     let BasketLine { reserve, hold_ms, version, confirms, .. } = items[0];
     let hash = hash_items(items.iter().map(|it| (it.reserve.product, it.reserve.quantity)), texts);
     let payload = [hash, reserve.user, version.into(), hold_ms.into(), confirms.into()];
     LogCommand::new(CommandKind::Basket, reserve.id, payload)
 }
 
-pub(crate) fn return_command(items: &[ReturnItem], texts: &[Texts]) -> LogCommand {
+pub(crate) fn return_command(ItemRun { items, texts, .. }: &ItemRun<ReturnItem>) -> LogCommand {
     let hash = hash_items(items.iter().map(|it| (it.product().0, it.quantity())), texts);
     let payload = [hash, hash_of(items[0].shared().1.as_bytes())];
     LogCommand::new(CommandKind::Return, items[0].id().0, payload)
 }
 
-pub(crate) fn draws_command(item: &DrawsItem) -> LogCommand {
-    LogCommand::new(CommandKind::SetDraws, item.product().0.into(), [hash_of(item.as_bytes())])
-}
-
-pub(crate) fn return_terms_command(item: &ReturnTermsItem) -> LogCommand {
-    let product = item.product().0.into();
-    LogCommand::new(CommandKind::SetReturnTerms, product, [hash_of(item.as_bytes())])
+/// `shared` returns the length that an item names for its run, and all else that the items of a run
+/// must share.
+fn split_runs<T: Copy, Shared: PartialEq>(
+    mut items: &[T],
+    mut texts: &[Texts],
+    shared: impl Fn(&T) -> (u8, Shared),
+) -> Vec<ItemRun<T>> {
+    let mut runs = Vec::new();
+    while let Some(first) = items.first() {
+        let named_len = shared(first).0;
+        let alike =
+            items.iter().take(BASKET_LINES_MAX).take_while(|it| shared(it) == shared(first));
+        let is_whole = (1..=alike.count()).contains(&named_len.into());
+        let len = if is_whole { named_len.into() } else { items.len() };
+        runs.push(ItemRun {
+            items: items[..len].to_vec(),
+            texts: texts[..len].to_vec(),
+            wrong_len: (!is_whole).then_some(named_len),
+        });
+        items = &items[len..];
+        texts = &texts[len..];
+    }
+    runs
 }
 
 /// The number of a named product does not count, because the server has chosen it.
@@ -123,10 +157,4 @@ fn hash_items(items: impl Iterator<Item = (u64, u32)>, texts: &[Texts]) -> u64 {
         (product.is_empty().then_some(number), quantity, [product, user, id, note, order])
     });
     hash_of(items.collect::<Vec<_>>())
-}
-
-fn hash_of(value: impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
 }

@@ -3,13 +3,16 @@
 //!
 //! Deliberately not here: the results of the operations.
 
-use sluice_ledger::command::{ArchivedConsumerGroupCommand, ArchivedGroupByName};
+use sluice_ledger::command::{
+    ArchivedConsumerGroupCommand, ArchivedGroupByName, ArchivedPutGroupCommand,
+};
+use sluice_protocol::binding::BindGroupItem;
 use sluice_protocol::consumer_request::{AckItem, MemberItem, NakItem};
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::{GroupName, GroupSettings, PutGroupItem};
 use zerocopy::{FromBytes, IntoBytes};
 
-use crate::log_command::{CommandKind, LogCommand};
+use crate::log_command::{CommandKind, LogCommand, hash_of};
 
 /// One operation on a consumer group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,6 +20,10 @@ pub enum GroupOperation {
     /// Create a group or change its settings. The values are the name, the sequence after which a
     /// new group starts, the settings, and a bit mask of the settings that an existing group keeps.
     Put(GroupName, u64, GroupSettings, u32),
+    /// Create a pool. The values are those of a put.
+    CreatePool(GroupName, u64, GroupSettings, u32),
+    /// Replace the destination of a group.
+    Bind(BindGroupItem),
     /// Remove a group.
     Remove(GroupName),
     /// Move the cursors of all partitions to this sequence.
@@ -35,62 +42,40 @@ pub enum GroupOperation {
     Drop(u32, u64),
 }
 
-/// Mixes a word into a hash. The factor is odd, so the multiplication can be reversed and loses no
-/// information.
-fn mix_word(hash: u128, word: u64) -> u128 {
-    let mixed = (hash ^ u128::from(word)).wrapping_mul(0x0000_0000_0100_0000_0000_0000_0000_013b);
-    mixed ^ mixed >> 61
-}
-
 impl GroupOperation {
     /// Returns the operation as a command in the log. It contains a hash of all values.
     pub fn log_command(&self) -> LogCommand {
-        let mut words: Vec<u64> = Vec::new();
-        let push_bytes = |words: &mut Vec<u64>, bytes: &[u8]| {
-            words.extend(
-                bytes
-                    .chunks(8)
-                    .map(|chunk| chunk.iter().fold(0, |word, byte| word << 8 | u64::from(*byte))),
-            );
+        let values = match self {
+            Self::Put(name, after, settings, keep)
+            | Self::CreatePool(name, after, settings, keep) => {
+                hash_of(PutGroupItem::new(*name, *after, settings).keeping(*keep).as_bytes())
+            }
+            Self::Bind(item) => hash_of(item.as_bytes()),
+            Self::Remove(name) => hash_of(name.bytes()),
+            Self::Seek(name, number) | Self::Join(name, number) => hash_of((name.bytes(), number)),
+            Self::Leave(group, number)
+            | Self::Redrive(group, number)
+            | Self::Drop(group, number) => hash_of((group, number)),
+            Self::Ack(item) => hash_of(item.as_bytes()),
+            Self::Nak(item) => hash_of(item.as_bytes()),
         };
-        let (tag, group) = match self {
-            Self::Put(name, after, settings, keep) => {
-                push_bytes(
-                    &mut words,
-                    PutGroupItem::new(*name, *after, settings).keeping(*keep).as_bytes(),
-                );
-                (0, 0)
-            }
-            Self::Remove(name) => {
-                push_bytes(&mut words, &name.bytes());
-                (1, 0)
-            }
-            Self::Seek(name, argument) | Self::Join(name, argument) => {
-                push_bytes(&mut words, &name.bytes());
-                words.push(*argument);
-                (if matches!(self, Self::Seek(..)) { 2 } else { 3 }, 0)
-            }
-            Self::Leave(group, argument)
-            | Self::Redrive(group, argument)
-            | Self::Drop(group, argument) => {
-                words.push(*argument);
-                // The tag is 4 for `Leave`, 5 for `Redrive` and 6 for `Drop`.
-                let tags =
-                    [matches!(self, Self::Leave(..)), matches!(self, Self::Redrive(..)), true];
-                (4 + tags.iter().position(|is_match| *is_match).unwrap_or(0) as u64, *group)
-            }
-            Self::Ack(item) => {
-                push_bytes(&mut words, item.as_bytes());
-                (7, item.member.group_id())
-            }
-            Self::Nak(item) => {
-                push_bytes(&mut words, item.as_bytes());
-                (8, item.member.group_id())
-            }
-        };
-        let kind = if tag == 4 { CommandKind::LeaveGroup } else { CommandKind::Group };
-        let hash = words.into_iter().fold(u128::from(tag), mix_word);
-        LogCommand::new(kind, hash, [tag, u64::from(group)])
+        LogCommand::new(self.kind(), values.into(), [hash_of(std::mem::discriminant(self))])
+    }
+
+    pub(crate) fn kind(&self) -> CommandKind {
+        if matches!(self, Self::Leave(..)) { CommandKind::LeaveGroup } else { CommandKind::Group }
+    }
+
+    pub(crate) fn create_pool(put: &ArchivedPutGroupCommand) -> Self {
+        Self::with_settings(Self::CreatePool, put)
+    }
+
+    fn with_settings(
+        operation: fn(GroupName, u64, GroupSettings, u32) -> Self,
+        put: &ArchivedPutGroupCommand,
+    ) -> Self {
+        let keep = put.keep.to_native().into();
+        operation(put.name.into(), put.start_after.into(), (&put.settings).into(), keep)
     }
 }
 
@@ -100,15 +85,7 @@ impl From<&ArchivedConsumerGroupCommand> for GroupOperation {
             (GroupName::from(command.name), command.argument.to_native())
         };
         match command {
-            ArchivedConsumerGroupCommand::PutGroup(put) => {
-                let (name, keep) = (GroupName::from(put.name), u32::from(put.keep.to_native()));
-                Self::Put(
-                    name,
-                    put.start_after.to_native(),
-                    GroupSettings::from(&put.settings),
-                    keep,
-                )
-            }
+            ArchivedConsumerGroupCommand::PutGroup(put) => Self::with_settings(Self::Put, put),
             ArchivedConsumerGroupCommand::RemoveGroup(command) => {
                 Self::Remove(name_and_argument(command).0)
             }

@@ -5,7 +5,8 @@
 //! - [`group_operation`], [`access_operation`], [`line_request`]: the requests about consumer
 //!   groups, about sales, tiers and bans, and about lines
 //! - [`checkout_request`]: baskets and returns
-//! - [`log_command`]: the commands in the log
+//! - `recorded_request`: all requests; [`request_frames`]: their frames
+//! - [`command`]: the commands in the log; [`log_command`]: one form in which all can be compared
 //! - [`model`]: the state and the rules of the whole service
 //! - [`honest_buyers`]: checks that these rules let no honest buyer lose
 //!
@@ -13,10 +14,13 @@
 
 pub mod access_operation;
 pub mod checkout_request;
+pub mod command;
 pub mod group_operation;
 pub mod history;
 pub mod honest_buyers;
 pub mod line_request;
 pub mod log_command;
 pub mod model;
+mod recorded_request;
+pub mod request_frames;
 pub mod violation;

@@ -2,14 +2,14 @@
 //!
 //! Deliberately not here: their effects ([`crate::model`]).
 
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::Hash;
 
 use sluice_ledger::command::{ClaimCommand, LineCommand, WishCommand};
 use sluice_protocol::line::{ClaimItem, JoinLineItem, WantedUnits, WishItem};
 use sluice_protocol::sale::SaleName;
 use zerocopy::IntoBytes;
 
-use crate::log_command::{CommandKind, LogCommand};
+use crate::log_command::{CommandKind, LogCommand, hash_of};
 
 /// A request of a client about a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +96,5 @@ fn wish_command(name: SaleName, user: u64, quantity: u32, wanted: &WantedUnits) 
 }
 
 fn hashed_command(fields: impl Hash) -> LogCommand {
-    let mut hasher = DefaultHasher::new();
-    fields.hash(&mut hasher);
-    LogCommand::new(CommandKind::Line, hasher.finish().into(), [])
+    LogCommand::new(CommandKind::Line, hash_of(fields).into(), [])
 }

@@ -26,6 +26,8 @@ pub enum CommandKind {
     SetDraws,
     /// Sets the return terms of a product.
     SetReturnTerms,
+    /// Counts a purchase in another system towards the limits.
+    ImportBuyer,
     /// Forgets purchase records early. No client sends it.
     ForgetPurchases,
     /// Cancels a reservation.
@@ -59,6 +61,14 @@ pub enum CommandKind {
     /// The removal of a member from a group. The leader also proposes this itself when a session
     /// has timed out.
     LeaveGroup,
+    /// Acknowledges events of a pool. The leader also proposes this itself, to record deliveries.
+    AckEvents,
+    /// Gives events definitions from now on.
+    RecordCatalogue,
+    /// One item of a takeover.
+    TakeOver,
+    /// Records that the takeover is complete, or ends the pause.
+    Resume,
 }
 
 /// A command in the log, in one form for all kinds. Two commands are equal if they request the same
@@ -67,8 +77,8 @@ pub enum CommandKind {
 pub struct LogCommand {
     /// The kind of the command.
     pub kind: CommandKind,
-    /// The id or the product that the command changes. For consumer groups, sales, tiers, bans
-    /// and lines, a hash of the operation.
+    /// The id or the product that the command changes. For an acknowledgement in a pool, the
+    /// sequence of its event. For all other kinds, a hash of the operation.
     pub subject: u128,
     /// The other parameters, which depend on the kind. Reserve: product, user and quantity. Restock
     /// and write-off: product and quantity. Count: product, units and moment. Cancel: the reason.
@@ -89,22 +99,27 @@ impl LogCommand {
         Self { kind, subject, payload: padded, duration_ms: None, texts: None }
     }
 
-    /// Returns this command with a duration.
-    pub fn with_duration(self, duration_ms: u32) -> Self {
-        Self { duration_ms: Some(duration_ms), ..self }
+    /// The acknowledgement of an event in a pool. It has the sequence 0 if the leader has found
+    /// nothing to acknowledge.
+    pub(crate) fn pool_ack(sequence: u64) -> Self {
+        Self::new(CommandKind::AckEvents, sequence.into(), [])
     }
 
     /// Returns this command with its texts. If a reserve names its product, the number becomes 0,
     /// because the server has chosen it.
     pub fn with_texts(mut self, texts: TextFields<'_>) -> Self {
         if !texts.without_trace().is_empty() {
-            let mut hasher = DefaultHasher::new();
-            [texts.product, texts.user, texts.id, texts.note].hash(&mut hasher);
-            self.texts = Some(hasher.finish());
+            self.texts = Some(hash_of([texts.product, texts.user, texts.id, texts.note]));
         }
         if self.kind == CommandKind::Reserve && !texts.product.is_empty() {
             self.payload[0] = 0;
         }
         self
     }
+}
+
+pub(crate) fn hash_of(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
 }

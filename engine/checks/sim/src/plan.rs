@@ -97,6 +97,10 @@ pub struct RunPlan {
     pub uses_texts: bool,
     /// The number of jobs with baskets, changes and returns.
     pub checkout_jobs: usize,
+    /// The number of jobs with imports, pools, connectors and raised limits.
+    pub upkeep_jobs: usize,
+    /// If the cluster starts as a restored one, the last sequence that its restore has skipped.
+    pub gap_end: Option<u64>,
     /// How the nodes remember their refusals of unmarked requests.
     pub refusal_limits: RefusalLimits,
     /// The number of clients.
@@ -142,6 +146,12 @@ const LINE_USERS: usize = 120;
 /// The number of jobs with baskets in a run that has them. Each creates about four records.
 const CHECKOUT_JOBS: usize = 150;
 
+/// The number of jobs of the programs around the shop, in a run that has them.
+const UPKEEP_JOBS: usize = 12;
+
+/// The sequences that a restore skips. A hold from a list of orders needs 1,800.
+const GAP_END: u64 = 2000;
+
 impl RunPlan {
     /// Computes the parameters from the seed and the mode. `span_us` replaces the duration that the
     /// seed determines.
@@ -172,6 +182,7 @@ impl RunPlan {
         let may_have_line = !small && !fills_up && ticket_buyers == 0;
         let has_line = may_have_line && SimRng::new(seed).fork("line", 0).chance(1, 3);
         let has_checkout = !small && SimRng::new(seed).fork("shop", 0).chance(1, 3);
+        let (upkeep_jobs, gap_end) = draw_upkeep(seed, small, fills_up);
         Self {
             seed,
             mode,
@@ -185,6 +196,8 @@ impl RunPlan {
             line_users: if has_line { LINE_USERS } else { 0 },
             uses_texts: !small && SimRng::new(seed).fork("texts", 0).chance(1, 3),
             checkout_jobs: if has_checkout { CHECKOUT_JOBS } else { 0 },
+            upkeep_jobs,
+            gap_end,
             refusal_limits,
             clients: if small { 3 } else { random.between(3, 16) as usize },
             products: if small { random.between(1, 2) } else { random.between(2, 6) },
@@ -256,4 +269,15 @@ fn draw_copy_parameters(seed: u64, is_small: bool) -> (usize, RefusalLimits) {
         limits.id_age_ms_max = random.log_uniform(1_000, 10_000);
     }
     (buyers, limits)
+}
+
+/// Returns the number of jobs of the programs around the shop, and the end of the gap if the
+/// cluster is a restored one. A full ledger is not, because its clients may give up before the
+/// pause ends.
+fn draw_upkeep(seed: u64, is_small: bool, fills_up: bool) -> (usize, Option<u64>) {
+    let mut random = SimRng::new(seed).fork("upkeep", 0);
+    if is_small || !random.chance(1, 3) {
+        return (0, None);
+    }
+    (UPKEEP_JOBS, (random.chance(1, 3) && !fills_up).then_some(GAP_END))
 }

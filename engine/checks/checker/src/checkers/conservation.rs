@@ -1,9 +1,9 @@
 //! Invariant 1: at every index, stock = free + held + sold for each product. If the stock is
 //! unlimited, `stock` and `free` are 0.
 
+use sluice_model::violation::Violation;
 use sluice_protocol::response::ProductView;
 
-use super::Violation;
 use super::setup::violation;
 
 /// Checks the unit counts of one product at a time.

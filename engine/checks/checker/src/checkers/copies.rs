@@ -19,10 +19,10 @@ use sluice_core::refusal_memory::RefusalLimits;
 use sluice_model::history::{CallId, RecordedCall};
 use sluice_model::log_command::LogCommand;
 use sluice_model::model::{ACCESS_REFUSALS, AnswerSource, OFFER_REFUSALS, Timeline, id_time_ms};
+use sluice_model::violation::Violation;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::{Answer, ReservationId, Status};
 
-use super::Violation;
 use super::call_window::{CallWindow, CallWindows};
 use super::setup::{CopyCase, violation};
 

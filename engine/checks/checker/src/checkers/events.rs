@@ -6,23 +6,12 @@
 //! [`super::groups`]).
 
 use sluice_model::history::RecordedDelivery;
+use sluice_model::violation::Violation;
 use sluice_protocol::event::EventRecord;
 
+use super::Checkers;
 use super::groups::EffectTable;
-use super::{Checkers, Violation};
-
-/// The content of a node's event files when they are opened.
-#[derive(Clone, Copy, Debug)]
-pub struct OpenedEventFiles<'a> {
-    /// The sequence of the last event of the recovered ledger.
-    pub last_event: u64,
-    /// All readable events, in order.
-    pub events: &'a [EventRecord],
-    /// The sequence of the next event to be written.
-    pub next: u64,
-    /// The sequence of the last event that the files report as deleted by retention.
-    pub dropped_up_to: u64,
-}
+use super::setup::OpenedEventFiles;
 
 impl Checkers {
     /// Reports that a node has opened its event files. Call this before the node creates new
@@ -40,6 +29,7 @@ impl Checkers {
         if !self.setup.disks_are_reliable {
             return Ok(());
         }
+        self.stream.on_unavailable(node, self.setup.gap_end.unwrap_or(0));
         self.stream.check_first_event(node, dropped_up_to + 1)?;
         self.stream.check_opened(node, last_event, events.iter(), next, &self.run_checkers.timeline)
     }

@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Violation;
+use sluice_model::violation::Violation;
+
 use super::setup::{MemberAction, violation};
 
 /// Tracks stopped nodes and nodes that lost data, and checks each action that requires a valid

@@ -3,9 +3,9 @@
 
 use sluice_model::history::{RecordedCall, RecordedReply};
 use sluice_model::model::Timeline;
+use sluice_model::violation::Violation;
 use sluice_protocol::ReservationState;
 
-use super::Violation;
 use super::setup::violation;
 
 /// Checks each reply that contains the state of an id.

@@ -7,9 +7,10 @@ use sluice_core::ledger::Ledger;
 use sluice_model::history::{CallId, RecordedCall};
 use sluice_model::log_command::{CommandKind, LogCommand};
 use sluice_model::model::{AnswerSource, Timeline};
+use sluice_model::violation::Violation;
 use sluice_protocol::Status;
+use sluice_protocol::operation::Operation;
 
-use super::Violation;
 use super::claim::Claim;
 use super::outcome::OutcomeChecker;
 use super::setup::violation;
@@ -41,6 +42,16 @@ impl FinalityChecker {
     /// Records the source of an answer.
     pub fn on_reply(&mut self, call: CallId, source: AnswerSource) {
         self.answer_sources.insert(call, source);
+    }
+
+    /// For each kind of request, the number of calls that a log entry has answered.
+    pub fn logged_requests(&self, calls: &[RecordedCall]) -> BTreeMap<Operation, u64> {
+        let mut counts = BTreeMap::new();
+        for (call, _) in self.answer_sources.iter().filter(|(_, it)| **it == AnswerSource::Log) {
+            let (operation, _) = calls[call.0 as usize].request.encode();
+            *counts.entry(operation).or_default() += 1;
+        }
+        counts
     }
 
     /// Checks that the ledger contains every acknowledged outcome. Call this when no request is in
@@ -80,6 +91,10 @@ impl FinalityChecker {
         let mut calls_by_command: BTreeMap<LogCommand, EqualCalls> = BTreeMap::new();
         for (number, call) in calls.iter().enumerate() {
             let Some(command) = call.log_command() else { continue };
+            // The leader chooses the event in this command. The checker `pools` checks its choice.
+            if command.kind == CommandKind::AckEvents {
+                continue;
+            }
             let equal_calls = calls_by_command.entry(command).or_default();
             let answer = call.reply.as_ref().and_then(|(_, reply)| reply.answer());
             let id = CallId(u32::try_from(number).expect("the number of calls fits into 32 bits"));
@@ -95,10 +110,10 @@ impl FinalityChecker {
                 _ => equal_calls.not_executed += 1,
             }
         }
-        // Commands that remove a member from a consumer group are not checked. The leader also
-        // proposes them itself when a session times out, so there may be no client call for them.
+        // The leader proposes some kinds of commands itself, so they may have no call.
         let client_commands = timeline.commands().iter().filter(|(command, _)| {
-            !matches!(command.kind, CommandKind::LeaveGroup | CommandKind::LaterItem)
+            use CommandKind::{AckEvents, ForgetPurchases, LaterItem, LeaveGroup};
+            !matches!(command.kind, LeaveGroup | AckEvents | ForgetPurchases | LaterItem)
         });
         for (command, occurrences) in client_commands {
             self.checks += 1;

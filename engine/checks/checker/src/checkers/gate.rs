@@ -2,9 +2,9 @@
 //! flight, both numbers are equal. If tokens were missing, some free units could never be sold.
 
 use sluice_core::ledger::Ledger;
+use sluice_model::violation::Violation;
 use sluice_protocol::ProductId;
 
-use super::Violation;
 use super::setup::violation;
 
 /// Compares the tokens of a gate with the free units of the ledger on the same node.

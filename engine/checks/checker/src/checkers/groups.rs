@@ -11,11 +11,12 @@ use std::collections::BTreeMap;
 
 use sluice_model::history::RecordedDelivery;
 use sluice_model::model::{ModelGroup, Timeline};
+use sluice_model::violation::Violation;
 use sluice_protocol::Status;
 use sluice_protocol::event::{EventRecord, PARTITIONS, partition_of};
 
 use super::setup::violation;
-use super::{Violation, stream};
+use super::stream;
 
 /// The effects that the consumers of a group have recorded in their own storage.
 #[derive(Clone, Debug, Default)]
@@ -96,7 +97,7 @@ impl GroupChecker {
             return stream.check_first_event(node, upto_or_first_stored);
         }
         stream.check_first_event(node, first_stored)?;
-        let last_event = timeline.applied_entry(at.index).map_or(0, |entry| entry.sequence);
+        let last_event = timeline.sequence_at(at.index);
         // The scanned sequence may exceed `last` if the consumer has read further on another node.
         if last > last_event || upto_or_first_stored > last.max(item.scanned_upto()) {
             return violation!(

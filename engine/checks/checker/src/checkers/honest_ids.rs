@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use sluice_core::refusal_memory::{FRESH_ID_MS, RefusalLimits};
 use sluice_model::history::CallId;
 use sluice_model::model::{ACCESS_REFUSALS, AnswerSource, Timeline, id_time_ms};
+use sluice_model::violation::Violation;
 
-use super::Violation;
 use super::copies::{CopyCall, UnmarkedCalls, has_taken_units, term_at};
 use super::setup::violation;
 

@@ -12,9 +12,9 @@ use sluice_model::access_operation::AccessOperation;
 use sluice_model::history::{RecordedCall, RecordedRequest, reserve_requests_by_id};
 use sluice_model::log_command::{CommandKind, LogCommand};
 use sluice_model::model::Timeline;
+use sluice_model::violation::Violation;
 use sluice_protocol::{ProductId, ReservationState, UserId};
 
-use super::Violation;
 use super::replicas::AppliedEntries;
 use super::setup::violation;
 

@@ -8,10 +8,10 @@
 use sluice_core::ledger::command::TicketVerdict;
 use sluice_model::history::{CallId, RecordedCall, RecordedReply, RecordedRequest};
 use sluice_model::model::{AnswerSource, Timeline};
+use sluice_model::violation::Violation;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status};
 
-use super::Violation;
 use super::setup::violation;
 
 /// Checks each reply against the model, and tracks the highest index that clients know.

@@ -13,12 +13,12 @@ use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::{LineRequest, LoggedLineCommand};
 use sluice_model::log_command::CommandKind;
 use sluice_model::model::{AppliedEntry, Timeline, is_line_refusal};
+use sluice_model::violation::Violation;
 use sluice_protocol::line::{ClaimItem, JoinLineItem, LineView, PlaceClaims, SignedReply};
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status};
 use zerocopy::IntoBytes;
 
-use super::Violation;
 use super::line_order::{LineOrder, position_of};
 use super::line_tickets::{LineEntry, LineTickets};
 use super::setup::violation;

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_model::history::{RecordedCall, RecordedReply};
+use sluice_model::violation::Violation;
 use sluice_protocol::Status;
 
-use super::Violation;
 use super::setup::violation;
 
 /// Checks the waiting times of calls that were sent after the faults had ended.

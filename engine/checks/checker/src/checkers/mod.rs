@@ -28,6 +28,7 @@
 //! - 22, `texts`: replies and deliveries have the texts of the shop.
 //! - 23, [`PageChecker`]: the pages of a lookup skip and repeat nothing.
 //! - 24, [`orders`]: the lines of an order change together, and only sold units come back.
+//! - 25, [`pools`]: a pool passes no event that its workers have not acknowledged.
 //! - [`groups`]: each member of a consumer group receives the correct events.
 //!
 //! The other modules:
@@ -67,6 +68,7 @@ mod node_disks;
 pub mod orders;
 pub mod outcome;
 pub mod oversell;
+pub mod pools;
 pub mod quorum;
 pub mod raft;
 mod rates;
@@ -91,11 +93,13 @@ use sluice_protocol::Status;
 
 use self::call_window::CallWindows;
 pub use self::claim::Claim;
-pub use self::events::OpenedEventFiles;
 use self::node_disks::NodeDisks;
 pub(crate) use self::run_checkers::RunCheckers;
 use self::setup::violation;
-pub use self::setup::{CheckCounts, CheckerSetup, CopyCase, MemberAction, RecoveredDisk};
+pub use self::setup::{
+    CheckCounts, CheckerSetup, CopyCase, MemberAction, OpenedEventFiles, RecoveredDisk,
+    first_ledger,
+};
 
 /// All checkers of one run. The test creates them before the first node starts. It calls one of the
 /// `on_` and `check_` methods as soon as the described event happens. It calls [`Self::check_idle`]
@@ -111,6 +115,7 @@ pub struct Checkers {
     liveness: liveness::LivenessChecker,
     stream: stream::StreamChecker,
     groups: groups::GroupChecker,
+    pools: pools::PoolChecker,
     windows: CallWindows,
     tickets: tickets::TicketChecker,
     rates: rates::RateChecker,
@@ -127,7 +132,7 @@ impl Checkers {
     /// Creates the checkers of one run.
     pub fn new(setup: CheckerSetup) -> Self {
         Self {
-            run_checkers: RunCheckers::new(setup.settings, setup.digest_every),
+            run_checkers: RunCheckers::for_setup(&setup),
             disks: NodeDisks::new(&setup.members),
             gate: gate::GateChecker::default(),
             quorum: quorum::QuorumChecker::default(),
@@ -135,6 +140,7 @@ impl Checkers {
             liveness: liveness::LivenessChecker::new(setup.wait_us_max),
             stream: stream::StreamChecker::default(),
             groups: groups::GroupChecker::default(),
+            pools: pools::PoolChecker::default(),
             windows: CallWindows::default(),
             tickets: tickets::TicketChecker::default(),
             rates: rates::RateChecker::new(setup.drift_ppm_max),
@@ -157,6 +163,7 @@ impl Checkers {
     pub fn on_request(&mut self, call: RecordedCall) -> CallId {
         self.windows.on_request(self.run_checkers.timeline.last_index());
         self.lines.on_request(&call.request);
+        self.pools.on_request(&call.request);
         let id = self.run_checkers.on_request(call);
         self.tickets.on_request(id, self.run_checkers.history.get(id));
         id
@@ -304,6 +311,7 @@ impl Checkers {
             let RunCheckers { history, timeline, .. } = &self.run_checkers;
             self.tickets.check_entry(history, &self.windows, timeline)?;
             self.lines.check_entry(timeline)?;
+            self.pools.check_entry(timeline)?;
             self.honest_buyers.check_entry(timeline)?;
         }
         self.run_checkers.raft.check_applied(node, entry, &self.run_checkers.timeline)?;
@@ -453,7 +461,7 @@ impl Checkers {
                 copies::UnmarkedCalls::new(history.calls(), &self.windows, timeline, was_ahead);
             self.honest_ids.finish(&calls, timeline)?;
             self.copies.finish(&calls, timeline)?;
-            orders::check_events((1..).map_while(|sequence| timeline.event_with_texts(sequence)))?;
+            orders::check_events(timeline.events_after(0).iter())?;
             if self.setup.searches_order {
                 sequential_search.run(history.calls(), timeline, self.setup.settings)?;
             }
@@ -468,6 +476,7 @@ impl Checkers {
             ("liveness", self.liveness.checks),
             ("stream", self.stream.checks),
             ("groups", self.groups.checks),
+            ("pools", self.pools.checks),
             ("tickets", self.tickets.checks),
             ("rates", self.rates.checks),
             ("copies", self.copies.checks),

@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
+use sluice_model::violation::Violation;
 use sluice_protocol::Texts;
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
 use sluice_protocol::event::{Event, EventType};
 
-use super::Violation;
 use super::setup::violation;
 
 /// Checks the whole stream.

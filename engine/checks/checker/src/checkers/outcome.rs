@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_model::model::id_time_ms;
+use sluice_model::violation::Violation;
 use sluice_protocol::ReservationState;
 
-use super::Violation;
 use super::claim::Claim;
 use super::setup::violation;
 

@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::Ledger;
 use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest, reserve_requests_by_id};
+use sluice_model::violation::Violation;
 use sluice_protocol::event::{Event, EventType};
 use sluice_protocol::response::ProductView;
 use sluice_protocol::{ProductId, ReservationState, Status};
 
-use super::Violation;
 use super::setup::violation;
 
 /// The units of a product according to the requests and replies of clients.
@@ -150,6 +150,18 @@ impl OversellChecker {
                 // clients sent different quantities with the same id, each quantity is added once,
                 // because any of them may have been the executed one.
                 RecordedRequest::Restock(item)
+                    if !is_refusal(status)
+                        && counted_restocks.insert((
+                            item.id(),
+                            item.product(),
+                            item.quantity(),
+                        )) =>
+                {
+                    totals.entry(item.product().0).or_default().restocked +=
+                        u64::from(item.quantity());
+                }
+                // An order of a lost cluster gets its units even if the stock lacks them.
+                RecordedRequest::TakeOver(item)
                     if !is_refusal(status)
                         && counted_restocks.insert((
                             item.id(),

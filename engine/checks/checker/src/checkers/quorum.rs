@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use sluice_core::replica::disk::{LogEntry, LogStep};
 use sluice_model::history::RecordedReply;
 use sluice_model::model::checksum;
+use sluice_model::violation::Violation;
 
-use super::Violation;
 use super::node_disks::NodeDisks;
 use super::setup::violation;
 

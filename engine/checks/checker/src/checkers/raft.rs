@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::replica::disk::{HardState, LogEntry, LogStep};
 use sluice_model::model::{Timeline, checksum};
+use sluice_model::violation::Violation;
 
-use super::Violation;
 use super::node_disks::{NodeDisk, NodeDisks};
 use super::setup::violation;
 

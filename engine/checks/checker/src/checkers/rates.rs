@@ -12,11 +12,11 @@ use std::collections::BTreeMap;
 
 use sluice_model::history::{CallId, RecordedCall};
 use sluice_model::model::{ModelAccess, OFFER_REFUSALS, Timeline};
+use sluice_model::violation::Violation;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
 use sluice_protocol::{Answer, Status};
 
-use super::Violation;
 use super::call_window::{CallWindow, CallWindows};
 use super::setup::violation;
 

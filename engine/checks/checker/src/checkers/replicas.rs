@@ -10,8 +10,8 @@ use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::replica::disk::{EntryKind, LogEntry};
 use sluice_model::model::Timeline;
+use sluice_model::violation::Violation;
 
-use super::Violation;
 use super::setup::violation;
 
 /// The entries that a node has applied since its ledger was last checked, and the data that they
@@ -41,7 +41,7 @@ pub struct ReplicaChecker {
     digests: BTreeMap<u64, (u64, u64)>,
     /// A ledger that applies the whole log and loads no snapshots, and the entries that it has not
     /// applied yet.
-    replayed: Ledger,
+    pub(super) replayed: Ledger,
     not_replayed: Vec<LogEntry>,
 }
 
@@ -134,7 +134,7 @@ impl ReplicaChecker {
     ) -> Result<(), Violation> {
         self.checks += 1;
         let index = entries.last;
-        let sequence = timeline.applied_entry(index).map_or(0, |results| results.sequence);
+        let sequence = timeline.sequence_at(index);
         if ledger.position() != timeline.at(index) || ledger.sequence() != sequence {
             return violation!(
                 "replicas",

@@ -8,12 +8,15 @@ use sluice_core::ledger::Ledger;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_model::history::{CallHistory, CallId, RecordedCall, RecordedReply, RecordedRequest};
 use sluice_model::model::{AnswerSource, Timeline};
+use sluice_model::violation::Violation;
 use sluice_protocol::{ProductId, ReservationState};
 
+use super::claim::Claim;
 use super::replicas::AppliedEntries;
+use super::setup::{CheckCounts, CheckerSetup, LOST_CLUSTER, first_ledger};
 use super::{
-    CheckCounts, Claim, Violation, conservation, existence, finality, limits, linearizability,
-    outcome, oversell, raft, replicas, time,
+    conservation, existence, finality, limits, linearizability, outcome, oversell, raft, replicas,
+    time,
 };
 
 /// The checkers, the calls of the clients, and the model's timeline. Report all requests, replies
@@ -50,6 +53,16 @@ impl RunCheckers {
             replicas: replicas::ReplicaChecker::new(settings, digest_every),
             raft: raft::RaftChecker::default(),
         }
+    }
+
+    /// Like [`Self::new`], for a cluster that may start as a restored one.
+    pub(super) fn for_setup(setup: &CheckerSetup) -> Self {
+        let mut checkers = Self::new(setup.settings, setup.digest_every);
+        if let Some(gap_end) = setup.gap_end {
+            checkers.timeline.restore(LOST_CLUSTER, gap_end, 0);
+            checkers.replicas.replayed = first_ledger(setup.settings, setup.gap_end);
+        }
+        checkers
     }
 
     /// Records that a client sends an item.
@@ -140,7 +153,7 @@ impl RunCheckers {
     pub(crate) fn check_totals(&mut self) -> [Result<(), Violation>; 4] {
         let calls = self.history.calls();
         let events: Vec<_> =
-            (1..).map_while(|sequence| self.timeline.event(sequence)).copied().collect();
+            self.timeline.events_after(0).iter().map(|(event, _)| *event).collect();
         [
             self.finality.finish(calls, &self.timeline),
             self.oversell.check_replies(calls),
@@ -164,6 +177,7 @@ impl RunCheckers {
                 }
             }
         }
+        counts.logged_requests = self.finality.logged_requests(self.history.calls());
         counts.checks = [
             ("conservation", self.conservation.checks),
             ("oversell", self.oversell.checks),

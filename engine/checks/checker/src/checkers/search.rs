@@ -21,9 +21,9 @@ use sluice_model::access_operation::AccessOperation;
 use sluice_model::history::{RecordedCall, RecordedRequest};
 use sluice_model::log_command::LogCommand;
 use sluice_model::model::{ModelState, Timeline};
+use sluice_model::violation::Violation;
 use sluice_protocol::{Answer, Status};
 
-use super::Violation;
 use super::sequential::{SequentialCall, states_after};
 use super::setup::violation;
 

@@ -9,7 +9,7 @@ use sluice_model::model::{EntryChanges, ModelApplier, ModelState, unlogged_refus
 use sluice_protocol::response::{
     LedgerPosition, ProductView, ReservationRecord, ReservationReply, ReservationView,
 };
-use sluice_protocol::{Answer, Status};
+use sluice_protocol::{Answer, Status, Texts};
 
 /// A call for which the search must find a place in the order.
 #[derive(Clone, Debug)]
@@ -83,13 +83,10 @@ fn execute(state: &ModelState, call: &SequentialCall) -> Vec<ModelState> {
     let mut next = state.clone();
     let mut changes = EntryChanges::default();
     let mut applier = ModelApplier::at_time(&mut next, &mut changes, call.time_ms);
-    let Some(command) = call.request.log_command() else {
+    let Some(command) = call.request.to_command(call.verdict, &Texts::default()) else {
         return if matches_read(&next, call) { vec![next] } else { Vec::new() };
     };
-    let answer = match &call.request {
-        RecordedRequest::Access(operation) => applier.apply_access_operation(operation),
-        _ => applier.apply_command(&command, call.verdict),
-    };
+    let answer = applier.execute(&command)[0];
     let Some((_, RecordedReply::Answer(received))) = &call.reply else { return vec![next] };
     let mut states = Vec::new();
     if without_log_position(&answer) == without_log_position(received) {

@@ -2,10 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use sluice_core::hash_key::HashKey;
+use sluice_core::ledger::Ledger;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::disk::{HardState, LogEntry, Membership};
 use sluice_model::model::CheckoutCase;
+use sluice_protocol::ClusterId;
+use sluice_protocol::event::EventRecord;
+use sluice_protocol::operation::Operation;
 
 /// The settings of a run. Start with [`CheckerSetup::new`] and change single fields.
 #[derive(Clone, Debug)]
@@ -16,6 +21,9 @@ pub struct CheckerSetup {
     pub members: Membership,
     /// The ledger settings in the first image.
     pub settings: LedgerSettings,
+    /// If the first image is that of an empty ledger which was restored, the last sequence that the
+    /// restore has skipped.
+    pub gap_end: Option<u64>,
     /// How the nodes remember their refusals of unmarked requests.
     pub refusal_limits: RefusalLimits,
     /// The digests of the ledgers are compared at each multiple of this log index, and at the end.
@@ -41,6 +49,7 @@ impl CheckerSetup {
             nodes: voters.to_vec(),
             members: Membership { voters: voters.to_vec(), ..Membership::default() },
             settings: LedgerSettings::default(),
+            gap_end: None,
             refusal_limits: RefusalLimits::default(),
             digest_every: 512,
             wait_us_max: 15_000_000,
@@ -49,6 +58,18 @@ impl CheckerSetup {
             searches_order: false,
         }
     }
+}
+
+/// The cluster that a restored one replaces.
+pub(super) const LOST_CLUSTER: ClusterId = ClusterId(1);
+
+/// The ledger in the first image. The arguments are fields of [`CheckerSetup`].
+pub fn first_ledger(settings: LedgerSettings, gap_end: Option<u64>) -> Ledger {
+    let mut ledger = Ledger::new(settings, HashKey::new(1));
+    if let Some(gap_end) = gap_end {
+        ledger.mark_restored(LOST_CLUSTER, gap_end, 0);
+    }
+    ledger
 }
 
 /// The content of a disk when a process is about to recover from it.
@@ -93,6 +114,21 @@ pub struct CheckCounts {
     pub copy_cases: Vec<CopyCase>,
     /// Each occurrence of a rare case of a checkout in the log.
     pub checkout_cases: Vec<CheckoutCase>,
+    /// For each kind of request, the calls whose answer the model has computed from the log.
+    pub logged_requests: BTreeMap<Operation, u64>,
+}
+
+/// The content of a node's event files when they are opened.
+#[derive(Clone, Copy, Debug)]
+pub struct OpenedEventFiles<'a> {
+    /// The sequence of the last event of the recovered ledger.
+    pub last_event: u64,
+    /// All readable events, in order.
+    pub events: &'a [EventRecord],
+    /// The sequence of the next event to be written.
+    pub next: u64,
+    /// The sequence of the last event that the files report as deleted by retention.
+    pub dropped_up_to: u64,
 }
 
 /// A correct situation of an unmarked request.
@@ -119,7 +155,7 @@ pub enum CopyCase {
 /// Returns a [`Violation`] as an error.
 macro_rules! violation {
     ($checker:literal, $($what:tt)+) => {
-        Err($crate::checkers::Violation { checker: $checker, what: format!($($what)+) })
+        Err(sluice_model::violation::Violation { checker: $checker, what: format!($($what)+) })
     };
 }
 pub(crate) use violation;

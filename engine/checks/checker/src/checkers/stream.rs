@@ -10,9 +10,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_model::model::Timeline;
+use sluice_model::violation::Violation;
 use sluice_protocol::event::EventRecord;
 
-use super::Violation;
 use super::setup::violation;
 
 /// The events of one node.

@@ -5,12 +5,13 @@
 
 use sluice_model::history::{RecordedDelivery, RecordedReply};
 use sluice_model::model::Timeline;
+use sluice_model::violation::Violation;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::response::{ProductReply, ProductView, ReservationReply, ReservationView};
 use sluice_protocol::text::{TextFields, TextList};
 
+use super::Checkers;
 use super::setup::violation;
-use super::{Checkers, Violation};
 
 impl Checkers {
     /// Checks the texts of a frame that a node sends. `texts` has one entry for each row of the
@@ -60,6 +61,10 @@ fn texts_of<'a>(reply: &RecordedReply, timeline: &'a Timeline) -> Vec<TextFields
         RecordedReply::Delivery(delivery) => {
             let texts = delivery.events.iter().map(|event| event_texts(delivery, event, timeline));
             texts.map(Option::unwrap_or_default).collect()
+        }
+        RecordedReply::PoolEvents(_, events) => {
+            let found = events.iter().map(|event| timeline.event_with_texts(event.sequence()));
+            found.map(|it| it.map_or(TextFields::NONE, |(_, texts)| texts.fields())).collect()
         }
         _ => Vec::new(),
     }

@@ -10,8 +10,8 @@ use sluice_core::replica::CLOCK_TOLERANCE_MS;
 use sluice_model::history::{CallHistory, CallId, RecordedCall};
 use sluice_model::log_command::{CommandKind, LogCommand};
 use sluice_model::model::Timeline;
+use sluice_model::violation::Violation;
 
-use super::Violation;
 use super::call_window::CallWindows;
 use super::setup::violation;
 

@@ -9,10 +9,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::Ledger;
+use sluice_model::violation::Violation;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{ReservationId, ReservationState};
 
-use super::Violation;
 use super::claim::Claim;
 use super::setup::violation;
 

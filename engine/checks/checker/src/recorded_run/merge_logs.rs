@@ -13,10 +13,28 @@
 //! are replaced by entries without commands.
 
 use sluice_core::ledger::command::EntryPayload;
-use sluice_core::replica::disk::{EntryKind, LogEntry};
+use sluice_core::replica::disk::{EntryKind, HardState, LogEntry};
 use sluice_protocol::response::LedgerPosition;
 
-use super::StoppedNodeLog;
+/// The log of a node, read while the node was not running.
+#[derive(Clone, Debug)]
+pub struct StoppedNodeLog {
+    /// The node id.
+    pub node: u64,
+    /// Raft's HardState: the term, the vote and the commit index.
+    pub hard_state: HardState,
+    /// The index of the newest snapshot on the same disk. The node has applied this index. If it
+    /// was stopped cleanly, this is the last index that it has applied, because it writes a
+    /// snapshot when it stops.
+    pub applied: u64,
+    /// The position of the newest snapshot on the same disk that contains no products and no
+    /// records. `None` if there is no such snapshot.
+    pub empty_snapshot: Option<LedgerPosition>,
+    /// The entries of the log, without gaps.
+    pub entries: Vec<LogEntry>,
+    /// Whether the node was stopped cleanly and was not started again.
+    pub is_final: bool,
+}
 
 impl StoppedNodeLog {
     fn entry(&self, index: u64) -> Option<&LogEntry> {

@@ -21,11 +21,12 @@ use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Ledger;
 use sluice_core::ledger::effect::DiscardEffects;
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_core::replica::disk::{EntryKind, HardState, LogEntry};
+use sluice_core::replica::disk::{EntryKind, LogEntry};
 use sluice_model::history::{CallId, RecordedCall, RecordedReply};
 use sluice_protocol::ProductId;
 use sluice_protocol::response::LedgerPosition;
 
+pub use self::merge_logs::StoppedNodeLog;
 use self::merge_logs::merge_logs;
 use crate::checkers::{CheckCounts, RunCheckers, Violation};
 
@@ -39,26 +40,6 @@ pub enum ClientEvent {
     /// The client received the answer to a call at this time, in microseconds. The event is
     /// recorded after the server has sent the answer.
     Answered(CallId, u64, RecordedReply),
-}
-
-/// The log of a node, read while the node was not running.
-#[derive(Clone, Debug)]
-pub struct StoppedNodeLog {
-    /// The node id.
-    pub node: u64,
-    /// Raft's HardState: the term, the vote and the commit index.
-    pub hard_state: HardState,
-    /// The index of the newest snapshot on the same disk. The node has applied this index. If it
-    /// was stopped cleanly, this is the last index that it has applied, because it writes a
-    /// snapshot when it stops.
-    pub applied: u64,
-    /// The position of the newest snapshot on the same disk that contains no products and no
-    /// records. `None` if there is no such snapshot.
-    pub empty_snapshot: Option<LedgerPosition>,
-    /// The entries of the log, without gaps.
-    pub entries: Vec<LogEntry>,
-    /// Whether the node was stopped cleanly and was not started again.
-    pub is_final: bool,
 }
 
 /// The image of a ledger from a snapshot.

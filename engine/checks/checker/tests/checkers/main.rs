@@ -14,4 +14,5 @@ mod correct_runs;
 mod lookups;
 mod model;
 mod nodes;
+mod pools;
 mod stock;

@@ -12,8 +12,8 @@ use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::tier::TierView;
 use sluice_protocol::{Answer, Status, UserId};
 
-use super::names::StoredTexts;
-use super::ticket::fingerprint;
+use super::signature::fingerprint;
+use super::stored_texts::StoredTexts;
 
 /// A sale.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -33,6 +33,13 @@ pub struct ModelSale {
     pub products: BTreeSet<u64>,
     /// The most units that one user may have of all of them. 0 = no limit.
     pub per_user_limit: u32,
+}
+
+impl ModelSale {
+    /// Its keys, as a read shows them.
+    pub(super) fn key_views(&self) -> impl Iterator<Item = KeyView> {
+        self.keys.iter().map(|(id, secret)| KeyView { id: *id, fingerprint: fingerprint(secret) })
+    }
 }
 
 /// A ban.
@@ -98,13 +105,11 @@ impl ModelAccess {
 
     /// The result of listing the sales from this name on.
     pub(super) fn sales_from(&self, from: SaleName) -> impl Iterator<Item = SaleView> {
-        let key_view =
-            |(id, secret): (&u32, _)| KeyView { id: *id, fingerprint: fingerprint(secret) };
-        self.sales.range(from..).map(move |(name, sale)| SaleView {
+        self.sales.range(from..).map(|(name, sale)| SaleView {
             name: *name,
             settings: sale.settings,
             products: sale.products.len() as u32,
-            keys: sale.keys.iter().map(key_view).collect(),
+            keys: sale.key_views().collect(),
         })
     }
 

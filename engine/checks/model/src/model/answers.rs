@@ -1,6 +1,7 @@
 //! Decides whether a reply is correct. A reply contains a log index. The model compares the reply
 //! with the log entry at this index, and with the state at this index.
 
+use sluice_protocol::event::EventRecord;
 use sluice_protocol::request::{ListProductsItem, ReserveItem};
 use sluice_protocol::response::{
     LedgerPosition, ProductRecord, ProductReply, ProductView, RefusedField, ReservationReply,
@@ -11,11 +12,12 @@ use sluice_protocol::{Answer, ProductId, ReservationState, Status, limits};
 
 use super::access::{ACCESS_REFUSALS, ModelAccess, OFFER_REFUSALS, ProductOffer};
 use super::horizon::id_time_ms;
+use super::record::{ModelRecord, RecordKind};
 use super::shop_state::ShopState;
-use super::state::{ModelRecord, RecordKind};
 use super::timeline::{AnswerSource, PastState, Timeline};
 use crate::history::{RecordedCall, RecordedReply, RecordedRequest};
 use crate::line_request::LineRequest;
+use crate::log_command::{CommandKind, LogCommand};
 
 impl Timeline {
     /// Checks a reply. Returns where the server can have taken the answer from: the log entry at
@@ -57,6 +59,13 @@ impl Timeline {
         self.check_position(&answer)?;
         if let RecordedReply::Run(answers) = reply {
             return self.check_run(call, answers);
+        }
+        // The leader answers the workers of a pool from its memory, without a ReadIndex.
+        if matches!(request, RecordedRequest::TakeEvents(_) | RecordedRequest::ChangePool(_)) {
+            if let RecordedReply::PoolEvents(_, events) = reply {
+                events.iter().try_for_each(|event| self.check_pool_event(event))?;
+            }
+            return Ok(AnswerSource::NoSource);
         }
         // A net thread refuses a place without a ReadIndex. The checker `lines` checks the refusal.
         if let RecordedRequest::Line(line) = request
@@ -144,7 +153,16 @@ impl Timeline {
         else {
             return false;
         };
-        entry.answers.iter().any(|(logged, expected)| *logged == command && expected == answer)
+        let is_own = |logged: &LogCommand| {
+            *logged == command
+                || command.kind == CommandKind::AckEvents && *logged == LogCommand::pool_ack(0)
+        };
+        entry.answers.iter().any(|(logged, expected)| is_own(logged) && expected == answer)
+    }
+
+    fn check_pool_event(&self, record: &EventRecord) -> Result<(), String> {
+        let expected = self.event(record.sequence()).ok_or(format!("{record:?} is in no entry"))?;
+        self.check_equal(&record.event(), &Some(*expected))
     }
 
     /// Whether a leader can give this answer from its memory of unmarked requests.

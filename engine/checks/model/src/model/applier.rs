@@ -1,16 +1,13 @@
-//! Applies one log entry to the model: advances the time, executes the commands in order, expires
-//! due holds, cancels revoked holds, and forgets old outcomes. A hold is *due* if its deadline has
-//! passed and no sweep has ended it yet.
+//! The state of the model while it applies an entry, and the steps and checks that all rules share.
+//! A hold is *due* if its deadline has passed and no sweep has ended it yet.
+//!
+//! Deliberately not here: the order of the steps in an entry (`entry`).
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use sluice_ledger::command::{
-    ArchivedCommandBatch, EntryError, EntryPayload, FORMAT, ReserveCommand, TicketVerdict,
-};
-use sluice_ledger::settings::{
-    COMMAND_SWEEPS_PER_ENTRY_MAX, SWEEPS_PER_COMMAND_MIN, TIME_SWEEPS_PER_ENTRY_MAX,
-};
+use sluice_ledger::command::{FORMAT, ReserveCommand, TicketVerdict};
+use sluice_ledger::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, SWEEPS_PER_COMMAND_MIN};
 use sluice_protocol::event::{Event, EventKind, EventType, EventView};
 use sluice_protocol::response::{LedgerPosition, RefusedField};
 use sluice_protocol::sale::SaleName;
@@ -19,13 +16,14 @@ use sluice_protocol::{
     Answer, ProductId, ReservationId, ReservationState, Status, Texts, TraceParent, UserId, limits,
 };
 
-use super::access::{ModelAccess, ProductOffer, tier_of};
+use super::access::{ModelAccess, ModelSale, ProductOffer, tier_of};
 use super::checkout_case::CheckoutCase;
-use super::commands::commands;
 use super::horizon::ModelHorizon;
-use super::names::StoredTexts;
+use super::product::ModelProduct;
+use super::record::{ModelRecord, RecordKind};
 use super::shop_state::ShopState;
-use super::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
+use super::state::ModelState;
+use super::stored_texts::StoredTexts;
 use crate::line_request::LoggedLineCommand;
 use crate::log_command::LogCommand;
 
@@ -74,6 +72,8 @@ pub struct ModelApplier<'a> {
     pub(super) texts: Texts,
     /// The trace of the present command.
     pub(super) trace: Option<TraceParent>,
+    /// The number of changed bans that have got events in this entry.
+    pub(super) ban_events: usize,
 }
 
 /// The result of sweeping due holds for a request.
@@ -100,6 +100,7 @@ impl<'a> ModelApplier<'a> {
             format: FORMAT,
             texts: Texts::default(),
             trace: None,
+            ban_events: 0,
         }
     }
 
@@ -116,70 +117,9 @@ impl<'a> ModelApplier<'a> {
         applier
     }
 
-    /// Advances the ledger time to a timestamp, and starts a grace period unless its length is 0.
-    fn advance(state: &mut ModelState, changed: &mut EntryChanges, time_ms: u64, grace_ms: u32) {
-        state.now_ms = state.now_ms.max(time_ms);
-        if grace_ms != 0 {
-            let end_ms = state.now_ms.saturating_add(grace_ms.into()).max(state.grace_ms.1);
-            state.grace_ms = (state.cutoff_ms, end_ms);
-            changed.products.extend(state.holds.iter().map(|(product, ..)| *product));
-        }
-        if state.now_ms >= state.grace_ms.1 {
-            state.cutoff_ms = state.now_ms;
-        }
-    }
-
-    /// Applies an entry. Returns the commands with their answers, or `None` if the Raft term of the
-    /// entry differs from the term in which it was proposed. Such an entry has no effect, because
-    /// the node that proposed it may have told the clients that their commands were not executed.
-    ///
-    /// # Errors
-    /// [`EntryError`] if the data cannot be decoded.
-    pub fn apply_entry(
-        state: &mut ModelState,
-        changed: &mut EntryChanges,
-        index: u64,
-        term: u64,
-        data: &[u8],
-    ) -> Result<Option<Vec<CommandAnswer>>, EntryError> {
-        if data.is_empty() {
-            return Ok(Some(Vec::new()));
-        }
-        let payload = EntryPayload::decode(data)?;
-        if payload.proposer_term.to_native() != term {
-            return Ok(None);
-        }
-        if data[0] >= 2 {
-            state.allow_counts();
-        }
-        Self::advance(
-            state,
-            changed,
-            payload.proposer_time_ms.to_native(),
-            payload.grace_ms.to_native(),
-        );
-        let mut applier =
-            ModelApplier { format: data[0], ..ModelApplier::new(state, changed, index) };
-        applier.changed.pauses_lines = applier.protects_buyers()
-            && payload.batches.iter().any(|it| matches!(it, ArchivedCommandBatch::PauseLines));
-        applier.step_lines();
-        let answers = applier.apply_all(commands(payload));
-        applier.announce_starts();
-        applier.finish_entry();
-        Ok(Some(answers))
-    }
-
     /// Whether the entry has a format with the rules that protect waiting users and tiers.
     pub(super) fn protects_buyers(&self) -> bool {
         self.format > 1
-    }
-
-    /// Expires due holds, cancels revoked holds, and forgets ended bans and old outcomes.
-    pub fn finish_entry(&mut self) {
-        self.expire_all_due(TIME_SWEEPS_PER_ENTRY_MAX);
-        self.delete_ended_bans();
-        self.cancel_revoked_holds();
-        self.forget_old_outcomes();
     }
 
     /// Records an event about a product. The id is that of the reservation or the stock change.
@@ -228,11 +168,10 @@ impl<'a> ModelApplier<'a> {
         self.state.sequence
     }
 
-    /// Records the event `TermsChanged`, and returns the answer with its sequence.
-    pub(super) fn record_terms_change(&mut self, product: u64) -> Answer {
-        self.changed.products.insert(product);
-        self.changed.sales.extend(self.state.access.sale_of(product).map(|sale| sale.name));
-        Answer::done(self.at, self.record_event(EventKind::TermsChanged, product, (0, 0), (0, 0)))
+    /// The ledger time. It differs from that of [`Self::at`] only while a takeover repeats the
+    /// past.
+    pub(super) fn present_ms(&self) -> u64 {
+        self.at.time_ms.max(self.state.now_ms)
     }
 
     /// Creates a record without an outcome.
@@ -243,7 +182,6 @@ impl<'a> ModelApplier<'a> {
         user: u64,
         quantity: u32,
     ) -> ModelRecord {
-        self.state.records_made += u64::from(self.state.assigns_numbers);
         ModelRecord {
             kind,
             product,
@@ -258,7 +196,7 @@ impl<'a> ModelApplier<'a> {
             is_final: false,
             refused_with: None,
             retention_position: 0,
-            expiry_order: (0, self.state.records_made),
+            expiry_order: (0, 0),
             tier: 0,
             set_aside_units: 0,
             texts: StoredTexts::default(),
@@ -413,7 +351,7 @@ impl<'a> ModelApplier<'a> {
 }
 
 impl ShopState for ModelApplier<'_> {
-    fn room_units(&self, sale: &super::ModelSale, part: (u64, u8), holder: Option<u64>) -> u64 {
+    fn room_units(&self, sale: &ModelSale, part: (u64, u8), holder: Option<u64>) -> u64 {
         self.kept_units(sale, part, holder)
     }
 

@@ -7,7 +7,8 @@
 use std::sync::Arc;
 
 use sluice_ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
-use sluice_protocol::ban::BanTerms;
+use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};
+use sluice_protocol::definition::Definition;
 use sluice_protocol::{Answer, RefusedField, ReservationState};
 
 use super::access::ModelBan;
@@ -21,7 +22,7 @@ impl ModelApplier<'_> {
             let future = now_ms.saturating_add(1)..=u64::MAX;
             self.check_range(RefusedField::BanUntilMs, terms.until_ms, future)?;
         }
-        if self.state.access.ban(user, now_ms) == Some(terms) {
+        if self.state.access.ban(user, self.present_ms()) == Some(terms) {
             return Ok(Answer::done_without_event(self.at, false));
         }
         let bans = &self.state.access.bans;
@@ -36,12 +37,17 @@ impl ModelApplier<'_> {
         let ban = ModelBan { terms, since_index: self.at.index, since_ms: now_ms, name };
         Arc::make_mut(&mut self.state.access).bans.insert(user, ban);
         self.state.lines.values_mut().for_each(|line| line.withdraw(user));
+        let name = self.texts.fields().user.to_vec();
+        self.record_ban_change(&Definition::Ban(AddBanItem::new(user.into(), terms), &name));
         Ok(Answer::done_without_event(self.at, true))
     }
 
     pub(super) fn remove_ban(&mut self, user: u64) -> Answer {
-        let was_banned = self.state.access.ban(user, self.at.time_ms).is_some();
+        let was_banned = self.state.access.ban(user, self.present_ms()).is_some();
         Arc::make_mut(&mut self.state.access).bans.remove(&user);
+        if was_banned {
+            self.record_ban_change(&Definition::NoBan(UserIdItem::new(user.into())));
+        }
         Answer::done_without_event(self.at, was_banned)
     }
 
@@ -56,9 +62,9 @@ impl ModelApplier<'_> {
         }
     }
 
-    /// Cancels all revoked holds, the oldest first.
+    /// Cancels all revoked holds, the oldest first. In a pause, they stay.
     pub fn cancel_revoked_holds(&mut self) {
-        if self.state.access.bans.is_empty() {
+        if self.state.access.bans.is_empty() || self.state.restore.is_paused {
             return;
         }
         let ids = self.state.holds.iter().map(|(.., id)| *id);

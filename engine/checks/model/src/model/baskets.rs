@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use sluice_ledger::command::{BasketLine, ReserveCommand, TicketVerdict};
 use sluice_ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::basket::{DrawsItem, REASON_CHANGED, line_id};
+use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
@@ -13,8 +14,8 @@ use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
 use super::order_plan::{OrderPlan, depends_on_holds, refusal_answers};
 use super::order_record::ModelLink;
+use super::record::{ModelRecord, RecordKind};
 use super::shop_state::{StoredLine, named_items};
-use super::state::{ModelRecord, RecordKind};
 
 impl ModelApplier<'_> {
     /// Returns the answer to each item. `Err` contains the answer to all of them.
@@ -96,10 +97,15 @@ impl ModelApplier<'_> {
             return Ok(Answer::done(self.at, 0));
         }
         let is_sealed = |(source, _)| self.changeable_product(source).is_ok_and(|it| it.sealed);
-        if product.held > 0 || product.sold > 0 || product.draws().any(is_sealed) {
+        // After a restore, the orders can come back before the draws with which they were made.
+        let has_orders = match self.state.restore.is_paused && self.format >= 3 {
+            true => product.folded_sold > 0,
+            false => product.held > 0 || product.sold > 0,
+        };
+        if has_orders || product.draws().any(is_sealed) {
             return Err(Answer::in_use(self.at, product.held, product.last_sequence, 0));
         }
-        let answer = self.record_terms_change(id);
+        let answer = self.record_terms_change(id, &Definition::Draws(*item));
         let product = self.product_mut(id);
         (product.draws, product.draws_sequence) = (Some(*item), answer.sequence());
         Ok(answer)

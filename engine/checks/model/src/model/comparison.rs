@@ -1,6 +1,6 @@
 //! Compares a ledger with the model at the same index.
 //!
-//! Deliberately not here: sales, tiers and bans (`access_history`), and lines (`lines`).
+//! Deliberately not here: sales, tiers and bans (`access_history`), and lines (`line_history`).
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ impl Timeline {
         if ledger.position() != at {
             return Err(format!("the ledger is at {:?}, the log at {at:?}", ledger.position()));
         }
-        let sequence = self.applied_entry(index).map_or(0, |entry| entry.sequence);
+        let sequence = self.sequence_at(index);
         if ledger.sequence() != sequence {
             return Err(format!(
                 "the last event is {} at index {index}, expected {sequence}",
@@ -53,6 +53,7 @@ impl Timeline {
         self.compare_lines(ledger)?;
         self.compare_records(ledger)?;
         self.compare_groups(ledger)?;
+        self.compare_restore(ledger)?;
         self.compare_users(ledger)
     }
 
@@ -95,6 +96,26 @@ impl Timeline {
             expected
                 .compare(actual)
                 .map_err(|difference| format!("at index {index} {difference}"))?;
+            let reply = ledger.binding_reply(expected.name);
+            let binding = (reply.answer.numbers()[0], reply.destination);
+            self.check_equal(&binding, &(expected.binding_version, expected.destination))?;
+        }
+        Ok(())
+    }
+
+    /// The timeline has only the newest state of a restore.
+    fn compare_restore(&self, ledger: &Ledger) -> Result<(), String> {
+        if ledger.index() != self.last_index() {
+            return Ok(());
+        }
+        let restore = &self.state().restore;
+        self.check_equal(&ledger.restore_status(), &restore.status())?;
+        for id in self.state().products.keys() {
+            let [actual, ..] = ledger.restore_reply(ProductId(*id)).answer.numbers();
+            let expected = restore.added_units.get(id).copied().unwrap_or(0);
+            if actual != expected {
+                return Err(format!("product {id} has {actual} added units, expected {expected}"));
+            }
         }
         Ok(())
     }

@@ -8,16 +8,9 @@ use sluice_protocol::stock::{CountEffect, CountItem};
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
 use super::applier::ModelApplier;
-use super::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
-
-/// A sale, a restock or a write-off that a client has requested. The model forgets none of them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct StockMovement {
-    product: u64,
-    time_ms: u64,
-    /// Negative if the units have left the warehouse.
-    units: i64,
-}
+use super::product::{ModelProduct, StockMovement};
+use super::record::{ModelRecord, RecordKind};
+use super::state::ModelState;
 
 impl ModelState {
     /// Notes that an entry has a format with counts. Earlier formats did not store when they have
@@ -44,9 +37,9 @@ impl ModelState {
 }
 
 impl ModelApplier<'_> {
-    /// Sets the unsold units of a product. If `taken_ms` is 0, they were counted just now.
-    pub(super) fn count(&mut self, item: &StockChangeCommand, taken_ms: u64) -> Answer {
-        let sent = CountItem::new(item.id.into(), item.product.into(), item.quantity, taken_ms);
+    /// Sets the unsold units of a product. If the count has no moment, they were counted just now.
+    pub(super) fn count(&mut self, sent: &CountItem) -> Answer {
+        let (item, taken_ms) = (&counted_change(sent), sent.taken_ms());
         if let Some(units) = sent.previewed_units() {
             return self.preview(item.product, units, taken_ms);
         }
@@ -122,6 +115,7 @@ impl ModelApplier<'_> {
         let (product, effect) = (record.product, self.effect_of(record.product, &counted));
         let before = self.state.products.insert(product, counted).expect("the product exists");
         self.changed.products.insert(product);
+        self.state.restore.added_units.remove(&product);
         let units_and_moment = (record.quantity.into(), counted.counted_ms);
         record.state = ReservationState::Applied;
         record.sequence = self.record_event(
@@ -158,4 +152,9 @@ impl ModelApplier<'_> {
             self.fit_tiers(id);
         }
     }
+}
+
+/// What a count has in common with a restock.
+pub(super) fn counted_change(item: &CountItem) -> StockChangeCommand {
+    StockChangeCommand { id: item.id().0, product: item.product().0, quantity: item.units() }
 }

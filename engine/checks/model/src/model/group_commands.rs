@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use sluice_ledger::groups::DEAD_LETTERS_MAX;
 use sluice_ledger::settings::FULL_RETRY_MS;
+use sluice_protocol::binding::{BIND_IF_IDLE, BindGroupItem};
 use sluice_protocol::consumer_request::{AckItem, NakItem};
 use sluice_protocol::event::{Event, EventType, PARTITIONS, partition_of};
 use sluice_protocol::group::{GroupName, GroupSettings};
@@ -13,77 +14,113 @@ use sluice_protocol::limits::{
 };
 use sluice_protocol::response::RefusedField;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationState, Status, Texts};
+use sluice_protocol::{Answer, ReservationState, Status, Texts, pool};
 
 use super::applier::ModelApplier;
-use super::groups::{ModelDeadLetter, ModelGroup};
+use super::groups::{ModelDeadLetter, ModelGroup, ModelPool};
 use crate::group_operation::GroupOperation;
 
 impl ModelApplier<'_> {
-    /// Executes a command about a group, and returns the answer.
-    pub(super) fn apply_group_operation(&mut self, operation: &GroupOperation) -> Answer {
-        let group_id = match operation {
+    /// Executes a command about a group. `Err` contains a refusal.
+    pub(super) fn apply_group_operation(
+        &mut self,
+        operation: &GroupOperation,
+    ) -> Result<Answer, Answer> {
+        match *operation {
             GroupOperation::Put(name, after, settings, keep) => {
-                return self.put_group(*name, *after, *settings, *keep);
+                Ok(self.put_group(name, after, settings, keep))
             }
-            GroupOperation::Remove(name)
-            | GroupOperation::Seek(name, _)
-            | GroupOperation::Join(name, _) => {
-                self.state.groups.values().find(|group| group.name == *name).map(|group| group.id)
+            GroupOperation::CreatePool(name, after, settings, keep) => {
+                Ok(self.create_pool(name, after, settings, keep))
             }
-            GroupOperation::Leave(id, _)
-            | GroupOperation::Redrive(id, _)
-            | GroupOperation::Drop(id, _) => Some(*id),
-            GroupOperation::Ack(item) => Some(item.member.group_id()),
-            GroupOperation::Nak(item) => Some(item.member.group_id()),
-        };
-        let Some(id) = group_id.filter(|id| self.state.groups.contains_key(id)) else {
-            return Answer::status_only(self.at, Status::UnknownGroup);
-        };
-        self.changed.groups.insert(id);
-        match operation {
-            GroupOperation::Put(..) => unreachable!("the creation of groups must be handled above"),
-            GroupOperation::Remove(_) => {
-                self.state.groups.remove(&id);
-                Answer::done(self.at, 0)
+            GroupOperation::Bind(item) => {
+                self.named_group(item.name).map(|id| self.bind(id, &item))
             }
-            GroupOperation::Seek(_, after) => self.seek(id, *after),
-            GroupOperation::Join(_, member) => self.join(id, *member),
-            GroupOperation::Leave(_, member) => {
-                let group = self.group(id);
-                if group.has_member(*member) {
-                    group.rebalance(*member, false);
-                }
-                Answer::done(self.at, 0)
+            GroupOperation::Remove(name) => self.named_group(name).map(|id| self.remove_group(id)),
+            GroupOperation::Seek(name, to) => self.named_group(name).map(|id| self.seek(id, to)),
+            GroupOperation::Join(name, member) => {
+                self.named_group(name).map(|id| self.join(id, member))
             }
-            GroupOperation::Ack(item) => self.ack(id, item),
-            GroupOperation::Nak(item) => self.nak(id, item),
-            GroupOperation::Redrive(_, sequence) | GroupOperation::Drop(_, sequence) => {
-                let group = self.group(id);
-                if !group.dead_letters.contains_key(sequence) {
-                    return Answer::status_only(self.at, Status::UnknownDeadLetter);
-                }
-                if matches!(operation, GroupOperation::Drop(..)) {
-                    group.remove_dead_letter(*sequence);
-                } else {
-                    group.redrives += 1;
-                    let redrive = group.redrives;
-                    group
-                        .dead_letters
-                        .get_mut(sequence)
-                        .expect("the dead letter must exist")
-                        .redrive = redrive;
-                }
-                Answer::done(self.at, 0)
+            GroupOperation::Leave(id, member) => {
+                self.known_group(id).map(|id| self.leave(id, member))
+            }
+            GroupOperation::Ack(item) => {
+                self.known_group(item.member.group_id()).map(|id| self.ack(id, &item))
+            }
+            GroupOperation::Nak(item) => {
+                self.known_group(item.member.group_id()).map(|id| self.nak(id, &item))
+            }
+            GroupOperation::Redrive(id, sequence) => {
+                self.group_with_dead_letter(id, sequence)?.redrive(sequence);
+                Ok(Answer::done(self.at, 0))
+            }
+            GroupOperation::Drop(id, sequence) => {
+                self.group_with_dead_letter(id, sequence)?.remove_dead_letter(sequence);
+                Ok(Answer::done(self.at, 0))
             }
         }
     }
 
-    fn group(&mut self, id: u32) -> &mut ModelGroup {
+    /// Returns the id if a group has it, and otherwise the refusal.
+    pub(super) fn known_group(&self, id: u32) -> Result<u32, Answer> {
+        let group = self.state.groups.get(&id);
+        group.map(|group| group.id).ok_or(Answer::status_only(self.at, Status::UnknownGroup))
+    }
+
+    /// Returns the id of the group with this name, or the refusal.
+    pub(super) fn named_group(&self, name: GroupName) -> Result<u32, Answer> {
+        let group = self.state.groups.values().find(|group| group.name == name);
+        group.map(|group| group.id).ok_or(Answer::status_only(self.at, Status::UnknownGroup))
+    }
+
+    pub(super) fn group(&mut self, id: u32) -> &mut ModelGroup {
+        self.changed.groups.insert(id);
         Arc::make_mut(self.state.groups.get_mut(&id).expect("the group must exist"))
     }
 
-    fn put_group(
+    fn group_with_dead_letter(
+        &mut self,
+        id: u32,
+        sequence: u64,
+    ) -> Result<&mut ModelGroup, Answer> {
+        self.known_group(id)?;
+        if !self.state.groups[&id].dead_letters.contains_key(&sequence) {
+            return Err(Answer::status_only(self.at, Status::UnknownDeadLetter));
+        }
+        Ok(self.group(id))
+    }
+
+    fn remove_group(&mut self, id: u32) -> Answer {
+        self.changed.groups.insert(id);
+        self.state.groups.remove(&id);
+        Answer::done(self.at, 0)
+    }
+
+    fn leave(&mut self, id: u32, member: u64) -> Answer {
+        let group = self.group(id);
+        if group.has_member(member) {
+            group.rebalance(member, false);
+        }
+        Answer::done(self.at, 0)
+    }
+
+    fn bind(&mut self, id: u32, item: &BindGroupItem) -> Answer {
+        let (at, group) = (self.at, self.group(id));
+        if group.destination == item.destination {
+            return Answer::done(at, 0);
+        }
+        if group.binding_version != item.version.get() {
+            return Answer::status_only(at, Status::IdConflict);
+        }
+        if item.flags.get() & BIND_IF_IDLE != 0 && !group.members.is_empty() {
+            return Answer::status_only(at, Status::InUse);
+        }
+        group.destination = item.destination;
+        group.binding_version += 1;
+        Answer::done(at, 0)
+    }
+
+    pub(super) fn put_group(
         &mut self,
         name: GroupName,
         after: u64,
@@ -93,8 +130,7 @@ impl ModelApplier<'_> {
         if !name.is_valid() {
             return Answer::invalid(self.at, RefusedField::GroupName, 0, 0, 0);
         }
-        let existing =
-            self.state.groups.values().find(|group| group.name == name).map(|group| group.id);
+        let existing = self.named_group(name).ok();
         match existing {
             Some(id) => {
                 keep_settings(&mut settings, &self.state.groups[&id].settings, kept_settings);
@@ -142,6 +178,9 @@ impl ModelApplier<'_> {
             .iter_mut()
             .for_each(|partition| (partition.cursor, partition.owned_since_epoch) = (after, epoch));
         group.failing.clear();
+        if let Some(pool) = &mut group.pool {
+            *pool = ModelPool::default();
+        }
         group.removed_dead_letters.clear();
         Answer::group_info(self.at, id, after, 0)
     }
@@ -149,6 +188,9 @@ impl ModelApplier<'_> {
     fn join(&mut self, id: u32, member: u64) -> Answer {
         if member == 0 {
             return Answer::invalid(self.at, RefusedField::Member, 0, 1, u64::MAX);
+        }
+        if self.state.groups[&id].is_pool() {
+            return pool::has_no_members(self.at, member);
         }
         let group = self.group(id);
         if !group.has_member(member) {
@@ -288,8 +330,11 @@ impl ModelApplier<'_> {
     }
 
     /// Cancels the reservation that a dead letter reports, if it is still held exactly as the event
-    /// says.
+    /// says. In a pause, no hold ends.
     fn cancel_dead_letter(&mut self, event: &Event, reason: u32) {
+        if self.state.restore.is_paused {
+            return;
+        }
         let Some(record) = self.state.records.get(&event.id.0) else { return };
         let event_fields = (event.sequence, event.product.0, event.user.0, event.quantity);
         let record_fields =
@@ -304,7 +349,7 @@ impl ModelApplier<'_> {
     /// Returns whether new reservations of this product must wait because a consumer group lags
     /// too much.
     pub(super) fn has_to_wait(&self, product: u64) -> bool {
-        self.state.groups.values().any(|group| group.delays_buyers(product, self.state.sequence))
+        self.state.groups.values().any(|group| group.delays_buyers(product, self.state.stream()))
     }
 }
 

@@ -8,9 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 use sluice_ledger::groups as real;
+use sluice_protocol::binding::DestinationRecord;
 use sluice_protocol::event::{Event, PARTITIONS, partition_of};
 use sluice_protocol::group::{GroupName, GroupSettings};
 use sluice_protocol::{ProductId, Texts};
+
+use super::restore_state::EventStream;
 
 /// One partition of a group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,6 +41,16 @@ pub struct ModelDeadLetter {
     pub cause: u32,
     /// The number of its last redrive. 0 while it is parked.
     pub redrive: u64,
+}
+
+/// What only a pool has. All its partitions have the same cursor.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct ModelPool {
+    /// The acknowledged sequences after the cursor, as ascending ranges that do not touch. Each is
+    /// the sequence before it, and its last one.
+    pub(super) acked: Vec<(u64, u64)>,
+    /// The last event that is known to be delivered.
+    pub(super) delivered_upto: u64,
 }
 
 /// One consumer group.
@@ -73,6 +86,10 @@ pub struct ModelGroup {
     /// The sequences of all events that have ever been dead letters. The real group does not store
     /// them either.
     pub all_dead_letters: BTreeSet<u64>,
+    pub(super) pool: Option<ModelPool>,
+    pub(super) destination: DestinationRecord,
+    /// How often the destination has changed.
+    pub(super) binding_version: u64,
 }
 
 impl ModelGroup {
@@ -94,6 +111,9 @@ impl ModelGroup {
             failed_deliveries: 0,
             start: cursor,
             all_dead_letters: BTreeSet::new(),
+            pool: None,
+            destination: DestinationRecord::default(),
+            binding_version: 0,
         }
     }
 
@@ -129,9 +149,30 @@ impl ModelGroup {
     }
 
     /// Whether the group lags so much that the buyers of this product must wait.
-    pub(super) fn delays_buyers(&self, product: u64, last_event: u64) -> bool {
-        let (lag_max, lag) = (self.settings.admission_lag_max, last_event - self.cursor());
-        lag_max > 0 && lag >= lag_max && self.wants_product(product.into())
+    pub(super) fn delays_buyers(&self, product: u64, stream: EventStream<'_>) -> bool {
+        let lag_max = self.settings.admission_lag_max;
+        lag_max > 0 && self.lag(stream) >= lag_max && self.wants_product(product.into())
+    }
+
+    /// The number of events after the lowest cursor, without those that a pool has acknowledged.
+    fn lag(&self, stream: EventStream<'_>) -> u64 {
+        let acked = self.acked_ranges().iter().map(|(after, last)| stream.count(*after, *last));
+        stream.count(self.cursor(), stream.last) - acked.sum::<u64>()
+    }
+
+    /// Whether any worker takes the next event, and acknowledges it alone.
+    pub fn is_pool(&self) -> bool {
+        self.pool.is_some()
+    }
+
+    /// Whether a pool has acknowledged this sequence.
+    pub fn has_acked(&self, sequence: u64) -> bool {
+        let contains = |(after, last): &(u64, u64)| *after < sequence && sequence <= *last;
+        sequence <= self.cursor() || self.acked_ranges().iter().any(contains)
+    }
+
+    fn acked_ranges(&self) -> &[(u64, u64)] {
+        self.pool.as_ref().map_or(&[], |pool| &pool.acked)
     }
 
     /// Whether the group selects this event, by its own kind or by that of its stand-in.
@@ -199,6 +240,12 @@ impl ModelGroup {
             .collect()
     }
 
+    pub(super) fn redrive(&mut self, sequence: u64) {
+        self.redrives += 1;
+        self.dead_letters.get_mut(&sequence).expect("the dead letter exists").redrive =
+            self.redrives;
+    }
+
     pub(super) fn remove_dead_letter(&mut self, sequence: u64) {
         let dead_letter = self.dead_letters.remove(&sequence).expect("the dead letter exists");
         if self.partitions[partition_of(dead_letter.event.product) as usize].cursor < sequence {
@@ -207,12 +254,12 @@ impl ModelGroup {
     }
 
     /// The first event that retention must keep for the group. If the settings limit the backlog,
-    /// only the newest events must be kept. `last` is the last event of the stream.
-    pub(super) fn first_needed(&self, last: u64) -> u64 {
+    /// only the newest events must be kept.
+    pub(super) fn first_needed(&self, stream: EventStream<'_>) -> u64 {
         let cursor = self.cursor();
         match self.settings.backlog_max {
             0 => cursor + 1,
-            backlog_max => cursor.max(last.saturating_sub(backlog_max)) + 1,
+            backlog_max => cursor.max(stream.before_newest(backlog_max)) + 1,
         }
     }
 
@@ -237,6 +284,11 @@ impl ModelGroup {
             &(view.members as usize, view.dead_letters as usize),
             &(self.members.len(), self.dead_letters.len()),
         )?;
+        let pool = actual.acked_ranges().map(|acked| ModelPool {
+            acked: acked.ranges().to_vec(),
+            delivered_upto: actual.delivered_upto(),
+        });
+        self.check("the pool", &pool, &self.pool)?;
         self.compare_members(actual)?;
         self.compare_partitions(actual)?;
         self.compare_dead_letters(actual)

@@ -5,8 +5,8 @@ use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::event::EventKind;
 
 use super::applier::ModelApplier;
+use super::record::ModelRecord;
 use super::shop_state::StoredLine;
-use super::state::ModelRecord;
 
 impl ModelApplier<'_> {
     /// Takes the units of a record that has its times and its tier. Returns the event's sequence.
@@ -16,11 +16,10 @@ impl ModelApplier<'_> {
             (record.quantity.into(), self.state.products[&product].terms.hold_ms);
         let is_usual =
             record.version() == 1 && deadline_ms - record.began_ms == u64::from(usual_ms);
-        self.state.records_made += u64::from(self.state.assigns_numbers);
-        record.expiry_order = (if is_usual { usual_ms } else { u32::MAX }, self.state.records_made);
         record.state = ReservationState::Held;
         record.sequence =
             self.record_event(EventKind::Reserved, product, (id, user), (units, deadline_ms));
+        record.expiry_order = (if is_usual { usual_ms } else { u32::MAX }, record.sequence);
         record.set_aside_units = self.take_set_aside(product, record.tier, units);
         self.take_units(product, user, units);
         self.product_mut(product).held += units;
@@ -38,7 +37,17 @@ impl ModelApplier<'_> {
         ));
     }
 
-    pub(super) fn remove_hold(&mut self, id: u128, record: &ModelRecord) {
+    /// Replaces the record of a hold by one with a deadline that a request has chosen.
+    pub(super) fn move_deadline(&mut self, id: u128, mut new: ModelRecord) {
+        let old = self.state.records[&id];
+        new.expiry_order = (u32::MAX, old.expiry_order.1);
+        self.remove_hold(id, &old);
+        self.add_hold(id, &new);
+        *self.record_mut(id) = new;
+        self.changed.products.insert(old.product);
+    }
+
+    fn remove_hold(&mut self, id: u128, record: &ModelRecord) {
         self.state.holds.remove(&(record.product, record.deadline_ms, record.expiry_order, id));
         self.state.holds_by_deadline.remove(&(
             record.deadline_ms,
@@ -98,6 +107,19 @@ impl ModelApplier<'_> {
             record.retention_position = self.state.add_to_retention_order(ended_ms, id);
         }
         *self.record_mut(id) = ModelRecord { state, reason, sequence, ended_ms, ..record };
+    }
+
+    /// Sells an expired line. Its units must be free.
+    pub(super) fn sell_expired_line(&mut self, id: u128) {
+        let ModelRecord { product, user, tier, quantity, .. } = self.state.records[&id];
+        let units = u64::from(quantity);
+        self.take_set_aside(product, tier, units);
+        let sequence = self.record_event(EventKind::Confirmed, product, (id, user), (units, 0));
+        self.take_units(product, user, units);
+        self.product_mut(product).sold += units;
+        let ended_ms = self.at.time_ms;
+        let record = self.keep_record(id);
+        *record = ModelRecord { state: ReservationState::Confirmed, sequence, ended_ms, ..*record };
     }
 
     /// Expires a due hold, and returns the number of its lines.

@@ -18,7 +18,8 @@ use sluice_protocol::line::{
 use sluice_protocol::sale::NOT_SCHEDULED;
 
 use super::line_stock::LineStock;
-use super::line_waves::{ModelWave, millionths};
+
+pub(super) const MILLION: u64 = 1_000_000;
 
 /// Each user who is still there claims within this many milliseconds.
 pub(super) const REACTION_MS: u64 = 10_000;
@@ -73,6 +74,20 @@ impl ModelWish {
         let command = WishCommand { claim: ClaimCommand { quantity, ..claim }, wanted };
         Self { command, seen_ms, is_overtaken: false }
     }
+}
+
+/// The current wave. Its times are ledger time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct ModelWave {
+    /// The rate allows no call before this time.
+    pub(super) opens_ms: u64,
+    /// When the present period without an applicant ends.
+    pub(super) widens_ms: u64,
+    /// `None` until the first applicant comes.
+    pub(super) ends_ms: Option<u64>,
+    pub(super) idle_periods: u64,
+    /// Applicants from this position on get only set-aside units.
+    pub(super) common_below: u64,
 }
 
 /// One line. Call [`Self::step`] when [`Self::is_step_due`] says so, before the commands of an
@@ -352,4 +367,9 @@ fn merkle_root(users: &[u64]) -> [u8; 32] {
             sha256(&[&[1], &merkle_root(left), &merkle_root(right)])
         }
     }
+}
+
+/// The share of `part` in `whole`. It is at most a million.
+pub(super) fn millionths(part: u64, whole: u64) -> u32 {
+    (part * MILLION / whole).min(MILLION) as u32
 }

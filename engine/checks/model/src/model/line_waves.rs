@@ -9,27 +9,11 @@ use sluice_protocol::limits::LINE_TICKETS_MAX;
 use sluice_protocol::line::order::{EARLY_END, places_between, position_after};
 use sluice_protocol::line::{LineSettings, TierProgress};
 
-use super::line_state::{ModelLine, ModelPromise, REACTION_MS};
+use super::line_state::{MILLION, ModelLine, ModelPromise, ModelWave, REACTION_MS, millionths};
 use super::line_stock::LineStock;
-
-const MILLION: u64 = 1_000_000;
 
 /// After this many periods without an applicant, a wave calls all users.
 const IDLE_PERIODS_MAX: u64 = 7;
-
-/// The current wave. Its times are ledger time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct ModelWave {
-    /// The rate allows no call before this time.
-    pub(super) opens_ms: u64,
-    /// When the present period without an applicant ends.
-    pub(super) widens_ms: u64,
-    /// `None` until the first applicant comes.
-    pub(super) ends_ms: Option<u64>,
-    idle_periods: u64,
-    /// Applicants from this position on get only set-aside units.
-    pub(super) common_below: u64,
-}
 
 impl ModelLine {
     /// The position after that of the last user.
@@ -239,11 +223,6 @@ impl ModelLine {
         }
         self.wave.widens_ms = now_ms + u64::from(self.public.settings.wave_ms);
     }
-}
-
-/// The share of `part` in `whole`. It is at most a million.
-pub(super) fn millionths(part: u64, whole: u64) -> u32 {
-    (part * MILLION / whole).min(MILLION) as u32
 }
 
 /// The new turnout is one eighth of the old one, and seven eighths of the observed one.

@@ -1,11 +1,10 @@
-//! Executes the commands about lines, and answers reads of their state.
+//! Executes the commands about lines.
 //!
 //! Deliberately not here: the state of a line (`line_state`), its waves (`line_waves`), and its
-//! units (`line_stock`).
+//! units (`line_supply`).
 
 use std::sync::Arc;
 
-use sluice_ledger::Ledger;
 use sluice_ledger::command::{ClaimCommand, LineCommand, ReserveCommand, WishCommand};
 use sluice_ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::event::EventKind;
@@ -15,8 +14,7 @@ use sluice_protocol::limits::{
 };
 use sluice_protocol::line::order::places_between;
 use sluice_protocol::line::{
-    BeaconValueItem, JoinLineItem, LineReply, LineSettings, LineView, PutLineItem, WaitStage,
-    WishObstacle,
+    BeaconValueItem, JoinLineItem, LineSettings, PutLineItem, WaitStage, WishObstacle,
 };
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketFault;
@@ -26,12 +24,7 @@ use super::access::ModelSale;
 use super::applier::ModelApplier;
 use super::line_state::{ModelLine, ModelPromise, ModelWish, REACTION_MS};
 use super::line_stock::LineStock;
-use super::timeline::Timeline;
 use crate::line_request::LoggedLineCommand;
-
-/// The faults that depend on the state of a line, and not on the bytes of a ticket.
-pub(crate) const LINE_FAULTS: [TicketFault; 2] =
-    [TicketFault::NotAdmitted, TicketFault::TooManyUnits];
 
 impl ModelApplier<'_> {
     /// Advances the lines. Call it before the commands of an entry.
@@ -95,8 +88,9 @@ impl ModelApplier<'_> {
     pub(super) fn use_line_ticket(&mut self, product: u64, user: u64) {
         let sale = self.state.access.sale_of(product);
         if let Some(line) = sale.and_then(|sale| self.state.lines.get_mut(&sale.name)) {
+            let has_ticket = line.promise(user).is_some_and(|it| it.latest_ms.is_some());
+            line.public.used += u64::from(has_ticket);
             line.withdraw(user);
-            line.public.used += 1;
         }
     }
 
@@ -110,7 +104,11 @@ impl ModelApplier<'_> {
             LineCommand::BeaconValue(item) => self.put_beacon_value(item)?,
             LineCommand::Remove(_) => {
                 self.sale_mut(name).line_secret = None;
-                self.state.lines.remove(&name).is_some()
+                let had_line = self.state.lines.remove(&name).is_some();
+                if had_line {
+                    self.record_sale_change(name);
+                }
+                had_line
             }
         };
         Ok(Answer::done_without_event(self.at, has_changed))
@@ -142,6 +140,7 @@ impl ModelApplier<'_> {
             self.changed.sales.insert(name);
             let sale = self.sale_mut(name);
             (sale.line_secret, sale.settings.requires_ticket) = (Some(signing), true);
+            self.record_sale_change(name);
         }
         self.line_mut(name).change_settings(new);
         self.step_line(name);
@@ -385,55 +384,6 @@ impl ModelApplier<'_> {
     fn sale_mut(&mut self, name: SaleName) -> &mut ModelSale {
         Arc::make_mut(&mut self.state.access).sales.get_mut(&name).expect("the sale exists")
     }
-}
-
-impl Timeline {
-    /// The public state of the line of a sale as of this index.
-    pub fn line(&self, name: SaleName, index: u64) -> Option<&LineView> {
-        self.applied_entry(index)?.lines.iter().find(|view| view.name == name)
-    }
-
-    /// The applicants and the tickets of a line after the last entry.
-    pub fn promises(&self, name: SaleName) -> &[ModelPromise] {
-        self.state().lines.get(&name).map_or(&[], |line| &line.promises)
-    }
-
-    /// The correct reply to a read of a line at this index.
-    pub(super) fn line_reply(&self, name: SaleName, index: u64) -> LineReply {
-        match self.line(name, index) {
-            Some(view) => LineReply::new(Answer::done(self.at(index), 0), Some(view)),
-            None => LineReply::new(Answer::status_only(self.at(index), Status::UnknownLine), None),
-        }
-    }
-
-    /// Compares the lines of a ledger with the model.
-    ///
-    /// # Errors
-    /// A description of the first difference.
-    pub fn compare_lines(&self, ledger: &Ledger) -> Result<(), String> {
-        let index = ledger.index();
-        for name in self.access(index).sales.keys() {
-            let (actual, expected) = (ledger.line(*name), self.line(*name, index));
-            if actual.as_ref() != expected {
-                return Err(format!(
-                    "at index {index} a line is {actual:?}, expected {expected:?}"
-                ));
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether a consumer group of this product lags too much at this index.
-    pub fn is_lagging(&self, product: u64, index: u64) -> bool {
-        let last_event = self.applied_entry(index).map_or(0, |entry| entry.sequence);
-        self.groups_at(index).any(|group| group.delays_buyers(product, last_event))
-    }
-}
-
-/// Whether an answer refuses a reservation because of the state of a line.
-pub fn is_line_refusal(answer: &Answer) -> bool {
-    answer.status() == Some(Status::BadTicket)
-        && answer.ticket_fault().is_some_and(|fault| LINE_FAULTS.contains(&fault))
 }
 
 /// Whether the place is called, and its user has no promise.

@@ -13,7 +13,7 @@ use sluice_protocol::response::{LedgerPosition, ReservationReply, ReservationVie
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
-use super::state::{ModelRecord, RecordKind};
+use super::record::{ModelRecord, RecordKind};
 use super::timeline::Timeline;
 use crate::history::{RecordedCall, RecordedReply, RecordedRequest};
 
@@ -22,7 +22,7 @@ use crate::history::{RecordedCall, RecordedReply, RecordedRequest};
 pub struct PageChecker {
     /// The number of checked pages.
     pub checks: u64,
-    /// The possible positions of each reservation, by the number of its record.
+    /// The possible positions of each reservation, by the sequence of its reserve.
     positions: BTreeMap<u64, Range<u32>>,
 }
 

@@ -2,44 +2,53 @@
 //! written from `docs/reference/` and from the rules in the ledger's test scripts, and shares no
 //! code with the ledger's rules. It uses only ordered maps.
 //!
-//! - `state`: products, outcome records and holds; `horizon`: how far back it remembers ids
-//! - `names`: the texts of products, users and ids
-//! - `applier`: applies one log entry: advances the time, executes the commands in order, and then
-//!   expires due holds
-//! - `commands`: decodes the commands of an entry. `reservation`, `stock`, `counts` and
-//!   `group_commands` execute them.
+//! - `state`: the whole state. `product` and `record` are its main parts, and `horizon` says how
+//!   far back it remembers ids.
+//! - `names`: the texts of products, users and ids; `stored_texts`: where they are kept
+//! - `entry`: applies one log entry, and passes each command to its rule. `applier` has what all
+//!   rules share.
+//! - `reservation`, `stock`, `counts`, `imported_buyers`: the rules for single products
 //! - `holds`: starts and ends the holds of all lines of an order
 //! - `baskets`, `returns`: the commands of `docs/reference/checkout.md`. `order_plan` finds the
 //!   lines that fail. `shop_state` reads orders, `order_record` has their parts, and
 //!   `checkout_case` lists rare cases. `run_answers` checks the replies.
 //! - `purchases`: the return terms, and the orders that stay known after their folding
 //! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
-//!   and `tier_commands` change them. `ticket` verifies tickets.
+//!   and `tier_commands` change them. `ticket` verifies tickets, with `signature`.
 //! - `lines`: the commands about lines. `line_state` is one line, `line_waves` chooses its users,
-//!   and `line_stock` counts its units.
-//! - `groups`: consumer groups; `retention`: deletes old records, and retires products
-//! - `timeline`: the state at each index. `answers` decides whether a reply is correct at its
-//!   index. `access_history` does the same for sales, tiers and bans, and `lookups` for pages of
-//!   reservations. `comparison` compares a ledger with the model.
+//!   and `line_supply` counts its units into a `line_stock`.
+//! - `groups`: consumer groups. `group_commands` and `pools` change them.
+//! - `retention`: deletes old records, and retires products
+//! - `catalogue`: the events about changes, with their definitions
+//! - `restore_state`, `pause`: a restored ledger. `takeover` repeats what it lacks.
+//! - `timeline`: the state at each index, with an `applied_entry` for each
+//! - `answers` decides whether a reply is correct at its index.
+//!   `access_history` does the same for sales, tiers and bans, `line_history` for lines, and
+//!   `lookups` for pages of reservations. `comparison` compares a ledger with the model.
 //!
 //! Deliberately not here: which client and node exchanged the messages.
 
 mod access;
 mod access_history;
 mod answers;
+mod applied_entry;
 mod applier;
 mod ban_commands;
 mod baskets;
+mod catalogue;
 mod checkout_case;
-mod commands;
 mod comparison;
 mod counts;
+mod entry;
 mod group_commands;
 mod groups;
 mod holds;
 mod horizon;
+mod imported_buyers;
+mod line_history;
 mod line_state;
 mod line_stock;
+mod line_supply;
 mod line_waves;
 mod line_wishes;
 mod lines;
@@ -47,15 +56,23 @@ mod lookups;
 mod names;
 mod order_plan;
 mod order_record;
+mod pause;
+mod pools;
+mod product;
 mod purchases;
+mod record;
 mod reservation;
+mod restore_state;
 mod retention;
 mod returns;
 mod run_answers;
 mod sale_commands;
 mod shop_state;
+mod signature;
 mod state;
 mod stock;
+mod stored_texts;
+mod takeover;
 mod ticket;
 mod tier_commands;
 mod timeline;
@@ -63,14 +80,18 @@ mod timeline;
 pub use self::access::{ACCESS_REFUSALS, OFFER_REFUSALS};
 pub use self::access::{ModelAccess, ModelSale, ProductOffer};
 pub use self::answers::unlogged_refusals;
+pub use self::applied_entry::AppliedEntry;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
 pub use self::checkout_case::CheckoutCase;
 pub use self::groups::ModelGroup;
 pub use self::horizon::id_time_ms;
 pub use self::line_state::{ModelPromise, sha256};
-pub use self::lines::is_line_refusal;
 pub use self::lookups::PageChecker;
-pub use self::names::{FIRST_NAMED_PRODUCT, StoredTexts};
-pub use self::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
+pub use self::names::FIRST_NAMED_PRODUCT;
+pub use self::product::ModelProduct;
+pub use self::record::{ModelRecord, RecordKind};
+pub use self::state::ModelState;
+pub use self::stored_texts::StoredTexts;
+pub use self::ticket::is_line_refusal;
 pub use self::timeline::checksum;
-pub use self::timeline::{AnswerSource, AppliedEntry, Timeline};
+pub use self::timeline::{AnswerSource, Timeline};

@@ -3,12 +3,12 @@
 //! Deliberately not here: the hashes of texts. Like a server, the model trusts the numbers in a
 //! request, so two texts can have the same number.
 
-use std::hash::{Hash, Hasher};
-
-use sluice_protocol::Texts;
 use sluice_protocol::text::TextFields;
 
-use super::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
+use super::product::ModelProduct;
+use super::record::{ModelRecord, RecordKind};
+use super::state::ModelState;
+use super::stored_texts::StoredTexts;
 
 /// The number of a named product is this plus the number of earlier products.
 pub const FIRST_NAMED_PRODUCT: u64 = 8_000_000_000_000_000;
@@ -16,36 +16,13 @@ pub const FIRST_NAMED_PRODUCT: u64 = 8_000_000_000_000_000;
 /// If a shop has used that number, it grows in these steps.
 const NUMBER_STEP: u64 = 1 << 20;
 
-/// Refers to texts in the `TextStore`. The default refers to none.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct StoredTexts(Option<usize>);
-
-/// All texts that the model has ever stored. They never change, so earlier states share them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct TextStore(Vec<Texts>);
-
-/// Only the search for an order of the calls hashes states, and its states contain no texts.
-impl Hash for TextStore {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.0.len().hash(hasher);
-    }
-}
-
-impl TextStore {
-    pub(super) fn add(&mut self, mut texts: Texts) -> StoredTexts {
-        texts = texts.fields().without_trace().into();
-        if texts.is_empty() {
-            return StoredTexts(None);
-        }
-        self.0.push(texts);
-        StoredTexts(Some(self.0.len() - 1))
-    }
-}
+/// The number of such steps among which a pause chooses.
+const PAUSE_RANGES: u64 = 899_999_963;
 
 impl ModelState {
     /// Returns stored texts.
     pub fn texts(&self, stored: StoredTexts) -> TextFields<'_> {
-        stored.0.map_or(TextFields::NONE, |position| self.text_store.0[position].fields())
+        self.text_store.get(stored)
     }
 
     /// The name of a product. Empty if it has none, or does not exist.
@@ -87,9 +64,11 @@ impl ModelState {
         (is_new && is_old_shop && !has_names).then_some(number)
     }
 
-    /// The number that the next named product gets.
-    pub(super) fn next_named_number(&self) -> u64 {
-        let mut number = FIRST_NAMED_PRODUCT + self.products.len() as u64;
+    /// The number that the next named product gets. In a pause, the end of the gap selects a
+    /// range of its own.
+    pub(super) fn next_named_number(&self, gap_end: Option<u64>) -> u64 {
+        let range = gap_end.map_or(0, |gap_end| 1 + gap_end % PAUSE_RANGES);
+        let mut number = FIRST_NAMED_PRODUCT + range * NUMBER_STEP + self.products.len() as u64;
         while self.products.contains_key(&number) {
             number += NUMBER_STEP;
         }

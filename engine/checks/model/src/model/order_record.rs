@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sluice_protocol::basket::OrderLink;
 use sluice_protocol::returns::RETURN_PERIOD_MS_DEFAULT;
 
-use super::names::StoredTexts;
+use super::stored_texts::StoredTexts;
 
 /// Where a line of an order or of a return belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -35,6 +35,20 @@ pub(super) struct BuyerTotal {
     pub(super) sold: u64,
     /// Units that have come back, and keep the limit.
     pub(super) kept: u64,
+    /// Units that the user has bought in another system.
+    pub(super) imported: u64,
+    /// The start of the last import that has set them, or 0.
+    pub(super) import_ms: u64,
+}
+
+impl BuyerTotal {
+    pub(super) fn empty(product: u64, user: u64) -> Self {
+        Self { product, user, sold: 0, kept: 0, imported: 0, import_ms: 0 }
+    }
+
+    pub(super) fn units(&self) -> u64 {
+        self.sold + self.kept + self.imported
+    }
 }
 
 /// One line of a folded order that is still known.

@@ -1,6 +1,7 @@
 //! Sets return terms, keeps folded orders for their return period, and then forgets them.
 
 use sluice_ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
+use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::RETURN_PERIOD_MS_MAX;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::{Answer, RefusedField};
@@ -27,7 +28,8 @@ impl ModelApplier<'_> {
         purchases.periods_ms.insert(id, period_ms);
         purchases.strict.remove(&id);
         purchases.strict.extend((!allows).then_some(id));
-        Ok(self.record_terms_change(id))
+        let terms = ReturnTermsItem::new(item.product(), Some(period_ms), Some(allows));
+        Ok(self.record_terms_change(id, &Definition::ReturnTerms(terms)))
     }
 
     /// Keeps an order that is about to be folded, unless its return period has passed.

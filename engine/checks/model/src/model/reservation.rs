@@ -2,15 +2,15 @@
 
 use sluice_ledger::command::{ReserveCommand, TicketVerdict};
 use sluice_ledger::settings::{FULL_RETRY_MS, SWEEP_RETRY_MS};
-use sluice_protocol::event::{EventKind, EventType};
+use sluice_protocol::event::EventType;
 use sluice_protocol::stock::REASON_SHORTFALL;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
 use super::access::tier_of;
 use super::applier::{ModelApplier, SweepResult};
 use super::checkout_case::CheckoutCase;
+use super::record::{ModelRecord, RecordKind};
 use super::shop_state::StoredLine;
-use super::state::{ModelRecord, RecordKind};
 
 /// Why a user cannot get units of a product.
 #[derive(Clone, Copy, Debug)]
@@ -23,7 +23,7 @@ enum Shortage {
 
 impl ModelApplier<'_> {
     /// Reserves units for a user.
-    pub fn reserve(&mut self, item: &ReserveCommand) -> Answer {
+    pub(super) fn reserve(&mut self, item: &ReserveCommand) -> Answer {
         if let Some(answer) = self.invalid_request(item.id, item.product, item.quantity) {
             return answer;
         }
@@ -240,7 +240,7 @@ impl ModelApplier<'_> {
     }
 
     /// Moves the deadline of a hold to a later time.
-    pub fn extend(&mut self, id: u128, deadline_ms: u64) -> Answer {
+    pub(super) fn extend(&mut self, id: u128, deadline_ms: u64) -> Answer {
         let (first, lines) = match self.addressed_lines(id) {
             Ok(lines) => (lines[0].1, lines),
             Err(answer) => return answer,
@@ -257,12 +257,7 @@ impl ModelApplier<'_> {
         }
         self.note(CheckoutCase::LinesExtended, lines.len() > 1);
         for (id, old) in lines {
-            let new =
-                ModelRecord { deadline_ms, expiry_order: (u32::MAX, old.expiry_order.1), ..old };
-            self.remove_hold(id, &old);
-            self.add_hold(id, &new);
-            *self.record_mut(id) = new;
-            self.changed.products.insert(old.product);
+            self.move_deadline(id, ModelRecord { deadline_ms, ..old });
             let numbers = (old.quantity.into(), deadline_ms);
             self.record_event(EventType::Extended, old.product, (id, old.user), numbers);
         }
@@ -282,7 +277,7 @@ impl ModelApplier<'_> {
 
     /// Confirms a reservation. If the hold has expired, takes the units again if enough units are
     /// free, the user's limit allows it, and no ban revokes the user's holds.
-    pub fn confirm(&mut self, id: u128) -> Answer {
+    pub(super) fn confirm(&mut self, id: u128) -> Answer {
         let lines = match self.addressed_lines(id) {
             Ok(lines) => lines,
             Err(answer) => return answer,
@@ -316,16 +311,7 @@ impl ModelApplier<'_> {
             lines.iter().for_each(|(id, _)| self.record_mut(*id).is_final = true);
             return Ok(Answer::expired(self.at, lines[0].1.sequence));
         }
-        for &(id, ModelRecord { product, user, tier, quantity, .. }) in lines {
-            let (units, now_ms) = (u64::from(quantity), self.at.time_ms);
-            self.take_set_aside(product, tier, units);
-            let sequence = self.record_event(EventKind::Confirmed, product, (id, user), (units, 0));
-            self.take_units(product, user, units);
-            self.product_mut(product).sold += units;
-            let record = self.keep_record(id);
-            (record.state, record.sequence, record.ended_ms) =
-                (ReservationState::Confirmed, sequence, now_ms);
-        }
+        lines.iter().for_each(|(id, _)| self.sell_expired_line(*id));
         self.note(CheckoutCase::LinesConfirmedLate, lines.len() > 1);
         Ok(Answer::confirmed(self.at, self.state.records[&lines[0].0].sequence))
     }
@@ -358,7 +344,7 @@ impl ModelApplier<'_> {
 
     /// Cancels a reservation. If the id is unknown, it gets a tombstone, so that a late reserve
     /// request takes no units.
-    pub fn cancel(&mut self, id: u128, reason: u32) -> Answer {
+    pub(super) fn cancel(&mut self, id: u128, reason: u32) -> Answer {
         let lines = match self.addressed_lines(id) {
             Ok(lines) => lines,
             Err(_) if !self.state.records.contains_key(&id) => return self.resolve(id),
@@ -378,7 +364,7 @@ impl ModelApplier<'_> {
     }
 
     /// Returns the outcome of an id. If it has none, it gets a tombstone.
-    pub fn resolve(&mut self, id: u128) -> Answer {
+    pub(super) fn resolve(&mut self, id: u128) -> Answer {
         if let Some(answer) = self.wrong_id(id) {
             return answer;
         }

@@ -1,6 +1,7 @@
 //! Forgets and folds old records, retires products, and raises the limits.
 
 use sluice_ledger::settings::{FORGOTTEN_PER_ENTRY_MAX, REFUSED_ID_LEAD_MS_MAX};
+use sluice_protocol::definition::Definition;
 use sluice_protocol::event::{EventKind, partition_of};
 use sluice_protocol::limits::{RECORDS_MAX, RETENTION_MS_MAX};
 use sluice_protocol::{Answer, RefusedField, ReservationId, ReservationState, Status};
@@ -9,39 +10,36 @@ use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
 use super::horizon::id_time_ms;
 use super::order_record::BuyerTotal;
-use super::state::{ModelRecord, RecordKind};
+use super::record::{ModelRecord, RecordKind};
 
 impl ModelApplier<'_> {
-    /// Retires a product.
-    pub(super) fn retire(&mut self, id: u64) -> Answer {
-        // The request has no reservation id and no quantity. 1 is a valid placeholder for both.
-        if let Some(answer) = self.invalid_request(1, id, 1) {
-            return answer;
+    /// Retires a product. `Err` contains a refusal.
+    pub(super) fn retire(&mut self, id: u64) -> Result<Answer, Answer> {
+        let product = self.existing_product(id)?;
+        if product.retired {
+            return Ok(Answer::done(self.at, 0));
         }
-        let is_drawn_on = self.is_drawn_on(id);
         let has_open_limit = self.state.access.sale_of(id).is_some_and(|sale| {
             sale.per_user_limit != 0 && !(1..=self.at.time_ms).contains(&sale.settings.closes_ms)
         });
-        let Some(product) = self.state.products.get_mut(&id) else {
-            return Answer::status_only(self.at, Status::UnknownProduct);
-        };
-        if product.retired {
-            return Answer::done(self.at, 0);
-        }
         let partition = partition_of(id.into()) as usize;
-        let lagging = self.state.groups.iter().find(|(_, group)| {
+        let lagging = self.state.groups.values().find(|group| {
             group.wants_product(id.into())
                 && group.partitions[partition].cursor < product.last_sequence
         });
-        let limits_buyers = has_open_limit && product.sold + product.returned > 0;
-        if product.held != 0 || lagging.is_some() || is_drawn_on || limits_buyers {
-            return Answer::in_use(
-                self.at,
-                product.held,
-                product.last_sequence,
-                lagging.map_or(0, |(group, _)| *group),
-            );
+        let has_buyers = product.sold + product.returned > 0 || product.has_imported_buyers;
+        let limits_buyers = has_open_limit && has_buyers;
+        if product.held != 0 || lagging.is_some() || self.is_drawn_on(id) || limits_buyers {
+            let group = lagging.map_or(0, |group| group.id);
+            return Err(Answer::in_use(self.at, product.held, product.last_sequence, group));
         }
+        Ok(self.retire_unchecked(id))
+    }
+
+    /// Retires a product that has no holds, and on which no other draws.
+    pub(super) fn retire_unchecked(&mut self, id: u64) -> Answer {
+        self.changed.sales.extend(self.state.access.sale_of(id).map(|sale| sale.name));
+        let product = self.state.products.get_mut(&id).expect("the product exists");
         (product.retired, product.sealed, product.draws) = (true, true, None);
         if !(1..=self.at.time_ms).contains(&product.terms.closes_ms) {
             product.terms.closes_ms = self.at.time_ms;
@@ -64,7 +62,7 @@ impl ModelApplier<'_> {
         let totals = self.state.buyer_totals.extract_if(.., |total| total.product == id);
         self.state.released_totals.extend(totals);
         self.changed.products.insert(id);
-        Answer::done(self.at, self.record_event(EventKind::Retired, id, (0, 0), (0, 0)))
+        Answer::done(self.at, self.record_change(EventKind::Retired, id, &Definition::Retire))
     }
 
     /// Raises the limits of the ledger. An argument of 0 leaves its limit unchanged.
@@ -153,11 +151,13 @@ impl ModelApplier<'_> {
         user: u64,
         change: impl Fn(&mut BuyerTotal),
     ) {
+        // Before format 3, a new total hides the imports.
+        let import_ms = if self.format >= 3 { self.newest_import_ms(product) } else { 0 };
         let totals = &mut self.state.buyer_totals;
-        totals.push(BuyerTotal { product, user, sold: 0, kept: 0 });
+        totals.push(BuyerTotal { import_ms, ..BuyerTotal::empty(product, user) });
         let oldest = totals.iter_mut().find(|it| (it.product, it.user) == (product, user));
         change(oldest.expect("one was added"));
-        totals.retain(|total| total.sold + total.kept > 0);
+        totals.retain(|total| total.units() > 0);
     }
 
     /// Adds a refused id, and evicts the oldest one if there are too many.
@@ -183,11 +183,10 @@ impl ModelApplier<'_> {
 
     /// Frees the records whose retention time has passed.
     pub(super) fn forget_old_outcomes(&mut self) {
-        let last_event = self.state.sequence;
         // The first event that a consumer group still needs. A reservation is folded only if its
         // event is before this one.
         let first_needed =
-            self.state.groups.values().map(|group| group.first_needed(last_event)).min();
+            self.state.groups.values().map(|group| group.first_needed(self.state.stream())).min();
         let ended = self.state.retention_order.values().map(|(_, id)| id);
         for id in self.due(ended) {
             self.state.retention_order.pop_first();
@@ -217,7 +216,7 @@ impl ModelApplier<'_> {
             let Some(total) = self.state.released_totals.pop_front() else {
                 break;
             };
-            self.return_units(total.product, total.user, total.sold + total.kept);
+            self.return_units(total.product, total.user, total.units());
         }
         self.forget_old_purchases();
     }
@@ -259,15 +258,7 @@ impl ModelApplier<'_> {
     /// `timed_ms` beyond that time. Any other id moves `untimed_ms` beyond the record's end time.
     fn forget(&mut self, id: u128) -> ModelRecord {
         let record = self.remove(id);
-        // The id of a changed order is remembered as long as its current lines.
-        if record.kind == RecordKind::Reservation
-            && let Some(order) = self.state.records.get_mut(&record.order(id))
-            && order.changed_to == Some(record.version())
-        {
-            order.ended_ms = order.ended_ms.max(record.ended_ms);
-            self.forget(record.order(id));
-            self.note(CheckoutCase::ChangedOrderForgotten, true);
-        }
+        self.forget_changed_order(id, &record);
         let (horizon_ms, time_ms) = match self.ended_id_time_ms(id, record.ended_ms) {
             Some(created_ms) => (&mut self.state.horizon.timed_ms, created_ms),
             None => (&mut self.state.horizon.untimed_ms, record.ended_ms),
@@ -283,8 +274,21 @@ impl ModelApplier<'_> {
         record
     }
 
+    /// The id of a changed order is remembered as long as its current lines. Call this for each
+    /// record that is removed.
+    pub(super) fn forget_changed_order(&mut self, id: u128, record: &ModelRecord) {
+        if record.kind == RecordKind::Reservation
+            && let Some(order) = self.state.records.get_mut(&record.order(id))
+            && order.changed_to == Some(record.version())
+        {
+            order.ended_ms = order.ended_ms.max(record.ended_ms);
+            self.forget(record.order(id));
+            self.note(CheckoutCase::ChangedOrderForgotten, true);
+        }
+    }
+
     /// Removes a record, and does not move the id horizon.
-    fn remove(&mut self, id: u128) -> ModelRecord {
+    pub(super) fn remove(&mut self, id: u128) -> ModelRecord {
         self.changed.ids.insert(id);
         self.state.records.remove(&id).expect("the id has a record")
     }

@@ -10,8 +10,8 @@ use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
 use super::order_plan::{PlannedLine, parts, plan_lines, refusal_answers, sum_units};
 use super::order_record::{ModelLink, PurchasedLine};
+use super::record::{ModelRecord, RecordKind};
 use super::shop_state::{NamedItem, StoredLine};
-use super::state::{ModelRecord, RecordKind};
 
 /// What the model still knows about the order of a return.
 struct PastOrder {
@@ -153,7 +153,12 @@ impl ModelApplier<'_> {
                 let lines: Vec<_> = ids.flat_map(|id| self.shop().lines(id)).collect();
                 // The line of a retired product may be forgotten, and then cannot be compared.
                 let has_all = lines.len() == usize::from(link.lines);
-                (link.order, link.line, record.return_terms) == (item.order().0, 1, terms)
+                // A takeover always names the items, so it does not show whether the return has.
+                let is_taken_over = self.format >= 3 && self.state.restore.skips(record.sequence);
+                let has_terms = record.return_terms == terms
+                    || is_taken_over && record.return_terms[1..] == terms[1..];
+                (link.order, link.line) == (item.order().0, 1)
+                    && has_terms
                     && item.user().is_none_or(|user| user.0 == record.user)
                     && (named.is_empty() || !has_all || self.shop().are_same_lines(&lines, named))
             }
@@ -277,7 +282,9 @@ impl ModelApplier<'_> {
             return refusal(Status::Sealed);
         }
         let is_strict = parts().any(|(id, _)| self.state.purchases.strict.contains(&id));
-        (order.is_forgotten() && is_strict).then(|| Answer::unverifiable(self.at))
+        // In a pause, only a takeover repeats returns, and those have happened.
+        let is_checked = order.is_forgotten() && !self.state.restore.is_paused;
+        (is_checked && is_strict).then(|| Answer::unverifiable(self.at))
     }
 
     /// The sold units of forgotten orders that this user can have.

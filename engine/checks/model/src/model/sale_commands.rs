@@ -8,7 +8,9 @@ use sluice_protocol::limits::{
     RATE_PERIOD_MS_MAX, SALE_KEYS_MAX, SALE_NAME_MAX, SALE_PRODUCTS_MAX, SALE_USER_LIMIT_MAX,
     SALES_MAX,
 };
-use sluice_protocol::sale::{NOT_SCHEDULED, RateLimit, SaleChange, SaleKeyItem, SaleSettings};
+use sluice_protocol::sale::{
+    NOT_SCHEDULED, RateLimit, SaleChange, SaleKeyItem, SaleName, SaleSettings,
+};
 use sluice_protocol::{Answer, RefusedField, Status};
 
 use super::access::ModelSale;
@@ -33,18 +35,7 @@ impl ModelApplier<'_> {
         }
         let mut sale = match (self.state.access.sales.get(&name), command) {
             (Some(sale), _) => sale.clone(),
-            (None, SaleCommand::Put(_)) => {
-                let (keys, products) = (BTreeMap::new(), BTreeSet::new());
-                ModelSale {
-                    name,
-                    settings: NEW_SALE,
-                    keeps_opening: false,
-                    keys,
-                    line_secret: None,
-                    products,
-                    per_user_limit: 0,
-                }
-            }
+            (None, SaleCommand::Put(_)) => new_sale(name),
             (None, _) => return Err(Answer::status_only(self.at, Status::UnknownSale)),
         };
         let (has_early_access, old_opens_ms) =
@@ -78,23 +69,25 @@ impl ModelApplier<'_> {
         }
         sale.keeps_opening &= sale.settings.opens_ms == old_opens_ms;
         self.check_settings(&sale)?;
-        if sale.line_secret.is_some() {
-            self.check_range(
-                RefusedField::RequiresTicket,
-                sale.settings.requires_ticket.into(),
-                1..=1,
-            )?;
+        self.count_if_new(name)?;
+        let has_changed = self.store_sale(&sale);
+        if has_changed {
+            self.record_sale_change(name);
         }
+        Ok(Answer::done_without_event(self.at, has_changed))
+    }
+
+    /// Gives a new sale its id, unless there are too many.
+    pub(super) fn count_if_new(&mut self, name: SaleName) -> Result<(), Answer> {
         if !self.state.access.sales.contains_key(&name) {
             self.check_count(RefusedField::Sales, self.state.access.sales.len() + 1, SALES_MAX)?;
             self.state.sales_and_lines_made += u64::from(self.state.assigns_numbers);
         }
-        let has_changed = self.store_sale(&sale);
-        Ok(Answer::done_without_event(self.at, has_changed))
+        Ok(())
     }
 
     /// Returns whether the sale is new or has changed.
-    fn store_sale(&mut self, sale: &ModelSale) -> bool {
+    pub(super) fn store_sale(&mut self, sale: &ModelSale) -> bool {
         let sales = &mut Arc::make_mut(&mut self.state.access).sales;
         let has_changed = sales.insert(sale.name, sale.clone()).as_ref() != Some(sale);
         self.changed.sales.extend(has_changed.then_some(sale.name));
@@ -113,9 +106,9 @@ impl ModelApplier<'_> {
             && (opens_ms.saturating_sub(early_ms)..=opens_ms).contains(&now_ms)
     }
 
-    fn check_settings(&self, sale: &ModelSale) -> Result<(), Answer> {
+    pub(super) fn check_settings(&self, sale: &ModelSale) -> Result<(), Answer> {
         let settings = &sale.settings;
-        let is_suspended = sale.keeps_opening && settings.closes_ms <= self.at.time_ms;
+        let is_suspended = sale.keeps_opening && settings.closes_ms <= self.present_ms();
         if settings.opens_ms != NOT_SCHEDULED && settings.closes_ms != 0 && !is_suspended {
             let after_opening = settings.opens_ms + 1..=u64::MAX;
             self.check_range(RefusedField::ClosesMs, settings.closes_ms, after_opening)?;
@@ -131,10 +124,13 @@ impl ModelApplier<'_> {
             let bursts = 1..=tokens_a_day.min(number_max);
             self.check_range(RefusedField::RateBurst, rate.burst.into(), bursts)?;
         }
+        if sale.line_secret.is_some() {
+            self.check_range(RefusedField::RequiresTicket, settings.requires_ticket.into(), 1..=1)?;
+        }
         Ok(())
     }
 
-    fn set_limit(&self, sale: &mut ModelSale, limit: u32) -> Result<(), Answer> {
+    pub(super) fn set_limit(&self, sale: &mut ModelSale, limit: u32) -> Result<(), Answer> {
         self.check_range(RefusedField::Limit, limit.into(), 0..=SALE_USER_LIMIT_MAX.into())?;
         sale.per_user_limit = limit;
         self.check_buyers_known(sale)
@@ -169,7 +165,11 @@ impl ModelApplier<'_> {
         Ok(Answer::done_without_event(self.at, true))
     }
 
-    fn join_sale(&mut self, mut sale: ModelSale, product: u64) -> Result<Answer, Answer> {
+    pub(super) fn join_sale(
+        &mut self,
+        mut sale: ModelSale,
+        product: u64,
+    ) -> Result<Answer, Answer> {
         self.changeable_product(product)?;
         self.check_no_other_sale(&sale, product)?;
         if !sale.products.insert(product) {
@@ -178,16 +178,20 @@ impl ModelApplier<'_> {
         self.check_count(RefusedField::SaleProducts, sale.products.len(), SALE_PRODUCTS_MAX)?;
         self.check_buyers_known(&sale)?;
         self.store_sale(&sale);
-        Ok(self.record_terms_change(product))
+        Ok(self.record_membership(product))
     }
 
-    fn leave_sale(&mut self, mut sale: ModelSale, product: u64) -> Result<Answer, Answer> {
+    pub(super) fn leave_sale(
+        &mut self,
+        mut sale: ModelSale,
+        product: u64,
+    ) -> Result<Answer, Answer> {
         let is_retired = self.existing_product(product)?.retired;
         self.check_no_other_sale(&sale, product)?;
         sale.products.remove(&product);
         // A retired product has no further events.
         if self.store_sale(&sale) && !is_retired {
-            return Ok(self.record_terms_change(product));
+            return Ok(self.record_membership(product));
         }
         Ok(Answer::done(self.at, 0))
     }
@@ -197,6 +201,19 @@ impl ModelApplier<'_> {
             return Err(Answer::status_only(self.at, Status::InOtherSale));
         }
         Ok(())
+    }
+}
+
+/// A sale before its first put.
+pub(super) fn new_sale(name: SaleName) -> ModelSale {
+    ModelSale {
+        name,
+        settings: NEW_SALE,
+        keeps_opening: false,
+        keys: BTreeMap::new(),
+        line_secret: None,
+        products: BTreeSet::new(),
+        per_user_limit: 0,
     }
 }
 

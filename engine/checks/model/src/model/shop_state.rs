@@ -9,7 +9,9 @@ use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
 
 use super::access::{ModelAccess, ModelSale, ProductOffer};
 use super::horizon::ModelHorizon;
-use super::state::{ModelProduct, ModelRecord, ModelState, RecordKind};
+use super::product::ModelProduct;
+use super::record::{ModelRecord, RecordKind};
+use super::state::ModelState;
 
 /// The id of a line, and its record.
 pub(super) type StoredLine = (u128, ModelRecord);
@@ -68,6 +70,19 @@ impl dyn ShopState + '_ {
             Some(link) => (1..=link.lines).map(|nth| line(link.order, link.version, nth)).collect(),
             None => vec![(id, own)],
         }
+    }
+
+    /// The lines of the version to which a record belongs, even if it was replaced. Some of those
+    /// may be forgotten already.
+    pub(super) fn lines_of_version(&self, id: u128) -> Vec<StoredLine> {
+        let Some(own) = self.record(id) else { return Vec::new() };
+        let Some(link) = own.link.filter(|_| own.kind == RecordKind::Reservation) else {
+            return vec![(id, own)];
+        };
+        let shared = |it: &ModelRecord| (it.kind, it.state, it.user, it.ended_ms);
+        let ids = (1..=link.lines).map(|nth| line_id(link.order.into(), link.version, nth).0);
+        let lines = ids.filter_map(|id| Some((id, self.record(id)?)));
+        lines.filter(|(_, line)| shared(line) == shared(&own)).collect()
     }
 
     /// Whether the product of an ended hold was retired, or has got other draws since.

@@ -6,235 +6,19 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use sluice_ledger::settings::LedgerSettings;
-use sluice_protocol::basket::DrawsItem;
-use sluice_protocol::request::ProductTerms;
-use sluice_protocol::response::{LedgerPosition, ProductView, ReservationView};
+use sluice_protocol::response::ProductView;
 use sluice_protocol::sale::{NOT_SCHEDULED, SaleName};
 use sluice_protocol::tier::TierView;
-use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
 use super::access::{ModelAccess, ProductOffer};
-use super::counts::StockMovement;
 use super::groups::ModelGroup;
 use super::horizon::ModelHorizon;
 use super::line_state::ModelLine;
-use super::names::{StoredTexts, TextStore};
-use super::order_record::{BuyerTotal, ModelLink, ModelPurchases};
-
-/// A product.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ModelProduct {
-    /// The stock at creation. If a later put contains a stock, it must be the same.
-    pub stock_at_creation: u64,
-    /// All units that were added, without those that were written off. 0 if the stock is unlimited.
-    pub stock: u64,
-    /// Units of holds that have not ended. A due hold ends when it is swept.
-    pub held: u64,
-    /// Units of confirmed reservations.
-    pub sold: u64,
-    /// The terms of the product.
-    pub terms: ProductTerms,
-    /// Whether the product is sealed, so that its stock can never grow.
-    pub sealed: bool,
-    /// Whether a hold that starts now can be confirmed after its expiry.
-    pub late_confirms: bool,
-    /// The maximum age of a hold. 0 = twice the hold time.
-    pub hold_age_ms: u32,
-    /// Whether the product is retired.
-    pub retired: bool,
-    /// Whether a reservation was folded without a buyer total. Then the model no longer knows how
-    /// many units each user has, and the product cannot get a per-user limit.
-    pub has_forgotten_buyers: bool,
-    /// The sequence of its last event.
-    pub last_sequence: u64,
-    /// The number of products that were created before this one. It determines the order of holds
-    /// with the same deadline.
-    pub creation_order: usize,
-    /// Its name, if it has one.
-    pub name: StoredTexts,
-    /// Whether an entry of a format without names has created it.
-    pub predates_names: bool,
-    /// The held units that do not exist, according to the last count.
-    pub shortfall: u64,
-    /// The moment of the last count. 0 if there was none.
-    pub counted_ms: u64,
-    /// The ledger has folded no sale from this time on.
-    pub knows_sales_from_ms: u64,
-    /// All units that have come back.
-    pub(super) returned: u64,
-    /// The folded units that have not come back.
-    pub(super) folded_sold: u64,
-    /// The command that has set its draws, and the sequence of its event.
-    pub(super) draws: Option<DrawsItem>,
-    pub(super) draws_sequence: u64,
-}
-
-impl ModelProduct {
-    /// Each product on which it draws, with the units.
-    pub fn draws(&self) -> impl Iterator<Item = (u64, u64)> + use<> {
-        self.draws.into_iter().flat_map(|item| item.draws()).map(|(id, units)| (id.0, units.into()))
-    }
-
-    /// The longest time from a reserve to the deadline of its hold.
-    pub fn longest_hold_ms(&self) -> u64 {
-        match self.hold_age_ms {
-            0 => 2 * u64::from(self.terms.hold_ms),
-            age_ms => age_ms.into(),
-        }
-    }
-
-    /// The units that exist and are not sold. The stock must be limited.
-    pub(super) fn unsold(&self) -> u64 {
-        self.stock - self.sold - self.shortfall
-    }
-
-    /// The number of units that can be reserved. 0 if the stock is unlimited.
-    ///
-    /// # Panics
-    /// If the model has oversold the product, which would be a bug of the model.
-    pub fn free(&self) -> u64 {
-        if self.terms.unlimited {
-            return 0;
-        }
-        self.stock.checked_sub(self.held + self.sold).expect("the model never oversells")
-    }
-}
-
-impl Hash for ModelProduct {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let ProductTerms { opens_ms, closes_ms, per_user_limit, hold_ms, unlimited } = self.terms;
-        (opens_ms, closes_ms, per_user_limit, hold_ms, unlimited).hash(hasher);
-        (self.stock_at_creation, self.stock, self.held, self.sold, self.sealed).hash(hasher);
-        (self.late_confirms, self.hold_age_ms).hash(hasher);
-    }
-}
-
-/// The kind of request that an id belongs to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum RecordKind {
-    /// A reservation.
-    Reservation,
-    /// A restock.
-    Restock,
-    /// A write-off.
-    WriteOff,
-    /// A count.
-    Count,
-    /// A line of a return.
-    Return,
-    /// A cancel or resolve request that came before any other request with this id.
-    Tombstone,
-}
-
-/// The outcome of an id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ModelRecord {
-    /// The kind of request.
-    pub kind: RecordKind,
-    /// The product.
-    pub product: u64,
-    /// The user. For a count, the moment in its request. 0 for other stock changes.
-    pub user: u64,
-    /// The number of units.
-    pub quantity: u32,
-    /// The state. It remains `Held` until a due hold is swept.
-    pub state: ReservationState,
-    /// The reason of a cancellation.
-    pub reason: u32,
-    /// The sequence of the event that led to this state.
-    pub sequence: u64,
-    /// The deadline of the hold, also after it has ended.
-    pub deadline_ms: u64,
-    /// When the hold began.
-    pub began_ms: u64,
-    /// The time at which the current state began, unless it is `Held`.
-    pub ended_ms: u64,
-    /// Whether the reservation can never be confirmed after its expiry, or a refusal is pinned.
-    pub is_final: bool,
-    /// The status with which the request was refused.
-    pub refused_with: Option<Status>,
-    /// The position in the order in which outcomes are forgotten. 0 if the record is not in this
-    /// order.
-    pub retention_position: u64,
-    /// Determines the order of holds with the same deadline. The values are the hold time and the
-    /// number of the record. The hold time is `u32::MAX` if a request has chosen the deadline.
-    pub expiry_order: (u32, u64),
-    /// The tier that the ticket has named. 0 = none.
-    pub tier: u8,
-    /// The number of units that the hold has taken from those set aside for its tier.
-    pub set_aside_units: u64,
-    /// The texts of the request. Only a reservation that has taken units keeps its note.
-    pub texts: StoredTexts,
-    pub(super) link: Option<ModelLink>,
-    /// If this id is that of a changed order, its current version.
-    pub(super) changed_to: Option<u16>,
-    /// The units of a confirmed line that have come back.
-    pub(super) returned: u32,
-    /// Whether a return has named no lines, has written its units off, and has kept the limit.
-    pub(super) return_terms: [bool; 3],
-    /// Whether the order of a return was forgotten.
-    pub(super) is_unverified: bool,
-}
-
-impl ModelRecord {
-    /// The order to which the record of this id belongs.
-    pub(super) fn order(&self, id: u128) -> u128 {
-        self.link.map_or(id, |link| link.order)
-    }
-
-    pub(super) fn version(&self) -> u16 {
-        self.link.map_or(1, |link| link.version)
-    }
-
-    pub(super) fn is_drawn(&self) -> bool {
-        self.link.is_some_and(|link| link.is_drawn)
-    }
-
-    /// The confirmed units that have not come back.
-    pub(super) fn sold(&self) -> u32 {
-        if self.state == ReservationState::Confirmed { self.quantity - self.returned } else { 0 }
-    }
-
-    /// Whether the deadline of the hold has passed, swept or not.
-    pub fn is_due(&self, now_ms: u64) -> bool {
-        self.state == ReservationState::Held && self.deadline_ms <= now_ms
-    }
-
-    /// The answer to a repeated request. `horizon_ms` is the id horizon for this id.
-    /// `is_retired` says whether its product is retired, or has other draws now.
-    pub(super) fn outcome(&self, at: LedgerPosition, horizon_ms: u64, is_retired: bool) -> Answer {
-        match (self.state, self.refused_with) {
-            (ReservationState::Tombstone, _) => Answer::tombstone(at).with_id_horizon(horizon_ms),
-            (_, Some(status)) => Answer::already_refused(at, status).with_id_horizon(horizon_ms),
-            (ReservationState::Held, _) => {
-                Answer::already(at, self.state, self.sequence, self.deadline_ms)
-            }
-            (state, _) => Answer::already(at, state, self.sequence, 0)
-                .with_final_expiry(self.is_final || is_retired),
-        }
-    }
-
-    /// The state and the fields that a read returns at this time.
-    pub fn view(&self, id: u128, now_ms: u64) -> (ReservationState, ReservationView) {
-        let is_due = self.is_due(now_ms);
-        let is_held = self.state == ReservationState::Held && !is_due;
-        let view = ReservationView {
-            id: ReservationId(id),
-            product: ProductId(self.product),
-            user: UserId(if self.kind == RecordKind::Count { 0 } else { self.user }),
-            quantity: self.quantity,
-            reason: self.reason,
-            sequence: if is_due { 0 } else { self.sequence },
-            deadline_ms: if is_held { self.deadline_ms } else { 0 },
-            ended_ms: match (is_held, is_due) {
-                (true, _) => 0,
-                (_, true) => self.deadline_ms,
-                _ => self.ended_ms,
-            },
-        };
-        (if is_due { ReservationState::Expired } else { self.state }, view)
-    }
-}
+use super::order_record::{BuyerTotal, ModelPurchases};
+use super::product::{ModelProduct, StockMovement};
+use super::record::ModelRecord;
+use super::restore_state::{EventStream, ModelRestore};
+use super::stored_texts::TextStore;
 
 /// The state of the whole service at one index.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -253,12 +37,10 @@ pub struct ModelState {
     pub(super) grace_ms: (u64, u64),
     /// The number of events so far.
     pub(super) sequence: u64,
-    /// Whether events, records and retention positions are numbered. The search for an order of the
+    /// Whether events and retention positions are numbered. The search for an order of the
     /// calls (`checkers::search`) does not number them, because it does not know which other calls
     /// were executed in between.
     pub(super) assigns_numbers: bool,
-    /// The number of records that were ever created.
-    pub(super) records_made: u64,
     pub(super) tombstones: usize,
     /// The refused ids that are not pinned, the oldest first.
     pub(super) refusals: VecDeque<u128>,
@@ -300,6 +82,11 @@ pub struct ModelState {
     pub(super) movements: Vec<StockMovement>,
     /// Whether the log has had an entry of a format with counts.
     pub(super) allows_counts: bool,
+    /// Whether events have definitions.
+    pub(super) records_catalogue: bool,
+    /// Whether a ban has changed while there was no product that its event could name.
+    pub(super) owes_ban_event: bool,
+    pub(super) restore: ModelRestore,
 }
 
 /// The consumer groups by id.
@@ -338,7 +125,6 @@ impl ModelState {
             grace_ms: (0, 0),
             sequence: 0,
             assigns_numbers: true,
-            records_made: 0,
             tombstones: 0,
             refusals: VecDeque::new(),
             confirmed: VecDeque::new(),
@@ -362,6 +148,9 @@ impl ModelState {
             text_store: TextStore::default(),
             movements: Vec::new(),
             allows_counts: false,
+            records_catalogue: false,
+            owes_ban_event: false,
+            restore: ModelRestore::default(),
         }
     }
 
@@ -396,6 +185,11 @@ impl ModelState {
     /// The sequence of the last event.
     pub fn sequence(&self) -> u64 {
         self.sequence
+    }
+
+    /// The sequences of all events so far.
+    pub(super) fn stream(&self) -> EventStream<'_> {
+        self.restore.stream_upto(self.sequence)
     }
 
     /// All products.
@@ -476,21 +270,6 @@ impl ModelState {
     /// The result of reading a product.
     pub fn product_view(&self, product: u64) -> Option<ProductView> {
         let state = self.products.get(&product)?;
-        Some(view(product, state, self.earliest_return_ms(product)))
-    }
-}
-
-/// The result of reading a product.
-pub(super) fn view(id: u64, product: &ModelProduct, earliest_return_ms: u64) -> ProductView {
-    ProductView {
-        product: ProductId(id),
-        stock: product.stock,
-        free: product.free(),
-        held: product.held,
-        sold: product.sold,
-        terms: product.terms,
-        sealed: product.sealed,
-        retired: product.retired,
-        earliest_return_ms,
+        Some(state.view(product, self.earliest_return_ms(product)))
     }
 }

@@ -2,20 +2,22 @@
 
 use sluice_ledger::command::{PutProductCommand, StockChangeCommand};
 use sluice_ledger::settings::SWEEP_RETRY_MS;
+use sluice_protocol::definition::Definition;
 use sluice_protocol::event::EventKind;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::RefusedField;
 use sluice_protocol::{Answer, ReservationState, Status, limits};
 
 use super::applier::{ModelApplier, SweepResult};
-use super::state::{ModelProduct, ModelRecord, RecordKind};
+use super::product::ModelProduct;
+use super::record::{ModelRecord, RecordKind};
 
-/// The id and the user of the events that a put or a seal causes.
+/// The id and the user of the events that a put causes.
 const NO_ID_AND_USER: (u128, u64) = (0, 0);
 
 impl ModelApplier<'_> {
     /// Creates a product, or changes the terms of an existing one.
-    pub fn put(&mut self, put: &PutProductCommand, hold_age_ms: Option<u32>) -> Answer {
+    pub(super) fn put(&mut self, put: &PutProductCommand, hold_age_ms: Option<u32>) -> Answer {
         if let Some(answer) = self.invalid_request(1, put.product, 1) {
             return answer;
         }
@@ -23,10 +25,17 @@ impl ModelApplier<'_> {
             [] => put.product,
             name => {
                 let found = self.state.find_name(name).or(self.new_padded_number());
-                found.unwrap_or(self.state.next_named_number())
+                found.unwrap_or(self.next_named_number())
             }
         };
         self.put_number(&PutProductCommand { product, ..*put }, hold_age_ms)
+    }
+
+    /// From format 3 on, a paused ledger leaves the usual numbers to the lost cluster.
+    fn next_named_number(&self) -> u64 {
+        let restore = &self.state.restore;
+        let is_apart = restore.is_paused && self.format >= 3;
+        self.state.next_named_number(is_apart.then(|| restore.gap_end()))
     }
 
     /// From format 3 on, a put of leading zeros can create a number instead of a name.
@@ -42,7 +51,7 @@ impl ModelApplier<'_> {
         }
         let (product, replaces) = match self.state.newest_with_name(name, |_| true) {
             Some((id, owner)) if !owner.retired => (id, false),
-            owner => (self.state.next_named_number(), owner.is_some()),
+            owner => (self.next_named_number(), owner.is_some()),
         };
         let answer = self.put_number(&PutProductCommand { product, ..*put }, age_ms);
         if let Some(created) = self.state.products.get(&product).copied().filter(|_| replaces) {
@@ -52,7 +61,11 @@ impl ModelApplier<'_> {
         answer
     }
 
-    fn put_number(&mut self, put: &PutProductCommand, hold_age_ms: Option<u32>) -> Answer {
+    pub(super) fn put_number(
+        &mut self,
+        put: &PutProductCommand,
+        hold_age_ms: Option<u32>,
+    ) -> Answer {
         let mut terms = ProductTerms {
             opens_ms: put.opens_ms,
             closes_ms: put.closes_ms,
@@ -106,7 +119,7 @@ impl ModelApplier<'_> {
             return with_stock(Answer::done(self.at, 0));
         }
         self.state.products.insert(put.product, changed);
-        with_stock(self.record_terms_change(put.product))
+        with_stock(self.record_product_change(put.product))
     }
 
     /// From format 2 on, bit 6 of the flags forbids late confirms, or else bit 7 allows them.
@@ -146,18 +159,21 @@ impl ModelApplier<'_> {
             shortfall: 0,
             counted_ms: 0,
             knows_sales_from_ms: 0,
+            has_imported_buyers: false,
             returned: 0,
             folded_sold: 0,
             draws: None,
             draws_sequence: 0,
         };
         self.state.products.insert(id, product);
-        self.changed.products.insert(id);
-        let mut sequence = self.record_event(EventKind::TermsChanged, id, NO_ID_AND_USER, (0, 0));
-        if stock != 0 {
-            sequence = self.record_event(EventKind::Restocked, id, NO_ID_AND_USER, (stock, 0));
+        let answer = self.record_creation(id);
+        if stock == 0 {
+            return answer;
         }
-        Answer::done(self.at, sequence)
+        Answer::done(
+            self.at,
+            self.record_event(EventKind::Restocked, id, NO_ID_AND_USER, (stock, 0)),
+        )
     }
 
     /// Checks the terms, and the stock of a new product. Returns the answer if a value is invalid.
@@ -226,30 +242,31 @@ impl ModelApplier<'_> {
     }
 
     /// Executes a restock or a write-off: the product gets the new stock, and the id its outcome.
-    fn apply_change(&mut self, id: u128, mut record: ModelRecord, stock: u64) -> Answer {
+    pub(super) fn apply_change(&mut self, id: u128, mut record: ModelRecord, stock: u64) -> Answer {
         if let Some(answer) = self.check_can_record(id, false) {
             return answer;
         }
         let product = record.product;
         record.state = ReservationState::Applied;
-        let kind = if record.kind == RecordKind::Restock {
-            EventKind::Restocked
-        } else {
-            EventKind::WrittenOff
+        let (kind, definition) = match record.kind == RecordKind::Restock {
+            true => (EventKind::Restocked, Definition::Restock),
+            false => (EventKind::WrittenOff, Definition::WriteOff),
         };
         record.sequence =
             self.record_event(kind, product, (id, 0), (u64::from(record.quantity), 0));
+        self.define_last_event(&definition);
         let counters = self.state.products.get_mut(&product).expect("the product must exist");
         let units = stock as i64 - std::mem::replace(&mut counters.stock, stock) as i64;
         self.record_movement(product, units);
         self.changed.products.insert(product);
         self.store_record(id, record);
+        self.replace_added_units(product);
         self.pay_shortfall(product);
         Answer::done(self.at, record.sequence)
     }
 
     /// Adds units to the stock.
-    pub fn restock(&mut self, item: &StockChangeCommand) -> Answer {
+    pub(super) fn restock(&mut self, item: &StockChangeCommand) -> Answer {
         let (product, record) = match self.prepare_change(RecordKind::Restock, item, 0) {
             Ok(prepared) => prepared,
             Err(answer) => return answer,
@@ -266,7 +283,7 @@ impl ModelApplier<'_> {
     }
 
     /// Removes free units from the stock. It takes no units that are set aside for a tier.
-    pub fn write_off(&mut self, item: &StockChangeCommand) -> Answer {
+    pub(super) fn write_off(&mut self, item: &StockChangeCommand) -> Answer {
         let (_, record) = match self.prepare_change(RecordKind::WriteOff, item, 0) {
             Ok(prepared) => prepared,
             Err(answer) => return answer,
@@ -286,7 +303,7 @@ impl ModelApplier<'_> {
     }
 
     /// Seals a product, so that it can never be restocked again.
-    pub fn seal(&mut self, product: u64) -> Answer {
+    pub(super) fn seal(&mut self, product: u64) -> Answer {
         if let Some(answer) = self.invalid_request(1, product, 1) {
             return answer;
         }
@@ -298,7 +315,6 @@ impl ModelApplier<'_> {
         }
         state.sealed = true;
         self.changed.products.insert(product);
-        let sequence = self.record_event(EventKind::Sealed, product, NO_ID_AND_USER, (0, 0));
-        Answer::done(self.at, sequence)
+        Answer::done(self.at, self.record_change(EventKind::Sealed, product, &Definition::Seal))
     }
 }

@@ -6,14 +6,16 @@
 
 use std::ops::RangeInclusive;
 
-use hmac::{Hmac, KeyInit, Mac};
-use sha2::Sha256;
 use sluice_ledger::command::TicketVerdict;
 use sluice_protocol::ticket::{TicketFault, TicketReserveItem};
+use sluice_protocol::{Answer, Status};
 
 use super::access::ModelSale;
 use super::horizon::id_time_ms;
-use super::lines::LINE_FAULTS;
+use super::signature::signature;
+
+/// The faults that depend on the state of a line, and not on the bytes of a ticket.
+const LINE_FAULTS: [TicketFault; 2] = [TicketFault::NotAdmitted, TicketFault::TooManyUnits];
 
 /// Whether a verdict on the ticket of a request is true at one of these ledger times. `sale` is the
 /// sale of the requested product.
@@ -70,13 +72,8 @@ pub(super) fn is_verdict_true(
     }
 }
 
-/// The number that reads show instead of a secret.
-pub(super) fn fingerprint(secret: &[u8; 32]) -> u64 {
-    let signature = signature(secret, b"sluice key fingerprint");
-    signature[..8].iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
-}
-
-fn signature(secret: &[u8; 32], message: &[u8]) -> [u8; 32] {
-    let hmac = Hmac::<Sha256>::new_from_slice(secret).expect("HMAC accepts keys of any length");
-    hmac.chain_update(message).finalize().into_bytes().into()
+/// Whether an answer refuses a reservation because of the state of a line.
+pub fn is_line_refusal(answer: &Answer) -> bool {
+    answer.status() == Some(Status::BadTicket)
+        && answer.ticket_fault().is_some_and(|fault| LINE_FAULTS.contains(&fault))
 }

@@ -1,6 +1,7 @@
 //! Changes the terms of tiers, and counts the set-aside units that each tier has given.
 
 use sluice_ledger::settings::SWEEP_RETRY_MS;
+use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::{PRODUCT_TIERS_MAX, STOCK_MAX};
 use sluice_protocol::tier::{PutTierItem, TierTerms, TierView};
 use sluice_protocol::{Answer, RefusedField};
@@ -11,6 +12,26 @@ use super::applier::{ModelApplier, SweepResult};
 impl ModelApplier<'_> {
     /// Replaces the terms of a tier. `Err` contains a refusal.
     pub(super) fn put_tier(&mut self, item: &PutTierItem) -> Result<Answer, Answer> {
+        let (id, tier, terms) = (item.product().0, item.tier, item.terms());
+        if !self.changes_tier(item)? {
+            return Ok(Answer::done(self.at, 0));
+        }
+        let has_units = |applier: &Self| {
+            let new_tier = TierView { terms, ..applier.tier(id, tier) };
+            applier.offer(id, tier).has_free(units_left(&new_tier, applier.at.time_ms))
+        };
+        match self.sweep(id, has_units) {
+            SweepResult::Enough => {}
+            SweepResult::Insufficient => {
+                return Err(self.offer(id, tier).insufficient_answer(self.at));
+            }
+            SweepResult::Exhausted => return Err(Answer::busy(SWEEP_RETRY_MS)),
+        }
+        Ok(self.replace_tier(item))
+    }
+
+    /// Whether the item has new terms. It makes all checks except that of the free units.
+    pub(super) fn changes_tier(&self, item: &PutTierItem) -> Result<bool, Answer> {
         let (id, tier, terms) = (item.product().0, item.tier, item.terms());
         let product = self.changeable_product(id)?;
         self.check_range(RefusedField::Tier, tier.into(), 1..=255)?;
@@ -26,23 +47,17 @@ impl ModelApplier<'_> {
             self.check_range(RefusedField::PerUserLimit, terms.per_user_limit.into(), 0..=0)?;
         }
         if self.tier(id, tier).terms == terms {
-            return Ok(Answer::done(self.at, 0));
+            return Ok(false);
         }
         let others = self.state.tiers(id).iter().filter(|other| other.tier != tier).count();
         self.check_count(RefusedField::ProductTiers, others + 1, PRODUCT_TIERS_MAX)?;
-        let has_units = |applier: &Self| {
-            let new_tier = TierView { terms, ..applier.tier(id, tier) };
-            applier.offer(id, tier).has_free(units_left(&new_tier, applier.at.time_ms))
-        };
-        match self.sweep(id, has_units) {
-            SweepResult::Enough => {}
-            SweepResult::Insufficient => {
-                return Err(self.offer(id, tier).insufficient_answer(self.at));
-            }
-            SweepResult::Exhausted => return Err(Answer::busy(SWEEP_RETRY_MS)),
-        }
-        self.store_tier(id, TierView { terms, ..self.tier(id, tier) });
-        Ok(self.record_terms_change(id))
+        Ok(true)
+    }
+
+    pub(super) fn replace_tier(&mut self, item: &PutTierItem) -> Answer {
+        let id = item.product().0;
+        self.store_tier(id, TierView { terms: item.terms(), ..self.tier(id, item.tier) });
+        self.record_terms_change(id, &Definition::Tier(*item))
     }
 
     /// Takes as many of these units as possible from the tier's own units. Returns their number.
@@ -70,7 +85,7 @@ impl ModelApplier<'_> {
             free = free.saturating_sub(left);
         }
         if has_changed {
-            self.record_terms_change(product);
+            self.record_product_change(product);
         }
     }
 

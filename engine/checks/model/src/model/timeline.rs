@@ -7,68 +7,28 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use sluice_ledger::command::{ReserveCommand, TicketVerdict};
+use sluice_ledger::command::ReserveCommand;
 use sluice_ledger::log_entry::{EntryKind, LogEntry};
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::basket::line_id;
 use sluice_protocol::event::Event;
-use sluice_protocol::line::LineView;
 use sluice_protocol::response::{LedgerPosition, ProductView};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::tier::TierView;
-use sluice_protocol::{Answer, Status, Texts};
+use sluice_protocol::{Answer, ClusterId, Status, Texts};
 
 use super::access::{ModelAccess, ProductOffer};
-use super::applier::{CommandAnswer, EntryChanges, ModelApplier};
+use super::applied_entry::AppliedEntry;
+use super::applier::{EntryChanges, ModelApplier};
 use super::checkout_case::CheckoutCase;
 use super::groups::ModelGroup;
 use super::horizon::ModelHorizon;
-use super::line_state::ModelLine;
+use super::product::ModelProduct;
+use super::record::ModelRecord;
+use super::restore_state::EventStream;
 use super::shop_state::ShopState;
-use super::state::{ModelProduct, ModelRecord, ModelState};
-use crate::line_request::LoggedLineCommand;
+use super::state::ModelState;
 use crate::log_command::LogCommand;
-
-/// The results of one log entry.
-#[derive(Clone, Debug)]
-pub struct AppliedEntry {
-    /// The Raft term of the entry.
-    pub term: u64,
-    /// A checksum of its kind and data.
-    pub checksum: u32,
-    /// Its format. `None` if it has no data for the ledger.
-    pub format: Option<u8>,
-    /// Whether its proposer has refused claims and reservations because of its disk.
-    pub pauses_lines: bool,
-    /// The ledger time after the entry.
-    pub time_ms: u64,
-    /// The latest deadline that counts as passed after the entry. It equals `time_ms`, except in a
-    /// grace period.
-    pub cutoff_ms: u64,
-    horizon: ModelHorizon,
-    /// The sales and bans after the entry.
-    access: Arc<ModelAccess>,
-    pub(super) next_time_entry_ms: Option<u64>,
-    /// The sequence of the last event after the entry.
-    pub sequence: u64,
-    /// Whether the entry has no effect, because its Raft term differs from the term in which it was
-    /// proposed.
-    pub is_void: bool,
-    /// The commands with their answers.
-    pub answers: Vec<CommandAnswer>,
-    /// The verdict on the ticket of each reserve command, with its position in `answers`.
-    pub verdicts: Vec<(usize, TicketVerdict)>,
-    /// The commands about lines with their answers, in order.
-    pub line_commands: Vec<(LoggedLineCommand, Answer)>,
-    /// The public state of each line after the entry.
-    pub lines: Vec<LineView>,
-    /// The products that may have changed.
-    pub products: Vec<u64>,
-    /// The ids whose record may have changed.
-    pub ids: Vec<u128>,
-    /// Whether consumer groups may have changed.
-    pub touches_groups: bool,
-}
 
 /// The source of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,12 +61,12 @@ pub struct Timeline {
     products: BTreeMap<u64, ValueHistory<ProductView>>,
     details: BTreeMap<u64, ValueHistory<ModelProduct>>,
     tiers: BTreeMap<u64, ValueHistory<Vec<TierView>>>,
-    /// The sales and bans before the first entry: there are none.
-    initial_access: Arc<ModelAccess>,
+    /// The state before the first entry.
+    initial: AppliedEntry,
     pub(super) ids: BTreeMap<u128, ValueHistory<Option<ModelRecord>>>,
     pub(super) users: BTreeMap<(u64, u64), ValueHistory<u64>>,
     groups: BTreeMap<u32, ValueHistory<Option<Arc<ModelGroup>>>>,
-    /// All events. The first element has sequence 1.
+    /// All events, in the order of their sequences.
     events: Vec<(Event, Texts)>,
     /// The index and answer of each occurrence of a command in the log.
     commands: BTreeMap<LogCommand, Vec<(u64, Answer)>>,
@@ -174,7 +134,7 @@ impl Timeline {
     pub fn new(settings: LedgerSettings) -> Self {
         let state = ModelState::new(settings);
         Self {
-            initial_access: Arc::clone(&state.access),
+            initial: AppliedEntry::without_commands(&state),
             state,
             entries: Vec::new(),
             products: BTreeMap::new(),
@@ -221,22 +181,29 @@ impl Timeline {
             checksum: checksum(entry),
             format: data.first().copied(),
             pauses_lines: changed.pauses_lines,
-            time_ms: self.state.now_ms(),
-            cutoff_ms: self.state.cutoff_ms,
-            horizon: self.state.horizon,
-            access: Arc::clone(&self.state.access),
-            next_time_entry_ms: self.state.next_time_entry_ms(),
-            sequence: self.state.sequence(),
             is_void,
             answers,
             verdicts: changed.verdicts,
             line_commands: changed.line_commands,
-            lines: self.state.lines.values().map(ModelLine::view).collect(),
             products: changed.products.into_iter().collect(),
             ids: changed.ids.into_iter().collect(),
             touches_groups: !changed.groups.is_empty(),
+            ..AppliedEntry::without_commands(&self.state)
         });
         Ok(())
+    }
+
+    /// Makes the last index that of a paused ledger, which was restored from a backup at this
+    /// index. The arguments are those of [`sluice_ledger::Ledger::mark_restored`].
+    pub fn restore(&mut self, previous: ClusterId, gap_end: u64, now_ms: u64) {
+        let mut changed = EntryChanges::default();
+        self.state.mark_restored(previous, gap_end, now_ms, &mut changed);
+        self.record_changes(self.last_index(), &changed);
+        let entry = self.entries.last_mut().unwrap_or(&mut self.initial);
+        entry.time_ms = self.state.now_ms;
+        entry.cutoff_ms = self.state.cutoff_ms;
+        entry.sequence = self.state.sequence;
+        entry.next_time_entry_ms = self.state.next_time_entry_ms();
     }
 
     fn record_changes(&mut self, index: u64, changed: &EntryChanges) {
@@ -283,21 +250,28 @@ impl Timeline {
         self.entries.get(usize::try_from(index.checked_sub(1)?).ok()?)
     }
 
+    /// Like [`Self::applied_entry`], but it falls back to the state before the first entry.
+    fn state_after(&self, index: u64) -> &AppliedEntry {
+        self.applied_entry(index).unwrap_or(&self.initial)
+    }
+
+    /// The sequence of the last event at this index.
+    pub fn sequence_at(&self, index: u64) -> u64 {
+        self.state_after(index).sequence
+    }
+
     /// The log position after an entry.
     pub fn at(&self, index: u64) -> LedgerPosition {
-        LedgerPosition {
-            index,
-            time_ms: self.applied_entry(index).map_or(0, |entry| entry.time_ms),
-        }
+        LedgerPosition { index, time_ms: self.state_after(index).time_ms }
     }
 
     /// The latest deadline that counts as passed at this index.
     pub fn cutoff_ms(&self, index: u64) -> u64 {
-        self.applied_entry(index).map_or(0, |entry| entry.cutoff_ms)
+        self.state_after(index).cutoff_ms
     }
 
     pub(super) fn horizon(&self, index: u64) -> ModelHorizon {
-        self.applied_entry(index).map(|entry| entry.horizon).unwrap_or_default()
+        self.state_after(index).horizon
     }
 
     /// The event with this sequence. `None` if no replayed entry has produced it.
@@ -307,17 +281,29 @@ impl Timeline {
 
     /// Like [`Self::event`], together with its texts.
     pub fn event_with_texts(&self, sequence: u64) -> Option<&(Event, Texts)> {
-        self.events.get(usize::try_from(sequence.checked_sub(1)?).ok()?)
+        let earlier = self.state.stream().count(0, sequence.checked_sub(1)?);
+        let found = self.events.get(usize::try_from(earlier).ok()?);
+        found.filter(|(event, _)| event.sequence == sequence)
+    }
+
+    /// The events with higher sequences than this one, each with its texts.
+    pub fn events_after(&self, sequence: u64) -> &[(Event, Texts)] {
+        &self.events[self.events.partition_point(|(event, _)| event.sequence <= sequence)..]
+    }
+
+    /// The sequences of all events up to this index.
+    pub(super) fn stream(&self, index: u64) -> EventStream<'_> {
+        self.state.restore.stream_upto(self.sequence_at(index))
     }
 
     /// The first event that retention must keep at this index, because a consumer group still needs
     /// it.
     pub fn first_needed_event(&self, index: u64) -> u64 {
-        let last_event = self.applied_entry(index).map_or(0, |entry| entry.sequence);
+        let stream = self.stream(index);
         self.groups_at(index)
-            .map(|group| group.first_needed(last_event))
+            .map(|group| group.first_needed(stream))
             .min()
-            .unwrap_or(last_event + 1)
+            .unwrap_or(stream.last + 1)
     }
 
     /// A consumer group as of this index.
@@ -330,9 +316,9 @@ impl Timeline {
         self.groups.keys().filter_map(move |id| self.group(*id, index))
     }
 
-    /// The number of events so far.
+    /// The sequence of the last event.
     pub fn last_event(&self) -> u64 {
-        self.events.len() as u64
+        self.state.sequence
     }
 
     /// A product as of this index.
@@ -364,7 +350,7 @@ impl Timeline {
 
     /// The sales and bans as of this index. Entries that do not change them share one value.
     pub fn access(&self, index: u64) -> &Arc<ModelAccess> {
-        self.applied_entry(index).map_or(&self.initial_access, |entry| &entry.access)
+        &self.state_after(index).access
     }
 
     /// Whether the id has no outcome at this index, and is not too old to get one.

@@ -15,13 +15,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use sluice_checker::checkers::first_ledger;
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::settings::LedgerSettings;
-use sluice_core::replica::disk::Membership;
+use sluice_core::replica::disk::{Membership, SnapshotMeta};
 use sluice_storage::data_dir::{DataDir, DataDirIdentity};
-use sluice_storage::events::EventRetention;
+use sluice_storage::events::{EventRetention, EventStore};
 use sluice_storage::file_system::DiskPath;
 use sluice_storage::recovery::{self, RecoveredStores, RecoveryOptions, StorageError};
+use sluice_storage::snapshot::SnapshotStore;
 use sluice_storage::wal::sync_mark::SLOT_LEN;
 use sluice_storage::wal::{LogOptions, SegmentOptions, SegmentStore};
 
@@ -80,6 +82,7 @@ pub struct SimDisk {
     was_corrupted: bool,
     /// The membership and the settings in the first snapshot.
     initial_state: (Membership, LedgerSettings),
+    gap_end: Option<u64>,
 }
 
 impl SimDisk {
@@ -93,7 +96,14 @@ impl SimDisk {
             has_lost_synced_data: false,
             was_corrupted: false,
             initial_state: (members, settings),
+            gap_end: None,
         }
+    }
+
+    /// With the end of a gap, the first start creates a node of a restored cluster.
+    #[must_use]
+    pub fn with_gap_end(self, gap_end: Option<u64>) -> Self {
+        Self { gap_end, ..self }
     }
 
     /// Opens the data directory as a server does, and creates it if necessary. The log reads the
@@ -108,9 +118,8 @@ impl SimDisk {
     ) -> Result<(u64, RecoveredStores), StorageError> {
         let mut data_dir = DataDir::open(self.files.path(DATA_DIR))?;
         if data_dir.identity().is_none() {
-            let (members, settings) = self.initial_state.clone();
             SegmentStore::create_with(data_dir.path(), seed, SEGMENTS)?;
-            recovery::write_initial_state(&mut data_dir, self.identity, members, settings)?;
+            self.write_initial_state(&mut data_dir)?;
         }
         // The log uses only differences of times, so the real time does not affect the run.
         let origin = Instant::now();
@@ -123,6 +132,20 @@ impl SimDisk {
             hash_key: HashKey::new(seed.into()),
         };
         Ok((data_dir.boot_count(), recovery::open_stores(&data_dir, options)?))
+    }
+
+    /// A real restore creates one node, which the others join. Here all nodes start with its image.
+    fn write_initial_state(&self, data_dir: &mut DataDir) -> Result<(), StorageError> {
+        let (membership, settings) = self.initial_state.clone();
+        let Some(gap_end) = self.gap_end else {
+            return recovery::write_initial_state(data_dir, self.identity, membership, settings);
+        };
+        let (path, cluster) = (data_dir.path(), self.identity.cluster);
+        EventStore::open(path, cluster, gap_end, RETENTION)?.mark_dropped(gap_end)?;
+        let meta = SnapshotMeta { index: 0, term: 0, membership };
+        let image = first_ledger(settings, self.gap_end).freeze();
+        SnapshotStore::open(path, cluster)?.save(&meta, image.sections(), |_| {})?;
+        Ok(data_dir.complete_creation(self.identity)?)
     }
 
     /// Flips a random bit in the target, if it exists. No process may be running.

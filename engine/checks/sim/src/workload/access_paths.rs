@@ -42,6 +42,12 @@ impl AccessPaths {
                 vec![(status == Status::Done, query_path(query))]
             }
             (RecordedRequest::Confirm(item), _) => confirm_paths(item.id().0, answer, timeline),
+            (RecordedRequest::AckEvent(_), _) => {
+                vec![(status == Status::Done && answer.numbers()[0] == 1, Path::PoolEventAcked)]
+            }
+            (RecordedRequest::TakeOver(_), _) => {
+                vec![(status == Status::Done && answer.has_changed(), Path::OrderTakenOver)]
+            }
             (RecordedRequest::Basket(_), _) => checkout_jobs::paths_of(request, answer, timeline),
             (_, Some(item)) => {
                 let mut paths = self.user_paths(item.user().0, answer, now_us);

@@ -19,11 +19,11 @@ use sluice_protocol::sale::{RateLimit, SaleChange, SaleName, SalePageItem, SaleP
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
+use super::choices::{SECOND_US, draw_start, follow_up_requests};
+use super::client_job::{ClientJob, JobSteps};
 use super::gateway::{draw_fault, issue, ledger_ms, spoil};
-use super::jobs::{SECOND_US, draw_start, follow_up_requests};
 use super::sale_jobs::{put_sale, sale_request};
 use super::vocabulary::{BESTSELLER, BESTSELLER_NAME};
-use super::{ClientJob, JobSteps};
 use crate::coverage::Path;
 use crate::plan::RunPlan;
 use crate::random::SimRng;

@@ -19,7 +19,7 @@ use sluice_protocol::event::EventKind;
 use sluice_protocol::group::{GroupName, GroupSettings};
 use sluice_protocol::{Answer, ProductId, Status};
 
-use super::exchange::{FrameRequest, OutgoingFrame};
+use super::outgoing_frame::{FrameRequest, OutgoingFrame};
 use crate::coverage::Coverage;
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;

@@ -12,10 +12,10 @@ use sluice_protocol::request::{ReserveItem, StockChangeItem};
 use sluice_protocol::ticket::{TicketFault, TicketReserveItem};
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
+use super::choices::{SECOND_US, draw_start, follow_up_requests};
+use super::client_job::{ClientJob, JobSteps};
 use super::gateway::{issue, ledger_ms, spoil};
-use super::jobs::{SECOND_US, draw_start, follow_up_requests};
 use super::sale_jobs::remove_ban;
-use super::{ClientJob, JobSteps};
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 

@@ -1,52 +1,17 @@
 //! Sends the requests of the simulated clients and processes the replies.
 
-use sluice_checker::checkers::Checkers;
 use sluice_checker::checkers::Violation;
 use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
-use sluice_protocol::consumer_request::FetchItem;
 use sluice_protocol::request::{ReservationIdItem, ReserveItem};
-use sluice_protocol::text::TextList;
 use sluice_protocol::{ProductId, ReservationId, Status, Texts, UserId};
 
-use super::{ClientFrame, ClientJob, JobRequest, SimWorkload, line_users, text_jobs};
-use crate::coverage::{Coverage, Path};
+use super::client_job::{ClientJob, JobRequest};
+use super::outgoing_frame::{FrameRequest, OutgoingFrame};
+use super::{ClientFrame, SimWorkload, WorkloadContext, line_users, text_jobs, upkeep_jobs};
+use crate::coverage::Path;
 use crate::random::SimRng;
 
 const US_PER_MS: u64 = 1000;
-
-/// A frame from a client to a node.
-#[derive(Clone, Debug)]
-pub(crate) struct FrameRequest {
-    pub(crate) client: usize,
-    pub(crate) correlation: u64,
-    pub(crate) requests: Vec<RecordedRequest>,
-    pub(crate) texts: TextList,
-    pub(crate) budget_ms: u32,
-    /// A fetch of events. The frame then contains no other requests.
-    pub(crate) fetch: Option<FetchItem>,
-}
-
-/// A frame to send to a node.
-#[derive(Debug)]
-pub(crate) struct OutgoingFrame {
-    pub(crate) node: u64,
-    pub(crate) request: FrameRequest,
-    /// The time until the client stops waiting, in microseconds.
-    pub(crate) timeout_us: u64,
-}
-
-/// The information that a client may use, and the checkers and counters to which it reports.
-pub(crate) struct WorkloadContext<'a> {
-    pub(crate) now_us: u64,
-    /// The nodes to which clients send their requests: the voters.
-    pub(crate) nodes: &'a [u64],
-    /// The nodes that can answer reads, including learners.
-    pub(crate) readers: &'a [u64],
-    /// The nodes that accept connections.
-    pub(crate) running: &'a [u64],
-    pub(crate) checkers: &'a mut Checkers,
-    pub(crate) coverage: &'a mut Coverage,
-}
 
 /// The reaction of a client to an answer.
 enum ClientAction {
@@ -177,6 +142,7 @@ impl SimWorkload {
                 && request.id().is_some_and(|id| self.ids_with_unknown_outcome.contains(&id));
             if self.jobs[*job].pending_frame == Some(correlation) && !self.is_healed {
                 text_jobs::follow_reply(&mut self.jobs[*job], &reply);
+                upkeep_jobs::follow_reply(&mut self.jobs[*job], &reply);
             }
             context.checkers.on_reply(*call, context.now_us, reply)?;
             if let Some(answer) = &answer {

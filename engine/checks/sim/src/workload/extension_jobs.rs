@@ -5,9 +5,9 @@ use sluice_protocol::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
 use sluice_protocol::request::{PUT_KEEP_TERMS, PutProductItem, ReserveItem};
 use sluice_protocol::{ProductId, UserId};
 
-use super::ClientJob;
+use super::choices::{draw_start, follow_up_requests, products_for_sale};
+use super::client_job::ClientJob;
 use super::gateway::ledger_ms;
-use super::jobs::{draw_start, follow_up_requests, products_for_sale};
 use crate::plan::{RunMode, RunPlan};
 
 /// Returns one such job for every eight of the `count` ordinary ones, in half of the runs.

@@ -1,62 +1,25 @@
-//! Computes the products and the client jobs of a run from its seed.
+//! Computes the client jobs of a run from its seed: the ordinary ones, and those of its features.
 
 use std::collections::VecDeque;
 
+use sluice_model::history::RecordedRequest;
 use sluice_protocol::request::{
     ListProductsItem, PUT_KEEP_CLOSES, PUT_KEEP_HOLD, PUT_KEEP_LIMIT, PUT_KEEP_OPENS,
     ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
 };
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
+use super::choices::{SECOND_US, draw_start, follow_up_requests, products_for_sale};
+use super::client_job::{ClientJob, JobRequest};
 use super::{
-    ClientJob, JobRequest, JobSteps, checkout_jobs, copy_jobs, extension_jobs, line_jobs,
-    sale_jobs, text_jobs, ticket_jobs,
+    checkout_jobs, copy_jobs, extension_jobs, line_jobs, sale_jobs, text_jobs, ticket_jobs,
+    upkeep_jobs,
 };
-use crate::clock::START_MS;
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
-use sluice_model::history::RecordedRequest;
-
-pub(super) const SECOND_US: u64 = 1_000_000;
 
 /// The users from 1 to this number are bots: they buy much more often than the others.
 const BOTS: u64 = 3;
-
-/// Returns the products for sale: the id, the stock at creation and the terms.
-pub(crate) fn products_for_sale(plan: &RunPlan) -> Vec<(u64, u64, ProductTerms)> {
-    let small = plan.mode == RunMode::Small;
-    (1..=plan.products)
-        .map(|product| {
-            let mut random = plan.random("goods", product);
-            let unlimited = !small && product > 2 && random.chance(1, 6);
-            let stock = match (small, product) {
-                (true, _) => random.between(1, 4),
-                (false, 1) => random.between(5, 60),
-                // The buyers with tickets need units during the whole run.
-                (false, 2) if plan.ticket_buyers > 0 => random.between(50, 400),
-                (false, _) => random.log_uniform(3, 2000),
-            };
-            let span_ms = plan.span_us / 1000;
-            let has_opening = !small && product > 1 && random.chance(1, 4);
-            let has_closing = !small && product > 1 && random.chance(1, 5);
-            let opens_ms = if has_opening { START_MS + random.below(span_ms / 2) } else { 0 };
-            let closes_ms = if has_closing {
-                START_MS + span_ms / 2 + random.below(span_ms / 2 + 1)
-            } else {
-                0
-            };
-            let per_user_limit = (random.below(2) * random.between(1, 4)) as u32;
-            let terms = ProductTerms {
-                opens_ms,
-                closes_ms,
-                per_user_limit,
-                hold_ms: random.log_uniform(300, 20_000) as u32,
-                unlimited,
-            };
-            (product, if unlimited { 0 } else { stock }, terms)
-        })
-        .collect()
-}
 
 /// Returns all jobs of a run. The first ones create the products. `fault_times_us` are the start
 /// times of the faults.
@@ -126,6 +89,7 @@ pub(super) fn draw_jobs(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob
     if plan.uses_texts {
         jobs.extend(text_jobs::draw_jobs(plan, count, fault_times_us));
     }
+    jobs.extend(upkeep_jobs::draw_jobs(plan, plan.upkeep_jobs * count / plan.jobs, fault_times_us));
     jobs
 }
 
@@ -133,17 +97,6 @@ pub(super) fn draw_jobs(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob
 fn read_at(begins_us: u64) -> ClientJob {
     let request = RecordedRequest::QueryProduct(ProductIdItem::new(ProductId(1)));
     ClientJob::new(0, begins_us, [JobRequest { after_us: 0, request }].into())
-}
-
-/// Chooses when a job starts. About half of the jobs start near a fault, because faults matter most
-/// while requests are in flight.
-pub(super) fn draw_start(random: &mut SimRng, plan: &RunPlan, fault_times_us: &[u64]) -> u64 {
-    let random_us = random.below(plan.span_us);
-    if fault_times_us.is_empty() || random.chance(1, 2) {
-        return random_us;
-    }
-    let at_us = *random.pick(fault_times_us);
-    (at_us + random.below(4 * SECOND_US)).saturating_sub(SECOND_US).min(plan.span_us)
 }
 
 /// Creates a reservation with a new id.
@@ -223,41 +176,6 @@ fn draw_requests(
         }
     };
     requests.into_iter().map(|(after_us, request)| JobRequest { after_us, request }).collect()
-}
-
-/// Chooses the requests that follow a reservation, each with its delay in microseconds.
-pub(super) fn follow_up_requests(id: ReservationId, random: &mut SimRng, small: bool) -> JobSteps {
-    let item = ReservationIdItem::new(id);
-    let longest_us = if small { 2 * SECOND_US } else { 20 * SECOND_US };
-    let later_us = random.log_uniform(1000, longest_us);
-    let soon_us = random.log_uniform(100, 200_000);
-    match random.weighted(&[35, 20, 15, 8, 6, 6, 5, 5]) {
-        0 => vec![(later_us, RecordedRequest::Confirm(item))],
-        // The user never pays, so the hold expires.
-        1 => Vec::new(),
-        2 => vec![(later_us, RecordedRequest::Cancel(item))],
-        3 => vec![
-            (later_us, RecordedRequest::Confirm(item)),
-            (soon_us, RecordedRequest::Confirm(item)),
-        ],
-        4 => vec![
-            (later_us, RecordedRequest::Confirm(item)),
-            (soon_us, RecordedRequest::Cancel(item)),
-        ],
-        5 => vec![
-            (later_us, RecordedRequest::Cancel(item)),
-            (soon_us, RecordedRequest::Confirm(item)),
-        ],
-        6 => vec![
-            (soon_us, RecordedRequest::Resolve(item)),
-            (later_us, RecordedRequest::QueryReservation(item)),
-        ],
-        // The user pays near the deadline.
-        _ => vec![
-            (longest_us, RecordedRequest::Confirm(item)),
-            (soon_us, RecordedRequest::QueryReservation(item)),
-        ],
-    }
 }
 
 /// Creates a request that changes the terms of a product.

@@ -18,10 +18,10 @@ use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, UserId};
 
+use super::choices::{SECOND_US, draw_start};
+use super::client_job::{ClientJob, JobSteps};
 use super::gateway::ledger_ms;
-use super::jobs::{SECOND_US, draw_start};
 use super::sale_jobs::{BAN_REASON_FIRST, put_sale, sale_request};
-use super::{ClientJob, JobSteps};
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 

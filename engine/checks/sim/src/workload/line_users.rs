@@ -14,10 +14,10 @@ use sluice_protocol::request::ReserveItem;
 use sluice_protocol::ticket::{KeySecret, TicketKey, TicketReserveItem};
 use sluice_protocol::{ProductId, Status, UserId};
 
+use super::choices::{SECOND_US, follow_up_requests};
+use super::client_job::{ClientJob, JobSteps};
 use super::gateway::ledger_ms;
-use super::jobs::{SECOND_US, follow_up_requests};
 use super::line_jobs::{LINE_PRODUCT, line_sale, line_sizes, line_start_us};
-use super::{ClientJob, JobSteps};
 use crate::coverage::{Coverage, Path};
 use crate::plan::RunPlan;
 use crate::random::SimRng;

@@ -1,14 +1,16 @@
 //! The simulated clients, their requests and their retries.
 //!
-//! - `jobs`: the jobs, computed from the seed
+//! - `client_job`: one job
+//! - `jobs`: the jobs, computed from the seed; `choices`: what all kinds of jobs choose alike
 //! - `sale_jobs`, `ticket_jobs`: the additional jobs in a run with sales; `gateway`: their tickets
 //! - `copy_jobs`: the additional jobs in a run with unmarked requests
 //! - `checkout_jobs`: the additional jobs in a run with baskets, changes and returns
 //! - `extension_jobs`: the additional jobs in a run in which requests choose deadlines
 //! - `line_jobs`, `line_users`: the additional jobs in a run with a line
 //! - `text_jobs`: the additional jobs in a run with texts; `vocabulary`: the texts of all its jobs
+//! - `upkeep_jobs`: the additional jobs in a run with imports, pools and connectors
 //! - `access_paths`: counts which rules of sales, tiers and bans the replies have reached
-//! - `exchange`: sends requests and processes replies
+//! - `exchange`: sends requests and processes replies; `outgoing_frame`: its frames
 //! - `consumers`: members of consumer groups
 //! - `consumer_requests`: which requests the consumers send
 //! - `deliveries`: how the consumers process events
@@ -22,6 +24,8 @@
 
 mod access_paths;
 mod checkout_jobs;
+mod choices;
+mod client_job;
 mod consumer_requests;
 pub(crate) mod consumers;
 mod copy_jobs;
@@ -32,86 +36,42 @@ mod gateway;
 mod jobs;
 mod line_jobs;
 mod line_users;
+mod outgoing_frame;
 mod sale_jobs;
 mod text_jobs;
 mod ticket_jobs;
+mod upkeep_jobs;
 mod vocabulary;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
+use sluice_checker::checkers::Checkers;
 use sluice_core::ledger::Ledger;
 use sluice_model::history::{CallId, RecordedRequest};
 use sluice_protocol::Texts;
-use sluice_protocol::limits::ATTEMPT_MAX;
 
 use self::access_paths::AccessPaths;
+use self::client_job::ClientJob;
 pub(crate) use self::consumers::ConsumerAction;
 use self::consumers::SimConsumers;
-pub(crate) use self::exchange::{FrameRequest, WorkloadContext};
 pub(crate) use self::line_jobs::line_sizes;
 use self::line_users::LineUsers;
+pub(crate) use self::outgoing_frame::FrameRequest;
+use crate::coverage::Coverage;
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 
-/// One request of a job.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct JobRequest {
-    /// The delay before the request, in microseconds.
-    pub(crate) after_us: u64,
-    pub(crate) request: RecordedRequest,
-}
-
-/// The requests of a job, each with the delay before it in microseconds.
-type JobSteps = Vec<(u64, RecordedRequest)>;
-
-/// The state of one client job.
-#[derive(Debug)]
-pub(crate) struct ClientJob {
-    /// The start time. `u64::MAX` if the job is in the `batched_jobs` of another one, and starts
-    /// together with it, or if a reply has created the job.
-    pub(crate) begins_us: u64,
-    client: usize,
-    requests: VecDeque<JobRequest>,
-    /// Jobs whose first request is sent in the same frame.
-    batched_jobs: Vec<usize>,
-    /// The attempt number in the current request. Requests after the first one of a job never have
-    /// attempt 0, because the server may already know the id. Unmarked requests ignore this number.
-    attempt: u8,
-    /// How often the current request was repeated.
-    retries: u32,
-    /// The frame whose reply the job waits for.
-    pending_frame: Option<u64>,
-    /// Whether the client gave up and does not know the outcome.
-    outcome_is_unknown: bool,
-    /// Whether its ids have other texts than those of all other jobs.
-    is_twin: bool,
-}
-
-impl ClientJob {
-    fn count_attempt(&mut self) {
-        self.attempt += u8::from(self.attempt < ATTEMPT_MAX);
-    }
-
-    fn with_steps(client: usize, begins_us: u64, steps: JobSteps) -> Self {
-        let requests =
-            steps.into_iter().map(|(after_us, request)| JobRequest { after_us, request });
-        Self::new(client, begins_us, requests.collect())
-    }
-
-    fn new(client: usize, begins_us: u64, requests: VecDeque<JobRequest>) -> Self {
-        let (batched_jobs, pending_frame) = (Vec::new(), None);
-        Self {
-            begins_us,
-            client,
-            requests,
-            batched_jobs,
-            attempt: 0,
-            retries: 0,
-            pending_frame,
-            outcome_is_unknown: false,
-            is_twin: false,
-        }
-    }
+/// The information that a client may use, and the checkers and counters to which it reports.
+pub(crate) struct WorkloadContext<'a> {
+    pub(crate) now_us: u64,
+    /// The nodes to which clients send their requests: the voters.
+    pub(crate) nodes: &'a [u64],
+    /// The nodes that can answer reads, including learners.
+    pub(crate) readers: &'a [u64],
+    /// The nodes that accept connections.
+    pub(crate) running: &'a [u64],
+    pub(crate) checkers: &'a mut Checkers,
+    pub(crate) coverage: &'a mut Coverage,
 }
 
 /// A frame that was sent.

@@ -15,9 +15,9 @@ use sluice_protocol::sale::{
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, UserId};
 
+use super::choices::{SECOND_US, draw_start, products_for_sale};
+use super::client_job::{ClientJob, JobSteps};
 use super::gateway::{KEYS, TIERS, key_begins_us, ledger_ms, sale_names, secret, usual_sale};
-use super::jobs::{SECOND_US, draw_start, products_for_sale};
-use super::{ClientJob, JobSteps};
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
 

@@ -14,10 +14,10 @@ use sluice_protocol::response::ProductView;
 use sluice_protocol::stock::{CountItem, ListReservationsItem, REASON_SHORTFALL};
 use sluice_protocol::{Answer, ProductId, ReservationState, Status, UserId};
 
+use super::choices::{SECOND_US, draw_start, follow_up_requests};
+use super::client_job::{ClientJob, JobRequest, JobSteps};
 use super::gateway::ledger_ms;
-use super::jobs::{SECOND_US, draw_start, follow_up_requests};
 use super::vocabulary::{BESTSELLER, PADDED_ONE, SEASONAL};
-use super::{ClientJob, JobRequest, JobSteps};
 use crate::coverage::Path;
 use crate::plan::RunPlan;
 use crate::random::SimRng;

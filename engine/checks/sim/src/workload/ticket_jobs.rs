@@ -8,10 +8,10 @@ use sluice_protocol::request::{ReservationIdItem, ReserveItem};
 use sluice_protocol::ticket::TicketReserveItem;
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
+use super::choices::{SECOND_US, draw_start, follow_up_requests};
+use super::client_job::{ClientJob, JobSteps};
 use super::gateway::{draw_fault, issue, ledger_ms, spoil};
-use super::jobs::{SECOND_US, draw_start, follow_up_requests};
 use super::sale_jobs::{SUSPECTS, add_ban, remove_ban};
-use super::{ClientJob, JobSteps};
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
 

@@ -106,7 +106,8 @@ impl World {
         if self.workload.consumers.is_busy() {
             return Some("consumers wait for answers".to_owned());
         }
-        for group in ledger.groups().iter() {
+        // The workers of a pool stop when their jobs end.
+        for group in ledger.groups().iter().filter(|group| !group.is_pool()) {
             let member_ids: Vec<u64> = group.members().map(|member| member.id).collect();
             if let Some(id) = member_ids.iter().find(|id| !self.workload.consumers.is_member(**id))
             {

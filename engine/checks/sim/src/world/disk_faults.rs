@@ -5,10 +5,9 @@
 use sluice_core::published::WriteLevel;
 use sluice_core::replica::disk::Membership;
 
-use super::World;
 use super::event::WorldEvent;
-use super::faults::ActiveFault;
 use super::host::Host;
+use super::{ActiveFault, World};
 use crate::coverage::Path;
 use crate::disk::{CorruptionTarget, SNAPSHOT_DIR};
 use crate::nemesis::{FaultTarget, InjectedFault};

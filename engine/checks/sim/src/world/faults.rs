@@ -3,23 +3,13 @@
 //! Deliberately not here: what faults do to the network (`network_faults`) and to the disks
 //! (`disk_faults`).
 
-use super::World;
 use super::event::WorldEvent;
 use super::host::{DiskFaults, DownReason};
+use super::{ActiveFault, World};
 use crate::coverage::Path;
 use crate::disk::FileFaults;
 use crate::nemesis::{FaultTarget, InjectedFault};
 use crate::net::{Endpoint, LinkCondition};
-
-/// A fault step that has begun: the affected hosts and the changed links.
-#[derive(Debug)]
-pub(super) struct ActiveFault {
-    pub(super) step: usize,
-    pub(super) hosts: Vec<usize>,
-    pub(super) changed_links: Vec<(Endpoint, Endpoint)>,
-    /// Whether the step suspends the hosts.
-    has_paused_hosts: bool,
-}
 
 impl World {
     /// Returns the hosts of all nodes to which clients connect. The first one is the target of the

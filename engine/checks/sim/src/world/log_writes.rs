@@ -5,7 +5,7 @@ use sluice_storage::wal::{AppendResult, SYNC_MARK_LAG_MAX, StoreError, merge_ste
 
 use super::World;
 use super::event::ProcessInput;
-use super::snapshot_jobs::SimSnapshotJob;
+use super::stores::SimSnapshotJob;
 use crate::coverage::Path;
 
 impl World {

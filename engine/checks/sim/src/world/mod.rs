@@ -6,19 +6,21 @@
 //! - `process_lifecycle`: starts, stops and crashes processes
 //! - `process_inputs`: passes inputs to processes, and executes their actions
 //! - `messages`: delivers messages, requests and replies
-//! - `stores`: calls the real stores, for `log_writes`, `snapshot_jobs`, `events` and
-//!   `event_fetches`
+//! - `stores`: the real stores. `store_calls` calls them for `log_writes`, `snapshot_jobs`,
+//!   `events` and `event_fetches`.
 //! - `frames`: converts recorded requests to frames, and their replies back
 //! - `consumer_calls`: the requests and replies of consumers
-//! - `checking`: reports to the checkers; `true_time`: compares ledger time with the true time
+//! - `checking`: reports to the checkers
+//! - `true_time`, `clock_checks`: compare ledger time with the true time
 //! - `faults`: applies the faults of the nemesis, with `network_faults` and `disk_faults`
-//! - `operator`: changes the membership
+//! - `operator`, `membership_changes`: change the membership
 //! - `convergence`: the end of a run, when all faults have ended and the cluster must recover
 //!
 //! The world reports everything to [`Checkers`], which check the invariants. Deliberately not here:
 //! the parameters of a run (`plan`), and series of runs (`campaign`).
 
 mod checking;
+mod clock_checks;
 mod consumer_calls;
 mod convergence;
 mod disk_faults;
@@ -29,6 +31,7 @@ mod faults;
 mod frames;
 mod host;
 mod log_writes;
+mod membership_changes;
 mod messages;
 mod network_faults;
 mod operator;
@@ -37,6 +40,7 @@ mod process_inputs;
 mod process_lifecycle;
 mod schedule;
 mod snapshot_jobs;
+mod store_calls;
 mod stores;
 mod true_time;
 
@@ -50,7 +54,6 @@ use sluice_protocol::ids::{ClusterId, NodeId};
 use sluice_storage::data_dir::DataDirIdentity;
 
 use self::event::{ProcessInput, WorldEvent};
-use self::faults::ActiveFault;
 use self::host::Host;
 use self::operator::Operator;
 use self::schedule::Schedule;
@@ -59,7 +62,7 @@ use crate::clock::{START_MS, SimClock};
 use crate::coverage::Coverage;
 use crate::disk::SimDisk;
 use crate::nemesis::{self, FaultStep};
-use crate::net::SimNet;
+use crate::net::{Endpoint, SimNet};
 use crate::plan::{RunMode, RunPlan};
 use crate::random::SimRng;
 use crate::trace::Trace;
@@ -109,6 +112,16 @@ pub struct RunOutcome {
     pub lines: Vec<String>,
 }
 
+/// A fault step that has begun: the affected hosts and the changed links.
+#[derive(Debug)]
+struct ActiveFault {
+    step: usize,
+    hosts: Vec<usize>,
+    changed_links: Vec<(Endpoint, Endpoint)>,
+    /// Whether the step suspends the hosts.
+    has_paused_hosts: bool,
+}
+
 /// A simulated cluster with its clients. Create it with [`Self::new`], and call [`Self::run`] to
 /// execute the whole run.
 pub struct World {
@@ -155,6 +168,7 @@ impl World {
         let setup = CheckerSetup {
             members: members.clone(),
             settings: plan.settings,
+            gap_end: plan.gap_end,
             refusal_limits: plan.refusal_limits,
             disks_are_reliable: plan.disks_are_reliable,
             searches_order: plan.mode == RunMode::Small,
@@ -213,7 +227,7 @@ impl World {
     fn new_disk(&self, node: u64, members: Membership) -> SimDisk {
         let incarnation = self.plan.random("disk", node).next_u64();
         let identity = DataDirIdentity { cluster: CLUSTER, node: NodeId(node), incarnation };
-        SimDisk::new(identity, members, self.plan.settings)
+        SimDisk::new(identity, members, self.plan.settings).with_gap_end(self.plan.gap_end)
     }
 
     /// Schedules the first start of each process, the faults, the client jobs and the consumers.
@@ -284,6 +298,7 @@ impl World {
             }
         }
         check_counts.checkout_cases.iter().for_each(|case| self.coverage.count_case(*case));
+        self.coverage.count_requests(&check_counts.logged_requests);
         check_counts.copy_cases.iter().for_each(|case| self.coverage.hit((*case).into()));
         RunOutcome {
             failure: self.failure,

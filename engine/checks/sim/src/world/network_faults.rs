@@ -3,8 +3,7 @@
 //!
 //! Deliberately not here: when a fault begins and ends (`faults`), and the network itself (`net`).
 
-use super::World;
-use super::faults::ActiveFault;
+use super::{ActiveFault, World};
 use crate::coverage::Path;
 use crate::nemesis::{FaultTarget, InjectedFault};
 use crate::net::{Endpoint, LinkCondition};

@@ -7,7 +7,7 @@ use sluice_core::replica::{ReplicaActions, TICK_MS};
 
 use super::World;
 use super::event::ProcessInput;
-use super::snapshot_jobs::SimSnapshotJob;
+use super::stores::SimSnapshotJob;
 
 /// The number of ticks between two checks of the free disk space and of missing events.
 const DISK_CHECK_TICKS: u64 = 500 / TICK_MS;

@@ -5,27 +5,14 @@ use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Image;
 use sluice_core::replica::disk::SnapshotMeta;
 use sluice_core::replica::peer::SnapshotChunk;
-use sluice_core::replica::{CHUNK_LEN, SnapshotChunkRead};
+use sluice_core::replica::CHUNK_LEN;
 use sluice_storage::recovery::load_ledger;
 use sluice_storage::snapshot::ReceiveProgress;
 
 use super::World;
 use super::event::ProcessInput;
+use super::stores::SimSnapshotJob;
 use crate::coverage::Path;
-
-/// A job for the snapshot store.
-pub(super) enum SimSnapshotJob {
-    /// Save a snapshot of this node.
-    Save(SnapshotMeta, Box<Image>),
-    /// Read a chunk for a peer.
-    ReadChunk(SnapshotChunkRead),
-    /// Write a chunk that a peer has sent.
-    WriteChunk(SnapshotChunk),
-    /// Keep the received snapshot with this index, because the log is being reset to it.
-    PinReceived(u64),
-    /// Use the received snapshot with this index, because the log was durably reset to it.
-    PromoteReceived(u64),
-}
 
 impl World {
     pub(super) fn enqueue_snapshot_job(&mut self, host_index: usize, job: SimSnapshotJob) {

@@ -7,24 +7,13 @@
 
 use std::collections::BTreeMap;
 
-use sluice_core::published::WriteLevel;
 use sluice_core::replica::{CLOCK_TOLERANCE_MS, OUTAGE_MS};
 use sluice_model::log_command::CommandKind;
 use sluice_model::model::Timeline;
 use sluice_protocol::event::EventType;
 
-use super::World;
-use crate::clock::START_MS;
-use crate::coverage::Path;
-
 /// The error that is always permitted, in milliseconds. Clocks that agree still differ a little.
-const BASE_ERROR_MS: u64 = 2 * CLOCK_TOLERANCE_MS;
-/// The error that a change of the leader can add, in milliseconds: the time that the anchor needed
-/// to reach the new leader, and the drift of the monotonic clock of this leader since then.
-const ELECTION_ERROR_MS: u64 = 2_000;
-/// Corrections of the ledger clock and drift together change ledger time by less than 1 ms in every
-/// `DRIFT_ONE_IN` ms.
-const DRIFT_ONE_IN: u64 = 4;
+pub(super) const BASE_ERROR_MS: u64 = 2 * CLOCK_TOLERANCE_MS;
 /// If the time of two entries differs by more than this many milliseconds, there was certainly an
 /// outage between them, unless a disk was nearly full.
 const CERTAIN_OUTAGE_MS: u64 = 2 * OUTAGE_MS;
@@ -34,91 +23,28 @@ const CERTAIN_OUTAGE_MS: u64 = 2 * OUTAGE_MS;
 #[derive(Debug, Default)]
 pub(super) struct TrueTimeChecker {
     /// When each entry was proposed, by index and term.
-    proposed_ms: BTreeMap<(u64, u64), u64>,
-    checked_index: u64,
+    pub(super) proposed_ms: BTreeMap<(u64, u64), u64>,
+    pub(super) checked_index: u64,
     /// The error that is permitted in addition to [`BASE_ERROR_MS`]. It never shrinks.
-    extra_error_ms: u64,
+    pub(super) extra_error_ms: u64,
     /// The time of the last call of `inspect_clocks`.
-    inspected_ms: u64,
+    pub(super) inspected_ms: u64,
     /// The latest term of a leader that `inspect_clocks` has seen.
-    term: u64,
+    pub(super) term: u64,
     /// When a majority of the clocks was last wrong.
-    wrong_majority_ms: u64,
+    pub(super) wrong_majority_ms: u64,
     /// When a leader last had a nearly full disk. It then writes few time entries.
-    low_disk_ms: u64,
+    pub(super) low_disk_ms: u64,
     /// When the last checked entry with a time was proposed.
     last_entry_ms: u64,
     /// The ledger time before the last outage, and the true time at which its grace period ends.
     grace: (u64, u64),
 }
 
-impl World {
-    /// Records what a process has proposed, and checks the newly committed entries.
-    pub(super) fn check_true_time(&mut self, host_index: usize) {
-        let true_ms = START_MS + self.now_us() / 1000;
-        let Some(process) = &mut self.hosts[host_index].process else { return };
-        for entry in process.appended.drain(..) {
-            self.true_time.proposed_ms.entry(entry).or_insert(true_ms);
-        }
-        if process.published.leader() == process.published.node().0 {
-            self.inspect_clocks(host_index, true_ms);
-        }
-        let grace_ms = self.plan.outage_rules.grace_ms.into();
-        while self.plan.disks_are_reliable
-            && self.true_time.checked_index < self.checkers.timeline().last_index()
-        {
-            if let Err(what) = self.true_time.check_next(self.checkers.timeline(), grace_ms) {
-                let TrueTimeChecker { checked_index, extra_error_ms, .. } = self.true_time;
-                let error_ms = BASE_ERROR_MS + extra_error_ms;
-                let what = format!("entry {checked_index}: {what}; {error_ms} ms are permitted");
-                return self.fail("true time", what);
-            }
-        }
-    }
-
-    /// Increases the permitted error if this leader cannot know the true time.
-    fn inspect_clocks(&mut self, leader: usize, true_ms: u64) {
-        let (now_us, host, checker) = (self.now_us(), &self.hosts[leader], &mut self.true_time);
-        let Some(process) = &host.process else { return };
-        let voters = &process.members.voters;
-        let wrong = self.hosts.iter().filter(|host| !host.clock.is_correct(now_us));
-        if 2 * wrong.clone().filter(|host| voters.contains(&host.node)).count() >= voters.len() {
-            checker.wrong_majority_ms = true_ms;
-        }
-        // After a voter's clock is corrected, the leader still uses its old, wrong reading for a
-        // few seconds.
-        let is_majority_wrong = true_ms < checker.wrong_majority_ms + OUTAGE_MS;
-        let elapsed_ms =
-            true_ms - std::mem::replace(&mut checker.inspected_ms, true_ms).max(START_MS);
-        if is_majority_wrong || host.clock.drifts() {
-            checker.extra_error_ms += elapsed_ms.div_ceil(DRIFT_ONE_IN);
-        }
-        if let Some(&term) = process.terms_led.last().filter(|term| **term > checker.term) {
-            checker.term = term;
-            checker.extra_error_ms += if wrong.count() > 0 { ELECTION_ERROR_MS } else { 0 };
-        }
-        if process.published.write_level() < WriteLevel::AllRequests {
-            checker.low_disk_ms = true_ms;
-        }
-        let Some(jump) = process.actions.time_jump else { return };
-        if jump.follows_outage {
-            self.coverage.hit(if jump.is_agreed {
-                Path::TimeJumpToVoters
-            } else {
-                Path::TimeJumpToLeaderClock
-            });
-        }
-        if is_majority_wrong || !jump.is_agreed {
-            checker.extra_error_ms = checker.extra_error_ms.max(jump.to_ms.abs_diff(true_ms));
-        }
-    }
-}
-
 impl TrueTimeChecker {
-    fn check_next(&mut self, timeline: &Timeline, grace_ms: u64) -> Result<(), String> {
-        let before = timeline.applied_entry(self.checked_index);
-        let (before_ms, before_sequence) =
-            before.map_or((0, 0), |entry| (entry.time_ms, entry.sequence));
+    pub(super) fn check_next(&mut self, timeline: &Timeline, grace_ms: u64) -> Result<(), String> {
+        let before_ms = timeline.at(self.checked_index).time_ms;
+        let before_sequence = timeline.sequence_at(self.checked_index);
         self.checked_index += 1;
         let entry = timeline.applied_entry(self.checked_index).expect("the entry is committed");
         // The first entry of a term and changes of the membership have no time.

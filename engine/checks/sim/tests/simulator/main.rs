@@ -7,4 +7,5 @@ mod disk;
 mod event_files;
 mod first_release;
 mod network;
+mod requests;
 mod runs;

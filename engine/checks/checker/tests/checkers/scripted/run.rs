@@ -327,21 +327,6 @@ pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
         RecordedRequest::Extend(item) => {
             CommandBatch::Extend(vec![(item.id().0, item.deadline_ms())])
         }
-        RecordedRequest::Group(_)
-        | RecordedRequest::Line(_)
-        | RecordedRequest::ReserveFor(_)
-        | RecordedRequest::ReuseName(_)
-        | RecordedRequest::SetCount(_)
-        | RecordedRequest::Basket(_)
-        | RecordedRequest::ConfirmVersion(_)
-        | RecordedRequest::Return(..)
-        | RecordedRequest::SetDraws(_)
-        | RecordedRequest::SetReturnTerms(_)
-        | RecordedRequest::PutHoldAge(_) => panic!("{request:?} is not supported here"),
-        RecordedRequest::QueryReservation(_)
-        | RecordedRequest::QueryProduct(_)
-        | RecordedRequest::AccessQuery(_)
-        | RecordedRequest::ListReservations(_)
-        | RecordedRequest::ListProducts(_) => panic!("reads have no log command"),
+        _ => panic!("the scripts do not log {request:?}"),
     }
 }

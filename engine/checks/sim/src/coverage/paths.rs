@@ -1,13 +1,6 @@
-//! Counts what happened in the runs of a campaign: how often each path was taken, and how often
-//! clients received each status. A path is an event that should occur in some of the runs, such as
-//! a kind of fault or a rare situation.
-
-use std::collections::BTreeMap;
-use std::fmt;
+//! The faults and the rare situations that a campaign should contain.
 
 use sluice_checker::checkers::CopyCase;
-use sluice_model::model::CheckoutCase;
-use sluice_protocol::Status;
 
 macro_rules! paths {
     ($($(#[doc = $what:literal])+ $path:ident = $name:literal, $required:literal;)*) => {
@@ -111,6 +104,8 @@ paths! {
     ConsumerPaused = "member silent beyond its session timeout", true;
     /// A member crashed.
     ConsumerDied = "member crashed", true;
+    /// A worker acknowledged a pending event of a pool.
+    PoolEventAcked = "event of a pool acknowledged", true;
     /// Retention deleted events.
     EventsDropped = "events deleted by retention", true;
     /// Events were missing in the files of a node at its start.
@@ -315,6 +310,9 @@ paths! {
     /// A client read the draws of a product.
     DrawsListed = "basket: draws listed", true;
 
+    /// A restored cluster took over an order.
+    OrderTakenOver = "restore: order taken over", true;
+
     /// A learner was added.
     LearnerAdded = "learner added", true;
     /// A learner became a voter.
@@ -365,89 +363,5 @@ impl From<CopyCase> for Path {
             CopyCase::ReservedByNextLeader => Self::ReservedByNextLeader,
             CopyCase::ReservedAfterEviction => Self::ReservedAfterEviction,
         }
-    }
-}
-
-/// The counts of all paths and statuses, for one run or for a campaign.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Coverage {
-    paths: Vec<u64>,
-    statuses: BTreeMap<u8, u64>,
-    checkout_cases: [u64; CheckoutCase::ALL.len()],
-}
-
-impl Default for Coverage {
-    fn default() -> Self {
-        Self {
-            paths: vec![0; PATHS.len()],
-            statuses: BTreeMap::new(),
-            checkout_cases: Default::default(),
-        }
-    }
-}
-
-impl Coverage {
-    /// Counts a path.
-    pub fn hit(&mut self, path: Path) {
-        self.paths[path as usize] += 1;
-    }
-
-    /// Counts a rare case of a checkout. A campaign must contain each of them.
-    pub fn count_case(&mut self, case: CheckoutCase) {
-        self.checkout_cases[case as usize] += 1;
-    }
-
-    /// Counts a status that a client received.
-    pub fn count_status(&mut self, status: u8) {
-        *self.statuses.entry(status).or_default() += 1;
-    }
-
-    /// Returns how often a path occurred.
-    pub fn count(&self, path: Path) -> u64 {
-        self.paths[path as usize]
-    }
-
-    /// Adds the counts of another run.
-    pub fn absorb(&mut self, other: &Self) {
-        let cases = self.checkout_cases.iter_mut().zip(&other.checkout_cases);
-        for (own, added) in self.paths.iter_mut().zip(&other.paths).chain(cases) {
-            *own += added;
-        }
-        for (status, count) in &other.statuses {
-            *self.statuses.entry(*status).or_default() += count;
-        }
-    }
-
-    /// Returns all counts with their names.
-    pub fn rows(&self) -> Vec<(String, u64)> {
-        // The server checks the roles of an account. The simulated nodes have no accounts.
-        let possible = Status::ALL.iter().filter(|status| **status != Status::Forbidden);
-        let statuses = possible.map(|status| {
-            (
-                format!("status: {status:?}"),
-                self.statuses.get(&(*status as u8)).copied().unwrap_or(0),
-            )
-        });
-        let paths =
-            PATHS.iter().zip(&self.paths).map(|((_, name, _), count)| ((*name).to_owned(), *count));
-        let cases = CheckoutCase::ALL.iter().map(|case| format!("checkout: {case:?}"));
-        paths.chain(cases.zip(self.checkout_cases)).chain(statuses).collect()
-    }
-
-    /// Returns the names of required paths and statuses that never occurred.
-    pub fn missing(&self) -> Vec<String> {
-        let optional: Vec<&str> =
-            PATHS.iter().filter(|(.., required)| !required).map(|(_, name, _)| *name).collect();
-        let unused = self.rows().into_iter().filter(|(_, count)| *count == 0).map(|(name, _)| name);
-        unused.filter(|name| !optional.contains(&name.as_str())).collect()
-    }
-}
-
-impl fmt::Display for Coverage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (name, count) in self.rows() {
-            writeln!(f, "  {name:<44} {count:>12}")?;
-        }
-        Ok(())
     }
 }

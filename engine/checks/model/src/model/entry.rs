@@ -1,0 +1,144 @@
+//! Applies one log entry to the model: advances the time, executes the commands in order, expires
+//! due holds, cancels revoked holds, and forgets old outcomes.
+
+use sluice_ledger::command::{ArchivedCommandBatch, EntryError, EntryPayload};
+use sluice_ledger::settings::TIME_SWEEPS_PER_ENTRY_MAX;
+use sluice_protocol::limits::BASKET_LINES_MAX;
+use sluice_protocol::{Answer, RefusedField, Texts};
+
+use super::applier::{CommandAnswer, EntryChanges, ModelApplier};
+use super::state::ModelState;
+use crate::access_operation::AccessOperation::{AddBan, PutTier, RemoveBan, Sale};
+use crate::checkout_request::ItemRun;
+use crate::command::{ModelCommand, commands_in};
+
+/// The rule for the items of a basket or a return. `Err` contains the answer to all of them.
+type RunRule<Applier, T> = fn(&mut Applier, &[T], &[Texts]) -> Result<Vec<Answer>, Answer>;
+
+impl ModelApplier<'_> {
+    /// Applies an entry. Returns the commands with their answers, or `None` if the Raft term of the
+    /// entry differs from the term in which it was proposed. Such an entry has no effect, because
+    /// the node that proposed it may have told the clients that their commands were not executed.
+    ///
+    /// # Errors
+    /// [`EntryError`] if the data cannot be decoded.
+    pub fn apply_entry(
+        state: &mut ModelState,
+        changed: &mut EntryChanges,
+        index: u64,
+        term: u64,
+        data: &[u8],
+    ) -> Result<Option<Vec<CommandAnswer>>, EntryError> {
+        let Some(&format) = data.first() else { return Ok(Some(Vec::new())) };
+        let payload = EntryPayload::decode(data)?;
+        if payload.proposer_term.to_native() != term {
+            return Ok(None);
+        }
+        if format >= 2 {
+            state.allow_counts();
+        }
+        advance(state, changed, payload.proposer_time_ms.into(), payload.grace_ms.into());
+
+        let mut applier = ModelApplier { format, ..ModelApplier::new(state, changed, index) };
+        let refuses_buyers = applier.state.restore.is_paused
+            || payload.batches.iter().any(|it| matches!(it, ArchivedCommandBatch::PauseLines));
+        applier.changed.pauses_lines = refuses_buyers && applier.protects_buyers();
+        applier.step_lines();
+        let answers = applier.execute_all(commands_in(payload));
+        applier.announce_starts();
+        applier.expire_all_due(TIME_SWEEPS_PER_ENTRY_MAX);
+        applier.delete_ended_bans();
+        applier.cancel_revoked_holds();
+        applier.forget_old_outcomes();
+        Ok(Some(answers))
+    }
+
+    /// Executes a command, and returns the answer to each of its items.
+    pub fn execute(&mut self, command: &ModelCommand) -> Vec<Answer> {
+        use ModelCommand as Command;
+        let (Ok(answer) | Err(answer)) = match command {
+            _ if self.must_await_resume(command) => Err(Answer::busy(Answer::RESTORED_RETRY_MS)),
+            Command::Reserve(item) => Ok(self.reserve(item)),
+            Command::Basket(run) => return self.execute_run(run, Self::basket),
+            Command::Extend(id, deadline_ms) => Ok(self.extend(*id, *deadline_ms)),
+            Command::Confirm(id) => Ok(self.confirm(*id)),
+            Command::ConfirmVersion(id, version) => Ok(self.confirm_version(*id, *version)),
+            Command::Cancel(id, reason) => Ok(self.cancel(*id, *reason)),
+            Command::Resolve(id) => Ok(self.resolve(*id)),
+            Command::Return(run) => return self.execute_run(run, Self::take_back),
+            Command::Put(put, age_ms) => Ok(self.put(put, *age_ms)),
+            Command::ReuseName(put, age_ms) => Ok(self.reuse_name(put, Some(*age_ms))),
+            Command::Restock(change) => Ok(self.restock(change)),
+            Command::WriteOff(change) => Ok(self.write_off(change)),
+            Command::Count(item) => Ok(self.count(item)),
+            Command::Seal(product) => Ok(self.seal(*product)),
+            Command::Retire(product) => self.retire(*product),
+            Command::SetDraws(item) => self.set_draws(item),
+            Command::SetReturnTerms(item) => self.set_return_terms(item),
+            Command::ImportBuyer(item) => self.import_buyer(item),
+            Command::RaiseLimits(records, time_ms) => Ok(self.raise_limits(*records, *time_ms)),
+            Command::ForgetPurchases(lines) => Ok(self.shed_purchases(*lines)),
+            Command::Access(Sale(command)) => self.change_sale(command),
+            Command::Access(PutTier(item)) => self.put_tier(item),
+            Command::Access(AddBan(item)) => self.add_ban(item.user().0, item.terms()),
+            Command::Access(RemoveBan(item)) => Ok(self.remove_ban(item.user().0)),
+            Command::Line(command) => Ok(self.apply_line_command(command)),
+            Command::Group(operation) => self.apply_group_operation(operation),
+            Command::AckEvents(ack) => self.ack_events(ack),
+            Command::RecordCatalogue => Ok(self.record_catalogue()),
+            Command::TakeOver(items, texts) => return self.take_over(items, texts),
+            Command::Resume(item) => self.resume(item),
+        };
+        vec![answer; command.answer_count()]
+    }
+
+    fn execute_all(&mut self, commands: Vec<(ModelCommand, Texts)>) -> Vec<CommandAnswer> {
+        let mut answers = Vec::new();
+        for (command, texts) in commands {
+            self.note_verdicts(answers.len(), &command);
+            self.trace = texts.fields().trace.copied();
+            self.texts = texts.clone();
+            let own = self.execute(&command).into_iter().enumerate();
+            answers.extend(own.map(|(nth, answer)| (command.log_command(nth, &texts), answer)));
+        }
+        self.texts = Texts::default();
+        self.trace = None;
+        answers
+    }
+
+    /// `position` is that of the command's first answer in the entry.
+    fn note_verdicts(&mut self, position: usize, command: &ModelCommand) {
+        if let ModelCommand::Reserve(item) = command {
+            self.changed.verdicts.push((position, item.ticket));
+        }
+        if let ModelCommand::Basket(run) = command {
+            let verdicts = run.items.iter().map(|item| item.reserve.ticket);
+            self.changed.verdicts.extend((position..).zip(verdicts));
+        }
+    }
+
+    fn execute_run<T>(&mut self, run: &ItemRun<T>, rule: RunRule<Self, T>) -> Vec<Answer> {
+        let to_all = |answer| vec![answer; run.items.len()];
+        if let Some(len) = run.wrong_len {
+            let high = BASKET_LINES_MAX as u64;
+            return to_all(Answer::invalid(self.at, RefusedField::Limit, len.into(), 1, high));
+        }
+        self.trace = run.texts[0].fields().trace.copied();
+        rule(self, &run.items, &run.texts).unwrap_or_else(to_all)
+    }
+}
+
+/// Advances the ledger time to a timestamp, and starts a grace period unless its length is 0.
+fn advance(state: &mut ModelState, changed: &mut EntryChanges, time_ms: u64, grace_ms: u32) {
+    state.now_ms = state.now_ms.max(time_ms);
+    if state.restore.is_paused {
+        return state.keep_holds(changed);
+    }
+    if grace_ms != 0 {
+        let end_ms = state.now_ms.saturating_add(grace_ms.into()).max(state.grace_ms.1);
+        state.set_grace_end(end_ms, changed);
+    }
+    if state.now_ms >= state.grace_ms.1 {
+        state.cutoff_ms = state.now_ms;
+    }
+}

@@ -1,0 +1,345 @@
+//! The requests that clients send, and the commands that they write to the log.
+//!
+//! Deliberately not here: their frames (`request_frames`).
+
+use sluice_ledger::command::{
+    PutProductCommand, ReserveCommand, StockChangeCommand, TicketVerdict,
+};
+use sluice_protocol::Texts;
+use sluice_protocol::basket::{DrawsItem, ReturnItem, VersionItem, line_id};
+use sluice_protocol::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
+use sluice_protocol::limits::ATTEMPT_UNMARKED;
+use sluice_protocol::limits_request::RaiseLimitsItem;
+use sluice_protocol::pool::{PoolAckItem, PoolChangeItem, TakeItem};
+use sluice_protocol::request::{
+    ListProductsItem, PUT_UNLIMITED, ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem,
+    StockChangeItem,
+};
+use sluice_protocol::restore::{ResumeItem, TakeOverItem};
+use sluice_protocol::returns::ReturnTermsItem;
+use sluice_protocol::stock::{BuyerItem, CountItem, ListReservationsItem};
+use sluice_protocol::ticket::{Ticket, TicketReserveItem};
+
+use crate::access_operation::{AccessOperation, AccessQuery};
+use crate::checkout_request::{BasketRequest, ItemRun, RunItems, basket_line};
+use crate::command::ModelCommand;
+use crate::group_operation::GroupOperation;
+use crate::line_request::LineRequest;
+use crate::log_command::{CommandKind, LogCommand};
+
+/// The request for one item, or for one run of items.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecordedRequest {
+    /// Reserve units.
+    Reserve(ReserveItem),
+    /// Reserve units with a ticket.
+    TicketReserve(TicketReserveItem),
+    /// Reserve units for a chosen time. The checkers of tickets do not see its ticket.
+    ReserveFor(ReserveForItem),
+    /// Reserve a basket, or change a hold.
+    Basket(BasketRequest),
+    /// Confirm a reservation, unless it has another version.
+    ConfirmVersion(VersionItem),
+    /// Take sold units back: what all items share, and their units.
+    Return(ReturnItem, RunItems),
+    /// Set the products on which a product draws.
+    SetDraws(DrawsItem),
+    /// Set the return terms of a product.
+    SetReturnTerms(ReturnTermsItem),
+    /// Move the deadline of a hold.
+    Extend(ExtendItem),
+    /// Change the maximum age of holds. Some checkers do not see other changes in this request.
+    PutHoldAge(HoldAgePutItem),
+    /// Confirm a reservation after its payment.
+    Confirm(ReservationIdItem),
+    /// Cancel a reservation. An unknown id gets a tombstone.
+    Cancel(ReservationIdItem),
+    /// Return the outcome of an id. An unknown id gets a tombstone.
+    Resolve(ReservationIdItem),
+    /// Create a product or change its terms.
+    PutProduct(PutProductItem),
+    /// Give the name of a retired product to a new one.
+    ReuseName(HoldAgePutItem),
+    /// Set the unsold units.
+    SetCount(CountItem),
+    /// Add stock.
+    Restock(StockChangeItem),
+    /// Remove free stock.
+    WriteOff(StockChangeItem),
+    /// Seal a product, so that its stock can never grow.
+    Seal(ProductIdItem),
+    /// Retire a product.
+    Retire(ProductIdItem),
+    /// Count a purchase in another system towards the limits.
+    ImportBuyer(BuyerItem),
+    /// Raise the limits of the ledger.
+    RaiseLimits(RaiseLimitsItem),
+    /// Give events definitions from now on.
+    RecordCatalogue,
+    /// Repeat what a lost cluster has done.
+    TakeOver(TakeOverItem),
+    /// Record that the takeover is complete, or end the pause.
+    Resume(ResumeItem),
+    /// Take events of a pool.
+    TakeEvents(TakeItem),
+    /// Acknowledge an event of a pool.
+    AckEvent(PoolAckItem),
+    /// Change what the leader knows about the deliveries of a pool.
+    ChangePool(PoolChangeItem),
+    /// Query a reservation.
+    QueryReservation(ReservationIdItem),
+    /// Query a product.
+    QueryProduct(ProductIdItem),
+    /// Query a page of products.
+    ListProducts(ListProductsItem),
+    /// Query a page of reservations.
+    ListReservations(ListReservationsItem),
+    /// An operation on a consumer group.
+    Group(GroupOperation),
+    /// A change of a sale, a tier or a ban.
+    Access(AccessOperation),
+    /// A read of sales, tiers or bans.
+    AccessQuery(AccessQuery),
+    /// A request about a line.
+    Line(LineRequest),
+}
+
+impl RecordedRequest {
+    /// The command that this request writes to the log if it has no texts. `None` for queries.
+    pub fn log_command(&self) -> Option<LogCommand> {
+        self.log_command_with(&Texts::default())
+    }
+
+    pub(crate) fn log_command_with(&self, texts: &Texts) -> Option<LogCommand> {
+        if let Self::Line(request) = self {
+            return Some(request.log_command()?.with_texts(texts.fields()));
+        }
+        if let Self::AckEvent(item) = self {
+            return Some(LogCommand::pool_ack(item.sequence.get()));
+        }
+        let has_own_texts = self.run().is_some() || matches!(self, Self::TakeOver(_));
+        let command = self.to_command(TicketVerdict::Absent, texts)?;
+        Some(command.log_command(0, &if has_own_texts { Texts::default() } else { texts.clone() }))
+    }
+
+    /// The command for this request. A plain reserve gets the verdict on its ticket. `None` if the
+    /// request has no command, and for lines and pools, whose commands the leader completes.
+    pub fn to_command(&self, ticket: TicketVerdict, texts: &Texts) -> Option<ModelCommand> {
+        use ModelCommand as Command;
+        let reserve = |item: &ReserveItem, hold_ms| {
+            Command::Reserve(ReserveCommand {
+                id: item.id().0,
+                product: item.product().0,
+                user: item.user().0,
+                quantity: item.quantity(),
+                ticket,
+                hold_ms,
+            })
+        };
+        Some(match self {
+            Self::Reserve(item) => reserve(item, None),
+            Self::TicketReserve(item) => reserve(&item.reserve, None),
+            Self::ReserveFor(item) => reserve(&item.reserve, Some(item.hold_ms())),
+            Self::Basket(basket) => Command::Basket(ItemRun {
+                items: basket.wire_items().iter().map(basket_line).collect(),
+                texts: basket.items.texts(texts),
+                wrong_len: None,
+            }),
+            Self::Return(shared, items) => Command::Return(ItemRun {
+                items: items.to_return(*shared),
+                texts: items.texts(texts),
+                wrong_len: None,
+            }),
+            Self::Extend(item) => Command::Extend(item.id().0, item.deadline_ms()),
+            Self::Confirm(item) => Command::Confirm(item.id().0),
+            Self::ConfirmVersion(item) => Command::ConfirmVersion(item.id().0, item.version()),
+            Self::Cancel(item) => Command::Cancel(item.id().0, item.reason()),
+            Self::Resolve(item) => Command::Resolve(item.id().0),
+            Self::PutProduct(item) => Command::Put(put_command(item), None),
+            Self::PutHoldAge(it) => Command::Put(put_command(&it.put), Some(it.hold_age_ms_max())),
+            Self::ReuseName(it) => Command::ReuseName(put_command(&it.put), it.hold_age_ms_max()),
+            Self::Restock(item) => Command::Restock(stock_change(item)),
+            Self::WriteOff(item) => Command::WriteOff(stock_change(item)),
+            Self::SetCount(item) => Command::Count(*item),
+            Self::Seal(item) => Command::Seal(item.product().0),
+            Self::Retire(item) => Command::Retire(item.product().0),
+            Self::SetDraws(item) => Command::SetDraws(*item),
+            Self::SetReturnTerms(item) => Command::SetReturnTerms(*item),
+            Self::ImportBuyer(item) => Command::ImportBuyer(*item),
+            Self::RaiseLimits(it) => Command::RaiseLimits(it.records_max(), it.retention_ms()),
+            Self::RecordCatalogue => Command::RecordCatalogue,
+            Self::TakeOver(item) => Command::TakeOver(vec![*item], vec![texts.clone()]),
+            Self::Resume(item) => Command::Resume(*item),
+            Self::Group(operation) => Command::Group(*operation),
+            Self::Access(operation) => Command::Access(*operation),
+            Self::Line(_)
+            | Self::AckEvent(_)
+            | Self::TakeEvents(_)
+            | Self::ChangePool(_)
+            | Self::QueryReservation(_)
+            | Self::QueryProduct(_)
+            | Self::ListProducts(_)
+            | Self::ListReservations(_)
+            | Self::AccessQuery(_) => return None,
+        })
+    }
+
+    /// The request to reserve units, without its ticket. `None` for other requests.
+    pub fn reserve_item(&self) -> Option<&ReserveItem> {
+        match self {
+            Self::Reserve(item) => Some(item),
+            Self::TicketReserve(item) => Some(&item.reserve),
+            Self::ReserveFor(item) => Some(&item.reserve),
+            _ => None,
+        }
+    }
+
+    /// Like [`Self::reserve_item`], but also what the items of a basket share.
+    pub fn buyer_item(&self) -> Option<&ReserveItem> {
+        if let Self::Basket(it) = self { Some(&it.shared.reserve) } else { self.reserve_item() }
+    }
+
+    /// The only item of a reserve, or all items of a basket.
+    pub fn reserve_items(&self) -> Vec<ReserveItem> {
+        match self {
+            Self::Basket(basket) => basket.wire_items().iter().map(|item| item.reserve).collect(),
+            _ => Vec::from_iter(self.reserve_item().copied()),
+        }
+    }
+
+    /// The items of a basket or of a return.
+    pub fn run(&self) -> Option<RunItems> {
+        match self {
+            Self::Basket(BasketRequest { items, .. }) | Self::Return(_, items) => Some(*items),
+            _ => None,
+        }
+    }
+
+    /// Whether the request replaces the lines of a hold.
+    pub fn is_change(&self) -> bool {
+        matches!(self, Self::Basket(basket) if basket.shared.version() > 1)
+    }
+
+    /// The id under which the refusal of a reserve, a basket or a change is remembered.
+    pub fn refusal_id(&self) -> Option<u128> {
+        let version = if let Self::Basket(basket) = self { basket.shared.version() } else { 1 };
+        Some(line_id(self.buyer_item()?.id(), version, 1).0)
+    }
+
+    /// The ticket of a reserve or of a basket.
+    pub fn ticket(&self) -> Option<Ticket> {
+        match self {
+            Self::TicketReserve(item) => Some(item.ticket),
+            Self::Basket(basket) => basket.ticket,
+            _ => None,
+        }
+    }
+
+    /// The tier that the ticket of the request names. 0 without a ticket.
+    pub fn tier(&self) -> u8 {
+        self.ticket().map_or(0, |ticket| ticket.claims().tier)
+    }
+
+    /// The id of the reservation or of the stock change. `None` if the request contains no such id.
+    pub fn id(&self) -> Option<u128> {
+        match self {
+            Self::ConfirmVersion(item) => Some(item.id().0),
+            Self::Return(item, _) => Some(item.id().0),
+            Self::Extend(item) => Some(item.id().0),
+            Self::SetCount(item) => Some(item.id().0),
+            Self::Confirm(item)
+            | Self::Cancel(item)
+            | Self::Resolve(item)
+            | Self::QueryReservation(item) => Some(item.id().0),
+            Self::Restock(item) | Self::WriteOff(item) => Some(item.id().0),
+            _ => Some(self.buyer_item()?.id().0),
+        }
+    }
+
+    /// The product in the request. `None` if the request contains no product.
+    pub fn product(&self) -> Option<u64> {
+        match self {
+            Self::Reserve(item) => Some(item.product().0),
+            Self::TicketReserve(item) => Some(item.reserve.product().0),
+            Self::ReserveFor(item) => Some(item.reserve.product().0),
+            Self::PutHoldAge(item) | Self::ReuseName(item) => Some(item.put.product().0),
+            Self::SetCount(item) => Some(item.product().0),
+            Self::Restock(item) | Self::WriteOff(item) => Some(item.product().0),
+            Self::PutProduct(item) => Some(item.product().0),
+            Self::Seal(item) | Self::Retire(item) | Self::QueryProduct(item) => {
+                Some(item.product().0)
+            }
+            _ => None,
+        }
+    }
+
+    /// The kind of command that this request writes to the log. `None` for queries.
+    pub fn command_kind(&self) -> Option<CommandKind> {
+        Some(match self {
+            Self::Reserve(_) | Self::TicketReserve(_) | Self::ReserveFor(_) => CommandKind::Reserve,
+            Self::Extend(_) => CommandKind::Extend,
+            Self::Basket(_) => CommandKind::Basket,
+            Self::ConfirmVersion(_) => CommandKind::ConfirmVersion,
+            Self::Return(..) => CommandKind::Return,
+            Self::SetDraws(_) => CommandKind::SetDraws,
+            Self::SetReturnTerms(_) => CommandKind::SetReturnTerms,
+            Self::Confirm(_) => CommandKind::Confirm,
+            Self::Cancel(_) => CommandKind::Cancel,
+            Self::Resolve(_) => CommandKind::Resolve,
+            Self::PutProduct(_) | Self::PutHoldAge(_) => CommandKind::Put,
+            Self::ReuseName(_) => CommandKind::ReuseName,
+            Self::SetCount(_) => CommandKind::Count,
+            Self::Restock(_) => CommandKind::Restock,
+            Self::WriteOff(_) => CommandKind::WriteOff,
+            Self::Seal(_) => CommandKind::Seal,
+            Self::Retire(_) => CommandKind::Retire,
+            Self::ImportBuyer(_) => CommandKind::ImportBuyer,
+            Self::RaiseLimits(_) => CommandKind::RaiseLimits,
+            Self::RecordCatalogue => CommandKind::RecordCatalogue,
+            Self::TakeOver(_) => CommandKind::TakeOver,
+            Self::Resume(_) => CommandKind::Resume,
+            Self::AckEvent(_) => CommandKind::AckEvents,
+            Self::Group(operation) => operation.kind(),
+            Self::Access(_) => CommandKind::Access,
+            Self::Line(LineRequest::Query(_)) => return None,
+            Self::Line(_) => CommandKind::Line,
+            Self::QueryReservation(_)
+            | Self::QueryProduct(_)
+            | Self::ListProducts(_)
+            | Self::ListReservations(_)
+            | Self::AccessQuery(_)
+            | Self::TakeEvents(_)
+            | Self::ChangePool(_) => return None,
+        })
+    }
+
+    /// Whether the server may answer the request without a log entry. This is true for first
+    /// attempts to reserve, for unmarked requests, and for queries.
+    pub fn may_bypass_log(&self) -> bool {
+        self.is_unmarked()
+            || self.buyer_item().map_or(self.command_kind().is_none(), |item| item.attempt == 0)
+    }
+
+    /// Whether this is a reserve request whose sender does not know if it was sent before.
+    pub fn is_unmarked(&self) -> bool {
+        self.buyer_item().is_some_and(|item| item.attempt == ATTEMPT_UNMARKED)
+    }
+}
+
+fn put_command(item: &PutProductItem) -> PutProductCommand {
+    let terms = item.terms();
+    let unlimited = if terms.unlimited { PUT_UNLIMITED } else { 0 };
+    PutProductCommand {
+        product: item.product().0,
+        stock: item.stock(),
+        opens_ms: terms.opens_ms,
+        closes_ms: terms.closes_ms,
+        per_user_limit: terms.per_user_limit,
+        hold_ms: terms.hold_ms,
+        flags: (unlimited | item.kept() | item.late_confirm_flags()) as u8,
+    }
+}
+
+fn stock_change(item: &StockChangeItem) -> StockChangeCommand {
+    StockChangeCommand { id: item.id().0, product: item.product().0, quantity: item.quantity() }
+}

@@ -1,0 +1,110 @@
+//! Applies random logs to the model and to the ledger, which must agree after each entry. These
+//! logs have what the programs around a shop send: imports, pools, bindings, definitions and
+//! restores.
+//!
+//! - `found_bugs`: the differences that were errors of the ledger
+//! - `pair`: the ledger and the model
+//! - `shop`: chooses the commands of buyers and operators
+//! - `record`: what a catch-up makes of the events of a lost cluster
+
+#![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
+
+mod found_bugs;
+mod pair;
+mod record;
+mod shop;
+
+use std::collections::BTreeSet;
+
+use sluice_ledger::command::CommandBatch as Batch;
+use sluice_model::log_command::CommandKind as Kind;
+use sluice_protocol::Status;
+use sluice_protocol::ban::{AddBanItem, BanTerms};
+use sluice_protocol::definition::Definition;
+use sluice_protocol::restore::ResumeItem;
+
+use self::pair::LedgerAndModel;
+use self::shop::RandomShop;
+
+/// `PROPTEST_CASES` scales this like the property tests. `SLUICE_TEST_SEED` selects one seed.
+fn seeds() -> std::ops::Range<u64> {
+    if let Ok(seed) = std::env::var("SLUICE_TEST_SEED").map(|text| text.parse().unwrap()) {
+        return seed..seed + 1;
+    }
+    let cases = std::env::var("PROPTEST_CASES").map_or(256, |text| text.parse().unwrap());
+    0..u64::max(cases / 8, 32)
+}
+
+/// Collects the statuses of all runs, so that a test can show what its commands have reached.
+#[derive(Default)]
+struct SeenAnswers(BTreeSet<(Kind, u8)>);
+
+impl SeenAnswers {
+    fn add(&mut self, pair: &LedgerAndModel) {
+        for (command, answers) in pair.model.commands() {
+            self.0.extend(answers.iter().map(|(_, answer)| (command.kind, answer.status_byte())));
+        }
+    }
+
+    fn require(&self, required: &[(Kind, &[Status])]) {
+        let all = required.iter().flat_map(|(kind, list)| list.iter().map(move |it| (*kind, *it)));
+        let missing: Vec<_> = all.filter(|it| !self.0.contains(&(it.0, it.1 as u8))).collect();
+        assert_eq!(missing, [], "no command has got these answers");
+    }
+}
+
+#[test]
+fn imports_pools_bindings_and_definitions_follow_the_model() {
+    use Status::{Done, IdConflict, InUse, Invalid, NotMember, UnknownGroup, WrongPhase};
+    let (mut seen, mut definitions) = (SeenAnswers::default(), BTreeSet::new());
+    for seed in seeds() {
+        let mut shop = RandomShop::new(seed);
+        shop.live(150);
+        seen.add(&shop.pair);
+        let events = shop.pair.model.events_after(0).iter();
+        let notes = events.filter_map(|(event, texts)| Definition::bytes_of(event, texts));
+        definitions.extend(notes.map(|definition| definition[0]));
+    }
+    seen.require(&[
+        (Kind::ImportBuyer, &[Done, InUse, WrongPhase, Invalid]),
+        (Kind::AckEvents, &[Done, UnknownGroup, NotMember, Invalid]),
+        (Kind::Group, &[Done, IdConflict, InUse, Invalid]),
+        (Kind::TakeOver, &[WrongPhase]),
+    ]);
+    assert_eq!(definitions, (1..=15).collect());
+}
+
+#[test]
+fn a_restored_ledger_follows_the_model_through_its_catch_up() {
+    use Status::{Busy, Done, Full, Gap, IdConflict, InUse, Invalid, Retired, WrongPhase};
+    let mut seen = SeenAnswers::default();
+    for seed in seeds() {
+        let mut shop = RandomShop::new(seed);
+        // The second loss can find the first pause unfinished.
+        for _ in 0..2 {
+            shop.live(40);
+            let backup = shop.pair.backup();
+            shop.live(50);
+            let lost = std::mem::replace(&mut shop.pair, backup.restore());
+            record::catch_up(&mut shop, &lost.model);
+        }
+        shop.pair.apply(1, vec![Batch::Resume(vec![ResumeItem::new(0, true, true)])]);
+        shop.live(30);
+        seen.add(&shop.pair);
+    }
+    seen.require(&[
+        (Kind::TakeOver, &[Done, Gap, IdConflict, Invalid, Full, Retired]),
+        (Kind::Resume, &[Done, WrongPhase, InUse]),
+        (Kind::Confirm, &[Busy]),
+    ]);
+}
+
+#[test]
+fn a_long_list_of_bans_gets_the_events_of_the_model() {
+    let mut shop = RandomShop::with_limits(1, 500, 3);
+    let ban = |user: u64| AddBanItem::new(user.into(), BanTerms::default());
+    shop.pair.apply(1, vec![Batch::RecordCatalogue(vec![0])]);
+    let before = shop.pair.model.last_event();
+    shop.pair.apply(1, vec![Batch::AddBan((100..220).map(ban).collect())]);
+    assert_eq!(shop.pair.model.last_event(), before + 100);
+}

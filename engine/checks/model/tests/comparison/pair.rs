@@ -1,0 +1,144 @@
+//! A ledger and the model, which get the same entries and must agree after each.
+
+use sluice_ledger::Ledger;
+use sluice_ledger::command::{CommandBatch, EntryPayload};
+use sluice_ledger::effect::{DiscardEffects, EffectSink, LedgerEvent};
+use sluice_ledger::hash_key::HashKey;
+use sluice_ledger::log_entry::{EntryKind, LogEntry};
+use sluice_ledger::settings::LedgerSettings;
+use sluice_model::log_command::CommandKind;
+use sluice_model::model::Timeline;
+use sluice_protocol::event::{Event, EventRecord};
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, ClusterId, ProductId, ReservationId, Texts, UserId};
+
+const START_MS: u64 = 1_000_000;
+
+/// A restore happens this long after its backup.
+const RESTORE_AFTER_MS: u64 = 3000;
+
+/// All that has happened to a ledger.
+#[derive(Clone)]
+pub(crate) struct Backup {
+    settings: LedgerSettings,
+    format: u8,
+    steps: Vec<BackupStep>,
+}
+
+#[derive(Clone)]
+enum BackupStep {
+    Entry(LogEntry),
+    Restore,
+}
+
+pub(crate) struct LedgerAndModel {
+    pub(crate) ledger: Ledger,
+    pub(crate) model: Timeline,
+    /// False if the test is about an error that an old format must keep.
+    pub(crate) must_agree: bool,
+    history: Backup,
+}
+
+#[derive(Debug, Default, PartialEq)]
+struct EntryEffects {
+    answers: Vec<Answer>,
+    events: Vec<(Event, Texts)>,
+}
+
+impl EffectSink for EntryEffects {
+    fn on_answer(&mut self, answer: Answer) {
+        self.answers.push(answer);
+    }
+
+    fn on_event(&mut self, event: LedgerEvent) {
+        self.events.push((EventRecord::from(event).event().unwrap(), Texts::default()));
+    }
+
+    fn on_event_texts(&mut self, texts: TextFields<'_>) {
+        self.events.last_mut().unwrap().1 = texts.into();
+    }
+
+    fn on_available_change(&mut self, _: ProductId, _: i64) {}
+    fn on_buyer(&mut self, _: ProductId, _: UserId, _: bool) {}
+    fn on_known_id(&mut self, _: ReservationId, _: bool) {}
+}
+
+impl Backup {
+    /// The paused ledger of a new cluster, and its model.
+    pub(crate) fn restore(self) -> LedgerAndModel {
+        let mut pair = LedgerAndModel::new(self.settings, self.format);
+        for step in self.steps.into_iter().chain([BackupStep::Restore]) {
+            match &step {
+                BackupStep::Entry(entry) => {
+                    pair.ledger.apply(entry.index, 1, &entry.data, &mut DiscardEffects).unwrap();
+                    pair.model.replay(entry).unwrap();
+                }
+                BackupStep::Restore => {
+                    let now_ms = pair.now_ms() + RESTORE_AFTER_MS;
+                    let previous = ClusterId(now_ms.into());
+                    pair.ledger.mark_restored(previous, 1000 * now_ms, now_ms);
+                    pair.model.restore(previous, 1000 * now_ms, now_ms);
+                }
+            }
+            pair.history.steps.push(step);
+        }
+        pair.model.compare_ledger(&pair.ledger).unwrap();
+        pair
+    }
+}
+
+impl LedgerAndModel {
+    /// All entries get this format.
+    pub(crate) fn new(settings: LedgerSettings, format: u8) -> Self {
+        Self {
+            ledger: Ledger::new(settings, HashKey::new(1)),
+            model: Timeline::new(settings),
+            must_agree: true,
+            history: Backup { settings, format, steps: Vec::new() },
+        }
+    }
+
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.ledger.now_ms().max(START_MS)
+    }
+
+    pub(crate) fn backup(&self) -> Backup {
+        self.history.clone()
+    }
+
+    /// Applies an entry and returns its answers. Like a leader, it puts off what its format lacks.
+    pub(crate) fn apply(&mut self, later_ms: u64, mut batches: Vec<CommandBatch>) -> Vec<Answer> {
+        let format = self.history.format;
+        if batches.iter().any(|batch| batch.format_min() > format) {
+            batches.clear();
+        }
+        let proposer_time_ms = self.now_ms() + later_ms;
+        let payload = EntryPayload { proposer_term: 1, proposer_time_ms, grace_ms: 0, batches };
+        let (index, last_event) = (self.ledger.index() + 1, self.ledger.sequence());
+        let data = payload.encode_as(format).into();
+        let entry = LogEntry { index, term: 1, kind: EntryKind::Normal, data };
+
+        let mut actual = EntryEffects::default();
+        self.ledger.apply(index, 1, &entry.data, &mut actual).unwrap();
+        self.model.replay(&entry).unwrap();
+        self.history.steps.push(BackupStep::Entry(entry));
+        if !self.must_agree {
+            return actual.answers;
+        }
+        let (at, applied) = (self.ledger.position(), self.model.applied_entry(index).unwrap());
+        assert_eq!(actual.answers.len(), applied.answers.len());
+        for (actual, (command, expected)) in actual.answers.iter().zip(&applied.answers) {
+            // In format 2, the refusal of a row can have the time of this row.
+            if format < 3 && command.kind == CommandKind::TakeOver {
+                assert_eq!(actual.with_position(at), expected.with_position(at), "{payload:?}");
+            } else {
+                assert_eq!(actual, expected, "{payload:?}");
+            }
+        }
+        assert_eq!(actual.events, self.model.events_after(last_event), "{payload:?}");
+        if let Err(difference) = self.model.compare_ledger(&self.ledger) {
+            panic!("{difference}, after {payload:?}");
+        }
+        actual.answers
+    }
+}

@@ -1,0 +1,153 @@
+//! Makes the rows of a takeover from the events of a lost cluster, and sends them like an operator
+//! whose records lag, repeat each other and have errors.
+
+use std::collections::BTreeMap;
+
+use sluice_ledger::command::CommandBatch as Batch;
+use sluice_model::model::Timeline;
+use sluice_protocol::ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
+use sluice_protocol::definition::Definition;
+use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::restore::ResumeItem;
+use sluice_protocol::restore::listed::ListedHead;
+use sluice_protocol::restore::rows::{SavedChange, SavedRow, TakeOverRun, into_runs};
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{ProductId, Texts};
+use zerocopy::IntoBytes;
+
+use crate::shop::{RandomShop, order_texts, texts_batch};
+
+/// The shop is paused. `lost` has the events of the cluster that it replaces.
+pub(crate) fn catch_up(shop: &mut RandomShop, lost: &Timeline) {
+    for _ in 0..shop.random.u32(1..=3) {
+        let mut runs = draw_record(shop, lost.events_after(0));
+        if shop.one_in(5) {
+            damage(shop, &mut runs);
+        }
+        for frame in runs.chunks(shop.pick(&[1, 4, 12])) {
+            let later_ms = shop.pick(&[0, 1, 1, 3]);
+            shop.pair.apply(later_ms, take_over(frame));
+            match shop.random.u32(..24) {
+                0..2 => shop.live(1),
+                2 => send_listed_order(shop),
+                _ => {}
+            }
+        }
+    }
+    for _ in 0..shop.random.u32(..10) {
+        send_listed_order(shop);
+    }
+    try_to_resume(shop);
+}
+
+fn try_to_resume(shop: &mut RandomShop) {
+    let caught_up = ResumeItem::caught_up(shop.pair.now_ms() - shop.pick(&[0, 2000, 9000]));
+    let caught_up = shop.pick(&[caught_up, caught_up.with_catalogue()]);
+    let end = ResumeItem::new(shop.pick(&[0, 100]), shop.one_in(6), shop.one_in(4));
+    // Some pauses are longer than one of their grace periods.
+    let later_ms = shop.pick(&[1, 1, 1, 70_000]);
+    shop.pair.apply(later_ms, vec![Batch::Resume(vec![end, caught_up, end])]);
+    for product in Vec::from_iter(shop.pair.model.state().products().keys().copied()) {
+        let count = shop.count(product);
+        shop.pair.apply(40, vec![count]);
+    }
+    shop.pair.apply(1, vec![Batch::Resume(vec![end])]);
+}
+
+/// A record can lag for some products, and can lack the changes of the catalogue.
+fn draw_record(shop: &mut RandomShop, events: &[(Event, Texts)]) -> Vec<TakeOverRun> {
+    let lags = [(); 3].map(|()| shop.pick(&[0, 0, 0, 5, 20]));
+    let is_stored = |(nth, (event, _)): &(usize, &(Event, Texts))| {
+        nth + lags[(event.product.0 % 3) as usize] < events.len()
+    };
+    let events: Vec<_> = events.iter().enumerate().filter(is_stored).map(|it| it.1).collect();
+    let mut runs = into_runs(order_table(&events));
+    let has_changes = !shop.one_in(4);
+    for (event, texts) in events.into_iter().filter(|_| has_changes) {
+        if let Some(change) = SavedChange::of(event, texts).filter(|_| !shop.one_in(12)) {
+            runs.push(
+                change.to_run(event.product, &Definition::decode(&change.definition).unwrap()),
+            );
+        }
+    }
+    runs.sort_by_key(|run| run.items[0].sequence());
+    runs
+}
+
+/// The rows that a sink makes of these events: one for each reservation, return and count.
+pub(crate) fn order_table(events: &[&(Event, Texts)]) -> Vec<SavedRow> {
+    let (mut reservations, mut rows) = (BTreeMap::<_, SavedRow>::new(), Vec::new());
+    for (event, texts) in events {
+        let Event { id, product, user, sequence, time_ms, detail, .. } = *event;
+        let (quantity, texts) = (event.quantity as u32, texts.clone());
+        let row = SavedRow {
+            id,
+            product,
+            user,
+            quantity,
+            state: Held,
+            sequence,
+            time_ms,
+            detail: 0,
+            texts,
+        };
+        let row = match event.kind {
+            EventType::Reserved => {
+                SavedRow { time_ms: detail, detail: (detail - time_ms) as u32, ..row }
+            }
+            EventType::Confirmed => SavedRow { state: Confirmed, ..row },
+            EventType::Cancelled => SavedRow { state: Cancelled, detail: detail as u32, ..row },
+            EventType::Expired => SavedRow { state: Expired, ..row },
+            EventType::Returned => SavedRow { state: Applied, detail: detail as u32 & 3, ..row },
+            EventType::Counted => SavedRow { state: Applied, user: detail.into(), ..row },
+            EventType::Extended if let Some(hold) = reservations.remove(&id) => {
+                SavedRow { time_ms: detail, ..hold }
+            }
+            _ => continue,
+        };
+        match row.state {
+            Applied => rows.push(row),
+            _ => drop(reservations.insert(id, row)),
+        }
+    }
+    rows.into_iter().chain(reservations.into_values()).collect()
+}
+
+/// Changes the id, the product, the user, the sequence, the units, the version, the number of lines
+/// or the state of some rows.
+fn damage(shop: &mut RandomShop, runs: &mut [TakeOverRun]) {
+    for run in runs {
+        if shop.one_in(6) {
+            let (at, bits) =
+                (shop.pick(&[0, 16, 24, 39, 48, 56, 60, 62]), shop.pick(&[1, 2, 3, 7]));
+            run.items.iter_mut().for_each(|item| item.as_mut_bytes()[at] ^= bits);
+        }
+    }
+}
+
+fn send_listed_order(shop: &mut RandomShop) {
+    let mut order = if shop.one_in(4) { shop.new_order() } else { shop.known_order() };
+    if shop.one_in(5) {
+        order.items[0] = shop.item();
+    }
+    let state = shop.pick(&[Held, Confirmed, Confirmed, Confirmed, Cancelled, Expired]);
+    let user = if shop.one_in(10) { order.user + 1 } else { order.user };
+    let head = ListedHead::new(order.id.into(), user.into(), state);
+    let lines: Vec<_> =
+        order.items.iter().map(|(id, units)| (ProductId(*id), *units, false)).collect();
+    let run = |head: ListedHead| TakeOverRun {
+        items: head.items(&lines),
+        texts: order_texts(&order).into(),
+    };
+    // Nothing defines the order in which two listed holds with the same deadline expire.
+    shop.pair.apply(1, take_over(&[run(head.as_question())]));
+    shop.pair.apply(200, take_over(&[run(head)]));
+}
+
+pub(crate) fn take_over(runs: &[TakeOverRun]) -> Vec<Batch> {
+    let texts = runs.iter().flat_map(|run| {
+        let later = std::iter::repeat_n(TextFields::NONE, run.items.len() - 1);
+        [run.texts.fields()].into_iter().chain(later)
+    });
+    vec![texts_batch(texts), Batch::TakeOver(runs.iter().flat_map(|it| it.items.clone()).collect())]
+}
